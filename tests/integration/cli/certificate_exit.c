@@ -16,7 +16,7 @@ static void on_cleanup(void)
     _exit(EXIT_FAILURE);
 }
 
-PLAIN_CASE(test_no_cleanup_runs_after_reading_a_certificate)
+PLAIN_CASE(test_openssl_exit_cleanup_is_off_after_reading_a_certificate)
 {
     char name[POSTBAG_PAHO_NAME_SIZE];
     int status = -1;
@@ -39,7 +39,7 @@ int main(void)
 #else
 int main(void)
 {
-    /* Skip the test: only OpenSSL 3 is affected, as in tls_exit.c. */
+    /* Exit code 77 skips the test. Only OpenSSL 3 has the race at exit. */
     return 77;
 }
 #endif

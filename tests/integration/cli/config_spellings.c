@@ -22,7 +22,7 @@ static struct config config;
 static char *texts[OPTION_COUNT];
 static uint32_t numbers[OPTION_COUNT];
 
-/* ---- replaces common/error.c ---- */
+/* ---- mocks of common/error.c, which store the text in last_error ---- */
 
 int cli_error(int exit_code, const char *format, ...)
 {
@@ -153,7 +153,7 @@ static void write_option(FILE *to, int i)
 
     write_name(to, o->name);
     (void)fputc(below(4) == 0 ? ':' : '=', to);
-    /* will_topic and health_topic exclude each other */
+    /* health_topic never gets a value, because it conflicts with will_topic. */
     if (is_required || (below(4) > 0 && strcmp(o->name, "health_topic") != 0))
         write_value(to, i);
     else if (o->is_text && o->standard[0] == '\0' && !is_literal(o) &&
@@ -200,7 +200,7 @@ static void check_option(int i)
     numbers[i] = 0;
 }
 
-PLAIN_CASE(test_every_spelling_gives_the_same_values)
+PLAIN_CASE(test_random_spellings_of_options_are_read_as_the_same_values)
 {
     random_state = test_seed();
     for (int round = 0; round < 200; round++) {

@@ -28,7 +28,8 @@ def section(name, program=None, more=""):
 
 
 def versioned(version):
-    """Options of mosquitto_pub for this version of the key k."""
+    """Returns the options with which mosquitto_pub sends a command that has
+    the key "k" and this key version."""
     return ("-D", "publish", "user-property", "partitionkey", "k",
             "-D", "publish", "user-property", "keyversion", version)
 
@@ -39,7 +40,9 @@ class ConsumerCase(RelayCase):
         return process
 
     def start(self, *sections, client="gw", sessions=("gw-commands",)):
-        """Returns when every filter is subscribed."""
+        """Starts a broker, a subscriber for the replies, and a relay with
+        these configuration sections. Returns when the relay has subscribed to
+        each consumer's filter."""
         self.mosquitto = self.keep(rig.Broker(self.folder))
         self.replies = self.keep(rig.Subscriber(
             self.folder, self.mosquitto, topic="res/#", kind=Reply))

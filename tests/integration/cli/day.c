@@ -282,7 +282,7 @@ static void stop(void)
     consumers_free(&handlers);
 }
 
-/* Returns the time of the next step. */
+/* Steps the engine until it is idle. Returns when its next step is due. */
 static int64_t step(void)
 {
     int64_t next_us = 0;
@@ -305,8 +305,8 @@ static void check(void)
 }
 
 /*
- * Runs the gateway for `seconds`. It checks every second at first, because the
- * states during startup are short.
+ * Runs the gateway for `seconds`. It runs `postbag check` every check_s
+ * seconds, but every second during startup, whose states last only briefly.
  */
 static void run(int64_t seconds)
 {
@@ -336,7 +336,8 @@ static int64_t number(const char *text)
 int main(int argc, char **argv)
 {
     MUST(argc < 7 || config_read(&config, argv[1]));
-    /* If this fails, update the name in --wrap. */
+    /* The port must have the simulated clock. If this fails, update the
+     * function name in the linker's --wrap option in CMakeLists.txt. */
     MUST(postbag_linux_port()->mono_us != mono_us);
     config.engine.run_dir = argv[2];
     for (int i = 0; i < config.section_count; i++)

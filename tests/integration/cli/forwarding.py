@@ -45,7 +45,8 @@ def user(pairs):
 
 
 class Client(mqtt5.Client):
-    """Subscribes with RETAIN as published, and keeps all properties."""
+    """An MQTT client that subscribes with the option Retain As Published. It
+    stores each received message with all its properties."""
     OPTIONS = b"\x09"
 
     def __init__(self, broker, name, topic):
@@ -94,8 +95,9 @@ class Peer(Client):
     OPTIONS = b"\x2d"
 
     def take_news(self):
-        """Returns (topic, payload, RETAIN) of each message since the last
-        call, except the marker messages."""
+        """Returns (topic, payload, RETAIN) of each message that was received
+        since the last call. It omits the "mark N" messages, which the tests
+        send only to wait for earlier messages."""
         news = [(one.topic, one.payload.decode(), one.retain)
                 for one in self.messages
                 if not one.payload.startswith(b"mark ")]
@@ -104,8 +106,8 @@ class Peer(Client):
 
 
 class Connection(faultproxy.Link):
-    # This counts the relay's packets. The second one shows that the relay has
-    # received the CONNACK.
+    # `packets` counts what the relay has sent on this connection. The first
+    # packet is the CONNECT, so a second shows that the relay has the CONNACK.
     packets = 0
 
     def _from_client(self, first, body, whole):
@@ -114,8 +116,9 @@ class Connection(faultproxy.Link):
 
 
 class Link(faultproxy.Proxy):
-    """A connection of the relay that a test can cut.  In the broker's place,
-    it refuses the payloads in `refusals` with their MQTT 5 reason codes."""
+    """A proxy between the relay and a broker, which a test can take down.
+    `refusals` maps payloads to MQTT 5 reason codes. The proxy itself refuses a
+    message with such a payload."""
     LINK = Connection
 
     def __init__(self, broker):
@@ -149,9 +152,11 @@ class Link(faultproxy.Proxy):
             not one.packets and not one.gone for one in list(self.links))
 
     def wake_paho(self, is_needed):
-        """Paho before 1.3.16 takes up to two seconds to notice a new socket
-        while its others are silent.  A PINGRESP ends that wait, and Postbag
-        never sees it.  A full run sends none."""
+        """Speeds up connects by sending the relay a PINGRESP every 30 ms while
+        is_needed() is true. Paho before 1.3.16 takes up to two seconds to
+        notice a new socket while its other sockets are silent. A PINGRESP ends
+        that wait, and Postbag never sees it. If IS_FULL is set, no PINGRESP is
+        sent."""
         def wake():
             if is_needed():
                 for one in list(self.links):
@@ -189,8 +194,9 @@ class ForwardCase(RelayCase):
         self.upstream = self.start_broker("upstream", *upstream_lines)
 
     def configure(self, *topics, **parts):
-        """Writes the configuration. Its section has these topic lines, or else
-        a `filter`."""
+        """Writes the relay's configuration file, and returns its path. The
+        [forward] section gets a `topic` line for each of `topics`, or a
+        `filter` line if `topics` is empty."""
         rules = ([f"{self.TOPIC_KEY} {topic}" for topic in topics]
                  or ["filter = " + parts.get("filter", "#")])
         return self.write("gw.ini", CONFIG.format(**{
@@ -231,7 +237,9 @@ class ForwardCase(RelayCase):
         return self.sql("SELECT ifnull(max(seq), 0) FROM outbox")[0][0]
 
     def wait_counters(self, **wanted):
-        """Reads the live state, which is cheaper than `postbag status`."""
+        """Waits until the relay's counters have the wanted values. It reads
+        them from the relay's *.state file, which is faster than running
+        `postbag status`."""
         def counters():
             found = {}
             for name in os.listdir(self.run_dir):
@@ -249,12 +257,13 @@ class ForwardCase(RelayCase):
 
 
 class TwoWayCase(ForwardCase):
-    """`site` and `cloud` are clients of the local and the upstream broker.
-    Each relay also has the rules in MARKS, through which `settle` sends its
-    marker messages."""
+    """A base class for tests that forward in both directions. `site` is a
+    client of the local broker, and `cloud` of the upstream broker. MARKS are
+    extra topic rules for each relay. settle() sends messages through them to
+    wait for all earlier messages."""
     MARKS = ("mark/out out", "mark/in in")
-    # Tests often wait for the cursor to be saved, so a short run saves it
-    # sooner. A full run keeps the default.
+    # Tests often wait until the relay has saved its cursor, so PACE shortens
+    # the delay before that save. A run with IS_FULL keeps the default delay.
     PACE = "" if IS_FULL else "ack_delay_ms = 20\n"
     marks = 0
 
@@ -264,7 +273,8 @@ class TwoWayCase(ForwardCase):
         self.relays, self.links = [], []
 
     def tearDown(self):
-        """Checks each relay's exit code, which reveals a sanitizer error."""
+        """Stops each relay that the test did not kill, and checks for exit
+        code 0. A sanitizer error would change the exit code."""
         for relay in self.relays:
             if relay.process.poll() != -signal.SIGKILL:
                 self.assertEqual(relay.stop(), 0, relay.log_text())
@@ -280,8 +290,9 @@ class TwoWayCase(ForwardCase):
         self.cloud = self.peer(self.upstream)
 
     def link(self, broker, kind=Link):
-        """Returns a proxy for the broker. It wakes Paho whenever one of the
-        test's proxies waits for a CONNECT."""
+        """Returns a new proxy in front of the broker. While any proxy of the
+        test waits for a CONNECT, this one sends the relay PINGRESPs. They make
+        Paho notice its new socket sooner."""
         link = kind(broker)
         self.addCleanup(link.close)
         self.links.append(link)
@@ -289,8 +300,9 @@ class TwoWayCase(ForwardCase):
         return link
 
     def waking(self, broker):
-        """The URI of a broker whose connection keeps Paho awake, so that the
-        relay's other connections come up at once."""
+        """Returns a URI for the broker. Unless IS_FULL is set, the URI leads
+        through a proxy that keeps sending the relay PINGRESPs. They make Paho
+        notice the relay's other new connections without delay."""
         if IS_FULL:
             return broker.uri()
         link = Link(broker)
@@ -339,14 +351,17 @@ class TwoWayCase(ForwardCase):
         target.until(f"mark {self.marks}")
 
     def settle(self):
-        """Waits until all earlier messages and their echoes have arrived."""
+        """Waits until the relay has forwarded all earlier messages, and any
+        that it wrongly sends back. For that, it sends a message through the
+        relay in each direction, twice."""
         for _ in range(2):
             self.cross(self.site, "mark/out", self.cloud)
             self.cross(self.cloud, "mark/in", self.site)
 
     def assert_crossed(self, out=(), back=()):
-        """Asserts that, since the last call, exactly `out` has reached the
-        cloud and `back` the site."""
+        """Asserts which messages were forwarded since the last call. The
+        upstream client must have received exactly `out`, and the local client
+        exactly `back`."""
         self.settle()
         self.assertEqual((self.cloud.take_news(), self.site.take_news()),
                          (list(out), list(back)))
@@ -360,7 +375,9 @@ class TwoWayCase(ForwardCase):
                 for one in client.messages if one.retain}
 
     def assert_check(self, code, words=""):
-        """Repeats `check` until it matches, since the live state may lag."""
+        """Repeats `postbag check` until it exits with `code` and prints
+        `words`. One try is not enough, because the relay writes its state file
+        with a delay."""
         def fits():
             self.last_check = self.run_cli("check", self.db, "--run-dir",
                                            self.run_dir)

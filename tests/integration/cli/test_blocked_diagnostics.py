@@ -15,7 +15,8 @@ import unittest
 from harness import DEADLINE_S, POSTBAG, RelayCase, end, wait_for
 
 QUICK = "[postbag]\nack_delay_ms = 10\n"
-# At its default priority, a busy machine starves the relay of a long backlog.
+# `niceness = 1` raises the relay's priority above its default. Otherwise, on a
+# busy machine, it gets too little CPU time to send a long backlog.
 DEBUG = "[postbag]\nlog_attempts = 1\nniceness = 1\n"
 
 
@@ -58,8 +59,9 @@ class Blocked(RelayCase):
         fill(pipe)
         relay = self.start(pipe)
         self.delivers()
-        # The relay stops its engine, and only then logs an error and refuses
-        # this configuration.
+        # Make the relay log an error during a reload. The destination does not
+        # exist, which the relay notices only after it has stopped its engine.
+        # It then restarts with the old configuration.
         epoch = "SELECT epoch FROM outbox_dest"
         before = self.sql(epoch)
         self.config(self.port, more="[postbag]\ndest = missing\n")
@@ -90,7 +92,7 @@ class Blocked(RelayCase):
             self.delivers()
             self.stops(relay)
 
-    def test_dropped_lines_are_counted_when_the_reader_returns(self):
+    def test_dropped_log_lines_are_counted_once_the_pipe_is_read_again(self):
         reader, pipe = self.closing(*os.pipe())
         fill(pipe)
         relay = self.start(pipe, more=DEBUG)
@@ -111,13 +113,13 @@ class Blocked(RelayCase):
         self.assertRegex(text, rb"\n<4>\d+ lines were dropped")
         self.assertRegex(text, rb"\A\n*(<\d>[^<\n]+\n)+\Z")
 
-    def test_fifo_in_place_of_the_witness(self):
+    def test_fifo_in_place_of_the_witness_file_does_not_block_the_relay(self):
         os.mkfifo(self.db + "-witness")
         relay = self.start(subprocess.DEVNULL)
         self.delivers()
         self.stops(relay)
 
-    def test_fifos_in_place_of_the_live_state_and_the_locks(self):
+    def test_fifos_as_state_and_lock_files_do_not_block_relay_or_status(self):
         self.put("t", "x")
         self.once(self.config(self.port))
         for path in (*glob.glob(self.run_dir + "/*.state"),

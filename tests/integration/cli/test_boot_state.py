@@ -25,7 +25,9 @@ def is_unsynchronized():
 
 
 def filter_clock_calls(action):
-    """A seccomp filter, as systemd's SystemCallFilter installs it."""
+    """Returns a function that installs a seccomp filter, as systemd's
+    SystemCallFilter does. The filter applies `action` to the system calls
+    adjtimex and clock_adjtime."""
     def install():
         lines = [(0x20, 0, 0, 0), (0x15, 2, 0, CALLS[0]),
                  (0x15, 1, 0, CALLS[1]), (6, 0, 0, ALLOW), (6, 0, 0, action)]
@@ -50,7 +52,8 @@ class Clock(ForwardCase):
             preexec_fn=action and filter_clock_calls(action))
 
     def events(self, version):
-        """Sends all rows, and returns their attributes by topic."""
+        """Sends the outbox with this MQTT version. Returns the CloudEvents
+        attributes of each received message, by topic."""
         listen = ["mosquitto_sub", "-p", str(self.upstream.port), "-V", "5",
                   "-c", "-i", "cloud", "-q", "1", "-t", "#"]
         subprocess.run([*listen, "-E"], check=True, timeout=DEADLINE_S)
@@ -67,14 +70,15 @@ class Clock(ForwardCase):
                 for topic, properties, payload in
                 (line.split("|") for line in lines)}
 
-    def test_only_a_clock_known_to_be_unsynchronized_marks_a_message(self):
+    def test_timequality_is_set_only_for_a_clock_known_to_be_unsynced(self):
         mark = "unsynced" if is_unsynchronized() else None
         for version in (5, 4):
             self.db = self.path(f"{version}.db")
             self.init()
             self.put_under("plain", None)
             self.put_under("allowed", ALLOW)
-            # With errno 0, the call returns 0, which means synchronized.
+            # FAIL without an errno makes adjtimex return 0, which means that
+            # the clock is synchronized.
             self.put_under("synchronized", FAIL)
             self.put_under("unreadable", FAIL | errno.EPERM)
             self.put_under("fatal", KILL)
@@ -90,9 +94,10 @@ class Clock(ForwardCase):
 
     @unittest.skipUnless("POSTBAG_MOCK_ADJTIMEX" in os.environ,
                          "a sanitizer does not allow LD_PRELOAD")
-    def test_busybox_ntpd_synchronizes_the_clock(self):
-        # Each has a mock kernel's status and estimated error, and the expected
-        # timequality.
+    def test_clock_that_busybox_ntpd_has_set_counts_as_synchronized(self):
+        # Each value is a pair. The first part is the status and estimated
+        # error that the mock adjtimex returns. The second is the `timequality`
+        # attribute that a message must then get.
         states = {
             "boot": ("0x40 16000000", "unsynced"),
             "busybox-at-first": ("0xc1 16000000", None),
@@ -126,7 +131,9 @@ class Machine(ForwardCase):
     def boot(self, machine_id, is_transient):
         """Runs the relay once with this machine id. Returns the stream id."""
         folder = self.path("run")
-        if not is_transient:  # the test's folder may be on a tmpfs
+        # A persistent id must be on a disk. The test's folder may be on a
+        # tmpfs, so use the build folder.
+        if not is_transient:
             folder = subprocess.check_output(
                 ["mktemp", "-d", "-p", os.path.dirname(POSTBAG)],
                 text=True).strip()
@@ -143,7 +150,7 @@ class Machine(ForwardCase):
             check=True, timeout=DEADLINE_S, stderr=subprocess.DEVNULL)
         return self.sql("SELECT value FROM outbox_meta WHERE key = 'stream'")
 
-    def test_a_transient_machine_id_is_not_another_machine(self):
+    def test_new_machine_id_on_a_tmpfs_does_not_change_the_stream_id(self):
         self.broker_uri = self.start_broker("upstream").uri()
         self.assertEqual(self.boot("a", True), self.boot("b", True))
         if b"tmpfs" not in subprocess.check_output(["stat", "-f", POSTBAG]):
@@ -151,7 +158,7 @@ class Machine(ForwardCase):
 
 
 class Storage(ForwardCase):
-    def test_the_relay_takes_the_storage_flags_without_a_file(self):
+    def test_relay_accepts_storage_flags_without_a_configuration_file(self):
         upstream = self.start_broker("upstream")
         self.put("t", "x")
         relay = subprocess.Popen(
@@ -166,7 +173,7 @@ class Storage(ForwardCase):
         self.assertIn("single_process",
                       self.run_cli("ls", self.db, "--wait", "1").err)
 
-    def test_a_witness_file_that_a_power_cut_emptied_is_no_warning(self):
+    def test_empty_witness_file_is_logged_as_a_notice_not_a_warning(self):
         upstream = self.start_broker("upstream")
         self.write(os.path.basename(self.db) + "-witness", "")
         said = self.run_cli(

@@ -78,12 +78,14 @@ class Case(CliTest):
         self.assertEqual(self.cloud.replies, list(replies))
 
     def wait_command(self, condition, what):
-        """Waits with slow polling, for a condition that runs postbag and reads
-        state that the relay writes only once a second."""
+        """Waits for `condition`, and tests it only every 0.3 s. This suits a
+        condition that runs the postbag command, because the relay updates its
+        state file only once a second."""
         self.wait(lambda: time.sleep(0.3) or condition(), what)
 
     def wait_drained(self):
-        """Waits until nothing is pending, so a hang-up repeats no reply."""
+        """Waits until no message is pending. If the test then closes the
+        connection, the relay has no reply to send again."""
         self.wait_command(lambda: self.status()["pending"] == 0, "PUBACKs")
 
     def telemetry(self, topic, body):
@@ -115,7 +117,7 @@ class IotHub(Case):
         os.rename(self.write("new", self.MOCK.token(expiry) + "\n", 0o600),
                   "sas-token")
 
-    def test_telemetry_and_a_repeated_message(self):
+    def test_telemetry_arrives_and_a_repeated_cloud_message_runs_once(self):
         self.start()
         properties, payload = self.telemetry(self.EVENTS, {"celsius": 21.5})
         event = json.loads(payload)
@@ -128,7 +130,8 @@ class IotHub(Case):
         self.wait(lambda: self.cloud.pubacks, "PUBACK")
         self.cloud.hang_up()
         self.wait_inbox(("done", 2))
-        # the back end repeats it with other properties; then a new message
+        # The back end repeats the message with other properties, which must
+        # not run it again. Then it sends a new message.
         self.cloud.send_message("a/b&c=ü", {**OPEN, "id": 7}, attempt="2")
         self.cloud.send_message("next", {**CLOSE, "id": 7})
         self.wait_inbox(("done", 3), ("done", 1))
@@ -137,7 +140,7 @@ class IotHub(Case):
         self.assert_valve("true", "false")
         self.assertEqual(self.cloud.replies, [])
 
-    def test_expiry_of_a_message(self):
+    def test_expired_cloud_message_becomes_dead_and_does_not_run(self):
         self.start()
         past, future = "2020-07-25T14:14:25.1720000Z", "3237-07-19T23:06:40Z"
         event = {**CLOSE, "specversion": "1.0"}
@@ -154,14 +157,16 @@ class IotHub(Case):
         self.assertEqual(
             re.findall('"(.*)" is ignored', self.relay.log_text()), ["soon"])
 
-    def test_direct_methods_run_once_and_get_their_status(self):
+    def test_direct_method_runs_once_and_its_caller_gets_the_status(self):
         self.start()
-        self.cloud.invoke("other", OPEN)  # no consumer
+        # No consumer handles the method "other".
+        self.cloud.invoke("other", OPEN)
         replies = []
         for body, status, answer in (
                 ({**OPEN, "id": "m1"}, 200, OPEN),
                 ({**OPEN, "id": "m1"}, 200, OPEN),  # the caller tries again
-                (CLOSE, 200, CLOSE), (CLOSE, 200, CLOSE),  # no id: two calls
+                # Without an id, two equal calls both run.
+                (CLOSE, 200, CLOSE), (CLOSE, 200, CLOSE),
                 ({"open": "half"}, 400, None)):
             replies.append((self.cloud.invoke("valve", body), status, answer))
             self.wait_replies(*replies)
@@ -190,7 +195,7 @@ class IotHub(Case):
         self.assertEqual(self.cloud.replies, [(rid, 200, OPEN)])
         self.assertLess(len(self.cloud.telemetry), 1000)
 
-    def test_token_is_renewed(self):
+    def test_relay_reconnects_with_a_renewed_token_and_never_logs_it(self):
         self.start()
         self.write_token(3000)
         self.cloud.set_clock(2000)
@@ -214,7 +219,7 @@ class ThingsBoard(Case):
     FILTERS = MOCK.RPC,
     CREDENTIALS = {"username": MOCK.TOKEN}
 
-    def test_telemetry_and_a_renumbered_call(self):
+    def test_telemetry_arrives_and_a_call_with_a_new_number_runs_once(self):
         self.start()
         reading = {"ts": 1796083200000, "values": {"celsius": 21.5}}
         self.assertEqual(self.telemetry("v1/devices/me/telemetry", reading),
@@ -228,7 +233,8 @@ class ThingsBoard(Case):
         self.wait_drained()
         self.cloud.restart()
         self.wait_replies((0, CLOSE), (1, OPEN), (0, OPEN))
-        # a number that was used before is a new call
+        # The mock reuses request number 1 for this call. The relay must treat
+        # it as a new call, not as a repeat.
         self.cloud.call("valve", {"id": "r2"})
         self.wait_replies((0, CLOSE), (1, OPEN), (0, OPEN),
                           (1, {"error": "rejected"}))
@@ -241,13 +247,14 @@ class Aws(Case):
     CREDENTIALS = {"cert_file": f"{certificates.name}/client.pem",
                    "key_file": f"{certificates.name}/client.key"}
 
-    def test_telemetry_and_a_repeated_command(self):
+    def test_telemetry_arrives_and_a_redelivered_command_runs_once(self):
         self.start()
         topic = "$aws/rules/store/gw/gw1/door"
         got, properties, payload = self.telemetry(topic, OPEN)
         self.assertEqual((got, json.loads(payload)), (topic, OPEN))
         self.assertRegex(properties["id"], "^[0-9a-f-]{36}$")
-        # executions of one command have the same payload
+        # Two executions of one AWS command have the same payload, and both
+        # must run.
         replies = [("e1", "SUCCEEDED"), ("e2", "SUCCEEDED")]
         self.cloud.execute("e1", {**OPEN, "id": 7})
         self.wait_replies(replies[0])
@@ -265,13 +272,16 @@ class Aws(Case):
         self.assert_valve("true", "true")
 
     def test_each_job_execution_runs_once_and_is_reported(self):
-        self.cloud.add_job("early", OPEN)  # nobody is notified of this one
+        # The relay is not connected yet, so it gets no notification of this
+        # job.
+        self.cloud.add_job("early", OPEN)
         self.cloud.add_job("bad", {})
         self.start()
         replies = [("early", "SUCCEEDED"), ("bad", "REJECTED")]
         self.wait_replies(*replies)
-        # First comes another execution of the job, then a new job that reuses
-        # the name of a deleted one.
+        # Two more jobs named "early" must run. The first is execution 2 of the
+        # same job. The second is a new job that reuses the name, so its
+        # execution number is 1 again.
         for polls, execution in (3, 2), (5, 1):
             self.wait(lambda: self.cloud.polls == polls, "start-next")
             self.cloud.add_job("early", CLOSE, execution)
@@ -289,7 +299,8 @@ class Aws(Case):
         self.wait_inbox(("due", 1))
         self.cloud.notify()
         self.wait_inbox(("due", 2))
-        self.ok("pause", self.db)  # so that the job stays open
+        # The pause holds back the reply, so the job stays open in the cloud.
+        self.ok("pause", self.db)
         self.finish()
         self.cloud.hang_up()
         self.ok("resume", self.db)
@@ -306,12 +317,14 @@ class Aws(Case):
         self.assertTrue(self.cloud.cancel())
         self.wait(lambda: self.cloud.pubacks == 2, "PUBACKs")
         self.ok("resume", self.db)
-        self.wait_drained()  # a late start-next would get job j a second time
+        # Wait until the relay's start-next request has been sent. If it came
+        # after job j is added, it would fetch j a second time.
+        self.wait_drained()
         self.cloud.add_job("j", OPEN)
         self.wait_replies(("j", "SUCCEEDED"))
         self.assert_valve("true")
 
-    def test_job_is_started_first_and_only_force_cancels_it(self):
+    def test_received_job_can_be_cancelled_in_the_cloud_only_by_force(self):
         self.start(PULLED)
         self.wait(lambda: self.cloud.polls, "start-next")
         self.cloud.add_job("first", OPEN)
@@ -330,7 +343,7 @@ class Aws(Case):
         self.refused(NOT_FOUND, "no command", "inbox", "next", self.db, "jobs")
         self.wait_inbox(("dead", 1), ("dead", 1))
 
-    def test_jobs_without_start_next_run_from_the_notification(self):
+    def test_without_start_next_a_job_is_taken_from_its_notification(self):
         self.start(PULLED, (", $aws/things/gw1/jobs/start-next", ""))
         self.cloud.add_job("first", OPEN)
         self.cloud.add_job("second", OPEN)
@@ -339,7 +352,7 @@ class Aws(Case):
         self.assertEqual(self.cloud.polls, 0)
         self.assertEqual(self.relay.log_text().count("can be cancelled"), 1)
 
-    def test_late_report_does_not_end_a_later_execution(self):
+    def test_late_job_result_does_not_end_a_later_execution_of_the_job(self):
         self.start(PULLED)
         self.wait(lambda: self.cloud.polls, "start-next")
         self.cloud.add_job("j", OPEN, 1)

@@ -35,8 +35,9 @@ class Containers(RelayCase):
 
     def container(self, *command, ahead_s=0, has_network=False, script=":",
                   options="rw"):
-        """Returns a command line that runs `command` in a mock container,
-        where the test's folder is mounted at box/."""
+        """Returns a command line that runs `command` in a mock container.
+        Inside, the test's folder is also mounted on its own subfolder
+        "box"."""
         machine = self.write(uuid.uuid4().hex, uuid.uuid4().hex + "\n")
         return [*UNSHARE, f"--boottime={ahead_s}", f"--monotonic={ahead_s}",
                 *([] if has_network else ["--net"]), "sh", "-ec",
@@ -66,12 +67,13 @@ class Containers(RelayCase):
         self.assertRegex(tool("metrics"), r"(?m)^postbag_connected\S* 1$")
         self.assertRegex(tool("doctor"), "broker of main: MQTT 5")
 
-    def test_tools_see_a_healthy_relay(self):
+    def test_tools_in_another_container_report_a_healthy_relay(self):
         self.start_relay()
         same_path = [self.db, "--run-dir", self.run_dir]
         # LXC and systemd-nspawn give each container its own boot id.
         boot = self.write("boot", f"{uuid.uuid4()}\n")
-        # the build tree may be closed to that user
+        # Run a copy of postbag, because user 4711 may have no access to the
+        # build tree.
         stranger = ("setpriv", "--reuid=4711", "--regid=4711",
                     "--clear-groups", shutil.copy(POSTBAG, self.folder))
         with self.subTest("another path"):
@@ -84,7 +86,7 @@ class Containers(RelayCase):
         with self.subTest("another user, who may only read"):
             self.assert_healthy(self.place, stranger, options="ro")
 
-    def test_tools_see_an_offline_and_a_dead_relay(self):
+    def test_check_in_a_container_reports_an_offline_or_killed_relay(self):
         relay = self.relay(self.nowhere())
         check = (POSTBAG, "check", *self.place, "--offline", "1s")
         wait_for(lambda: "not connected" in self.run_cli(
@@ -115,7 +117,7 @@ class Containers(RelayCase):
         self.assertIn('"link":"up"', self.output(
             POSTBAG, "status", *self.place, "-o", "json").replace(" ", ""))
 
-    def test_ram_is_no_finding_if_the_relays_own_path_is_in_dev_shm(self):
+    def test_check_accepts_a_database_that_the_relay_opened_in_dev_shm(self):
         ram = tempfile.mkdtemp(dir="/dev/shm")
         self.addCleanup(shutil.rmtree, ram)
         self.db = ram + "/gw.db"
@@ -125,7 +127,7 @@ class Containers(RelayCase):
             POSTBAG, "check", "/mnt/gw.db", "--run-dir", self.run_dir,
             script=f"mount --bind {ram} /mnt"))
 
-    def test_messages_keep_their_age_across_time_namespaces(self):
+    def test_messages_do_not_expire_early_in_another_time_namespace(self):
         self.put("t", "x", "--ttl", "1h")
         self.output(POSTBAG, "put", self.inside, "t", "-m", "x", "--ttl", "1h",
                     ahead_s=DAYS)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""A healthy gateway stays OK with each shipped file and each kind of setup.
-
-The gateways run on a simulated clock; see day.c."""
+"""A healthy gateway reports no problem with any configuration file that
+Postbag ships or that `postbag setup` writes. The program day.c runs each
+gateway on a simulated clock."""
 import configparser
 import io
 import itertools
@@ -41,8 +41,9 @@ RARE_QUESTIONS = merged(with_receipts(PRODUCTION),
 
 
 class Run:
-    """A gateway's checks, health reports and sent topics, each as a list of
-    (second, value)."""
+    """The parsed output of one simulated gateway. `checks` has the results of
+    `postbag check`, `health` the health messages, and `topics` the published
+    topics. Each is a list of (simulated second, value)."""
 
     def __init__(self, output):
         self.checks, self.health, self.topics = [], [], []
@@ -59,8 +60,9 @@ class Run:
         return [at for at, topic in self.topics if topic.endswith(end)]
 
     def findings(self, starts, connect_s):
-        """Returns the problems that check and the health reports have named,
-        except a missing connection just after a start."""
+        """Returns the problems that `postbag check` and the health messages
+        reported. It ignores a missing connection during the first `connect_s`
+        seconds after each time in `starts`."""
         def is_starting(at, text):
             return any(0 <= at - start < connect_s for start in starts) and \
                 re.match(CONNECTING, text)
@@ -74,7 +76,8 @@ class Run:
 
 class Case(CliTest):
     def setUp(self):
-        # in RAM, so that the relay has a heartbeat and commits are quick
+        # Use a folder in RAM. Commits are fast in it, and the relay refreshes
+        # its state file periodically only if that file is in RAM.
         self.folder = self.enterContext(
             tempfile.TemporaryDirectory(dir="/dev/shm"))
         for name in "ca.pem", "password", "gw1.pem", "gw1.key":
@@ -109,7 +112,9 @@ class Case(CliTest):
         with tempfile.TemporaryDirectory(dir=self.folder) as own:
             db = re.search(r"(?m)^db = (.*)", text)[1]
             if db.startswith(self.folder) and os.path.exists(db):
-                shutil.copy(db, f"{own}/gw.db")  # as setup has created it
+                # Use the database that `postbag setup` created for this
+                # configuration.
+                shutil.copy(db, f"{own}/gw.db")
             text = text.replace(db, f"{own}/gw.db")
             done = subprocess.run(
                 [os.environ["POSTBAG_DAY"], self.write("day.ini", text, 0o600),
@@ -141,12 +146,12 @@ class Case(CliTest):
 
 
 class WholeDay(Case):
-    # Each file takes half a minute of CPU time, so the gate runs only these.
-    # POSTBAG_PROVE=1 runs all.
+    # Simulating a configuration file takes half a minute of CPU time. So only
+    # these files are simulated, unless POSTBAG_PROVE=1 is set.
     IN_THE_GATE = ("port/dist/production.ini", "cellular.ini with receipts",
                    "setup gw1 --receipts", "setup ${device} --metered")
 
-    def test_a_busy_a_sparse_and_an_idle_gateway(self):
+    def test_gateway_stays_ok_for_a_day_with_many_few_or_no_readings(self):
         files = dict(self.files())
         names = (files if os.environ.get("POSTBAG_PROVE") == "1"
                  else self.IN_THE_GATE)
@@ -155,29 +160,30 @@ class WholeDay(Case):
             with self.subTest(name, reading_s=reading_s):
                 check_s = 59 if reading_s == MINUTE else 239
                 run = self.stays_ok(text, reading_s, check_s, 24 * HOUR)
-                # the back end takes three missed reports for an absence
+                # Health messages must come regularly, because the back end
+                # considers a gateway absent after three missed ones.
                 for (at, report), (later, _) in itertools.pairwise(run.health):
                     self.assertLess(later - at, 2 * report["interval_s"])
 
 
 class Healthy(Case):
-    def test_each_file_keeps_a_busy_gateway_ok(self):
+    def test_busy_gateway_stays_ok_with_each_configuration_file(self):
         for name, text in self.files():
             with self.subTest(name):
                 self.stays_ok(text, MINUTE, 97, 16 * MINUTE)
 
-    def test_a_sparse_and_an_idle_gateway(self):
+    def test_gateway_stays_ok_with_hourly_readings_or_none(self):
         for reading_s in HOUR, IDLE:
             self.stays_ok(with_receipts(CELLULAR), reading_s, 197, 80 * MINUTE)
 
-    def test_a_restart_and_a_night_without_power(self):
+    def test_gateway_stays_ok_after_a_restart_and_a_night_without_power(self):
         run = self.stays_ok(RARE_QUESTIONS, MINUTE, 97,
                             570, 0, 480, 8 * HOUR, 120)
         before = dict(run.checks)
         for start in 570, 1050 + 8 * HOUR:
             self.assertRegex(before[start], r" unconfirmed=[1-9]")
 
-    def test_two_connections_that_start_far_apart(self):
+    def test_health_is_ok_while_start_jitter_delays_a_second_connection(self):
         text = merged(PRODUCTION.read_text(), "[postbag]\n"
                       "single_connection = 0\nstart_jitter_ms = 5m")
         run = self.simulate(text, "confirms", IDLE, 30, *[310, 0] * 3, 310)
@@ -188,8 +194,10 @@ class Healthy(Case):
 
 class Unhealthy(Case):
     def assert_reported(self, run, by):
-        """Asserts that unconfirmed messages are reported from five minutes
-        after the first receipt question, and from then on."""
+        """Asserts when the gateway reports unconfirmed messages. Counted from
+        its first request for a receipt, the reports must begin after 300
+        seconds and before `by` seconds. `postbag check` must then keep
+        reporting them."""
         asked = run.sent("/ask")[0]
         for at, text in run.checks:
             if not asked + 300 <= at < asked + by:
@@ -199,7 +207,7 @@ class Unhealthy(Case):
                     if "unconfirmed" in report.get("problems", {}))
         self.assertIn(first - asked, range(300, by))
 
-    def test_a_back_end_that_is_absent_or_does_not_confirm(self):
+    def test_back_end_that_is_absent_or_confirms_nothing_is_reported(self):
         for file, back_end in itertools.product((PRODUCTION, CELLULAR),
                                                 ("absent", "denies")):
             with self.subTest(file.name, back_end=back_end):

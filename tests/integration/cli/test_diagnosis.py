@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Status names the common mistakes and waits, with default timeouts."""
+"""`postbag status` explains common mistakes and says what the relay waits for.
+The relays run with their default timeouts."""
 import re
 import signal
 import subprocess
@@ -16,7 +17,7 @@ class Diagnosis(RelayCase):
         found = wait_for(lambda: re.search(pattern, self.text()), pattern)
         return found.string
 
-    def test_wrong_password_names_the_options_and_the_signal(self):
+    def test_status_suggests_options_and_sigusr1_after_a_wrong_password(self):
         port = self.broker("allow_anonymous false").port
         secret = self.write("secret", "wrong", 0o600)
         self.put("gw/t", "x")
@@ -26,7 +27,7 @@ class Diagnosis(RelayCase):
         self.assertRegex(text, "waiting to reconnect.*SIGUSR1")
         self.assertIn("; waiting for a connection\n", text)
 
-    def test_a_refusal_names_a_blank_around_the_password(self):
+    def test_refused_login_mentions_a_blank_around_the_password(self):
         port = self.broker("allow_anonymous false").port
         self.put("gw/t", "x")
         for text in "sesame \n", "\tsesame", "sesame\u00a0\r\n":
@@ -48,7 +49,7 @@ class Diagnosis(RelayCase):
         self.assertEqual(check.returncode, 1)
         self.assertIn(reason, check.out)
 
-    def test_absent_receipt_consumer(self):
+    def test_status_says_that_no_back_end_answers_with_receipts(self):
         self.put_many(600)
         self.relay(self.broker().port,
                    more="[postbag]\nreceipt_topic = gw/receipts\n")
@@ -72,7 +73,8 @@ class Diagnosis(RelayCase):
     def test_the_start_jitter_is_shown_and_logged(self):
         relay = self.relay(self.nowhere(),
                            more="[postbag]\nstart_jitter_ms = 3600000\n")
-        # one start in 3600 draws less than a second, which is not logged
+        # The jitter is random. In one start of 3600 it is under a second and
+        # is not logged. So a connect that has already failed is accepted too.
         text = self.shows("waiting for the start jitter|failed")
         if "failed" not in text:
             self.assertNotIn("SIGUSR1", text)
@@ -88,21 +90,21 @@ class Diagnosis(RelayCase):
         wait_for(lambda: relay.log_text().count("link: connected") == 2,
                  "the relay connects again")
 
-    def test_a_delivered_but_unsaved_message_has_no_age(self):
+    def test_check_ignores_the_age_of_a_delivered_but_unsaved_message(self):
         self.sql("INSERT INTO outbox(topic, payload, created_ms) VALUES"
                  " ('gw/t', '', (strftime('%s') - 600) * 1000)")
         self.relay(self.broker().port, more="[postbag]\nack_delay_ms = 1m\n")
         wait_for(lambda: "POSTBAG OK | pending=1 age=0s" in self.run_cli(
             "check", self.db, "--run-dir", self.run_dir).out, "check is OK", 8)
 
-    def test_a_backlog_names_the_start_jitter(self):
+    def test_status_says_that_a_backlog_waits_for_the_start_jitter(self):
         self.put_many(3)
         relay = self.relay(self.nowhere())
         self.wait_for_status(waiting_for="a connection")
         self.rewrite_state(relay, jitter=1)
         self.assertEqual(self.status()["waiting_for"], "the start jitter")
 
-    def test_start_jitter_of_the_inbound_link(self):
+    def test_status_says_that_the_inbound_link_waits_for_start_jitter(self):
         self.relay(self.nowhere(), more="[postbag]\nstart_jitter_ms = 24h\n"
                    "[consumer a]\nfilter = cmd/a\n")
         self.wait_for_status(inbound_error="waiting for the start jitter")

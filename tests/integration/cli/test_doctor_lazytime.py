@@ -15,8 +15,9 @@ import mounts  # noqa: E402
 
 class Lazytime(CliTest):
     def saving(self, options="noatime", block=4096, features="has_journal"):
-        """Returns the saving that doctor estimates, as (kB per message, MB a
-        day), or None if it gives none."""
+        """Mounts a new ext4 file system and runs `postbag doctor` on it.
+        Returns how much writing doctor says that lazytime would save, as (kB
+        per message, MB a day), or None if doctor gives no estimate."""
         disk = self.path(f"a disk,lazytime {options} {block} {features}")
         image = self.path("image")
         if not CAN_MOUNT or not os.access("/dev/loop-control", os.W_OK):
@@ -35,7 +36,7 @@ class Lazytime(CliTest):
                           self.ok("doctor", f"{disk}/gw.db"))
         return found and tuple(map(int, found.groups()))
 
-    def test_the_saving_follows_the_blocks_and_the_commit_interval(self):
+    def test_estimated_saving_depends_on_block_size_and_commit_interval(self):
         self.assertEqual(self.saving(), (12, 106))
         self.assertEqual(self.saving(block=1024), (3, 27))
         self.assertEqual(self.saving("commit=60"), (2, 18))

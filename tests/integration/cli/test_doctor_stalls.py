@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""doctor repeats what check finds, and notices a stalled relay."""
+"""`postbag doctor` includes the findings of `postbag check`, and reports a
+stalled relay."""
 import json
 import random
 import signal
@@ -26,7 +27,7 @@ class Stalls(RelayCase):
         self.assertIn(text, out)
         self.assertNotIn("sound", out)
 
-    def test_a_writer_that_never_commits(self):
+    def test_doctor_reports_a_writer_that_never_commits(self):
         self.start()
         self.put_many(10)
         self.assertIn("\nsound\n", self.doctor(OK))
@@ -35,12 +36,12 @@ class Stalls(RelayCase):
         db.execute("INSERT INTO outbox(topic, payload) VALUES ('t', '')")
         self.finds(UNSOUND, "is a COMMIT missing?")
 
-    def test_a_hung_relay(self):
+    def test_doctor_reports_a_hung_relay(self):
         self.start().process.send_signal(signal.SIGSTOP)
         self.put("t", "x")
         self.finds(UNSOUND, "does not react")
 
-    def test_each_stall_in_a_mock_live_state(self):
+    def test_doctor_reports_each_reason_for_a_stall_as_critical(self):
         relay = self.start()
         for reason in ("locked", "full", "failing", "replaced", "corrupt"):
             self.rewrite_state(relay, stalled=reason)
@@ -49,7 +50,7 @@ class Stalls(RelayCase):
         self.assertEqual(report["check"]["findings"][0]["check"], "stalled")
         self.assertFalse(report["verify"]["sound"])
 
-    def test_an_offline_or_paused_relay_keeps_the_exit_code(self):
+    def test_doctor_exits_with_0_if_the_relay_is_offline_and_paused(self):
         self.relay(self.nowhere(), base_ms=60000)
         self.wait_for_status(relay="running", link="down")
         self.ok("pause", self.db)

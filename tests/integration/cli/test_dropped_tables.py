@@ -57,7 +57,7 @@ class Init(Case):
         self.init()
         self.assertIn(REPORT, self.check())
 
-    def test_the_report_ends_after_a_day(self):
+    def test_check_stops_reporting_dropped_objects_after_a_day(self):
         self.drop(self.objects("index"))
         self.assertNotIn("lost", self.recover())
         for change, is_reported in (("'$.mono_ms', -86400000", False),
@@ -67,7 +67,7 @@ class Init(Case):
                      f" {change}) WHERE key = 'recreated'")
             self.assertEqual(REPORT in self.check(), is_reported, change)
 
-    def test_check_notices_each_object(self):
+    def test_check_notices_any_dropped_table_index_or_trigger(self):
         complete, self.db = COMPAT / "0.2.0/receipts.db", self.path("0.db")
         shutil.copyfile(complete, self.db)
         for kind, name in self.objects("table", "index", "trigger"):
@@ -83,7 +83,7 @@ class Init(Case):
         self.init()
         self.assertEqual(self.definitions(), before)
 
-    def test_options_survive(self):
+    def test_stored_options_survive_dropped_tables_and_triggers(self):
         self.init("--max-payload", "999", "--profile", "aws")
         self.once(self.config(self.broker().port, more="[postbag]\n"
                               "max_rows = 900\noverflow = drop_oldest\n"))
@@ -98,7 +98,7 @@ class Init(Case):
         self.assertEqual(self.definitions(), before)
         self.assertEqual(self.status()["pending"], 600)
 
-    def test_a_table_of_the_application_is_named_and_left_alone(self):
+    def test_init_refuses_an_application_table_that_has_a_postbag_name(self):
         self.drop([("table", "outbox_seen"), ("table", "inbox")])
         for name in ("inbox", "outbox", "outbox_meta", "Outbox_Status"):
             self.sql(f"CREATE TABLE {name}(key, value)")
@@ -149,7 +149,7 @@ class Relays(Case):
         self.mosquitto = self.broker("allow_anonymous true", "log_type all")
         return self.relay(self.mosquitto.port)
 
-    def test_a_relay_that_starts_recovers_and_reports(self):
+    def test_starting_relay_recreates_dropped_tables_and_reports_it(self):
         self.put_many(100)
         self.drop(self.objects("table"))
         relay = self.start()
@@ -161,7 +161,7 @@ class Relays(Case):
         wait_for(lambda: "run postbag init" in relay.log_text(),
                  "the log advises postbag init")
 
-    def test_a_running_relay_goes_on_after_init(self):
+    def test_running_relay_delivers_again_after_init_recreates_tables(self):
         self.start()
         self.put_many(300)
         self.deliver("before")

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The steps that postbag setup and doctor --end-to-end test, with mosquitto
-and postbag-backend."""
+"""Tests the connection checks of `postbag setup` and `postbag doctor
+--end-to-end`, against mosquitto and postbag-backend."""
 import contextlib
 import json
 import os
@@ -19,7 +19,8 @@ from harness import OK, POSTBAG, REFUSED, USAGE, Relay, RelayCase, need, rig
 import mqtt5
 import pages
 
-PYTHON = "/usr/bin/python3"  # it has Debian's paho-mqtt
+# The system's Python, which can import Debian's paho-mqtt.
+PYTHON = "/usr/bin/python3"
 USUAL_ACL = "pattern readwrite gw/%u/#"
 ALL_STEPS = ["lookup", "connect", "tls", "login", "publish", "subscribe",
              "receipt"]
@@ -39,8 +40,8 @@ def pem(name):
 
 
 class EndToEnd(RelayCase):
-    """A broker with a TLS port for gateways, and a plain one for the back end
-    and the test, which may use all of gw/#."""
+    """A base class whose broker has two ports. Gateways use the TLS port. The
+    back end and the test use the plain port, where all of gw/# is allowed."""
 
     def setUp(self):
         super().setUp()
@@ -111,7 +112,7 @@ class EndToEnd(RelayCase):
 
 
 class Setup(EndToEnd):
-    def test_the_certificate_names_the_device_and_receipts_are_on(self):
+    def test_setup_takes_the_name_from_the_certificate_and_uses_receipts(self):
         self.start_broker()
         self.start_back_end()
         result = self.setup()
@@ -143,7 +144,7 @@ class Setup(EndToEnd):
         return self.run_cli("setup", mock.uri(), "--name", "gw1", "--db",
                             self.db, "--config", self.ini, *flags)
 
-    def test_a_broker_without_mqtt_5_gets_311_unless_5_is_demanded(self):
+    def test_setup_falls_back_to_mqtt_311_unless_mqtt_5_is_demanded(self):
         self.assert_fails(
             self.setup_with_mock("v3only=1", flags=["--mqtt-version=5"]),
             "login", "support MQTT 5")
@@ -153,13 +154,13 @@ class Setup(EndToEnd):
         self.assertIn("\nmqtt_version = 4\n",
                       Path(self.ini).read_text("utf-8"))
 
-    def test_a_refused_login_suggests_offline_and_not_mqtt_311(self):
+    def test_refused_login_suggests_the_offline_flag_and_not_mqtt_311(self):
         result = self.setup_with_mock("refuse=0x86")
         self.assert_fails(result, "login", "bad user name")
         self.assertNotIn("3.1.1", result.out)
         self.assertIn("add --offline, edit the file", result.out)
 
-    def test_each_mistake_gets_its_cause(self):
+    def test_setup_names_the_failed_step_and_the_cause_of_each_mistake(self):
         self.start_broker()
         for step, words, *flags in (
                 ("TLS", "unknown CA", "--ca-file", pem("other-ca.pem")),
@@ -219,7 +220,7 @@ class Setup(EndToEnd):
                          r"^\[FAIL\] name lookup: .*broker.invalid.*DNS\n"
                          r"To set an option.*\n.*\n$")
 
-    def test_the_name_is_never_the_host_name(self):
+    def test_setup_does_not_use_the_host_name_as_the_device_name(self):
         result = self.run_cli("setup", f"tcp://127.0.0.1:{self.nowhere()}",
                               "--db", self.db, "-c", self.ini, "--offline")
         self.assertEqual(result.returncode, OK, result.err)
@@ -229,14 +230,14 @@ class Setup(EndToEnd):
         self.assertNotRegex(text, rf"= {re.escape(socket.gethostname())}\n")
 
     @unittest.skipUnless(os.geteuid() == 0, "not permitted: setuid")
-    def test_setup_tests_with_the_rights_of_the_owner(self):
+    def test_setup_reads_the_tls_files_as_the_user_given_by_owner(self):
         self.start_broker()
         self.assert_fails(self.setup("--owner", "nobody"), "TLS",
                           "Permission denied.*chown")
 
 
 class Doctor(EndToEnd):
-    def test_doctor_fails_a_file_that_connects_but_cannot_send(self):
+    def test_doctor_fails_if_the_login_works_but_publishing_is_refused(self):
         self.start_broker()
         self.configure("--name", "gw1")
         self.assertIn("sound", self.ok("doctor", "-c", self.ini))
@@ -276,13 +277,13 @@ class Doctor(EndToEnd):
         rig.wait_for(lambda: len(self.json("inbox", "ls", self.db)) == 3,
                      "the commands that the broker has kept")
 
-    def test_doctor_leaves_no_trace_on_one_connection(self):
+    def test_doctor_consumes_and_stores_nothing_with_one_connection(self):
         self.leaves_no_trace()
 
-    def test_doctor_leaves_no_trace_on_two_connections(self):
+    def test_doctor_consumes_and_stores_nothing_with_two_connections(self):
         self.leaves_no_trace(single_connection=0)
 
-    def test_doctor_keeps_the_session_of_consumers_not_in_the_file(self):
+    def test_doctor_keeps_commands_that_the_broker_queued_for_a_firmware(self):
         broker = self.broker()
         self.db = self.path("gw.db")
         self.ini = self.config(
@@ -303,15 +304,14 @@ class Doctor(EndToEnd):
         self.assertEqual(self.steps(), dict.fromkeys(ALL_STEPS[:-1], "ok"))
         self.assertFalse(os.path.exists(self.path("later.db")))
 
-    def test_doctor_tests_only_what_the_file_uses(self):
+    def test_doctor_runs_only_the_steps_that_the_configuration_needs(self):
         self.db = self.path("gw.db")
         self.ini = self.config(self.broker().port)
         self.assertEqual(self.steps(), {
             "connect": "ok", "login": "ok", "publish": "untested"})
         self.refused(USAGE, "--config", "doctor", self.db, "--end-to-end")
 
-    def test_a_refused_filter_or_a_hang_up_points_to_the_acl(self):
-        """The broker is a mock."""
+    def test_doctor_suggests_the_acl_after_a_refused_filter_or_a_hang_up(self):
         for step, setting in (("subscribe", "subrefuse=135"),
                               ("subscribe", "subcut=c"),
                               ("publish", "cuttopic=h")):
@@ -323,7 +323,7 @@ class Doctor(EndToEnd):
             self.assertEqual(self.steps(REFUSED)[step], "failed")
             self.assertIn("ACL", self.said)
 
-    def test_on_a_terminal_each_line_has_a_mark(self):
+    def test_doctor_starts_each_line_with_its_result_on_a_terminal(self):
         self.start_broker()
         self.configure()
         terminal = self.at_terminal("doctor", "-c", self.ini, "--no-color")
@@ -336,7 +336,7 @@ class Doctor(EndToEnd):
 
 
 class BesideRelay(EndToEnd):
-    def test_doctor_opens_no_connection_beside_a_relay(self):
+    def test_doctor_opens_no_connection_while_a_relay_is_running(self):
         self.start_broker()
         self.configure("--receipts")
         self.start_back_end()
@@ -394,7 +394,7 @@ class BesideRelay(EndToEnd):
         self.assertEqual(self.steps(REFUSED), {"tls": "failed"})
         self.assertIn("unknown CA", self.said)
 
-    def test_doctor_warns_of_a_file_that_the_relay_has_not_read(self):
+    def test_doctor_warns_if_the_configuration_changed_after_relay_start(self):
         self.db = self.path("gw.db")
         relay = self.relay(self.broker().port)
         self.wait_for_status(link="up")

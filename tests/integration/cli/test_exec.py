@@ -64,7 +64,7 @@ print("python did it", end="")
         self.assertEqual(json.loads(env["POSTBAG_HEADERS"])["note"], ODD)
         self.assertFalse(os.path.exists(self.path("pwned")))
 
-    def test_versions_arrive_in_the_environment(self):
+    def test_program_gets_the_key_and_its_versions_in_the_environment(self):
         self.start(section("a", self.script(
             "a", 'printf "$POSTBAG_KEY $POSTBAG_KEY_VERSION'
             ' ${POSTBAG_PREVIOUS_VERSION-unset}"')))
@@ -73,8 +73,9 @@ print("python did it", end="")
         self.assertEqual([r.payload for r in self.wait_for_replies(2)],
                          [b"k 4 unset", b"k 7 4"])
 
-    def test_nul_and_control_characters_arrive_or_are_refused(self):
-        """Mosquitto forwards none of these, so the broker is a mock."""
+    def test_command_with_a_nul_is_dead_but_other_control_bytes_pass(self):
+        """The broker is a mock, because mosquitto does not pass on topics or
+        properties with a NUL or a control character."""
         broker = rig.FakeBroker(self.folder)
         self.addCleanup(broker.clean_up)
         self.running = self.relay(broker.port, more=ENGINE + section(
@@ -103,15 +104,18 @@ print("python did it", end="")
 
 
 class Programs(ConsumerCase):
-    def test_how_a_program_ends_decides_the_outcome(self):
-        cases = {  # program: state, attempts, part of the log
+    def test_exit_status_of_a_program_decides_the_state_of_its_command(self):
+        # Each program maps to its command's final state, the number of
+        # attempts, and a text that the relay must log.
+        cases = {
             "sh -c 'exit 65'": ("dead", 1, "exited with 65"),
             "sh -c 'echo oh >&2; exit 1'": ("dead", 2, ": oh\n"),
             "sh -c '[ $POSTBAG_ATTEMPT = 2 ]'": ("done", 2, "exited with 1"),
             "sh -c 'kill -TERM $$'": ("dead", 2, "died of signal 15"),
             "/no/such/file": ("dead", 2, "cannot run /no/such/file: No such"),
             "yes": ("dead", 1, "printed more than exec_max_output"),
-            "true": ("done", 1, ""),  # it reads no input
+            # This program exits without reading its input.
+            "true": ("done", 1, ""),
             "sh -c 'seq 200000 >&2'": ("done", 1, ": 200000\n"),
         }
         self.start("max_payload = 1M\n",
@@ -128,7 +132,7 @@ class Programs(ConsumerCase):
         self.assertEqual([r.payload for r in self.wait_for_replies(3)],
                          3 * [b""])
 
-    def test_only_the_first_output_line_of_exit_65_is_the_reason(self):
+    def test_reply_after_exit_65_has_the_first_output_line_as_its_reason(self):
         self.start("reply_dead = 1\n", section("a", self.script("a", """
             echo private >&2
             printf 'no %s here\\r\\nmore' "$POSTBAG_NAME"; exit "$(cat)"
@@ -142,7 +146,7 @@ class Programs(ConsumerCase):
         self.assertNotIn("reason", failed.properties)
         self.assertNotRegex(rejected.properties, "private|more")
 
-    def test_the_log_explains_sigsys_and_keeps_an_unfinished_line(self):
+    def test_log_explains_sigsys_and_keeps_a_last_line_without_a_newline(self):
         self.start(section("a", self.script(
             "a", r"ulimit -c 0; printf 'one\n\nhalf' >&2; kill -SYS $$"),
             "max_attempts = 1"))
@@ -152,7 +156,7 @@ class Programs(ConsumerCase):
             re.findall("command 1: (.*)", self.running.log_text())[:2],
             ["one", "half"])
 
-    def test_output_above_max_payload_is_done_without_a_reply(self):
+    def test_command_is_done_without_a_reply_if_its_output_is_too_large(self):
         self.start(section("a", "head -c 70000 /dev/zero",
                            "exec_max_output = 1M"))
         self.send("a", "1")
@@ -195,7 +199,7 @@ class Programs(ConsumerCase):
                       "keyversion", "7")
             replies = self.wait_for_replies(i + 1)
         fds, env, signals = (reply.payload for reply in replies)
-        # Descriptor 3 is the directory that ls reads.
+        # The program `ls` itself opens descriptor 3, to read the directory.
         self.assertEqual(fds.split(), [b"0", b"1", b"2", b"3"])
         self.assertEqual([int(mask, 16) & 0x7fffffff
                           for mask in signals.split()[1::2]], [0, 0])
@@ -232,7 +236,9 @@ class Programs(ConsumerCase):
                          2 * [b"ok"])
         self.assertEqual(self.read("runs"), b"1\n2\n3\n")
         self.wait_for_log("done without a reply: option reply_topics")
-        self.send("a", "1")  # a repeat, with a topic that is allowed
+        # Repeat command 1, now with an allowed reply topic. It must get its
+        # reply without running again.
+        self.send("a", "1")
         self.assertEqual(self.wait_for_replies(3)[2].payload, b"ok")
         self.assertEqual(self.read("runs"), b"1\n2\n3\n")
 
@@ -243,7 +249,7 @@ class Lifecycle(ConsumerCase):
         self.send("a", "1")
         return int(wait_for(lambda: self.read("pid"), "the program starts"))
 
-    def test_reload_waits_for_the_program_and_applies_the_sections(self):
+    def test_reload_waits_for_the_program_and_then_applies_new_consumers(self):
         self.start_waiting()
         self.config(self.mosquitto.port, more=ENGINE + section("b", "echo b"))
         self.running.process.send_signal(signal.SIGHUP)
@@ -284,7 +290,7 @@ class Lifecycle(ConsumerCase):
         self.running.kill()
         wait_for(lambda: not is_running(pid), "the program ends")
 
-    def test_several_databases_have_a_session_and_arguments_each(self):
+    def test_each_database_gets_its_own_session_and_program_arguments(self):
         for name in ("x", "y 'z"):
             self.ok("init", self.path(f"app-{name}.db"))
         self.db = self.path("app-*.db")
@@ -311,7 +317,7 @@ class Lifecycle(ConsumerCase):
 
 
 class Config(ConsumerCase):
-    def test_mistakes_are_refused_with_their_line(self):
+    def test_configuration_mistakes_are_refused_with_their_line_number(self):
         good = section("a")
         for text, message in {
                 "[consumer]\n": ":8: expected [consumer NAME]",

@@ -55,12 +55,12 @@ client_id = gw-${{id}}
                       " as gw-b2 ", f"south/b2/{host}/${{plain}}"):
             broker.wait_err(words)
 
-    def test_without_the_section_nothing_is_replaced(self):
+    def test_nothing_is_replaced_without_a_variables_section(self):
         result = self.check(mqtt="client_id = ${nothing}")
         self.assertEqual(result.returncode, 0)
         self.assertIn("client_id contains ${, which stays", result.err)
 
-    def test_without_the_section_a_program_keeps_its_shell_variables(self):
+    def test_shell_variable_in_exec_gets_no_warning_about_a_variable(self):
         result = self.check(mqtt="client_id = gw\n[consumer a]\nfilter = a\n"
                                  "exec = /bin/sh -c 'echo ${A}'\n"
                                  "[consumer b]\nfilter = ${b}")
@@ -98,7 +98,7 @@ client_id = gw-${{id}}
         self.assert_refused("before line 6", env={"V": "x"},
                             mqtt="client_id = ${v}\n" + self.ONE)
 
-    def test_names_and_sizes_have_limits(self):
+    def test_invalid_variable_names_and_oversized_values_are_refused(self):
         many = "".join(f"v{i} = hostname\n" for i in range(100))
         for lines, value, use, words in (
                 ("a-b = hostname\n", "x", "", "letters, digits and _"),
@@ -114,7 +114,8 @@ client_id = gw-${{id}}
     def test_a_variable_can_take_the_machine_id(self):
         result = self.check("[variables]\nid = machine-id\n",
                             db=self.path("${id}.db"))
-        if result.returncode == USAGE:  # as in many containers
+        # This system has no machine id, like many containers.
+        if result.returncode == USAGE:
             self.assertIn("/etc/machine-id is missing", result.err)
             return
         own, = re.findall(r"/([0-9a-f]{32})\.db is missing", result.err)
@@ -122,7 +123,7 @@ client_id = gw-${{id}}
             pathlib.Path, ("/etc/machine-id", "/var/lib/dbus/machine-id"))
             if path.exists()])
 
-    def test_a_value_cannot_change_a_topic_or_a_command(self):
+    def test_variable_value_with_topic_or_shell_syntax_is_refused(self):
         forward = "[forward f]\nuri = tcp://127.0.0.1:2\n"
         for use, values in (
                 ("[consumer c]\nfilter = a/${v}", ("+", "#", "b/c")),
@@ -138,7 +139,7 @@ client_id = gw-${{id}}
                 self.ONE, {"V": "gw-7"}, mqtt="client_id = gw\n" + use
             ).returncode, 0)
 
-    def test_a_password_from_a_variable_is_not_in_the_file(self):
+    def test_readable_file_may_have_a_password_only_as_a_whole_variable(self):
         for password, code in (("${v}", 0), ("secret${v}", USAGE),
                                ("${v}secret", USAGE)):
             self.assertEqual(self.check(
@@ -265,7 +266,7 @@ class Values(Case):
                         for i in range(60))):
             self.assert_refused("bytes in all", mqtt=text)
 
-    def test_a_pattern_is_checked_without_a_database(self):
+    def test_database_wildcard_is_checked_even_if_no_database_matches(self):
         parts = {"db": self.path("app-*.db"), "mqtt": "client_id = gw-%n\n"
                  "password_file = /no/%n\n[consumer c]\nfilter = c\n"
                  "exec = /no/%n"}

@@ -33,7 +33,7 @@ class Case(ForwardCase):
 
 
 class Content(Case):
-    def test_payload_properties_and_own_ids_survive(self):
+    def test_forwarding_keeps_payload_properties_and_the_publishers_id(self):
         self.forward(forward="prefix = gw/7/\nttl_ms = 1h\npriority = 2\n"
                      "topic_as_key = yes")
         sensor = self.client(self.local, "sensor", None)
@@ -73,7 +73,7 @@ class Content(Case):
                                   " WHERE topic = 'gw/7/e'"),
                          [(UUID.replace("-", ""), 2)])
 
-    def test_the_shorter_lifetime_wins(self):
+    def test_shorter_of_ttl_ms_and_the_message_expiry_is_used(self):
         relay = self.forward(filter="a", forward="ttl_ms = 100s\n[forward b]\n"
                              f"uri = {self.local.uri()}\nfilter = b")
         for topic in "ab":
@@ -86,7 +86,7 @@ class Content(Case):
         self.assertIn(a.properties[EXPIRY], range(1, 101))
         self.assertIn(b.properties[EXPIRY], range(101, 1001))
 
-    def test_lookalikes_of_events_and_of_own_messages_are_forwarded(self):
+    def test_messages_that_only_resemble_events_or_echoes_are_forwarded(self):
         self.forward(forward="prefix = up/")
         sensor = self.client(self.local, "sensor", None)
         sensor.send("t", 'no JSON: "specversion"')
@@ -107,7 +107,7 @@ class Content(Case):
         self.assertEqual([one.user for one in self.cloud.messages],
                          [[("id", "A-1")], []])
 
-    def test_mqtt_3_1_1_on_both_sides_and_qos_0(self):
+    def test_forwarding_works_with_mqtt_311_on_both_sides_and_with_qos_0(self):
         self.publish("old", "retained", "-r")
         self.forward(mqtt="mqtt_version = 4", forward="mqtt_version = 4",
                      postbag="single_process = 1\nsector_padding = 1")
@@ -132,7 +132,7 @@ class Content(Case):
 
 
 class Session(Case):
-    def test_the_broker_keeps_messages_and_repeats_no_retained_ones(self):
+    def test_restart_loses_no_message_and_repeats_no_retained_message(self):
         self.publish("state", "retained", "-r")
         relay = self.forward()
         self.cloud.until("retained")
@@ -152,7 +152,7 @@ class Session(Case):
         self.cloud.until("after the restart")
 
     @LONG
-    def test_a_lost_puback_is_counted_and_an_own_id_repeats(self):
+    def test_redelivered_message_is_counted_and_keeps_its_publishers_id(self):
         proxy = LosesPubacks(self.local.port)
         self.addCleanup(proxy.close)
         relay = self.forward(local=proxy.uri())
@@ -179,7 +179,7 @@ class Session(Case):
         self.assertEqual(self.cloud.messages[0].topic, "new/b/1")
 
     @LONG
-    def test_a_standby_leaves_the_session_to_the_owner(self):
+    def test_standby_relay_connects_locally_only_after_it_takes_over(self):
         owner = self.forward()
         standby = self.start_relay("standby.log")
         self.wait_log(standby, "relaying")
@@ -191,7 +191,7 @@ class Session(Case):
         self.assertEqual(self.cloud.until("last"), ["first", "last"])
 
     @LONG
-    def test_login_and_tls(self):
+    def test_relay_logs_in_to_the_local_broker_with_a_password_over_tls(self):
         users = self.write("users", "")
         subprocess.run(["mosquitto_passwd", "-b", users, "me", "secret"],
                        check=True)
@@ -216,7 +216,7 @@ class Session(Case):
 class Full(Case):
     PAYLOADS = [str(i) for i in range(12)]
 
-    def test_reject_pushes_back_without_reconnecting(self):
+    def test_full_outbox_leaves_messages_at_the_broker_without_reconnect(self):
         self.ok("pause", self.db)
         relay = self.forward(postbag="max_rows = 8")
         self.publish("t", self.PAYLOADS)
@@ -228,7 +228,7 @@ class Full(Case):
                          self.PAYLOADS)
         self.wait_counters(forwards_blocked=0, forward_lost=0)
 
-    def test_reject_counts_qos_0_as_lost(self):
+    def test_qos_0_messages_are_counted_as_lost_if_the_outbox_is_full(self):
         self.forward(postbag="max_rows = 8", upstream=rig.nowhere())
         self.publish("t", self.PAYLOADS, "-q", "0")
         self.wait_counters(forwarded=7, forward_lost=5, forwards_blocked=0)
@@ -241,7 +241,7 @@ class Full(Case):
         self.assertEqual(self.status()["dropped"], 5)
 
     @LONG
-    def test_no_puback_before_the_commit(self):
+    def test_local_broker_gets_no_puback_before_the_message_is_committed(self):
         relay = self.forward()
         other = sqlite3.connect(self.db, isolation_level=None, timeout=20)
         self.addCleanup(other.close)
@@ -261,7 +261,7 @@ class Loops(Case):
             "bridge_protocol_version mqttv50", "notifications false")
         self.local.wait_err("Received SUBACK")
 
-    def test_our_messages_are_recognized(self):
+    def test_own_messages_that_return_through_a_bridge_are_not_forwarded(self):
         self.bridge_back()
         self.forward()
         self.put("reply", "of the application")

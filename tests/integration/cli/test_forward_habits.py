@@ -12,7 +12,8 @@ RULES = ('heat both 1 "" gw/', 'mode in 1 "" gw/')
 
 
 class Habits(Link):
-    # A function that maps the Subscription Identifier. A result of 0 omits it.
+    # `rename` is a function that changes the Subscription Identifier of each
+    # PUBLISH from the broker. If it returns 0, the identifier is removed.
     rename = None
     ignores_no_local = replays_nothing = False
 
@@ -78,15 +79,15 @@ class Replays(Case):
         self.cloud.send("gw/heat", "18", retain=1)
         self.assert_crossed(back=[("mode", "auto", 1), ("heat", "18", 1)])
 
-    def test_a_replay_without_an_identifier_as_from_rabbitmq(self):
+    def test_old_retained_value_without_a_subscription_id_is_not_resent(self):
         self.assert_setting_survives(lambda n: 0 if n % 2 else n)
 
-    def test_a_replay_with_the_later_identifier_as_from_emqx(self):
+    def test_old_retained_value_with_a_new_subscription_id_is_harmless(self):
         self.assert_setting_survives(lambda n: n + n % 2,
                                      repeated=[("mode", "auto", 1)])
         self.assert_check(0)
 
-    def test_a_new_message_with_the_replays_identifier_is_forwarded(self):
+    def test_live_message_is_forwarded_even_with_an_old_subscription_id(self):
         self.begin()
         far = self.habits(self.upstream, rename=lambda n: n - 1 + n % 2)
         self.cloud.send("gw/mode", "auto", retain=1)
@@ -95,13 +96,14 @@ class Replays(Case):
         self.assert_crossed(back=[("mode", "auto", 1)] * 2)
 
     @LONG
-    def test_a_replay_is_recognized_without_any_identifiers(self):
+    def test_old_retained_value_is_recognized_without_subscription_ids(self):
         self.assert_setting_survives(lambda n: 0)
 
 
 class NoReplay(Case):
-    """The broker replays no retained values after a SUBSCRIBE. Either it has
-    none, or it acts as RabbitMQ does for a wildcard filter."""
+    """Tests with a broker that sends no retained messages after a SUBSCRIBE.
+    Either it has none, or it omits them, as RabbitMQ does for a wildcard
+    filter."""
     MARKS = ("mark/out out 1", "mark/in in 1")
 
     def assert_answer_crosses(self, values, **parts):
@@ -115,18 +117,20 @@ class NoReplay(Case):
         self.cloud.send("gw/heat", "answer", retain=1)
         self.assert_crossed(back=[("heat", "answer", 1)])
 
-    def test_an_answer_to_our_backlog_is_forwarded(self):
+    def test_remote_value_published_after_our_backlog_is_forwarded(self):
         self.assert_answer_crosses("123")
 
-    def test_an_answer_to_one_raw_value_is_forwarded(self):
+    def test_remote_value_published_after_one_raw_message_is_forwarded(self):
         self.assert_answer_crosses("1", postbag="envelope = raw")
 
-    def test_an_answer_to_a_raw_backlog_is_forwarded(self):
+    def test_remote_value_published_after_a_raw_backlog_is_forwarded(self):
         self.assert_answer_crosses("123", postbag="envelope = raw")
 
     def confirm(self, waiting, later=()):
-        """Remote values wait for the first local session. Then a local device
-        repeats the value 18. Returns the payloads that go upstream."""
+        """Publishes the retained values in `waiting` upstream, before the
+        relay first reaches the local broker, and those in `later` afterwards.
+        Then a local device publishes the value 18, which it has received.
+        Returns the payloads that the relay forwards upstream."""
         self.begin()
         near = self.link(self.local)
         near.down()
@@ -145,16 +149,16 @@ class NoReplay(Case):
         self.settle()
         return [one[1] for one in self.cloud.take_news()]
 
-    def test_a_local_confirmation_of_a_delayed_value_is_forwarded(self):
+    def test_local_repeat_of_a_delayed_remote_value_is_sent_upstream(self):
         self.assertEqual(self.confirm(["17", "18"]), ["18"])
 
-    def test_a_local_confirmation_after_a_newer_value_is_forwarded(self):
+    def test_local_repeat_of_an_outdated_remote_value_is_sent_upstream(self):
         self.assertEqual(self.confirm(["18"], later=["19"]), ["18"])
 
     def begin_with_values(self):
         self.begin()
         far = self.habits(self.upstream, replays_nothing=True)
-        # No rule has QoS 0, so this key must change nothing.
+        # No topic rule has QoS 0, so drop_qos0 must have no effect.
         self.bridge(*RULES, local=self.waking(self.local), upstream=far.uri(),
                     forward="drop_qos0 = yes")
         self.send_values()
@@ -165,7 +169,7 @@ class NoReplay(Case):
         self.cloud.send("gw/mode", "auto", retain=1)
         self.assert_crossed(back=[("heat", "18", 1), ("mode", "auto", 1)])
 
-    def test_earlier_values_cross_just_after_a_reconnect(self):
+    def test_values_published_again_just_after_a_reconnect_are_forwarded(self):
         far = self.begin_with_values()
         self.store_offline(far, ["99"], 1)
         self.mend(far)
@@ -174,7 +178,7 @@ class NoReplay(Case):
         self.assert_check(0)
 
     @LONG
-    def test_dropping_a_possible_replay_is_recorded_as_a_loss(self):
+    def test_dropping_a_retained_value_that_may_be_new_causes_a_warning(self):
         far = self.begin_with_values()
         self.ok("pause", self.db)
         self.wait_log(self.relays[0], "paused")
@@ -189,7 +193,7 @@ class NoReplay(Case):
         self.bridge(*RULES, upstream=far.uri())
         self.assert_check(1, "may have been new")
 
-    def test_drop_qos0_keeps_a_value_that_would_not_come_again(self):
+    def test_drop_qos0_keeps_a_retained_value_during_a_local_outage(self):
         self.begin()
         near = self.link(self.local)
         far = self.habits(self.upstream, replays_nothing=True)
@@ -205,7 +209,7 @@ class NoReplay(Case):
 
 
 class Echoes(Case):
-    def test_a_remote_broker_that_ignores_no_local(self):
+    def test_nothing_echoes_if_the_remote_broker_ignores_no_local(self):
         self.begin()
         far = self.habits(self.upstream, ignores_no_local=True)
         self.bridge(*RULES, '"" out 1 ping test', '"" in 1 pong test',
@@ -221,7 +225,7 @@ class Echoes(Case):
             [*(("gw/heat", value, 0) for value in "112"), ("test", "?", 0)],
             [("pong", "?", 0), ("heat", "2", 0), ("mode", "reply", 0)])
 
-    def test_a_local_broker_that_ignores_no_local(self):
+    def test_nothing_echoes_if_the_local_broker_ignores_no_local(self):
         self.begin()
         near = self.habits(self.local, ignores_no_local=True)
         self.bridge(*RULES, local=near.uri(), forward="mark_incoming = yes")
@@ -230,7 +234,7 @@ class Echoes(Case):
         self.site.send("heat", "1")
         self.assert_crossed(out=[("gw/heat", "1", 0)])
 
-    def test_a_confirmation_that_copies_the_command_is_no_echo(self):
+    def test_local_copy_of_an_incoming_message_is_still_sent_upstream(self):
         self.begin()
         self.bridge(*RULES)
         for value in "12":
@@ -241,7 +245,7 @@ class Echoes(Case):
 
 
 class Sessions(Case):
-    def test_values_are_restored_without_a_way_in(self):
+    def test_restarted_upstream_gets_retained_values_without_an_in_rule(self):
         self.begin()
         self.site.send("heat", "18", retain=1)
         relay = self.forward(filter="heat", local=self.waking(self.local))
@@ -253,7 +257,7 @@ class Sessions(Case):
         self.assertNotIn("may be lost", relay.log_text())
 
     @LONG
-    def test_a_shorter_keep_alive_hides_no_lost_session(self):
+    def test_lost_session_is_noticed_if_the_broker_lowers_the_keep_alive(self):
         self.begin(upstream=["max_keepalive 120"])
         self.site.send("heat", "18", retain=1)
         relay = self.bridge(*RULES, mqtt="keepalive_s = 300")
@@ -281,7 +285,7 @@ class Records(Case):
                  f"{count} records")
 
     @LONG
-    def test_records_are_deleted_with_their_value_rule_or_section(self):
+    def test_records_of_retained_values_are_deleted_once_they_are_unused(self):
         self.begin()
         for topic in ("set/kept", "set/cleared", "up/missed", "rule", "b"):
             self.site.send(topic, topic, retain=1)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Messages cross through outages, restarts of the brokers and SIGKILLs of the
-relay: 100 with POSTBAG_FULL=1 or POSTBAG_PROVE=1, else 5."""
+"""No forwarded message is lost in outages, broker restarts and SIGKILLs of the
+relay. Each test kills the relay 5 times, or 100 times with POSTBAG_FULL=1 or
+POSTBAG_PROVE=1."""
 import bisect
 import random
 import re
@@ -19,8 +20,10 @@ BATCH = 40
 class Kills(ForwardCase):
     def setUp(self):
         super().setUp()
-        self.last_seqs = []  # the last seq after each run of the relay
-        self.logged = set()  # the runs that logged a duplicate
+        # The highest seq in the outbox at the end of each run of the relay.
+        self.last_seqs = []
+        # The indexes of the relay runs that logged a duplicate.
+        self.logged = set()
 
     def note_life(self, relay):
         if "caused a duplicate" in relay.log_text():
@@ -44,7 +47,8 @@ class Kills(ForwardCase):
             capture_output=True, text=True, check=True, timeout=120).stdout
 
     def live_and_die(self, published, chance):
-        """Publishes a batch, and kills the relay at a random point in it."""
+        """Publishes BATCH messages and starts a relay. Kills the relay once it
+        has stored a random number of messages."""
         before = self.stored()
         self.publish("t", range(published, published + BATCH))
         relay = self.start_relay(postbag="\n".join(rig.OFTEN_KILLED))
@@ -54,7 +58,8 @@ class Kills(ForwardCase):
         self.note_life(relay)
 
     def drain(self):
-        """Returns how many messages the upstream broker has taken."""
+        """Runs a last relay until it has delivered everything. Returns how
+        many messages the upstream broker has received from all relays."""
         relay = self.forward(postbag="\n".join(rig.LAST_LIFE))
         self.publish("t", "end")
         rig.wait_for(lambda: self.sql(
@@ -65,7 +70,7 @@ class Kills(ForwardCase):
         self.note_life(relay)
         return self.upstream.err().count("Received PUBLISH from gw ")
 
-    def test_nothing_is_lost(self):
+    def test_no_outgoing_message_is_lost_when_the_relay_is_killed(self):
         self.start_brokers("persistence true",
                            f"persistence_location {self.folder}/")
         self.subscribe("-E")
@@ -84,8 +89,8 @@ class Kills(ForwardCase):
         self.assertEqual(payloads, {*map(str, range(KILLS * BATCH)), "end"})
         ids = len(set(arrivals))
         self.assertEqual(ids, self.stored())
-        # Each run of the relay logs only its first duplicate, and may be
-        # killed before that.
+        # `lives` are the relay runs that stored a duplicate. A run logs its
+        # first duplicate, but a few runs may be killed before they do.
         lives = self.lives_with_duplicates(text)
         self.assertLessEqual(self.logged, lives)
         self.assertLessEqual(len(lives - self.logged), 2 + KILLS // 10)
@@ -112,7 +117,8 @@ class BothWays(TwoWayCase):
             capture_output=True, text=True, check=True, timeout=120).stdout
 
     def seen(self, broker, way):
-        """Returns the numbers that the broker received, in order."""
+        """Returns the numbers in the payloads that `broker` received for the
+        direction `way` ("in" or "out"), in the order of arrival."""
         count = len(re.findall(r"Received PUBLISH .*'(gw/)?t/", broker.err()))
         if broker not in self.lines:
             self.lines[broker] = self.subscribe(broker, "-C", str(count))
@@ -124,8 +130,9 @@ class BothWays(TwoWayCase):
                 self.sql("SELECT ifnull(max(arrival), 0) FROM inbox")[0][0])
 
     def live_and_die(self, life, chance):
-        """Publishes in both directions, and kills the relay at a random point
-        in one of them."""
+        """Publishes messages at both brokers and starts a relay. Kills the
+        relay once it has stored a random number of messages for one randomly
+        chosen direction."""
         way = chance.randrange(2)
         target = self.progress()[way] + chance.randint(1, 2 * BATCH)
         numbers = range(2 * life * BATCH, 2 * (life + 1) * BATCH)
@@ -141,7 +148,7 @@ class BothWays(TwoWayCase):
                      interval=.001)
         relay.kill()
 
-    def test_nothing_is_lost_and_the_way_in_keeps_its_order(self):
+    def test_kills_lose_no_message_and_incoming_messages_stay_in_order(self):
         self.begin(self.persistence("local"), self.persistence("upstream"))
         self.lines = {}
         for broker in (self.local, self.upstream):

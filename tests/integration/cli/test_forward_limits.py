@@ -18,11 +18,18 @@ def on(topic, payloads):
 
 
 class Stingy(Link):
-    """Changes the broker's answers, since mosquitto grants everything."""
-    grant = None    # the code of each SUBACK
-    connack = None  # the properties of each CONNACK
-    forgets = False  # makes the broker drop the session at the next CONNECT
-    answers_after = 0  # refusals wait until so many messages have come
+    """A proxy that makes the broker seem to refuse or limit things, because
+    mosquitto itself grants everything."""
+    # If set, this replaces the reason codes of each SUBACK.
+    grant = None
+    # If set, this replaces the properties of each CONNACK.
+    connack = None
+    # If true, the next CONNECT gets Clean Start, so the broker drops the
+    # session.
+    forgets = False
+    # The proxy holds back the relay's messages until it has received this
+    # many.
+    answers_after = 0
 
     def __init__(self, broker):
         self.published = []
@@ -65,7 +72,7 @@ class Case(TwoWayCase):
 
 
 class Grants(Case):
-    def test_a_refused_local_filter_does_not_stop_the_way_in(self):
+    def test_refused_local_filter_does_not_stop_incoming_messages(self):
         self.begin()
         near = self.stingy(self.local)
         near.grant = NOT_AUTHORIZED
@@ -80,7 +87,7 @@ class Grants(Case):
         self.wait_counters(forwards_blocked=0)
 
     @LONG
-    def test_qos_0_and_a_short_session_are_logged_once(self):
+    def test_qos_0_grant_and_short_session_expiry_are_each_logged_once(self):
         self.begin()
         near, far = self.stingy(self.local), self.stingy(self.upstream)
         for link in (near, far):
@@ -118,7 +125,7 @@ class Grants(Case):
 
 
 class WayIn(Case):
-    def test_a_message_unfit_for_the_local_broker_is_dead_at_once(self):
+    def test_message_that_the_local_broker_cannot_take_is_dead_at_once(self):
         self.begin(local=["max_packet_size 1000", "retain_available false"])
         relay = self.bridge("cmd in")
         self.cloud.burst("cmd", ["before", "x" * 2000])
@@ -132,7 +139,9 @@ class WayIn(Case):
         self.assertEqual(self.local.err().count(" as postbag-"), 1)
 
     def assert_attempts(self, expected, **broker):
-        """The local broker refuses a to d, and accepts e."""
+        """Forwards the messages "a" to "e" to a local broker that accepts only
+        "e". Asserts that "a" to "d" become dead after the `expected` numbers
+        of attempts."""
         self.begin()
         near = self.stingy(self.local)
         vars(near).update(broker)
@@ -149,12 +158,14 @@ class WayIn(Case):
                          expected)
 
     def test_a_temporary_refusal_is_retried_up_to_max_attempts(self):
-        """All five are in flight together, so e is accepted at once, and the
-        next refusal of d is final."""
+        """All five messages are in flight together, so "e" is accepted at
+        once. That shows that the topic is allowed, so "d" is dead at its next
+        "not authorized", after only two attempts."""
         self.assert_attempts([3, 3, 3, 2], answers_after=5)
 
     def test_a_probe_uses_an_attempt_if_max_attempts_is_set(self):
-        """With a Receive Maximum of 1, e waits until d has been probed."""
+        """With a Receive Maximum of 1, "e" waits behind "d". So "d" is retried
+        as a probe of its topic, until it has used all three attempts."""
         self.assert_attempts([3, 3, 3, 3], connack=b"\x21\0\1")
 
     def refuse_the_first(self):
@@ -171,7 +182,7 @@ class WayIn(Case):
         wait_for(lambda: len(near.published) > tries + 1, "more retries")
         return near
 
-    def test_later_messages_wait_for_a_retry(self):
+    def test_later_messages_wait_while_a_refused_message_is_retried(self):
         self.refuse_the_first().refusals = {}
         self.assert_crossed(back=on("cmd", ["first", *NUMBERS]))
 
@@ -199,7 +210,7 @@ class WayIn(Case):
             self.assertEqual([one for one in self.site.take_news()
                               if one[0] != "link"], on("cmd", numbers))
 
-    def test_an_inbox_with_room_for_one_of_two_sections_takes_neither(self):
+    def test_message_for_two_sections_is_stored_for_both_or_for_neither(self):
         self.begin()
         near = self.link(self.local)
         relay = self.bridge(
@@ -238,7 +249,7 @@ class Sessions(Case):
         self.cross(self.cloud, "cmd", self.site)
 
     @LONG
-    def test_outages_with_a_full_inbox_do_not_delay_its_messages(self):
+    def test_reconnects_with_a_full_inbox_do_not_delay_stored_messages(self):
         self.begin()
         near, far = self.link(self.local), self.link(self.upstream)
         relay = self.bridge("cmd in", local=near.uri(), upstream=far.uri(),
@@ -288,8 +299,9 @@ class Sessions(Case):
 
 class Storage(Case):
     def spoil(self, *events, how="ROLLBACK"):
-        """Makes these statements fail. By default, SQLite rolls back the whole
-        transaction, as after an I/O error."""
+        """Adds a trigger for each of `events` that makes the statement fail.
+        By default, SQLite then rolls back the whole transaction, as after an
+        I/O error."""
         self.sql(*(f"CREATE TRIGGER spoil{i} BEFORE {event} BEGIN"
                    f" SELECT RAISE({how}, 'spoiled'); END"
                    for i, event in enumerate(events)))
@@ -311,7 +323,7 @@ class Storage(Case):
         self.assert_crossed(on("t", NUMBERS), on("t", NUMBERS))
         self.wait_counters(forward_lost=0, forwards_blocked=0)
 
-    def test_a_retained_value_is_stored_with_its_record_or_not_at_all(self):
+    def test_retained_message_and_its_meta_row_are_stored_atomically(self):
         self.begin()
         relay = self.bridge("up out", "down in")
         self.spoil("INSERT ON outbox_meta"
@@ -346,7 +358,7 @@ class Storage(Case):
         self.assert_crossed()
 
     @LONG
-    def test_too_many_records_of_retained_values_cost_only_a_resend(self):
+    def test_excess_records_of_retained_values_are_cleared_with_a_resend(self):
         records = "FROM outbox_meta WHERE key GLOB 'forward-retained/*'"
         self.begin()
         self.site.send("t", "1", retain=1)
@@ -361,7 +373,7 @@ class Storage(Case):
         self.assertEqual(self.sql("SELECT count(*) " + records), [(1,)])
 
     @LONG
-    def test_the_way_in_waits_for_the_write_lock(self):
+    def test_incoming_messages_get_no_puback_while_the_db_is_locked(self):
         self.begin()
         relay = self.bridge("cmd in")
         other = sqlite3.connect(self.db, isolation_level=None, timeout=20)

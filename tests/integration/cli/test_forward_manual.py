@@ -47,8 +47,8 @@ class Manual(TwoWayCase):
             re.sub("ssl://.*", self.far.uri("ssl"), ini), ca_file=cert,
             password_file=self.write("password", "secret\n", 0o600))
 
-    def test_the_guide_from_start_to_end(self):
-        """The relay runs without systemd."""
+    def test_commands_of_the_bridge_guide_forward_a_message(self):
+        """Unlike in the guide, the test starts the relay without systemd."""
         ini = self.start_cloud().replace("tcp://127.0.0.1:1883",
                                          self.local.uri())
         self.db = self.path("forward.db")
@@ -68,7 +68,7 @@ class Manual(TwoWayCase):
         self.assertEqual(self.cloud.take_news(),
                          [("gw/gw7/sensors/test", "hello", 0)])
 
-    def test_the_two_way_example(self):
+    def test_two_way_example_forwards_each_topic_in_its_direction(self):
         relay = self.start_example(self.start_cloud())
         self.wait_log(relay, "subscribed to", 2)
         self.site.until("1")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A reload touches only what changed, and forwarding goes on meanwhile."""
+"""A reload of the configuration restarts only the parts that changed.
+Forwarding continues during the reload."""
 import os
 import signal
 import unittest
@@ -26,15 +27,15 @@ class Reload(TwoWayCase):
         self.begin()
 
     def connects(self):
-        """Returns the number of connects of the section `local`, and that of
-        the uplink."""
+        """Returns how often the relay has connected, as a pair: to the local
+        broker for [forward local], and to the upstream broker."""
         return (self.local.err().count("-local (p5"),
                 self.upstream.err().count(" as gw "))
 
     def other(self, topic):
         return f"[forward b]\nuri = {self.local.uri()}\ntopic = {topic}"
 
-    def test_a_removed_overlapping_rule_doubles_nothing_that_is_queued(self):
+    def test_removing_an_overlapping_rule_duplicates_no_queued_message(self):
         self.stop(
             self.bridge("up/# out", "up/a out", "down/# in", "down/a in"))
         for payload in ("1", "1", "2"):
@@ -45,7 +46,7 @@ class Reload(TwoWayCase):
             *([(topic, payload, 0) for payload in "112"]
               for topic in ("up/a", "down/a")))
 
-    def test_a_rule_that_moves_to_another_session_is_reported(self):
+    def test_moving_a_rule_to_another_section_counts_as_a_lost_session(self):
         far = self.waking(self.upstream)
         relay = self.bridge("a out", "b out", upstream=far)
         self.reload(relay, "a out", "b out", upstream=far,
@@ -73,7 +74,7 @@ class Reload(TwoWayCase):
         self.assertEqual(self.connects(), (1, 1))
 
     @LONG
-    def test_a_new_way_in_reconnects_only_the_uplink(self):
+    def test_new_in_rule_reconnects_only_to_the_upstream_broker(self):
         relay = self.bridge("t both")
         self.reload(relay, "t both", forward=self.other("cmd in"))
         self.upstream.wait_err("gw 1 cmd", 2)
@@ -100,7 +101,7 @@ class Reload(TwoWayCase):
         self.assertNotRegex(self.upstream.err().split(" as gw ")[-1],
                             "Sending PUBLISH to gw ")
 
-    def test_a_way_in_that_is_added_during_a_connect_gets_its_session(self):
+    def test_in_rule_added_during_a_connect_gets_a_persistent_session(self):
         far = SlowLink(self.upstream)
         self.addCleanup(far.close)
         parts = {"local": self.waking(self.local), "upstream": far.uri()}
@@ -116,7 +117,7 @@ class Reload(TwoWayCase):
         self.site.until("queued")
         self.assertNotIn("reports no session", relay.log_text())
 
-    def test_an_alarm_passes_while_the_engine_waits_for_a_program(self):
+    def test_alarm_is_forwarded_while_a_reload_waits_for_a_program(self):
         begun, fifo = self.path("begun"), self.path("fifo")
         os.mkfifo(fifo)
         script = self.write("job", f"#!/bin/sh\ntouch {begun}\ncat {fifo}\n",
@@ -130,7 +131,9 @@ class Reload(TwoWayCase):
                     forward=f"{job}\n{self.other('late')}")
         self.wait_log(relay, "subscribed to late")
         self.wait_log(relay, "alarm, mark/out")
-        self.site.pump(.5)  # no event shows that the engine has begun to stop
+        # Wait a fixed time, because nothing observable shows that the engine
+        # has begun to stop.
+        self.site.pump(.5)
         self.cross(self.site, "alarm", self.cloud)
         self.cross(self.cloud, "t", self.site)
         self.assertEqual(relay.log_text().count("relaying"), 1)
@@ -158,7 +161,7 @@ class Reload(TwoWayCase):
                 numbers)
         self.assertEqual(self.connects()[0], 1)
 
-    def test_messages_of_a_removed_section_wait_for_its_return(self):
+    def test_messages_of_a_removed_section_are_sent_if_it_is_added_again(self):
         near = self.link(self.local)
         near.down()
         other = f"[forward b]\nuri = {near.uri()}\ntopic = cmd in"
@@ -175,7 +178,7 @@ class Reload(TwoWayCase):
         self.reload(relay, upstream=far, forward=other)
         self.site.until("kept")
 
-    def test_a_blocked_link_is_still_counted_by_the_next_engine(self):
+    def test_blocked_local_link_stays_reported_after_an_engine_restart(self):
         near = self.link(self.local)
         near.down()
         relay = self.launch(local=near.uri())
@@ -189,7 +192,7 @@ class Reload(TwoWayCase):
         self.wait_counters(forwards_blocked=0)
 
     @LONG
-    def test_other_storage_options_reopen_the_database(self):
+    def test_forwarding_resumes_after_a_reload_changes_storage_options(self):
         relay = self.bridge()
         for count, postbag in enumerate(
                 ("sector_padding = 1", "single_process = 1", ""), 2):
@@ -199,7 +202,7 @@ class Reload(TwoWayCase):
             self.assert_crossed()
         self.assertNotIn("old configuration", relay.log_text())
 
-    def test_a_database_that_is_gone_is_no_longer_served(self):
+    def test_reload_stops_the_relay_of_a_deleted_database_only(self):
         for name in "ab":
             self.ok("init", self.path(f"app-{name}.db"))
         self.db, own = self.path("app-*.db"), self.db
@@ -230,7 +233,7 @@ class Reload(TwoWayCase):
         self.cloud.until("of a")
         self.assertEqual(relay.log_text().count("b: relaying"), 1)
 
-    def test_a_bad_file_changes_nothing(self):
+    def test_reload_of_an_invalid_configuration_changes_nothing(self):
         relay = self.bridge("t both")
         for count, (topic, parts) in enumerate((
                 ("a/#/b", {}), ("u both", {"mqtt": "mqtt_version = 4"}),
@@ -243,7 +246,7 @@ class Reload(TwoWayCase):
         self.assert_crossed(out=[("t", "x", 0)])
         self.assertEqual(self.connects(), (1, 1))
 
-    def test_a_new_database_leaves_the_others_alone(self):
+    def test_adding_a_database_does_not_reconnect_the_other_databases(self):
         far = self.waking(self.upstream)
 
         def configure(topic):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Retained values converge after an outage. Unchanged ones are not resent."""
+"""After an outage, both brokers end up with the same retained values. The
+relay does not resend values that have not changed."""
 import signal
 import unittest
 
@@ -40,14 +41,15 @@ class Retained(TwoWayCase):
         broker.wait_err(mark, before + 2)
 
     def miss(self, broker, topic, payload):
-        """Publishes a retained value that the absent relay misses, because its
-        session keeps no message with QoS 0."""
+        """Publishes a retained value while the relay is disconnected. It uses
+        QoS 0, so the broker does not queue the message for the relay's
+        session."""
         self.publish(topic, payload, "-r", "-q", "0", broker=broker)
         peer = self.site if broker is self.local else self.cloud
         peer.until(payload)
         peer.take_news()
 
-    def test_only_values_changed_while_the_relay_was_away_cross(self):
+    def test_restarted_relay_forwards_only_the_values_that_have_changed(self):
         self.begin_with_values()
         self.stop(self.relay)
         self.miss(self.local, "up/a", "2")
@@ -60,7 +62,7 @@ class Retained(TwoWayCase):
         self.restart_relay()
         self.assert_crossed()
 
-    def test_a_remote_broker_with_an_older_state_gets_newer_values(self):
+    def test_remote_broker_restored_from_an_old_save_gets_newer_values(self):
         self.begin_with_values(upstream=self.persistence("upstream"))
         self.upstream.popen.send_signal(signal.SIGUSR1)
         self.upstream.wait_err("Saving in-memory database")
@@ -76,7 +78,7 @@ class Retained(TwoWayCase):
             "the newer values")
         self.assertEqual(self.retained(self.local)["set/l"], "3")
 
-    def test_a_local_broker_with_an_older_marked_value_is_updated(self):
+    def test_mark_incoming_lets_a_rolled_back_local_broker_be_updated(self):
         self.begin_with_values(local=self.persistence("local"))
         self.restart_with(*RULES, forward="mark_incoming = yes")
         self.cloud.send("gw/set/r", "old", retain=1)
@@ -99,12 +101,12 @@ class Retained(TwoWayCase):
         self.assertNotIn("gone back", self.relay.log_text())
         self.assertNotIn("up/a", [one[0] for one in self.cloud.take_news()])
 
-    def test_a_new_exclude_is_not_mistaken_for_an_older_state(self):
+    def test_new_exclude_is_not_mistaken_for_a_broker_rollback(self):
         self.begin_with_values()
         self.restart_with(*RULES, forward="exclude = set/l")
 
     @LONG
-    def test_a_new_local_prefix_is_not_mistaken_for_an_older_state(self):
+    def test_new_local_prefix_is_not_mistaken_for_a_broker_rollback(self):
         self.begin_with_values()
         self.restart_with(*RULES[:2], "set/# both 1 new/ gw/")
         wanted = {"new/set/l", "new/set/r"}
@@ -112,14 +114,14 @@ class Retained(TwoWayCase):
                  "the values under the new prefix")
 
     @LONG
-    def test_a_value_sent_without_an_in_rule_is_not_an_older_state(self):
+    def test_value_sent_under_an_out_rule_is_not_mistaken_for_a_rollback(self):
         self.begin_with_values()
         self.restart_with(*RULES[:2], 'set/# out 1 "" gw/')
         self.site.send("set/l", "2", retain=1)
         self.cloud.until("2")
         self.restart_with(*RULES)
 
-    def test_a_change_on_both_sides_moves_only_that_value(self):
+    def test_conflict_on_one_topic_causes_no_resend_of_other_topics(self):
         self.begin_with_values()
         self.ok("pause", self.db)
         self.wait_log(self.relay, "paused")
@@ -140,7 +142,7 @@ class Retained(TwoWayCase):
             lambda: self.retained(self.upstream).get("gw/set/l") == "ours",
             "the value that had come back")
 
-    def test_a_conflict_converges_if_the_incoming_value_came_last(self):
+    def test_in_a_conflict_the_incoming_value_wins_if_it_arrived_last(self):
         self.begin_with_values()
         self.parts["forward"] = "mark_incoming = yes"
         self.restart_with(*RULES)
@@ -151,11 +153,13 @@ class Retained(TwoWayCase):
         self.assert_crossed([("gw/set/l", "ours", 1)],
                             [("set/l", "theirs", 1)])
         self.stop(self.relay)
-        self.site.send("set/l", "theirs", mark, retain=1)  # as if it came late
+        # Publish the incoming value again with the relay's properties, as if
+        # it had reached the local broker after "ours".
+        self.site.send("set/l", "theirs", mark, retain=1)
         self.bridge(*RULES, **self.parts)
         self.assert_crossed(out=[("gw/set/l", "theirs", 1)])
 
-    def test_a_live_message_crosses_although_it_changes_nothing(self):
+    def test_live_message_is_forwarded_even_if_its_value_is_unchanged(self):
         self.begin_with_values()
         self.site.send("set/l", "1", retain=1)
         self.cloud.send("gw/set/r", "1", retain=1)
@@ -167,7 +171,7 @@ class Retained(TwoWayCase):
         self.assert_crossed([("up/a", "1", 1)], [("down/a", "1", 1)])
 
     @LONG
-    def test_a_value_missed_in_an_outage_of_either_link_crosses(self):
+    def test_value_missed_in_an_outage_of_either_link_is_forwarded(self):
         self.begin_with_values()
         self.near.down()
         self.miss(self.local, "up/a", "2")
@@ -235,7 +239,7 @@ class Retained(TwoWayCase):
         self.assertEqual(self.retained(self.local), wanted)
         self.assertEqual(self.retained(self.upstream)["gw/set/r"], "new")
 
-    def test_a_restored_value_does_not_replace_a_newer_local_one(self):
+    def test_restoring_values_does_not_overwrite_a_newer_local_value(self):
         self.begin_with_values()
         self.stop(self.relay)
         self.local.restart()
@@ -245,7 +249,7 @@ class Retained(TwoWayCase):
         self.assert_restored_around_new_value()
 
     @LONG
-    def test_a_restored_value_does_not_replace_one_waiting_for_space(self):
+    def test_restoring_keeps_a_newer_value_that_waits_for_outbox_space(self):
         self.begin_with_values(postbag="max_rows = 16")
         self.far.down()
         self.local.restart()
@@ -256,8 +260,9 @@ class Retained(TwoWayCase):
         self.site.send("set/r", "new", retain=1)
         self.wait_log(self.relay, "leaving messages at the local broker")
         self.far.up()
-        # This is the value of the `in` rule, which is restored without waiting
-        # for space in the outbox.
+        # Wait until the relay has restored down/a, whose value is "1". That
+        # topic is only forwarded inwards, so its restore does not wait for
+        # space in the outbox.
         self.site.until("1")
         self.ok("resume", self.db)
         self.assert_restored_around_new_value()
@@ -320,7 +325,7 @@ class Retained(TwoWayCase):
         self.assert_crossed()
 
     @LONG
-    def test_a_redelivered_replay_sends_no_old_value_back(self):
+    def test_redelivered_old_local_value_is_not_sent_upstream(self):
         self.begin_with_values()
         self.near.down()
         self.near.loses_pubacks = True
@@ -334,7 +339,8 @@ class Retained(TwoWayCase):
         self.assert_crossed(back=[("set/r", "2", 1)])
 
     def overtake(self, reason, options=""):
-        """The value "new" arrives while "old" is refused."""
+        """Makes the retained value "new" reach the upstream broker while the
+        earlier value "old" of the same topic is refused with `reason`."""
         self.begin_with_values(
             postbag="retry_base_ms = 10\nretry_cap_ms = 50\n" + options)
         self.far.down()
@@ -369,7 +375,9 @@ class Retained(TwoWayCase):
         self.assert_newer_value_stays()
 
     def overtake_on_the_way_in(self, reason):
-        """Both values are in flight when the local broker refuses one."""
+        """Sends the retained values "old" and "new" of one topic to the local
+        broker, so that both are in flight together. "old" is refused with
+        `reason`. So is "only", the single value of another topic."""
         self.begin_with_values(postbag="retry_base_ms = 10\nretry_cap_ms = 50"
                                "\nmax_attempts = 100000")
         self.near.down()
@@ -419,7 +427,7 @@ class Retained(TwoWayCase):
         self.assert_newest_values_are_local()
 
     @LONG
-    def test_a_backlog_on_the_way_in_keeps_retain(self):
+    def test_incoming_backlog_keeps_the_retain_flag_of_each_message(self):
         self.begin_with_values()
         self.near.down()
         for payload in "23":
@@ -429,7 +437,8 @@ class Retained(TwoWayCase):
         self.assert_crossed(back=[("down/a", "2", 1), ("down/a", "3", 1)])
 
     def hold(self, topic="up/a", **parts):
-        """The value "2" waits for a retry."""
+        """Publishes the retained value "2" locally. The upstream broker
+        refuses it, so the relay holds it for a retry."""
         self.begin_with_values(
             postbag="retry_base_ms = 10\nretry_cap_ms = 50\n"
             "max_attempts = 1000\nack_batch = 1", **parts)
@@ -450,7 +459,8 @@ class Retained(TwoWayCase):
         self.hold("set/l")
         self.cloud.send("gw/set/l", "3", retain=1)
         self.site.until("3")
-        # An attempt that is already in flight still has RETAIN.
+        # An attempt that began before "3" arrived still has the RETAIN flag.
+        # Let that attempt be refused before the refusals end.
         attempts = "SELECT attempts FROM outbox_held"
         before = self.sql(attempts)
         wait_for(lambda: self.sql(attempts) != before,
@@ -506,7 +516,7 @@ class Retained(TwoWayCase):
                  "the retained value")
 
     @LONG
-    def test_a_new_prefix_gets_the_values(self):
+    def test_retained_values_are_resent_under_a_new_remote_prefix(self):
         self.begin_with_values()
         self.reload(self.relay, 'up/# out 1 "" new/', *RULES[1:], **self.parts)
         self.wait_log(self.relay, "mark/out at the local broker", 2)

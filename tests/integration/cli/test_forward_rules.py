@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Random topic rules mean the same to Postbag and to a real mosquitto bridge.
+"""Postbag and a real mosquitto bridge forward the same messages for random
+topic rules.
 
-There is one difference.  The bridge sends a copy for each filter that matches,
-and Postbag sends one.  So each message has a number, and the bridge's copies
-are counted once.  POSTBAG_SEED repeats a run."""
+There is one known difference. The bridge sends a copy for each filter that
+matches, and Postbag sends only one. So the test numbers its messages and
+counts the bridge's copies once. Set POSTBAG_SEED to repeat a run."""
 import collections
 import os
 import random
@@ -58,15 +59,16 @@ def random_topic(chance, rules, side):
 
 
 def names(rules, side, topic):
-    """Returns a superset of the names that the topic can have on the other
-    side."""
+    """Returns every name that `topic` could have at the other broker, after a
+    rule has replaced its prefix. The set may also contain impossible names."""
     return {rule.prefixes[1 - side] + topic.removeprefix(rule.prefixes[side])
             for rule in rules} | {topic}
 
 
 def random_retained(chance, rules):
-    """Returns retained messages, no two of which map to the same topic. In a
-    bridge, a race would decide which of two such values wins."""
+    """Returns random retained messages for both brokers. No two of them can
+    end up on the same topic, because in a mosquitto bridge a race would decide
+    which value stays."""
     chosen = {}
     for side in (LOCAL, REMOTE) * 5:
         topic = random_topic(chance, rules, side)
@@ -88,7 +90,8 @@ def random_live(chance, rules):
 
 
 class Rules(TwoWayCase):
-    TOPIC_KEY = "topic"  # as pasted from mosquitto.conf
+    # Write the rules without "=", as in mosquitto.conf.
+    TOPIC_KEY = "topic"
     MARKS = ("mark/out out 1", "mark/in in 1")
 
     def send(self, messages):

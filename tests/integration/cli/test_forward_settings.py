@@ -10,7 +10,8 @@ from mqttwire import PUBLISH, packet
 
 
 class Tap(Link):
-    """Counts the bytes of the messages, and can make them vanish."""
+    """A proxy that adds up the bytes of the relay's PUBLISH packets in `size`.
+    While `swallows` is set, it drops these packets."""
     size, swallows = 0, False
 
     def from_client(self, link, first, body):
@@ -45,7 +46,7 @@ class Qos0(Case):
                                ("mixed/a", "live", 0)]] * 2)
         self.wait_idle()
 
-    def test_nothing_comes_late_after_an_outage_of_either_link(self):
+    def test_drop_qos0_drops_qos_0_messages_during_either_outage(self):
         self.begin_dropping()
         for link in (self.far, self.near):
             link.down()
@@ -61,7 +62,7 @@ class Qos0(Case):
         self.assert_check(0)
 
     @LONG
-    def test_a_message_sent_into_a_dead_link_is_not_resent(self):
+    def test_qos_0_message_lost_on_a_silent_link_is_not_resent(self):
         self.begin_dropping()
         size, self.far.swallows = self.far.size, True
         self.site.send("now/a", "late")
@@ -87,7 +88,7 @@ class Qos0(Case):
 
 
 class RemoteState(Case):
-    def test_remote_state_follows_the_link_and_is_not_forwarded(self):
+    def test_remote_state_topic_shows_link_state_and_is_not_forwarded(self):
         def wait_state(value):
             wait_for(lambda: self.retained(self.upstream).get("gw/up")
                      == value, f"the state {value}")
@@ -116,7 +117,7 @@ class Bytes(Case):
         return far.size / 100
 
     @LONG
-    def test_raw_sends_at_most_5_percent_more_than_a_bridge(self):
+    def test_raw_envelope_sends_at_most_5_percent_more_than_a_bridge(self):
         self.begin()
         sizes = {}
         for envelope in ("cloudevents", "raw"):
@@ -149,7 +150,7 @@ class Check(Case):
             self.assertRegex(self.judge(rule), "rule a/# .*QoS 0.*drop_qos0")
         self.assertNotIn("the rule", self.judge("a", forward="drop_qos0 = 1"))
 
-    def test_rules_that_need_our_own_messages_are_named(self):
+    def test_rule_that_matches_the_relays_own_messages_gets_a_warning(self):
         self.assertRegex(self.judge('"" out 1 ping t', '"" in 1 pong t'),
                          "pong in from t does not get.*ping out to t.*remote")
         self.assertRegex(self.judge('"" in 1 t a', '"" out 1 t b'),

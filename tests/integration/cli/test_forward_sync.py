@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Checks group commit by the order of the relay's system calls."""
+"""The relay acknowledges a forwarded message only after its commit is synced,
+and several messages share one sync. The tests check this with strace."""
 import collections
 import os
 import re
@@ -50,8 +51,9 @@ class Sync(TwoWayCase):
     PACE = ""
 
     def trace(self, way, send):
-        """Returns the relay's system calls while `send` runs. Messages flow in
-        only one direction, so all PUBACKs belong to it."""
+        """Runs a relay under strace while `send` publishes, and returns its
+        system calls. The relay forwards only in the direction `way`, so each
+        PUBACK that it sends is for a message from `send`."""
         self.begin()
         source, target = ((self.site, self.cloud) if way == "out"
                           else (self.cloud, self.site))
@@ -83,7 +85,8 @@ class Sync(TwoWayCase):
         return writes
 
     def assert_synced_first(self, calls, count):
-        """Returns the number of syncs that made messages durable."""
+        """Asserts that the relay sent `count` PUBACKs, each after the sync
+        that put its message on disk. Returns the number of these syncs."""
         writes = self.first_writes(calls)
         pubacks = [call for call in calls if call.name in ("sendto", "writev")
                    and call.data.startswith(b"\x40\2")
@@ -109,13 +112,13 @@ class Sync(TwoWayCase):
         print(f"\nway {way}: {syncs} syncs for {BURST} messages")
         self.assertLess(syncs, BURST / 2)
 
-    def test_a_burst_on_the_way_out_shares_syncs_before_its_pubacks(self):
+    def test_outgoing_burst_shares_syncs_and_is_acknowledged_after_them(self):
         self.burst("out")
 
-    def test_a_burst_on_the_way_in_shares_syncs_before_its_pubacks(self):
+    def test_incoming_burst_shares_syncs_and_is_acknowledged_after_them(self):
         self.burst("in")
 
-    def test_a_lone_message_waits_for_no_timer(self):
+    def test_single_message_is_committed_without_waiting_for_more(self):
         def send(source, target):
             for number in range(LONE):
                 source.send("t", name_of(number))
@@ -131,9 +134,11 @@ class Sync(TwoWayCase):
             waits = [call for call in calls if call.name.endswith("poll")
                      and call.thread == write.thread
                      and read.end < call.end < write.begin]
-            # The first poll is no delay: it ends when the message arrives.
+            # One poll is normal: it ends when the message arrives. A second
+            # poll before the write means that the relay delayed the commit.
             delayed += len(waits) > 1
-        # The lease check, which runs every 2 s, can add a poll to a few.
+        # A few messages may seem delayed, because the relay's lease check adds
+        # a poll every 2 s.
         self.assertLess(delayed, LONE / 2)
 
 

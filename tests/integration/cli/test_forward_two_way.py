@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The way in, the keys of a section, and loops, between two real brokers."""
+"""Tests forwarding between two real brokers: incoming messages, the options of
+a [forward] section, and the prevention of loops."""
 import os
 import signal
 import subprocess
@@ -21,7 +22,7 @@ def on(topic, payloads):
 
 
 class WayIn(TwoWayCase):
-    def test_properties_survive_and_equal_messages_all_cross(self):
+    def test_incoming_messages_keep_their_properties_and_are_not_merged(self):
         self.begin()
         self.bridge('# in 1 site/ gw/')
         odd = [("id", "1"), ("tag", "a"), ("tag", "b"), ("", ""),
@@ -51,7 +52,9 @@ class WayIn(TwoWayCase):
                     forward=f"[forward b]\nuri = {self.local.uri()}\n"
                     'topic = # in 1 "" gw/')
         self.cloud.send("gw/large", "x" * 3000000)
-        self.cloud.send("gw/", "nameless")  # for the second section
+        # [forward b] strips the prefix gw/, which leaves an empty topic, so it
+        # cannot store this message.
+        self.cloud.send("gw/", "nameless")
         self.cloud.send("gw/t", "x" * 300000)
         self.settle()
         wait_for(lambda: not self.waiting(), "the inbox is empty")
@@ -145,7 +148,7 @@ class WayIn(TwoWayCase):
         self.assertEqual(self.sql("SELECT length(payload) FROM inbox"
                                   " WHERE state = 'dead'"), [(2000,)])
 
-    def test_the_way_in_goes_on_with_a_full_outbox(self):
+    def test_incoming_messages_are_forwarded_while_the_outbox_is_full(self):
         self.begin()
         self.ok("pause", self.db)
         relay = self.bridge("t both", postbag="max_rows = 8",
@@ -160,8 +163,9 @@ class WayIn(TwoWayCase):
         self.wait_counters(forwards_blocked=0, forward_lost=0)
 
     def fill_the_inbox(self, **parts):
-        """Fills the inbox with messages for a second section, whose broker is
-        down."""
+        """Fills the inbox with messages for [forward b], whose local broker is
+        down. Asserts that outgoing messages still pass, and that all incoming
+        ones arrive once that broker is back."""
         near = self.link(self.local)
         near.down()
         relay = self.bridge(
@@ -179,20 +183,21 @@ class WayIn(TwoWayCase):
         self.assert_crossed(on("up", NUMBERS), on("cmd", NUMBERS))
         self.wait_counters(forwards_blocked=0, forward_lost=0)
 
-    def test_the_way_out_goes_on_with_a_full_inbox(self):
+    def test_outgoing_messages_are_forwarded_while_the_inbox_is_full(self):
         self.begin()
         self.fill_the_inbox(local=self.waking(self.local))
 
     @LONG
-    def test_a_full_inbox_with_tls(self):
+    def test_full_inbox_loses_no_message_over_tls(self):
         self.begin()
         uri, keys = self.with_tls("upstream")
         self.cloud = self.peer(self.upstream)
         self.fill_the_inbox(upstream=uri, mqtt=keys)
 
     @LONG
-    def test_a_full_outbox_with_tls(self):
-        """Without a way in, the relay leaves the local broker meanwhile."""
+    def test_full_outbox_loses_no_message_over_tls(self):
+        """No rule forwards inwards, so the relay disconnects from the local
+        broker while the outbox is full."""
         self.begin()
         uri, keys = self.with_tls("local")
         self.site = self.peer(self.local)
@@ -206,7 +211,7 @@ class WayIn(TwoWayCase):
         self.wait_counters(forwards_blocked=0, forward_lost=0)
 
     @LONG
-    def test_a_full_inbox_with_mqtt_3_1_1(self):
+    def test_full_inbox_loses_no_message_with_mqtt_3_1_1(self):
         self.begin()
         self.fill_the_inbox(mqtt="mqtt_version = 4")
 
@@ -223,7 +228,7 @@ class WayIn(TwoWayCase):
         self.cloud.burst(back, NUMBERS)
         self.assert_crossed(on(out, NUMBERS), on(back, NUMBERS))
 
-    def test_tls_on_both_sides(self):
+    def test_forwarding_works_with_tls_to_both_brokers(self):
         local, forward = self.with_tls("local")
         upstream, mqtt = self.with_tls("upstream")
         self.site, self.cloud = self.peer(self.local), self.peer(self.upstream)
@@ -232,7 +237,7 @@ class WayIn(TwoWayCase):
         self.exchange("t", "t")
 
     @LONG
-    def test_mqtt_3_1_1_on_either_side(self):
+    def test_forwarding_works_with_mqtt_3_1_1_to_either_broker(self):
         self.begin()
         for side in ("mqtt", "forward"):
             with self.subTest(side):
@@ -257,7 +262,7 @@ class WayIn(TwoWayCase):
         self.exchange("t", "t")
         self.assertEqual(self.upstream.err().count(" as gw"), 1)
 
-    def test_once_and_doctor_keep_the_remote_session(self):
+    def test_relay_once_and_doctor_do_not_clear_the_remote_session(self):
         self.begin()
         self.stop(self.bridge("cmd in"))
         self.cloud.send("cmd", "1")
@@ -272,7 +277,9 @@ class WayIn(TwoWayCase):
         self.wait_counters(forward_sessions_lost=0)
 
     def assert_way_out_works(self, setting, words):
-        """mosquitto grants every filter, so the remote broker is a mock."""
+        """Asserts that the relay logs `words` and still delivers outgoing
+        messages when its remote subscription fails. The remote broker is a
+        mock, because mosquitto grants every filter."""
         self.begin()
         mock = rig.FakeBroker(self.folder, setting)
         self.addCleanup(mock.clean_up)
@@ -284,16 +291,16 @@ class WayIn(TwoWayCase):
         self.wait_counters(forwards_blocked=1)
 
     @LONG
-    def test_a_refused_filter_does_not_stop_the_way_out(self):
+    def test_refused_remote_filter_does_not_stop_outgoing_messages(self):
         self.assert_way_out_works("subrefuse=135", "refused the filter t")
 
     @LONG
-    def test_a_hang_up_over_a_filter_does_not_stop_the_way_out(self):
+    def test_hang_up_at_subscribe_does_not_stop_outgoing_messages(self):
         self.assert_way_out_works("subcut=t", "going on without subscribing")
 
 
 class Keys(TwoWayCase):
-    def test_retain_no_and_exclude(self):
+    def test_retain_no_clears_the_flag_and_exclude_skips_its_topics(self):
         self.begin(upstream=["retain_available false"])
         self.site.send("s/old", "1", retain=1)
         self.bridge('s/# both 1 "" gw/', "s/+/set in 1 \"\" gw/",
@@ -305,7 +312,7 @@ class Keys(TwoWayCase):
                             [("s/raw/a", "3", 0)])
         self.wait_counters(unsolicited=0)
 
-    def test_exclude_matches_remote_names_but_cancels_no_in_rule(self):
+    def test_exclude_matches_remote_topics_but_not_an_exact_in_rule(self):
         self.begin()
         self.bridge("s/# out", "s/set in", "# in 1 far/ gw/",
                     forward="exclude = s/set , gw/secret")
@@ -316,7 +323,7 @@ class Keys(TwoWayCase):
         self.assert_crossed(
             back=[("s/set", "comes", 0), ("far/open", "comes", 0)])
 
-    def test_prefixes_without_a_qos(self):
+    def test_topic_rule_may_have_prefixes_without_a_qos(self):
         self.begin()
         self.bridge('a "" gw/ ; no direction', "b l/ r/", "c in x- y-")
         self.site.send("a", "1")
@@ -325,7 +332,7 @@ class Keys(TwoWayCase):
         self.assert_crossed([("gw/a", "1", 0), ("r/b", "2", 0)],
                             [("x-c", "3", 0)])
 
-    def test_a_wildcard_does_not_take_a_topic_with_a_dollar(self):
+    def test_leading_wildcard_does_not_match_a_topic_with_a_dollar(self):
         self.begin()
         self.bridge('+/t out 1 "" wide/', '$x/t out 1 "" own/',
                     forward="exclude = +/t")
@@ -342,7 +349,7 @@ class Keys(TwoWayCase):
         self.ok("resume", self.db)
         self.assert_crossed([("s/a", "29", 0), ("s/b", "29", 0)])
 
-    def test_state_topic_follows_the_uplink(self):
+    def test_state_topic_shows_whether_the_upstream_link_is_up(self):
         def wait_state(value):
             wait_for(lambda: self.retained(self.local).get("link") == value,
                      f"the state {value}")
@@ -412,7 +419,7 @@ class Sessions(TwoWayCase):
 
 
 class Loops(TwoWayCase):
-    def test_no_echo_across_two_sections(self):
+    def test_message_from_one_section_is_not_sent_back_by_another(self):
         self.begin()
         relay = self.bridge(
             "t/# in", forward=f"[forward b]\nuri = {self.local.uri()}\n"
@@ -426,17 +433,18 @@ class Loops(TwoWayCase):
         self.assert_crossed(on("t/a", ["a reply with the same properties"]),
                             [("t/a", "in", 1)])
 
-    def test_no_echo_through_a_shared_subscription(self):
-        """A shared subscription cannot have the No Local option."""
+    def test_message_is_not_sent_back_through_a_shared_subscription(self):
+        """A shared subscription cannot have the No Local option, so the broker
+        sends the relay's own messages back to it."""
         self.begin()
         self.bridge("$share/g/t out", "t in")
         self.cloud.send("t", "in")
         self.site.send("t", "out")
         self.assert_crossed(on("t", ["out"]), on("t", ["in"]))
 
-    def test_no_echo_through_a_subscription_of_release_0_2_0(self):
-        """Such a subscription lacks the No Local option, and a broker may keep
-        the old options when the relay subscribes again."""
+    def test_subscription_left_by_release_0_2_0_causes_no_echo(self):
+        """Release 0.2.0 subscribed without the No Local option. A broker may
+        keep those old options when the relay subscribes again."""
         self.begin()
         subprocess.run(
             ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.local.port),
@@ -458,7 +466,7 @@ class Loops(TwoWayCase):
         self.settle()
         self.assertEqual(self.site.take_news(), on("gw/t", "x"))
 
-    def test_a_burst_of_equal_messages_is_no_loop(self):
+    def test_burst_of_equal_messages_is_not_reported_as_a_loop(self):
         self.begin()
         self.bridge("t both")
         self.site.burst("t", ["on"] * 500)
@@ -476,7 +484,8 @@ class Loops(TwoWayCase):
         self.local.wait_err("Received SUBACK")
         self.site = self.peer(self.local)
         relay = self.forward(filter="site/#", forward="prefix = gw/7/")
-        # Twenty messages make the loop fast enough on a slow machine too.
+        # The relay detects a loop by its rate of repeats. With twenty messages
+        # circling, the rate is high enough even on a slow machine.
         self.site.burst("site/lamp", ["on"] * 20)
         self.wait_log(relay, "is there a loop")
         self.assert_check(1, "loop")
@@ -540,7 +549,7 @@ class Mistakes(TwoWayCase):
             "single connection", "# in", postbag="single_connection = 1",
             forward="[consumer job]\nfilter = job\nexec = true")
 
-    def test_overlaps_need_mqtt_5(self):
+    def test_overlapping_in_and_out_rules_are_refused_with_mqtt_3_1_1(self):
         old = "mqtt_version = 4"
         self.assert_refused("a loop.*remote broker", "a both", mqtt=old)
         self.assert_refused("a loop.*local broker", "a both", forward=old)
@@ -562,14 +571,14 @@ class Mistakes(TwoWayCase):
             result = self.judge(*topics, forward=old + more)
             self.assertEqual(result.returncode, 0, result.err)
 
-    def test_the_way_in_needs_a_client_id(self):
+    def test_in_rule_without_a_client_id_is_refused(self):
         self.refused(USAGE, "the way in needs client_id", "relay", "--check",
                      "--config", self.write("gw.ini", (
                          f"[postbag]\ndb = {self.db}\n[mqtt]\n"
                          "uri = tcp://127.0.0.1:1\n[forward f]\n"
                          "uri = tcp://127.0.0.1:2\ntopic = a in\n")))
 
-    def test_a_profile_can_imply_the_single_connection(self):
+    def test_overlapping_rule_is_refused_if_a_profile_has_one_connection(self):
         job = "[consumer job]\nfilter = job\nexec = true"
         self.assert_refused("single connection", "# in", forward=job,
                             postbag="profile = thingsboard")

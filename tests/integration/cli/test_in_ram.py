@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A database in RAM is reported everywhere, even if its path looks like
-persistent storage."""
+"""`postbag doctor`, the health message and the relay's log all report a
+database in RAM, even if its path looks like persistent storage."""
 import json
 import os
 import pathlib
@@ -78,13 +78,13 @@ class InRam(RelayCase):
         self.assertEqual("is in RAM" in relay.log_text(), in_ram)
 
     @LONG
-    def test_a_tmpfs(self):
+    def test_database_on_a_tmpfs_is_reported(self):
         self.expect(self.mount("data", "tmpfs"))
 
-    def test_a_ramfs_accepts_puts(self):
+    def test_database_on_a_ramfs_is_reported_and_accepts_puts(self):
         self.expect(self.mount("data", "ramfs"))
 
-    def test_a_link_into_a_tmpfs(self):
+    def test_database_behind_a_symlink_into_a_tmpfs_is_reported(self):
         folder = tempfile.mkdtemp(dir="/dev/shm")
         self.addCleanup(shutil.rmtree, folder)
         os.symlink(folder, self.base + "/var")
@@ -96,32 +96,34 @@ class InRam(RelayCase):
                 capture_output=True, check=False).returncode, code)
 
     @LONG
-    def test_a_path_below_dev_shm_is_deliberate_and_no_finding(self):
+    def test_database_in_dev_shm_is_logged_but_is_not_a_check_finding(self):
         folder = tempfile.mkdtemp(dir="/dev/shm")
         self.addCleanup(shutil.rmtree, folder)
         self.expect(folder, is_finding=False)
 
-    def test_an_overlay_on_a_tmpfs(self):
+    def test_database_on_an_overlay_over_a_tmpfs_is_reported(self):
         self.expect(self.overlay(self.mount("r w", "tmpfs", "nr_inodes=999")))
 
     @LONG
-    def test_an_overlay_whose_tmpfs_is_no_longer_mounted(self):
+    def test_overlay_is_reported_even_after_its_tmpfs_is_unmounted(self):
         upper = self.mount("rw", "tmpfs", "size=77m")
         folder = self.overlay(upper)
         mounts.unmount(upper)
         self.expect(folder)
 
     @LONG
-    def test_a_mock_zram(self):
+    def test_database_on_a_zram_device_is_reported(self):
         self.expect(self.ext4("zram0"))
 
     @LONG
-    def test_an_overlay_on_a_mock_zram(self):
+    def test_database_on_an_overlay_over_a_zram_device_is_reported(self):
         self.expect(self.overlay(self.ext4("zram0")))
 
     @LONG
     def test_an_overlay_on_a_disk_is_not_reported_as_ram(self):
-        self.ext4("zram0")  # an unrelated zram device of the same size
+        # This zram device has the same size as the overlay's disk, and must
+        # not be mistaken for it.
+        self.ext4("zram0")
         self.expect(self.overlay(self.ext4("mmcblk0")), in_ram=False)
 
 

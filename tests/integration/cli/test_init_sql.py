@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""postbag init --sql, run as migrations and unit tests run it."""
+"""Tests the SQL script that `postbag init --sql` prints. They run it as an
+application's migrations and unit tests would."""
 import sqlite3
 import unittest
 
@@ -19,7 +20,7 @@ class InitSql(RelayCase):
         self.addCleanup(db.close)
         return db
 
-    def test_the_script_creates_what_init_does_with_a_new_stream(self):
+    def test_script_creates_the_same_schema_as_init_and_a_new_stream_id(self):
         for flags in ([], ["--max-payload", "100"]):
             self.init(*flags)
             script = self.ok("init", "--sql", *flags)

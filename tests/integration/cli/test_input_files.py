@@ -80,7 +80,7 @@ class Configuration(Case):
                               result.err)
                 self.assertNotIn("abc", result.err.replace(self.folder, ""))
 
-    def test_keywords_in_any_case(self):
+    def test_option_keywords_are_accepted_in_upper_case(self):
         result = self.check(self.head + "envelope = RAW\n" + MQTT)
         self.assertEqual((result.returncode, result.err), (OK, ""))
 
@@ -89,7 +89,7 @@ class Configuration(Case):
                             "will_topic = none\nwill_payload = x\n")
         self.assertEqual((result.returncode, result.err), (OK, ""))
 
-    def test_private_key_in_a_public_cert_file_is_warned_of(self):
+    def test_world_readable_cert_file_without_a_key_file_gets_a_warning(self):
         both = self.write("both.pem", "x", 0o644)
         path = self.file("c.ini", self.head + MQTT.replace("tcp", "ssl") +
                          f"cert_file = {both}\n")
@@ -99,7 +99,7 @@ class Configuration(Case):
 
 
 class Running(Case):
-    def test_relay_without_a_file_and_spellings_of_its_uri(self):
+    def test_relay_accepts_each_spelling_of_uri_on_the_command_line(self):
         port = self.broker().port
         for uri in (f"tcp://127.0.0.1:{port}", f"MQTT://127.0.0.1:{port}/"):
             self.put("t", "x")
@@ -116,14 +116,14 @@ class Running(Case):
         self.init()
         self.assertIn("db is read as written", self.delivers(text))
 
-    def test_new_database_is_announced(self):
+    def test_relay_warns_when_it_creates_a_new_database(self):
         text = (self.head + MQTT).replace("gw.db", "./gw.bd")
         path = self.file("c.ini", text)
         warning = "new database: " + os.path.realpath(self.path("gw.bd"))
         self.assertIn(warning, self.once(path).err)
         self.assertNotIn(warning, self.once(path).err)
 
-    def test_password_files_with_any_line_end(self):
+    def test_password_file_may_have_any_line_ending(self):
         need("mosquitto_passwd")
         users = self.write("users", "")
         subprocess.run(["mosquitto_passwd", "-b", users, "gw", " open up "],

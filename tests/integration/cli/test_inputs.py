@@ -24,7 +24,7 @@ class Inputs(CliTest):
             file.write(data)
         return self.path("input")
 
-    def test_lines_with_any_end_and_a_byte_order_mark(self):
+    def test_put_lines_accepts_any_line_ending_and_a_byte_order_mark(self):
         for data in (b"a\rb\r c\r", b"a\r\nb\r\n c\r\n\r\n \n", b"a\nb\r c",
                      b"a\r\nb\r\n c\r\n\x1a",
                      BOM + b"a\n" + BOM + b"b\n c\n\xc2\xa0\n"):
@@ -33,7 +33,7 @@ class Inputs(CliTest):
             self.ok("put", self.db, "t", "--lines", "-f", self.file(data))
             self.assertEqual(self.payloads()[before:], [b"a", b"b", b" c"] * 2)
 
-    def test_whole_file_stays_exact(self):
+    def test_put_stores_a_whole_file_byte_for_byte(self):
         data = BOM + b"a\r\n\0"
         self.ok("put", self.db, "t", "-f", self.file(data))
         self.assertEqual(self.payloads(), [data])
@@ -49,7 +49,7 @@ class Inputs(CliTest):
                      self.file(b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR"))
         self.assertEqual(self.payloads(), [])
 
-    def test_durations_and_sizes(self):
+    def test_durations_and_sizes_are_accepted_with_units(self):
         spans = {"250": 250, "250ms": 250, "5m": 300000, "5 min": 300000,
                  "1.5h": 5400000, "1h30m": 5400000, "7D": 604800000}
         for text in spans:
@@ -66,7 +66,7 @@ class Inputs(CliTest):
         self.init("--prepare", "4M")
         self.assertGreaterEqual(os.path.getsize(self.db), 4 << 20)
 
-    def test_date_is_not_taken_for_a_row(self):
+    def test_replay_refuses_a_date_that_is_written_as_a_plain_number(self):
         self.put("t", "x")
         for bounds in (("--from", "1", "--to", "20200101"),
                        ("--from", "1700000000")):
@@ -74,7 +74,7 @@ class Inputs(CliTest):
                          self.db, *bounds)
         self.ok("replay", self.db, "--from", "1", "--to", "100")
 
-    def test_text_stays_text_in_csv(self):
+    def test_csv_output_escapes_text_that_looks_like_a_formula(self):
         texts = ["=1*2", "@SUM(1)", "-1", '="a,b"', " =1"]
         for text in texts:
             self.ok("put", "-m", "x", "--key", "+" + text, "--", self.db, text)
@@ -87,7 +87,7 @@ class Inputs(CliTest):
         exact = json.loads(self.ok("ls", self.db, "-o", "json"))
         self.assertEqual([row["topic"] for row in exact[:-1]], texts)
 
-    def test_id_with_another_content_is_refused(self):
+    def test_put_refuses_a_stored_id_with_different_content(self):
         more = ("--key", "k", "--headers", '{"a": "b"}', "--retain")
         ident = self.put("t", "x", *more)
         self.assertEqual(self.put("t", "x", *more, "--id", ident), ident)
@@ -97,7 +97,7 @@ class Inputs(CliTest):
                          self.db, *args, "--id", ident)
         self.assertEqual(self.payloads(), [b"x"])
 
-    def test_id_with_another_content_names_the_difference(self):
+    def test_put_of_a_stored_id_names_the_field_that_differs(self):
         same = ("put", self.db, "t", "--key", "k", "--id",
                 self.put("t", "", "--key", "k"))
         self.ok(*same, "-m", "")
@@ -109,7 +109,7 @@ class Inputs(CliTest):
                              ("retain flag", "--retain")):
             self.refused(ERROR, "different " + words, *same, "-m", "", *more)
 
-    def test_wrong_id_is_explained(self):
+    def test_id_that_is_not_a_uuid_is_refused_with_an_example(self):
         for command in (("put", self.db, "t", "-m", "x"),
                         ("dead", "requeue", self.db),
                         ("dead", "discard", self.db)):

@@ -84,19 +84,19 @@ class FullOutbox(Case):
         self.assertEqual(self.payloads_after_resume(COUNT), ids)
         self.assertEqual(self.read("runs").splitlines(), ids)
 
-    def test_commands_act_once_by_exec_and_all_replies_arrive_later(self):
+    def test_exec_commands_run_once_and_reply_when_the_outbox_has_room(self):
         self.start_full(section("a", self.script(
             "a", "tee -a runs; echo >>runs")))
         self.assert_once_each(self.send_many())
 
-    def test_commands_act_once_by_script_and_all_replies_arrive_later(self):
+    def test_pulled_commands_run_once_and_reply_when_the_outbox_has_room(self):
         self.start_full(section("a"))
         ids = self.send_many()
         subprocess.run([self.script("pull", PULLS.format(POSTBAG))],
                        stderr=subprocess.DEVNULL, timeout=250, check=True)
         self.assert_once_each(ids)
 
-    def test_replies_survive_a_crash_a_stop_a_removal_and_a_purge(self):
+    def test_waiting_replies_survive_restarts_and_deletion_of_commands(self):
         program = section("a", self.script("a", ACT))
         self.start_full(program)
         self.send("a", "1", b"", "-D", "publish", "correlation-data", "x")
@@ -106,7 +106,8 @@ class FullOutbox(Case):
         self.send("a", "2")
         self.wait_for_done(2)
         self.assertEqual(self.running.stop(), OK)
-        self.sql("DELETE FROM inbox")  # as the purge does
+        # Delete the finished commands, as a purge would.
+        self.sql("DELETE FROM inbox")
         self.restart(FULL)
         self.assertEqual(self.payloads_after_resume(2), [b"1", b"2"])
         first = self.replies.messages()[0]
@@ -114,7 +115,7 @@ class FullOutbox(Case):
                          ("x", "1"))
         self.assertEqual(self.read("runs"), b"1\n2\n")
 
-    def test_repeats_and_dead_commands_are_answered_later(self):
+    def test_repeated_and_dead_commands_are_answered_once_there_is_room(self):
         self.start_full("reply_dead = 1\n",
                         section("a", self.script("a", ACT)),
                         section("b", "sh -c 'exit 65'"))
@@ -151,7 +152,7 @@ class FullOutbox(Case):
         self.assertEqual(self.sql("SELECT * FROM seen"),
                          [("bulk", None), ("late", 1)])
 
-    def test_kept_replies_fill_the_inbox_so_commands_wait_at_the_broker(self):
+    def test_waiting_replies_count_against_the_inbox_limit(self):
         self.start_full("inbox_max_rows = 4\n",
                         section("a", self.script("a", ACT)))
         for i in range(1, 5):
@@ -168,7 +169,7 @@ class FullOutbox(Case):
                          [b"1", b"2", b"3", b"4", b"5"])
 
     @LONG
-    def test_waiting_writes_nothing(self):
+    def test_relay_writes_nothing_while_a_reply_waits_for_room(self):
         self.start_full(section("a", "echo"))
         self.send("a", "1")
         self.wait_for_done(1)
@@ -218,7 +219,7 @@ class PlainSql(Case):
         self.assertEqual(self.wait_for_replies(1)[0].property("status"),
                          "expired")
 
-    def test_relay_without_reply_topics_logs_a_repeat_and_drops_nothing(self):
+    def test_relay_without_reply_topics_still_sends_a_waiting_reply(self):
         self.start_full(section("a"))
         self.send("a", "1")
         wait_for(lambda: self.count("inbox"), "the command")
@@ -232,7 +233,9 @@ class PlainSql(Case):
 
 
 class FailingStorage(Case):
-    SIZE = 1500000  # more than the space that the relay holds in reserve
+    # The size of a reply in bytes. It exceeds the disk space that the relay
+    # reserves for a full disk.
+    SIZE = 1500000
 
     def start_waiting(self):
         program = self.script("a", f"{WAITS}; head -c {self.SIZE} /dev/zero")
@@ -261,7 +264,8 @@ class FailingStorage(Case):
         self.use_disk(32 << 20)
         self.start_waiting()
         os.rename(self.db + "-reserved-space", self.path("disk/taken"))
-        # This keeps the relay from reserving space again.
+        # A directory under the name of the reserve file keeps the relay from
+        # reserving disk space again.
         os.mkdir(self.db + "-reserved-space")
         stat = os.statvfs(self.path("disk"))
         self.write("disk/filler", "x" * stat.f_bavail * stat.f_frsize)
@@ -281,12 +285,12 @@ class FailingStorage(Case):
         wait_for(lambda: self.run_cli("put", self.db, "t", "-m", "x")
                  .returncode == OK, "room for messages")
 
-    def test_result_waits_for_disk_space(self):
+    def test_program_result_is_stored_once_the_disk_has_space_again(self):
         self.finish_on_a_full_disk()
         os.remove(self.path("disk/filler"))
         self.assert_once()
 
-    def test_reload_records_a_result_that_waits(self):
+    def test_reload_stores_a_program_result_that_waited_for_disk_space(self):
         self.finish_on_a_full_disk()
         self.running.process.send_signal(signal.SIGSTOP)
         os.remove(self.path("disk/filler"))
@@ -304,7 +308,7 @@ class FailingStorage(Case):
         self.wait_for_inbox("state, attempts", ("due", 1))
 
     @LONG
-    def test_result_waits_for_the_write_lock(self):
+    def test_program_result_is_stored_once_the_write_lock_is_free(self):
         self.start_waiting()
         with contextlib.closing(sqlite3.connect(self.db)) as db:
             db.execute("BEGIN IMMEDIATE")
@@ -313,7 +317,7 @@ class FailingStorage(Case):
                      "the relay gives up waiting for the lock", 60)
         self.assert_once()
 
-    def test_requeue_of_an_older_command_does_not_undo_a_run(self):
+    def test_requeue_of_an_older_command_does_not_repeat_a_running_one(self):
         self.start(section("a", self.script(
             "a", "[ $POSTBAG_ID = 2 -o -e go ] || exit 65\n" + WAITS)))
         for i in "12":

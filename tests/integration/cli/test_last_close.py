@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The state of a prepared WAL after a relay closes the last connection."""
+"""What remains in a WAL that `postbag init --prepare` has preallocated, after
+a relay has closed the last connection to the database."""
 import os
 import shutil
 import unittest
@@ -8,7 +9,7 @@ from forwarding import ForwardCase
 
 
 class LastClose(ForwardCase):
-    def test_forwarding_relay_keeps_the_blocks_but_no_frame(self):
+    def test_stopped_relay_leaves_the_wal_at_full_size_but_empty(self):
         self.init("--prepare", "5000000")
         prepared = os.path.getsize(self.db + "-wal")
         shutil.copy(self.db, self.path("backup"))

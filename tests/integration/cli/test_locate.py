@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""--config in place of DB, and the live state without a writable /run."""
+"""How commands find the database and the relay's state file: through --config
+in place of the DB argument, and when /run is not writable."""
 import glob
 import os
 import shutil
@@ -11,7 +12,7 @@ from harness import (DEADLINE_S, NOT_FOUND, OK, POSTBAG, USAGE, RelayCase, end,
 
 
 class Locate(RelayCase):
-    def test_config_stands_for_database_and_run_dir(self):
+    def test_config_flag_supplies_the_database_path_and_the_run_dir(self):
         self.relay(self.broker().port)
         config = self.path("gw.ini")
         self.ok("put", "-c", config, "gw/t", "-m", "x")
@@ -24,7 +25,7 @@ class Locate(RelayCase):
         self.refused(NOT_FOUND, "no.ini", "ls", "-c", self.path("no.ini"))
         self.refused(3, "db is missing", "check", "-c", "/dev/null")
 
-    def test_dest_of_the_file_is_the_default_except_for_put(self):
+    def test_configured_dest_is_the_default_for_commands_other_than_put(self):
         self.ok("dest", "add", self.db, "cloud")
         config = self.config(1, more="[postbag]\ndest = cloud\n")
         self.ok("init", "-c", config)
@@ -35,7 +36,7 @@ class Locate(RelayCase):
              for d in self.json("status", self.db)["destinations"]},
             {"main": (1, 0), "cloud": (1, 1)})
 
-    def test_only_the_variables_of_the_location_are_needed(self):
+    def test_commands_need_only_the_variables_in_the_database_path(self):
         config = self.write("v.ini", (
             "[variables]\nID = env:UNSET_ID\nDIR = env:DB_DIR\n"
             "[postbag]\ndb = ${DIR}/gw.db\nsource = /gw/${ID}\n"))
@@ -45,7 +46,7 @@ class Locate(RelayCase):
         self.refused(USAGE, "db has a *", "ls", "-c", several)
 
     @unittest.skipUnless(os.geteuid() == 0, "needs root to change the user")
-    def test_relay_of_another_user_is_found_in_its_own_folder(self):
+    def test_commands_find_the_state_file_of_another_users_relay(self):
         user = 200000 + os.getpid() % 50000
         try:
             for path in (self.folder, *glob.glob(self.folder + "/*")):
@@ -94,8 +95,9 @@ class OnlyConfiguration(RelayCase):
         return shutil.move(self.config(port), self.path("etc/postbag/" + name))
 
     def says(self, code, text, line):
-        """Runs postbag with the test's folder etc mounted as /etc, and checks
-        its exit code and output."""
+        """Runs postbag with the arguments in `line`, while the test's folder
+        "etc" is mounted on /etc. Asserts that it exits with `code` and prints
+        `text`."""
         result = subprocess.run(
             [*UNSHARE, "sh", "-c", 'mount --bind etc /etc && exec "$@"', "sh",
              POSTBAG, *line.split()], cwd=self.folder, text=True, check=False,
@@ -104,7 +106,7 @@ class OnlyConfiguration(RelayCase):
         self.assertEqual(result.returncode, code, (line, result.stdout))
         self.assertIn(text, result.stdout)
 
-    def test_commands_that_read_use_the_only_configuration(self):
+    def test_reading_commands_default_to_the_only_configuration_in_etc(self):
         self.install("gateway.ini", self.broker().port)
         self.install("gateway.ini.old")
         for line, text in {
@@ -117,7 +119,7 @@ class OnlyConfiguration(RelayCase):
             self.says(OK, text, line)
         self.says(2, "no relay is running", "check")
 
-    def test_commands_that_write_never_guess(self):
+    def test_writing_commands_require_a_database_or_configuration(self):
         self.install("gateway.ini")
         for line in ("init", "put t -m x", "pause", "purge --yes", "vacuum",
                      "dead requeue --all", "inbox next c", "inbox done 1",
@@ -131,7 +133,7 @@ class OnlyConfiguration(RelayCase):
         self.says(NOT_FOUND, "7: No such file", "inbox show 7 --id c1")
         self.says(USAGE, "missing argument", "show gw.db")
 
-    def test_no_configuration_or_several_are_an_error(self):
+    def test_omitting_the_database_fails_unless_etc_has_exactly_one_ini(self):
         self.says(USAGE, "/etc/postbag has no *.ini", "status")
         self.install("b.ini")
         self.install("a.ini")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Files and folders that containers and boots mount, in mount namespaces."""
+"""How Postbag treats the mounts that containers and boot scripts make: of a
+database file, its folder or the machine id. The tests use mount namespaces."""
 import os
 import pathlib
 import subprocess

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""The device's name: where a fleet's file takes it from, how a program learns
-it, and what Postbag reports when mosquitto refuses a wrong name's topics."""
+"""Tests of the device's name: where a configuration for a whole fleet takes it
+from, and how a program can read it. They also check what Postbag reports when
+the broker refuses topics because the name is wrong."""
 import json
 import os
 import re
@@ -19,7 +20,7 @@ GUIDE = pages.read("docs/guides/production.md")
 
 
 class NameCase(RelayCase):
-    """The test's folder stands for /etc/postbag."""
+    """A base class whose temporary folder takes the place of /etc/postbag."""
 
     def setUp(self):
         super().setUp()
@@ -38,8 +39,9 @@ class NameCase(RelayCase):
             cwd=self.folder, check=True, capture_output=True)
 
     def start_broker(self):
-        """The plain port allows only the name gw1, and the TLS port only the
-        name in a client's certificate."""
+        """Starts a broker with two ports. On the plain port, clients may
+        publish only below gw/gw1. On the TLS port, they may publish only below
+        gw/NAME, where NAME comes from the client's certificate."""
         self.acl = self.write("acl", "topic readwrite gw/gw1/#\n"
                               "topic read #\npattern readwrite gw/%u/#\n")
         self.mosquitto = self.broker(
@@ -51,7 +53,8 @@ class NameCase(RelayCase):
         wait_for(lambda: rig.listens(self.tls_port), "the TLS port")
 
     def set_up_image(self, *flags):
-        """Runs the guide's command, and returns its result."""
+        """Runs the `postbag setup` command that the production guide gives for
+        a fleet's image, with the test's paths. Returns its result."""
         command, = (block for block in pages.blocks(GUIDE, "text")
                     if "${certificate}" in block)
         words = shlex.split(command.replace("\\\n", "").replace(
@@ -72,7 +75,7 @@ class NameCase(RelayCase):
 
 
 class Image(NameCase):
-    def test_the_certificate_names_the_device_at_each_start(self):
+    def test_device_name_is_read_from_the_certificate_at_each_start(self):
         result = self.set_up_image()
         self.assertEqual((result.returncode, result.stderr), (OK, b""))
         self.assertRegex(result.out, r"(?s)cannot start before.*0\.5\.0")
@@ -87,7 +90,8 @@ class Image(NameCase):
                 self.mosquitto.err()), "a reading")
             firmware.kill()
             self.assertIn(f"\tgw/{serial}/cmd/# (QoS 1)", self.mosquitto.err())
-            for suffix in "", "-wal", "-shm":  # a factory reset
+            # Delete the database, as a factory reset would.
+            for suffix in "", "-wal", "-shm":
                 os.unlink(self.db + suffix)
         self.assertNotIn("Denied", self.mosquitto.err())
 
@@ -109,7 +113,7 @@ class Image(NameCase):
                 self.assertIn(words, done.stderr)
                 self.ok("status", "-c", self.ini)
 
-    def test_any_other_variable_in_the_name_is_refused(self):
+    def test_setup_refuses_a_name_with_an_unsupported_variable(self):
         for name in ("${serial}", "gw-${device}", "${certificate}-1", "${",
                      "${Certificate}"):
             with self.subTest(name):
@@ -126,11 +130,11 @@ class Image(NameCase):
                      "--name", "${certificate}", "--cert-file", "device.pem")
         self.assertFalse(os.path.exists(self.ini))
 
-    def test_a_variable_that_stays_text_elsewhere_gets_a_warning(self):
+    def test_setup_warns_that_a_variable_in_username_is_not_replaced(self):
         result = self.set_up_image("--username", "${serial}")
         self.assertIn("username has a ${ that stays as it is", result.err)
 
-    def test_the_guides_name_file_gives_the_name_and_the_login(self):
+    def test_name_file_from_the_guide_sets_the_device_name_and_username(self):
         said = self.set_up_image("--name=${device}", "--password-file=/no").out
         self.assertIn("give --name '${certificate}'", said)
         line, = re.findall(r"`device = (file:\S+)`", GUIDE)
@@ -162,7 +166,7 @@ class Config(NameCase):
             self.ok("config", "db", "-c", self.file("client_id = ${serial}")),
             "/data/a b.db\n")
 
-    def test_each_failure_is_named(self):
+    def test_config_command_names_the_cause_of_each_failure(self):
         for words, mqtt, db in (
                 ("SERIAL is not set", "client_id = ${serial}", "a.db"),
                 ("client_id is missing", "", "a.db"),
@@ -229,7 +233,7 @@ class WrongName(NameCase):
             self.assert_says('name "0a1b" differs from its earlier name "gw1"')
             self.assertEqual(self.running.stop(), OK)
 
-    def test_a_backlog_with_the_topics_of_the_earlier_name(self):
+    def test_name_change_is_reported_while_the_old_backlog_is_refused(self):
         self.ran_offline_as("0a1b")
         self.put("gw/0a1b/data", "x")
         self.without_certificate()
@@ -241,7 +245,8 @@ class WrongName(NameCase):
                  "the finding is cleared")
 
     def test_a_changed_name_is_reported_if_the_login_is_refused(self):
-        """The mock answers as a broker that checks the will's topic."""
+        """The mock refuses the login, as a real broker may do if the topic of
+        the will contains the wrong name."""
         mock = rig.FakeBroker(self.folder, "refuse=0x87")
         self.addCleanup(mock.clean_up)
         self.ran_offline_as("gw1")

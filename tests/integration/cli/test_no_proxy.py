@@ -20,7 +20,7 @@ uri = {uri}
 """, 0o600)
         return self.run_with("relay", "--once", "-c", config, **variables)
 
-    def test_exempt_broker_gets_the_message(self):
+    def test_broker_listed_in_no_proxy_is_reached_directly(self):
         port = self.broker().port
         cases = (("127.0.0.1", {"no_proxy": "example.org, 127.0.0.1"}),
                  ("127.0.0.1", {"no_proxy": "127.0.0.0/8"}),
@@ -38,7 +38,7 @@ uri = {uri}
                                no_proxy="127.0.0.1")
         self.assertIn("broker of main: MQTT 5", result.out)
 
-    def test_trailing_dot_of_the_broker_is_ignored(self):
+    def test_no_proxy_ignores_a_trailing_dot_in_the_brokers_host_name(self):
         config = self.write("dot.ini", f"[postbag]\ndb = {self.db}\n"
                             "[mqtt]\nuri = tcp://a.example.org.\n", 0o600)
         for no_proxy, code in (("example.org", OK), (".", USAGE)):
@@ -46,7 +46,7 @@ uri = {uri}
                                    no_proxy=no_proxy)
             self.assertEqual(result.returncode, code, result.err)
 
-    def test_other_broker_is_refused_with_a_remedy(self):
+    def test_broker_not_listed_in_no_proxy_is_refused_with_advice(self):
         port = self.nowhere()
         for uri, no_proxy in (
                 (f"tcp://127.0.0.1:{port}", "0.0.1,127.0.0.2/31,127.0.0.1/"),

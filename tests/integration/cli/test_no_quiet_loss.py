@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Each way to drop a message, as in the table of docs/operations.md.
+"""Tests each way in which a message can be dropped. docs/operations.md lists
+them.
 
-No view may call the message published, and `check` reports the drop unless
-somebody has asked for it.
-"""
+No command or SQL view may show a dropped message as published. `postbag check`
+must report the drop, unless an operator or the message itself asked for it."""
 import json
 import os
 import shutil
@@ -12,13 +12,14 @@ import unittest
 from harness import OK, RelayCase, wait_for
 
 PUT = "INSERT INTO outbox(topic, payload, {}) VALUES ('{}', 'x', {})"
-# These findings come from the absence of a relay, not from a drop.
+# `postbag check` reports these findings because no relay is running. They say
+# nothing about a drop, so the tests ignore them.
 UNRELATED = {"lease", "pressure"}
 
 
 class Ways(RelayCase):
-    """Each scenario drops message 1, and returns the seq of any other messages
-    that it drops."""
+    """Each scenario method drops the message with seq 1 in one way. If it
+    drops further messages, it returns their seqs."""
 
     def setUp(self):
         super().setUp()
@@ -154,7 +155,8 @@ class Ways(RelayCase):
         wait_for(lambda: "database_damage" in self.findings(), "the repair")
 
     def salvage_of_held_messages(self):
-        self.ok("dest", "add", self.db, "cloud")  # keeps the rows in the log
+        # The second destination keeps the messages in the table `outbox`.
+        self.ok("dest", "add", self.db, "cloud")
         self.make_dead()
         self.spoil_table("outbox_held")
         self.salvage()
@@ -174,7 +176,10 @@ class Ways(RelayCase):
         return {one["check"] for one in json.loads(report)["findings"]}
 
     def views(self):
-        """`ls`, `show` and `archive` print what the admin API returns."""
+        """Yields a pair for each place that shows the states of messages: its
+        name, and a dict from seq to state. The commands `ls`, `show` and
+        `archive` print what the admin API returns, so they test that API
+        too."""
         listed = self.json("ls", self.db, "--limit", "9999")
         shown = self.run_cli("show", self.db, "1", "-o", "json").out
         archived = self.run_cli("archive", self.db, "--to", "-").out
@@ -203,11 +208,13 @@ class Ways(RelayCase):
         self.ok("replay", self.db, "--from", "1")
         self.assertEqual(self.status()["held_retry"], 4)
 
-    def test_reused_numbers_do_not_count_as_overtaken(self):
+    def test_salvage_lowers_an_overtaken_seq_that_is_beyond_the_last_row(self):
         self.insert(column="retain", value=1)
         self.insert(column="retain, priority", value="1, 3")
         self.drain()
-        # This seq stands for a row that was lost.
+        # Pretend that the retained message that overtook had seq 99, and that
+        # its row was lost. Salvage must lower the number, or new messages that
+        # reuse the seqs below 99 would lose their RETAIN flag.
         self.sql("UPDATE outbox_overtaken SET seq = 99")
         self.salvage()
         self.assertEqual(self.sql("SELECT seq FROM outbox_overtaken"), [(3,)])

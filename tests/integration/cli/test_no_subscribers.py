@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""PUBACK 0x10 from mosquitto is counted, shown and logged."""
+"""Mosquitto's PUBACK reason 0x10, "no matching subscribers", is counted, shown
+and logged."""
 import subprocess
 import unittest
 
@@ -16,7 +17,7 @@ class NoSubscribers(RelayCase):
         self.assertEqual(relay.log_text().count("PUBACK 0x10"), 1)
         wait_for(lambda: self.status()["no_subscribers"] == 5, "5 are counted")
 
-    def test_over_tcp(self):
+    def test_messages_without_a_subscriber_are_counted_over_tcp(self):
         port = self.broker().port
         self.send_both_kinds(port, self.relay(port))
         args = (self.db, "--run-dir", self.run_dir)
@@ -25,7 +26,7 @@ class NoSubscribers(RelayCase):
                          r"postbag_no_subscribers_total\{.*\} 5\n")
         self.assertIn("POSTBAG OK", self.ok("check", *args))
 
-    def test_over_tls(self):
+    def test_messages_without_a_subscriber_are_counted_over_tls(self):
         key, cert, tls_port = self.path("key"), self.path("cert"), free_port()
         subprocess.run(
             ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",

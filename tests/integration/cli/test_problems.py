@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""How a problem in the live state shows in check, status and metrics.
+"""How `postbag check`, `status` and `metrics` show a problem that the relay
+has noted in its state file.
 
-The relay is stopped and its live state rewritten, to set counts and ages."""
+The tests freeze the relay and edit that file, to set the count and the age of
+a problem."""
 import json
 import time
 import unittest
@@ -22,7 +24,7 @@ class Problems(RelayCase):
         findings = json.loads(result.out)["findings"]
         return result.returncode, [each["check"] for each in findings]
 
-    def test_a_recent_loss_is_reported_everywhere(self):
+    def test_recent_loss_is_shown_by_check_status_and_metrics(self):
         self.rewrite_state(self.running, qos0_lost=f"3 {self.now}")
         self.assertEqual(self.check(), (2, ["qos0_lost"]))
         self.assertEqual(self.status()["qos0_lost"], 3)
@@ -32,7 +34,7 @@ class Problems(RelayCase):
         self.assertRegex(metrics, r"postbag_qos0_lost_total\{.*\} 3\n")
         self.assertIn('problem="qos0_lost",severity="critical"} 1', metrics)
 
-    def test_an_old_loss_is_only_counted(self):
+    def test_loss_older_than_a_day_is_counted_but_not_reported_by_check(self):
         then = (self.now - 86400) % 2**32
         self.rewrite_state(self.running, qos0_lost=f"3 {then + 60}",
                            forward_loops=f"1 {(self.now - 900) % 2**32}")
@@ -45,7 +47,7 @@ class Problems(RelayCase):
         self.rewrite_state(self.running, filters_qos0="1 0")
         self.assertEqual(self.check(), (1, ["filters_qos0"]))
 
-    def test_severity_ok_is_no_finding(self):
+    def test_harmless_counter_shows_in_status_but_not_in_check(self):
         self.rewrite_state(self.running, no_subscribers=f"5 {self.now}")
         self.assertEqual(self.check(), (0, []))
         self.assertEqual(self.status()["no_subscribers"], 5)

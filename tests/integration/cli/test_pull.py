@@ -27,7 +27,8 @@ while not inbox.step():
 class Pull(ConsumerCase):
     def setUp(self):
         super().setUp()
-        # These characters must not be parsed as parts of a URI.
+        # The file name has characters that are special in a URI. The commands
+        # must take them literally.
         self.db = self.path("a?b %41#.db")
         self.init()
         self.start("reply_dead = 1\n", section("a"))
@@ -43,7 +44,7 @@ class Pull(ConsumerCase):
     def next(self, *args):
         return self.ok("inbox", "next", self.db, "a", "--wait", "15s", *args)
 
-    def test_the_sender_gets_the_reason_but_not_the_message_of_fail(self):
+    def test_inbox_fail_replies_with_its_reason_but_not_its_error_text(self):
         self.send("a/dose", "c1")
         self.assertEqual(json.loads(self.next("-o", "json"))["name"], "dose")
         self.ok("inbox", "fail", self.db, "1", "--reject", "-m", "private",
@@ -52,7 +53,7 @@ class Pull(ConsumerCase):
         self.assertIn("status:rejected reason:too much", reply.properties)
         self.assertNotIn("private", reply.properties)
 
-    def test_next_waits_and_a_repeat_gets_the_reply_of_done(self):
+    def test_inbox_next_waits_and_a_repeated_command_gets_the_same_reply(self):
         self.refused(NOT_FOUND, "no command", "inbox", "next", self.db, "a")
         waiting = self.background("next", self.db, "a", "--wait", "1m",
                                   "--out", self.path("payload"))
@@ -68,7 +69,7 @@ class Pull(ConsumerCase):
         self.refused(NOT_FOUND, "no command", "inbox", "next", self.db, "a",
                      "--wait", "10ms")
 
-    def test_json_has_every_payload_without_loss(self):
+    def test_inbox_next_prints_any_payload_in_json_without_loss(self):
         for i, (payload, text) in enumerate((
                 (BINARY, None), (b"", ""), (b'"\0\n\xc3\xa9', '"\0\né')), 1):
             self.send("a/x", f"c{i}", payload)
@@ -82,7 +83,7 @@ class Pull(ConsumerCase):
             self.ok("inbox", "done", self.db, str(i))
         self.assertEqual(self.sql("SELECT count(*) FROM outbox"), [(0,)])
 
-    def test_one_of_several_pullers_finishes_and_replies(self):
+    def test_only_one_of_several_concurrent_inbox_done_calls_succeeds(self):
         self.send("a", "c1")
         self.assertEqual([self.next(), self.next()], ["1\n", "1\n"])
         pullers = [self.background("done", self.db, "1", "-m", "x", *ALLOW)
@@ -91,7 +92,7 @@ class Pull(ConsumerCase):
                          [OK] + 3 * [NOT_FOUND])
         self.assertEqual(self.sql("SELECT max(seq) FROM outbox"), [(1,)])
 
-    def test_fail_retries_or_rejects(self):
+    def test_inbox_fail_causes_a_retry_or_with_reject_a_dead_command(self):
         self.send("a", "c1")
         self.next()
         self.ok("inbox", "fail", self.db, "1", "-m", "busy")
@@ -102,7 +103,7 @@ class Pull(ConsumerCase):
         for verb in ("fail", "done"):
             self.refused(NOT_FOUND, "not due", "inbox", verb, self.db, "1")
 
-    def test_a_failed_done_changes_nothing_but_a_bad_topic_is_no_failure(self):
+    def test_done_fails_on_bad_input_but_not_on_a_forbidden_reply_topic(self):
         self.send("a", "c1", reply_to="res/1")
         self.next()
         done = ("inbox", "done", self.db)
@@ -118,8 +119,9 @@ class Pull(ConsumerCase):
         self.send("a", "c1")
         self.assertEqual(self.wait_for_replies(1)[0].payload, b"x")
 
-    def test_a_file_error_never_looks_like_a_finished_command(self):
-        """Scripts take exit code 3 to mean that the command is finished."""
+    def test_file_errors_do_not_use_the_exit_code_of_a_finished_command(self):
+        """Scripts take exit code 3 (NOT_FOUND) to mean that the command is
+        already finished. So a missing file must give another exit code."""
         self.send("a", "c1", bytes(60000))
         self.next()
         for path, why in ((self.path("no/such"), "No such file"),
@@ -156,7 +158,7 @@ class Pull(ConsumerCase):
         self.wait_for_inbox("state", ("done",))
         self.assertEqual(self.sql("SELECT count(*) FROM outbox"), [(0,)])
 
-    def test_json_has_the_versions(self):
+    def test_inbox_next_prints_the_key_and_its_versions_in_json(self):
         seen = []
         for version in ("4", "7"):
             self.send("a", "c" + version, b"", *versioned(version))
@@ -166,7 +168,7 @@ class Pull(ConsumerCase):
             self.ok("inbox", "done", self.db, str(command["arrival"]))
         self.assertEqual(seen, [["k", 4, None], ["k", 7, 4]])
 
-    def test_with_single_process(self):
+    def test_inbox_next_and_done_work_with_the_single_process_flag(self):
         self.send("a", "c1")
         self.next()
         self.assertEqual(self.running.stop(), OK)
@@ -191,7 +193,7 @@ class Pull(ConsumerCase):
 
 
 class ReplyPriority(ConsumerCase):
-    def test_replies_of_every_puller_pass_a_closed_bulk_window(self):
+    def test_urgent_replies_from_scripts_are_sent_outside_bulk_hours(self):
         self.start(section("a", None, "reply_priority = 2"), section("b"),
                    "[postbag]\nbulk_hours = never\n")
         for n, name in enumerate("ba", 1):

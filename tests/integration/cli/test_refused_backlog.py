@@ -6,7 +6,7 @@ from harness import Relay, RelayCase
 
 
 class WrongAcl(RelayCase):
-    def test_backlog_leaves_once_the_acl_is_fixed(self):
+    def test_backlog_is_sent_once_the_acl_is_fixed(self):
         self.init()
         self.put_many(600)
         self.put("allowed", "x")
@@ -39,7 +39,8 @@ class WrongAcl(RelayCase):
         self.assertEqual(self.status()["delivered"], 1)
         broker.stop()
         self.once(self.config(self.broker().port))
-        # the first 100 may still wait for their own backoff
+        # The first 100 refused messages each have their own backoff, which may
+        # not have ended yet. All the rest must have been sent.
         self.assertGreater(self.status()["delivered"], 500)
 
 

@@ -16,7 +16,8 @@ WATCHDOG_S = 0.4
 
 
 class LongReload(ConsumerCase):
-    """The service manager is a mock."""
+    """Tests of a reload that must wait for a consumer's program. A socket of
+    the test takes the place of systemd."""
 
     def start_program(self):
         self.manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -43,7 +44,7 @@ class LongReload(ConsumerCase):
         while self.manager.recv(64) != b"RELOADING=1":
             continue
 
-    def test_watchdog_is_fed_and_pubacks_are_awaited_after_the_program(self):
+    def test_long_reload_feeds_the_watchdog_and_still_waits_for_pubacks(self):
         self.start_program()
         self.wait_for_log("outbound link: connected")
         broker = self.mosquitto.popen
@@ -80,9 +81,9 @@ class Failures(ConsumerCase):
 
 
 class Receipts(ForwardCase):
-    def test_questions_and_answers_that_come_back_are_not_forwarded(self):
-        """If forwarded, each would need a receipt, and so cause another
-        receipt question."""
+    def test_own_receipt_requests_and_their_answers_are_not_forwarded(self):
+        """A forwarded receipt request or answer would itself need a receipt,
+        and so cause another request without end."""
         self.start_brokers()
         self.forward(postbag="receipt_topic = gw/receipts")
         for level in ("ask", "answer", "asked"):
@@ -145,7 +146,7 @@ class Mistakes(ConsumerCase):
                     self.warnings("[forward a]\nuri = tcp://127.0.0.1:2\n"
                                   f"topic = {rule}\n{key}"))
 
-    def test_topic_lines_count_with_other_keys_between_them(self):
+    def test_topic_lines_separated_by_other_keys_are_all_read(self):
         text = self.warnings("[forward a]\ntopic = one out 0\n"
                              "uri = tcp://127.0.0.1:2\ntopic = two out 0")
         for topic in ("one", "two"):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""A service that no profile knows, played by mosquitto: ids and reply topics
-from the request's topic, and replies without an envelope."""
+"""Replies for a cloud service that has no built-in profile. The command's id
+and its reply topic come from the request's topic, and the reply has no
+envelope. Mosquitto takes the place of the service."""
 import subprocess
 import unittest
 
@@ -25,7 +26,7 @@ class ReplyTopic(ConsumerCase):
              str(self.mosquitto.port), "-q", "1", "-t", topic, "-m", "open"],
             check=True, timeout=DEADLINE_S)
 
-    def test_reply_is_bare_and_goes_to_the_derived_topic(self):
+    def test_reply_has_no_envelope_and_its_topic_comes_from_the_request(self):
         self.start(section("v", "cat"), KEYS)
         self.request("cmd/v/inlet/?%24id=a%2F1&n=%23")
         self.wait_for_log("gets no reply")
@@ -39,7 +40,7 @@ class ReplyTopic(ConsumerCase):
         self.assertEqual(self.sql("SELECT ttl_ms FROM outbox"),
                          [(300000,)] * 2)
 
-    def test_mistakes_are_named(self):
+    def test_invalid_reply_and_identity_options_are_refused_by_name(self):
         for line, word in (("reply_topic = res/{topic}", "reply_topic must"),
                            ("reply_topic = res/#", "reply_topic must"),
                            ("identity = query", "identity: 'query'"),

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Programs that end their relay, and the processes that they leave behind."""
+"""Tests of `exec` programs that kill or stop the relay that runs them, and of
+child processes that such programs leave behind."""
 import collections
 import contextlib
 import glob
@@ -20,7 +21,8 @@ from test_exec import is_running
 
 EXAMPLES = pathlib.Path(__file__).parents[3] / "boards/host/examples"
 LONG = unittest.skipUnless(rig.FULL, "runs with POSTBAG_FULL=1")
-# This loop ends with the test at the latest, when gw.db is removed.
+# A shell loop that waits for the file "go". It also ends when the test's
+# cleanup removes gw.db, so that no process outlives the test.
 LOOP = "while [ -e gw.db -a ! -e go ]; do sleep 0.05; done"
 NEW_BOOT = "wc -l <reboots >boot_id; "
 SECOND_BOOT = "[ $(wc -l <reboots) = 1 ] || echo second >boot_id; "
@@ -44,7 +46,7 @@ class Attempts(Case):
         return self.script("a", f"""echo $POSTBAG_ID.$POSTBAG_ATTEMPT >>runs
             [ $POSTBAG_ID = warm ] || {{ kill -{how} $PPID; {LOOP}; }}""")
 
-    def test_every_run_is_counted_before_it_starts(self):
+    def test_attempt_is_counted_even_if_the_program_kills_the_relay(self):
         self.start(section("a", self.ends_relay("KILL"), "max_attempts = 3"))
         self.send("a", "warm")
         self.send("a", "c")
@@ -53,7 +55,7 @@ class Attempts(Case):
         self.wait_for_inbox("state, attempts", ("done", 1), ("dead", 3))
         self.assertEqual(self.read("runs"), b"warm.1\nc.1\nc.2\nc.3\n")
 
-    def test_first_attempt_of_a_later_command_is_counted(self):
+    def test_crash_counts_as_an_attempt_even_after_a_successful_command(self):
         self.start(section("a", self.ends_relay("KILL")))
         self.send("a", "warm")
         self.send("a", "c")
@@ -74,11 +76,11 @@ class Attempts(Case):
                             ("done", 1), ("dead", 1), ("dead", 2))
         self.assertEqual(self.read("runs"), b"warm.1\nc.1\n")
 
-    def test_at_most_once_if_the_program_kills_the_relay(self):
+    def test_max_attempts_1_prevents_a_rerun_after_the_relay_is_killed(self):
         self.at_most_once("KILL")
 
     @LONG
-    def test_at_most_once_if_the_program_stops_the_relay_and_waits(self):
+    def test_max_attempts_1_prevents_a_rerun_after_the_relay_is_stopped(self):
         self.at_most_once("TERM")
 
     def test_max_attempts_needs_a_program(self):
@@ -89,7 +91,10 @@ class Attempts(Case):
 
 class Overlap(Case):
     def start_with_child(self, prefix, more=""):
-        """The retry replies with the state of the first run's child."""
+        """Sends a command whose first run starts a child that ignores SIGTERM.
+        Returns the child's pid. A retry of the command replies with the
+        child's process state from /proc, which shows whether the child is
+        still alive."""
         child = self.script("child", f"trap '' TERM; echo $$ >pid; {LOOP}")
         self.start(section("a", self.script("a", f"""
             if [ -e pid ]; then cut -d' ' -f3 /proc/$(cat pid)/stat; exit 0; fi
@@ -106,7 +111,7 @@ class Overlap(Case):
         self.restart()
         self.assert_retry_ran_alone()
 
-    def test_child_is_ended_after_a_crash(self):
+    def test_programs_child_is_killed_before_the_retry_after_a_crash(self):
         self.crash_beside("")
 
     def test_child_with_its_own_group_and_environment_is_ended(self):
@@ -122,7 +127,7 @@ class Overlap(Case):
         self.start_with_child("timeout 600", "exec_timeout_ms = 1s")
         self.assert_retry_ran_alone()
 
-    def test_child_in_another_session_is_waited_for(self):
+    def test_retry_waits_for_a_child_that_is_in_another_session(self):
         pid = self.start_with_child("setsid -w")
         self.running.kill()
         self.restart()
@@ -133,13 +138,13 @@ class Overlap(Case):
         self.assert_retry_ran_alone()
 
     @LONG
-    def test_daemon_stays_and_delays_the_retry_only_for_a_time(self):
+    def test_daemon_child_survives_and_delays_the_retry_only_briefly(self):
         pid = self.start_with_child("setsid -w", "exec_timeout_ms = 1s")
         self.wait_for_replies(1)
         self.wait_for_log("taken for a daemon")
         self.assertTrue(is_running(pid))
 
-    def test_background_process_of_a_finished_run_stays(self):
+    def test_background_process_of_a_finished_command_is_not_killed(self):
         self.start(section("a", self.script(
             "a", f"({LOOP}) >/dev/null 2>&1 & printf $!")))
         self.send("a", "1")
@@ -158,12 +163,14 @@ class Overlap(Case):
         wait_for(lambda: self.read("runs"), "the program starts")
         standby = self.relay(self.mosquitto.port, "gw2", more=self.sections)
         wait_for(lambda: "relaying" in standby.log_text(), "the standby")
-        standby.stop()  # its worker has looked for a command by now
+        # By the time the standby has stopped, it has looked for a command to
+        # run at least once.
+        standby.stop()
         self.write("go", "")
         self.wait_for_inbox("state, attempts", ("done", 1))
         self.assertEqual(self.read("runs"), b"1\n")
 
-    def test_unusable_lock_file_is_logged_and_costs_no_attempt(self):
+    def test_unusable_lock_file_is_logged_and_uses_no_attempt(self):
         self.start(section("a", "true"))
         self.send("a", "1")
         self.wait_for_replies(1)
@@ -219,7 +226,8 @@ class Orphans(Case):
 
 
 class Recipes(Case):
-    """The reboot is a mock: it ends the relay and changes the boot id file."""
+    """Tests of the example scripts reboot.sh and update.sh. A mock replaces
+    the reboot: it ends the relay and changes the file with the boot id."""
 
     def start_recipe(self, name, *arguments, reboot):
         self.write("boot_id", "first\n")
@@ -240,8 +248,9 @@ class Recipes(Case):
         self.restart()
         self.write("relay", str(self.running.process.pid))
 
-    def test_reboot_replies_after_the_restart(self):
-        """Like an init system, the mock reboot signals the program too."""
+    def test_reboot_script_replies_only_after_the_restart(self):
+        """The mock reboot sends SIGTERM to reboot.sh as well as to the relay,
+        as an init system does."""
         self.start_recipe("reboot.sh", reboot=NEW_BOOT + "kill $relay $PPID")
         for count in (1, 2):
             self.send("a", str(count))
@@ -286,11 +295,12 @@ class Recipes(Case):
 
 
 class QueuedRecipes(Case):
-    """The test takes the relay's place, to choose the order of the runs.
+    """Tests of reboot.sh and update.sh with several commands queued.
 
-    sync, the installer and the reboot are mocks, and sleep ends the run at
-    once, as a shutdown would.  A second reboot in one boot fails.
-    """
+    The test runs the scripts itself, without a relay, to choose their order.
+    `sync`, `sleep`, the installer and the reboot are mocks. The mock `sleep`
+    ends the script at once, as a shutdown would. The mock reboot fails if it
+    is called twice in one boot."""
 
     def setUp(self):
         super().setUp()
@@ -309,7 +319,9 @@ class QueuedRecipes(Case):
             os.rmdir(self.path("down"))
 
     def attempt(self, arrival, version=None):
-        """Returns the reply, or the exit code."""
+        """Runs reboot.sh for the command with this arrival number, or
+        update.sh if `version` is given. Returns the script's output if it
+        succeeds, and otherwise its exit code."""
         self.attempts[arrival] += 1
         words = ([EXAMPLES / "reboot.sh"] if version is None else
                  [EXAMPLES / "update.sh", "version", "./install"])
@@ -325,7 +337,7 @@ class QueuedRecipes(Case):
     def result(self, arrival, version):
         return tuple(json.loads(self.attempt(arrival, version)).values())
 
-    def test_one_slow_shutdown_serves_all_reboot_commands(self):
+    def test_one_reboot_completes_all_reboot_commands_that_ran_before_it(self):
         self.assertEqual([self.attempt(n) for n in (1, 11, 1, 2)], 4 * [143])
         self.boot()
         self.assertEqual([self.attempt(n) for n in (1, 2, 11, 1, 3)],

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Full and failing disks as a service meets them: not as root, on file systems
-with their default options, and across a restart."""
+"""Tests of full and failing disks under the conditions of a real service. The
+relay does not run as root, the file systems have their default options, and
+some tests restart the relay."""
 import contextlib
 import json
 import os
@@ -36,7 +37,8 @@ class Service(RelayCase):
     def setUp(self):
         super().setUp()
         os.chown(self.folder, NOBODY, NOBODY)
-        # the build folder may be closed to others
+        # Run a copy of postbag, because the user nobody may have no access to
+        # the build folder.
         self.command = [*AS_NOBODY, shutil.copy(POSTBAG, self.folder)]
         self.disk = self.path("disk")
         self.db = self.disk + "/gw.db"
@@ -106,15 +108,15 @@ class Restart(Service):
         -wal and -shm files."""
         self.sql("SELECT count(*) FROM outbox")
 
-    def test_root_has_taken_the_reserved_blocks_of_ext4(self):
+    def test_restarted_relay_sends_after_root_has_filled_all_of_ext4(self):
         self.mount("ext4", 32)
         self.drain_after_restart(())
 
-    def test_the_shm_file_is_gone_from_ext4(self):
+    def test_relay_starts_and_sends_on_a_full_ext4_without_an_shm_file(self):
         self.mount("ext4", 32)
         self.drain_after_restart(AS_NOBODY, self.close_last)
 
-    def test_the_shm_file_is_gone_from_xfs(self):
+    def test_relay_starts_and_sends_on_a_full_xfs_without_an_shm_file(self):
         self.mount("xfs", 300)
         self.drain_after_restart((), self.close_last)
 
@@ -124,7 +126,9 @@ class Btrfs(Service):
         self.mount("btrfs", 128)
         shm = pathlib.Path(self.db + "-shm")
         shm.unlink()
-        shm.write_bytes(bytes(32768))  # as an older release has left it
+        # Create an ordinary -shm file, as an older release of Postbag would
+        # have left it.
+        shm.write_bytes(bytes(32768))
         os.chown(shm, NOBODY, NOBODY)
         relay = self.start(self.nowhere())
         self.queue(100)
@@ -143,10 +147,12 @@ class Btrfs(Service):
         self.start(self.port)
         self.wait_for_status(link="up", pending=0)
 
-    def test_a_copied_shm_file_ends_the_relay_with_an_error(self):
+    def test_copy_on_write_shm_file_on_a_full_btrfs_causes_an_error_exit(self):
         self.mount("btrfs", 128)
         self.sql("SELECT count(*) FROM outbox")
-        first = sqlite3.connect(self.db)  # creates the -shm file
+        # Plain SQLite, not Postbag, creates the -shm file here, so btrfs
+        # treats it as copy-on-write.
+        first = sqlite3.connect(self.db)
         self.addCleanup(first.close)
         first.execute("SELECT count(*) FROM outbox").fetchall()
         self.addCleanup(os.unlink, self.disk + "/filler")
@@ -178,9 +184,11 @@ class Running(Service):
 
 
 class ReadOnly(Running):
-    RUN_DIR = "disk/run"  # so the relay cannot update its live state
+    # The relay's state file is on the disk that becomes read-only, so the
+    # relay cannot report the failure through that file.
+    RUN_DIR = "disk/run"
 
-    def test_an_error_makes_ext4_read_only(self):
+    def test_ext4_that_turns_read_only_is_reported_as_a_stall(self):
         run("mount", "-o", "remount,errors=remount-ro", self.disk)
         device = run("findmnt", "-no", "SOURCE", self.disk).strip()
         pathlib.Path("/sys/fs/ext4", os.path.basename(device),
@@ -189,11 +197,11 @@ class ReadOnly(Running):
 
 
 class Refusal(Running):
-    def test_the_wal_is_not_writable(self):
+    def test_unwritable_wal_is_reported_as_a_stall(self):
         os.chmod(self.db + "-wal", 0o400)
         self.assert_reported("gw.db-wal: Permission denied")
 
-    def test_a_file_size_limit(self):
+    def test_exceeded_file_size_limit_is_reported_as_a_stall(self):
         limit = 8192
 
         def set_limit():

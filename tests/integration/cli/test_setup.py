@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The file and the database that postbag setup leaves, without a broker."""
+"""Tests the configuration file and the database that `postbag setup` creates.
+Most tests use --offline and need no broker."""
 import configparser
 import glob
 import os
@@ -69,7 +70,7 @@ class SetupCase(RelayCase):
 
 
 class File(SetupCase):
-    def test_each_kind_passes_the_check_without_a_warning(self):
+    def test_each_generated_file_passes_relay_check_without_a_warning(self):
         for flags in ([], ["--receipts"], ["--metered", "--receipts"]):
             with self.subTest(flags):
                 self.ini = self.path(f"{len(flags)}.ini")
@@ -89,7 +90,7 @@ class File(SetupCase):
             self.assertEqual(
                 ours, options(pages.read(f"port/dist/{name}.ini")))
 
-    def test_the_openwrt_file_differs_only_in_name_place_and_size(self):
+    def test_openwrt_and_production_files_differ_in_only_four_options(self):
         ours, usual = (options(pages.read(f"port/dist/{name}.ini")).items()
                        for name in ("openwrt/postbag", "production"))
         self.assertEqual({key for key, _ in ours ^ usual},
@@ -108,7 +109,7 @@ class File(SetupCase):
                                      keepalive)
                     self.ok("relay", "--check", "-c", self.ini)
 
-    def test_an_image_can_use_mqtt_311(self):
+    def test_offline_setup_can_write_a_file_for_mqtt_311(self):
         self.assertIn("MQTT 3.1.1 has these costs",
                       self.setup("--mqtt-version", "3.1.1"))
         self.assertEqual(options(self.text())["mqtt_version"], "4")
@@ -153,7 +154,7 @@ class File(SetupCase):
         self.assertIn("Receipts are on", out)
         self.assertIn("\nreceipt_topics = gw/gw1/#\n", self.text())
 
-    def test_a_fleet_file_names_each_device_and_needs_no_database(self):
+    def test_setup_for_a_fleet_writes_variables_and_creates_no_database(self):
         out = self.setup("--name", "${device}", "--owner", "firmware",
                          "--password-file", "/${device}/${x}")
         self.assertFalse(os.path.exists(self.path("data")))
@@ -195,7 +196,7 @@ class File(SetupCase):
 
 
 class OddInput(SetupCase):
-    def test_odd_names_reach_the_broker_as_they_are(self):
+    def test_names_with_special_characters_reach_the_broker_intact(self):
         broker = self.broker("allow_anonymous true", "log_type all")
         for i, name in enumerate(("a b", "Zähler 7", "a;b=c", "[x]", "'q'",
                                   'a"b', "none", "$HOME", "%n%s", "$(id)")):
@@ -208,7 +209,7 @@ class OddInput(SetupCase):
                               f"'gw/{name}/health'", broker.err())
                 self.assertIn(f"\tgw/{name}/cmd/# (QoS 1)", broker.err())
 
-    def test_odd_paths_stay_text_in_the_file_and_the_printed_command(self):
+    def test_paths_with_special_characters_are_written_and_quoted_intact(self):
         for name in ("a b", "a #b", "a ;b", "it's", '"x" #', "'\" ;x", "%n",
                      "${HOME}", "$${x}", "a ", "ü=[x]", "$(id)`id`"):
             with self.subTest(name):
@@ -270,7 +271,7 @@ class Database(SetupCase):
         self.assertEqual([row["id"] for row in self.json("ls", self.db)],
                          [message])
 
-    def test_only_an_applications_tables_bring_a_warning_of_two_writers(self):
+    def test_setup_warns_of_a_second_writer_only_for_application_tables(self):
         self.db = self.path("gw.db")
         self.assertNotIn("second writer",
                          self.run_cli(*self.words("--name=a")).err)
@@ -293,13 +294,13 @@ class Database(SetupCase):
         os.unlink(self.db)
         self.setup("--name", "gw1")
 
-    def test_setup_refuses_to_test_beside_a_running_relay(self):
+    def test_setup_refuses_its_broker_test_while_a_relay_is_running(self):
         self.db = self.path("gw.db")
         self.relay(self.nowhere()).wait_err("next try")
         self.refused(LOCKED, "relay is running", "setup", URL, "--name=a",
                      "--db", self.db, "-c", self.ini)
 
-    def test_the_limits_fit_a_small_disk(self):
+    def test_setup_lowers_the_size_limits_to_fit_a_small_disk(self):
         done = self.in_mount_namespace(
             "mkdir data; mount -t tmpfs -o size=16m none data; exec \"$0\" "
             + shlex.join(self.words("--name=a")))
@@ -319,7 +320,7 @@ class Database(SetupCase):
                           f" another with {flag}", done.stderr)
             self.assertFalse(os.path.exists(self.ini))
 
-    def test_the_default_places_are_those_of_the_service(self):
+    def test_default_paths_are_those_that_the_systemd_service_uses(self):
         done = self.in_mount_namespace(
             f'{BARE} "$0" setup {URL} --offline --name a;'
             "ls /etc/postbag/*.ini /var/lib/postbag/*.db;"
@@ -343,8 +344,8 @@ class Database(SetupCase):
         self.assertIn("runuser -u nobody -- postbag relay", out)
         for path in glob.glob(self.db + "*"):
             self.assertEqual(os.stat(path).st_uid, nobody.pw_uid, path)
-        # Run postbag by descriptor, because the user nobody may be unable to
-        # enter its folder.
+        # Run postbag through an open file descriptor, because the user nobody
+        # may have no access to the folder of the program.
         with open(POSTBAG, "rb") as program:
             subprocess.run(
                 [f"/proc/self/fd/{program.fileno()}", "put", "-c", self.ini,
@@ -385,7 +386,7 @@ class Systems(SetupCase):
             self.skipTest("the build folder is in RAM")
         return f"mount --bind {shlex.quote(folder)} /srv"
 
-    def test_the_database_avoids_ram_and_read_only_folders(self):
+    def test_default_database_path_avoids_ram_and_read_only_folders(self):
         for var, db in (("true", "/srv"),
                         ("mount --bind /srv /var/lib", "/var/lib"),
                         ("mount --bind -o ro /srv /var/lib", "/srv")):
@@ -408,7 +409,7 @@ class Systems(SetupCase):
             self.assertIn(lines, out)
             self.assertEqual("systemctl" in out, "systemd" in system)
 
-    def test_a_fleet_of_openwrt_needs_no_machine_id(self):
+    def test_setup_on_openwrt_takes_the_device_name_from_a_file(self):
         out = self.on(f"touch /etc/rc.common; {self.flash()}", "--owner=fw")
         self.assertIn("\ndevice = file:/etc/postbag/name\n", out)
         self.assertIn("\ndb = /srv/postbag/gateway.db\n", out)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Files beside a database: their owner and mode, and what an error says."""
+"""Tests the files that Postbag creates next to a database, such as the WAL and
+the lock files: their owner and mode, and the error messages about them."""
 import glob
 import json
 import os
@@ -14,8 +15,8 @@ from harness import (DEADLINE_S, ERROR, OK, POSTBAG, RelayCase, end, rig,
                      wait_for)
 
 USER, GROUP = 61001, 61002
-# Tests wait for the cursor to be saved, so a short run saves it sooner. A full
-# run keeps the default.
+# Tests wait until the relay has saved its cursor, so PACE shortens the delay
+# before that save. A run with POSTBAG_FULL=1 keeps the default delay.
 PACE = "" if rig.FULL else "[postbag]\nack_delay_ms = 20\n"
 
 
@@ -31,7 +32,8 @@ class ServiceUserCase(RelayCase):
         super().setUp()
         self.put("t", "x")
         self.port = self.broker().port
-        # the build directory may be closed to other users
+        # Run a copy of postbag, because the service user may have no access to
+        # the build directory.
         self.program = shutil.copy(POSTBAG, self.folder)
         self.ini = self.config(self.port, more=PACE)
         for path in (self.folder, self.ini):
@@ -58,7 +60,7 @@ class SideFiles(ServiceUserCase):
                               "-o", "json")
         return [each["check"] for each in json.loads(result.out)["findings"]]
 
-    def test_a_run_as_root_leaves_all_files_to_the_owner(self):
+    def test_files_that_root_creates_belong_to_the_database_owner(self):
         self.assertEqual(self.once(self.ini).returncode, 0)
         files = glob.glob(self.db + "-*") + glob.glob(self.run_dir + "/*")
         for end_of_name in ("-housekeeper", "-relay-main", "-relay2-main",
@@ -93,7 +95,7 @@ class SideFiles(ServiceUserCase):
         self.assertEqual({access(path) for path in glob.glob(new + "*")},
                          {(USER, GROUP, 0o660)})
 
-    def test_failing_housekeeping_is_explained_and_is_not_ok(self):
+    def test_failing_housekeeping_is_logged_and_reported_by_check(self):
         lock = self.write("gw.db-housekeeper", "", 0o600)
         self.write("gw.db-relay2-main", "", 0o600)
         with open(self.path("log"), "w+", encoding="utf-8") as log:
@@ -116,7 +118,7 @@ class SideFiles(ServiceUserCase):
                     os.chown(path, USER, GROUP)
                     self.assertIn(path + ": Permission denied", said)
 
-    def test_a_closed_directory_is_not_reported_as_a_missing_file(self):
+    def test_unwritable_directory_is_not_reported_as_a_missing_file(self):
         os.mkdir(self.path("closed"), 0o755)
         db = self.path("closed/gw.db")
         self.assertIn(db + ": Permission denied", self.as_user("init", db))
@@ -135,7 +137,7 @@ class SideFiles(ServiceUserCase):
             capture_output=True, text=True, check=False).stderr
         self.assertIn(self.db + "-wal: File too large", said)
 
-    def test_unwritable_witness_and_live_state_give_the_reason(self):
+    def test_relay_logs_why_it_cannot_write_its_witness_and_state_files(self):
         os.mkdir(self.run_dir, 0o755)
         os.mkdir(self.db + "-witness")
         said = self.as_user("relay", "--once", "--config", self.ini)
@@ -149,7 +151,8 @@ class WriteAccess(ServiceUserCase):
 
     def setUp(self):
         super().setUp()
-        # only a first start writes while it opens the database
+        # Run the relay once beforehand. Its first start writes to the database
+        # while opening it, and these tests are about later starts.
         self.as_user("relay", "--once", "--config", self.ini)
         self.log = self.write("log", "")
         self.wal, self.shm = self.db + "-wal", self.db + "-shm"
@@ -206,7 +209,7 @@ class WriteAccess(ServiceUserCase):
         relay.terminate()
         self.assertEqual(relay.wait(DEADLINE_S), OK)
 
-    def test_once_does_not_wait(self):
+    def test_relay_once_fails_at_once_if_the_wal_is_not_writable(self):
         self.set_writable(False, self.wal)
         relay = self.start_as_user("relay", "--once", "--config", self.ini,
                                    stderr=subprocess.PIPE)
@@ -214,8 +217,9 @@ class WriteAccess(ServiceUserCase):
                       relay.communicate(timeout=DEADLINE_S)[1])
         self.assertEqual(relay.returncode, ERROR)
 
-    def test_a_read_only_database_is_left_to_the_service_manager(self):
-        # the systemd unit restarts the relay after this exit code
+    def test_relay_exits_with_an_error_if_the_database_is_read_only(self):
+        # The relay need not wait for write access, because the systemd unit
+        # restarts it after the exit code ERROR.
         self.set_writable(False, *self.everything)
         self.assertEqual(self.start_relay().wait(DEADLINE_S), ERROR)
         self.assertIn(self.db + ": Permission denied", self.logged())
@@ -228,7 +232,7 @@ class WriteAccess(ServiceUserCase):
         self.set_writable(False, *self.everything)
         self.assert_delivers(relay)
 
-    def test_the_relay_waits_when_a_reload_reopens_the_database(self):
+    def test_relay_waits_for_write_access_to_the_wal_after_a_reload(self):
         relay = self.start_relay()
         self.assert_delivers(relay)
         self.set_writable(False, self.wal)

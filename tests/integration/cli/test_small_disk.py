@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Incoming messages, forwarding's own records and copies of unconfirmed
-messages never fill a small disk for good, with the default limits."""
+"""With the default limits, a small disk never stays full. The tests try to
+fill it with incoming messages, with the relay's records of retained values,
+and with copies of unconfirmed messages."""
 import json
 import os
 import pathlib
@@ -31,7 +32,8 @@ class OnSmallDisk:
 
 
 class Unconfirmed(OnSmallDisk, RelayCase):
-    """No back end answers the receipt questions."""
+    """A base class whose relay has delivered COUNT messages. They stay
+    unconfirmed, because no back end sends receipts."""
     RECEIPTS = ("[postbag]\nack_delay_ms = 20\nreceipt_topic = gw/receipts\n"
                 "receipt_topics = ")
     COUNT = 10
@@ -54,7 +56,8 @@ class Unconfirmed(OnSmallDisk, RelayCase):
 
 
 class Copying(Unconfirmed):
-    COUNT = 120  # almost half of the disk
+    # This many messages fill almost half of the disk.
+    COUNT = 120
 
     def assert_sent_again(self, more):
         self.assertEqual(self.first.stop(), OK)
@@ -62,7 +65,7 @@ class Copying(Unconfirmed):
         self.wait_for_status(delivered=2 * self.COUNT, unconfirmed=0, held=0)
 
     @LONG
-    def test_messages_are_resent_when_their_topic_loses_receipts(self):
+    def test_messages_are_resent_when_their_topic_stops_needing_receipts(self):
         self.assert_sent_again(self.RECEIPTS + "gw/other\n")
 
     def test_messages_are_resent_when_receipts_are_switched_off(self):
@@ -99,7 +102,9 @@ class Restart(Unconfirmed):
         own.run("CREATE TABLE state AS SELECT zeroblob(1000000)")
         own.put("new")
         with open(self.db + "-wal", "ab") as wal:
-            wal.write(bytes(500000))  # room for the relay's commits
+            # Enlarge the WAL before the disk is filled, so that the relay has
+            # room for its commits.
+            wal.write(bytes(500000))
         with open(self.path("disk/filler"), "wb", 0) as filler:
             filler.write(bytes(DISK_BYTES))
         self.relay(self.port, more=self.RECEIPTS + "gw/event\n")
@@ -129,12 +134,14 @@ class SpareFile(OnSmallDisk, RelayCase):
         self.put("gw/event", "x")
 
     def test_put_without_a_relay_reuses_the_wal(self):
-        count = DISK_BYTES // 4096  # each commit adds a page to the WAL
+        # Each commit adds a page to the WAL, so this many would fill the disk
+        # unless the WAL is reused.
+        count = DISK_BYTES // 4096
         ids = self.ok("put", self.db, "gw/event", "--lines",
                       stdin=b"x\n" * count)
         self.assertEqual(len(ids.split()), count)
 
-    def test_a_linked_file_is_left_alone(self):
+    def test_link_in_place_of_the_reserve_file_does_not_alter_its_target(self):
         self.write("disk/other", "data")
         for link in (os.link, os.symlink):
             os.remove(self.db + "-reserved-space")
@@ -151,9 +158,10 @@ class SmallDisk(OnSmallDisk, TwoWayCase):
         self.begin()
 
     def overfill(self, topic, size, words):
-        """Publishes more than the disk holds, and returns the payloads. The
-        relay may store more after its first refusal, so this waits until the
-        inbox stops growing."""
+        """Publishes more upstream than the disk can hold, and returns the
+        payloads. It waits until the relay logs `words`, which show that it
+        could not store a message. The relay may still store some after that,
+        so it also waits until the inbox stops growing."""
         payloads = [json.dumps({"id": i}).ljust(size)
                     for i in range(DISK_BYTES // size)]
         self.publish(topic, payloads, broker=self.upstream)
@@ -163,7 +171,7 @@ class SmallDisk(OnSmallDisk, TwoWayCase):
             self.site.pump(3)
         return payloads
 
-    def test_the_way_in_drains_after_it_has_filled_the_disk(self):
+    def test_incoming_backlog_drains_after_it_has_filled_the_disk(self):
         near = self.link(self.local)
         self.bridge("down/# in", local=near.uri())
         near.down()
@@ -186,7 +194,7 @@ class SmallDisk(OnSmallDisk, TwoWayCase):
                                 max_payload + (160 << 10))
 
     @LONG
-    def test_cleared_topics_leave_few_records(self):
+    def test_cleared_retained_topics_leave_few_rows_in_outbox_meta(self):
         self.bridge("up/# out")
         for i in range(3000):
             self.site.send(f"up/{i:0900}", "set", retain=1)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The database of postbag setup, with its pages of 1 KiB, on a small disk."""
+"""`postbag setup` creates a database with pages of 1 KiB. These tests fill a
+small disk with such a database, and check the warning about sector padding."""
 import unittest
 
 import test_small_disk
@@ -49,11 +50,11 @@ class FullDisk(test_small_disk.OnSmallDisk, BySetup):
             self.ok("purge", self.db, "--yes")
         self.ok("verify", self.db)
 
-    def test_with_the_largest_messages(self):
+    def test_disk_filled_with_the_largest_messages_drains_completely(self):
         self.fill_and_drain(65000)
 
     @LONG
-    def test_with_rows_that_take_half_a_page_or_overflow_one(self):
+    def test_disk_filled_with_half_page_or_overflowing_rows_drains(self):
         self.fill_and_drain(460, 1000)
 
 
@@ -68,7 +69,7 @@ class Padding(BySetup):
         self.assertFalse(self.is_warned(""))
         self.assertTrue(self.is_warned("sector_padding = 1"))
 
-    def test_a_database_from_init_keeps_its_pages_and_has_no_warning(self):
+    def test_database_from_init_with_padding_gets_no_page_size_warning(self):
         self.db = self.path("padded.db")
         self.ok("init", self.db, "--sector-padding")
         self.setup()

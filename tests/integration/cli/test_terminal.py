@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What a person sees on a terminal, and a script does not."""
+"""Tests the output that commands print only on a terminal, such as fitted
+tables and progress bars. Output for scripts must stay unchanged."""
 import fcntl
 import os
 import re
@@ -59,7 +60,8 @@ class Screen:
                 raise AssertionError(f"no {pattern} in {self.raw[-900:]}")
 
     def text(self):
-        """What stays on the screen, without colours."""
+        """Waits for the command to end. Returns its output without colour
+        codes and without the lines that it has erased."""
         while self.read():
             pass
         self.process.wait(DEADLINE_S)
@@ -117,7 +119,7 @@ class Lists(TerminalCase):
                     self.assertRegex(text, wanted)
                     self.assertNotIn("\x1b", text)
 
-    def test_ids_and_numbers_are_whole_or_left_out(self):
+    def test_narrow_terminal_shows_ids_and_numbers_whole_or_not_at_all(self):
         self.fill()
         uuid = self.json("ls", self.db)[0]["id"]
         for width in range(10, 250, 17):
@@ -131,7 +133,7 @@ class Lists(TerminalCase):
                 "inbox", "ls", self.db, width=width))), {"7" * 60})
         self.assertIn(uuid, text)
 
-    def test_cells_stand_below_their_headings(self):
+    def test_table_cells_are_aligned_with_their_headings(self):
         self.fill()
         self.sql("DELETE FROM outbox_held", KILL.format(3))
         head, *lines = self.seen("ls", self.db).splitlines()
@@ -175,8 +177,10 @@ class Status(TerminalCase):
         self.wait_for_status(link="up")
 
     def put_in_lanes(self, priorities):
-        """Inserts a message for each priority. They are inserted together,
-        because a lane's first message makes the relay save its cursor."""
+        """Inserts one message for each digit in `priorities`, in one
+        transaction. A lane's first message makes the relay save its cursor.
+        With separate commits, that save could include messages that the tests
+        need to stay delivered but unsaved."""
         self.sql(*("INSERT INTO outbox(topic, payload, priority)"
                    f" VALUES ('t', '1', {lane})" for lane in priorities))
 
@@ -200,7 +204,7 @@ class Status(TerminalCase):
         self.assertRegex(self.ok("status", *args), "^database ")
         self.assertRegex(self.seen("status", *args, "-o", "json"), "^{")
 
-    def test_long_lines_are_folded(self):
+    def test_status_wraps_long_lines_at_the_terminal_width(self):
         self.relay(self.nowhere(), base_ms=30000)
         wait_for(lambda: self.status()["link_error"],
                  "status has a link error")
@@ -210,7 +214,7 @@ class Status(TerminalCase):
                              width)
             self.assertIn("refused, or not reachable", " ".join(text.split()))
 
-    def test_delivered_messages_are_no_backlog(self):
+    def test_delivered_but_unsaved_messages_are_not_shown_as_a_backlog(self):
         self.start("receipt_topic = r\nreceipt_s = 10m\n")
         self.put_in_lanes("0010")
         self.wait_until_delivered(4)
@@ -226,7 +230,9 @@ class Status(TerminalCase):
         self.assertRegex(self.seen("show", "3", *self.ini), "state +deliv")
         self.assertEqual(self.ok("ls", *self.ini).count(" sending "), 4)
 
-        # The relay's state is up to a second old: it has not seen this one.
+        # Freeze the relay, and then add a message that its state file does not
+        # count. That also happens in real use, because the file can be a
+        # second old.
         self.rewrite_state(self.running, rate_delivered_milli=10 ** 9)
         self.sql("INSERT INTO outbox(topic, payload, created_ms)"
                  " VALUES ('t', '', (strftime('%s') + 60) * 1000)")
@@ -236,11 +242,13 @@ class Status(TerminalCase):
         self.assertRegex(self.seen("top", "--count", "1", *self.ini),
                          "main +up +1 +1 +0 +0 +4 ")
 
-    def test_no_message_is_called_delivered_on_a_guess(self):
+    def test_message_that_may_be_in_flight_is_not_shown_as_delivered(self):
         self.start("")
         self.put_in_lanes("0001")
         self.wait_until_delivered(4)
-        # The live state does not say whether message 3 or 4 is in flight.
+        # Make the relay's state file say that one of the four messages is in
+        # flight. It could be the last of either lane, message 3 or 4, so
+        # neither may be shown as delivered.
         self.rewrite_state(self.running, unsaved=3, in_flight=1)
         self.assertEqual(self.states("ls"),
                          ["delivered"] * 2 + ["sending"] * 2)
@@ -262,7 +270,7 @@ class Status(TerminalCase):
 
 
 class Progress(TerminalCase):
-    def test_relay_once_counts_and_keeps_its_log_apart(self):
+    def test_relay_once_keeps_its_progress_bar_apart_from_its_log(self):
         self.put_many(30)
         port = self.broker().port
         config = self.config(port, more="[postbag]\nbulk_rate = 15\n"
@@ -288,7 +296,7 @@ class Progress(TerminalCase):
             screen.process.terminate()
             self.assertIn("\n3 delivered in", screen.text())
 
-    def test_put_counts_lines(self):
+    def test_put_lines_shows_how_many_messages_it_has_queued(self):
         screen = self.screen("put", self.db, "t", "--lines",
                              stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
         with screen.process.stdin as lines:
@@ -297,7 +305,7 @@ class Progress(TerminalCase):
             screen.shows(r"put \[[.#]+\] 2, ")
         self.assertRegex(screen.text(), r"^2 queued in \d+\.\d s\n$")
 
-    def test_replay_and_bench_have_a_bar(self):
+    def test_replay_and_bench_show_a_progress_bar(self):
         self.put_many(3)
         self.sql(SETTLE.format(3))
         own = sqlite3.connect(self.db, isolation_level=None)
@@ -313,7 +321,7 @@ class Progress(TerminalCase):
 
 
 class Help(RelayCase):
-    def test_commands_are_grouped(self):
+    def test_help_lists_all_commands_in_groups(self):
         text = self.ok("--help")
         self.assertEqual(re.findall(r"(?m)^(\S.{6})  [a-z]", text), [
             "Set up ", "Send   ", "Watch  ", "Inspect", "Repair ", "Tidy up",
@@ -321,7 +329,7 @@ class Help(RelayCase):
         self.assertEqual(sorted(re.findall(r"(?m)^.{7}  ([a-z]+)", text)),
                          sorted({name.split()[0] for name in COMMANDS}))
 
-    def test_a_misspelt_command_gets_one_line(self):
+    def test_misspelt_command_gets_a_one_line_suggestion(self):
         for typed, hint in {
                 "statsu gw.db": '"statsu"; did you mean "status"?',
                 "STATUS": 'mean "status"?', "list": 'mean "ls"?',

@@ -26,13 +26,14 @@ class Unconfirmed(RelayCase):
         self.wait_for_status(delivered=3, unconfirmed=3, receipts=1)
         return relay
 
-    def test_every_report_shows_count_and_age(self):
+    def test_each_report_shows_the_count_and_age_of_unconfirmed_messages(self):
         relay = self.deliver_three()
         self.assertGreater(self.status()["unconfirmed_age_ms"], 3600_000)
         self.assertRegex(self.ok("status", self.db),
                          r"\nunconfirmed +3, oldest 1 ?h")
         self.at_terminal("top", self.db).shows("3 unconfirmed, oldest 1")
-        # The relay has only just asked for a receipt.
+        # The relay has only just asked for a receipt, so `postbag check` does
+        # not warn yet, although the oldest message is an hour old.
         self.assert_waits(r"\d\d?", OK)
         now_s = time.clock_gettime(time.CLOCK_BOOTTIME)
         self.rewrite_state(relay, asked_ms=int(now_s - 400) * 1000)
@@ -83,7 +84,7 @@ class Unconfirmed(RelayCase):
         self.assertEqual(self.listed()[0], (1, "published", 1))
         self.assertRegex(self.ok("show", self.db, "1"), r"unconfirmed +yes")
 
-    def test_a_relay_without_a_file_keeps_receipts_on(self):
+    def test_relay_without_a_configuration_file_keeps_receipts_on(self):
         self.assertEqual(self.deliver_three().stop(), OK)
         self.put("gw/a", "x")
         self.addCleanup(end, subprocess.Popen(
@@ -92,7 +93,7 @@ class Unconfirmed(RelayCase):
         self.wait_for_status(delivered=4, unconfirmed=4, receipts=1,
                              replayed=0)
 
-    def test_tools_accept_schema_2_and_leave_it(self):
+    def test_commands_leave_the_schema_with_receipt_tables_unchanged(self):
         self.assertEqual(self.deliver_three().stop(), OK)
         before = self.sql(SCHEMA)
         self.put("gw/a", "x")
@@ -105,8 +106,9 @@ class Unconfirmed(RelayCase):
         self.assertEqual(self.sql(SCHEMA), before)
         self.assertEqual(self.status()["unconfirmed"], 3)
 
-    def test_receipts_off_resends_once_and_returns_to_schema_1(self):
-        # A relay that has connected has created all the tables that it needs.
+    def test_switching_receipts_off_resends_once_and_restores_the_schema(self):
+        # Record the schema without receipts. Wait for the connection first,
+        # because only then has the relay created all its tables.
         relay = self.relay(self.port)
         self.wait_for_status(link="up")
         self.assertEqual(relay.stop(), OK)
@@ -120,7 +122,7 @@ class Unconfirmed(RelayCase):
         self.assertIn("schema 1\n", self.ok("status", self.db))
         self.ok("verify", self.db)
 
-    def test_once_ends_a_pause_that_was_meant_for_an_old_relay(self):
+    def test_relay_once_ends_a_pause_caused_by_a_relay_without_receipts(self):
         self.assertEqual(self.deliver_three().stop(), OK)
         self.sql("UPDATE outbox_meta SET value = 1000 WHERE key = 'max_rows'",
                  "UPDATE outbox_receipt SET extra_rows = 1000")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A command that waits, or that is set aside, is reported with its cause."""
+"""Postbag reports a command that waits for its handler or that conflicts with
+an earlier one, and says why."""
 import json
 import unittest
 
@@ -19,7 +20,7 @@ class Waiting(ConsumerCase):
         return next((f"{f['state']} {f['text']}" for f in report["findings"]
                      if f["check"] == "command_age"), "")
 
-    def test_check_grades_the_oldest_due_command(self):
+    def test_check_warns_or_is_critical_by_the_age_of_the_oldest_command(self):
         self.add("old", 9000, "done")
         self.add("a", 100)
         self.assertEqual(self.finding(), "")
@@ -31,7 +32,7 @@ class Waiting(ConsumerCase):
         self.assertRegex(self.run_cli("check", self.db).out,
                          r" command_age=7\d\ds;299;3599")
 
-    def test_status_shows_its_age_and_consumer(self):
+    def test_status_shows_the_age_and_consumer_of_the_oldest_due_command(self):
         def oldest():
             inbox = self.json("status", self.db)["inbox"]
             return inbox["oldest_due_consumer"], inbox["oldest_due_age_ms"]
@@ -50,8 +51,9 @@ class Names(ConsumerCase):
     def test_an_unknown_consumer_is_named(self):
         self.refused(NOT_FOUND, "unknown consumer", "inbox", "next", self.db,
                      "set")
-        # The configuration alone makes a consumer known. That needs neither a
-        # broker nor a command.
+        # A consumer is known as soon as a relay has started with it in its
+        # configuration. The relay need not reach a broker or receive a
+        # command.
         relay = self.relay(self.nowhere(), more=section("set") + section("b"))
         wait_for(lambda: "unknown" not in self.run_cli(
             "inbox", "next", self.db, "set").err, "the relay's consumers")
@@ -70,7 +72,7 @@ class Names(ConsumerCase):
             self.assertIn("sett: unknown consumer", result.err)
             self.ok("inbox", args[0], self.db, *args[1:], "--consumer", "set")
 
-    def test_a_removed_consumer_is_known_only_by_its_commands(self):
+    def test_removed_consumer_stays_known_only_if_it_has_stored_commands(self):
         self.start(section("a"), section("b"))
         self.send("a", "1")
         self.wait_for_inbox("state", ("due",))

@@ -64,12 +64,13 @@ class Verdict(RelayCase):
         self.sql("INSERT INTO outbox(topic, payload, created_ms) VALUES"
                  f" ('{topic}', '', (strftime('%s') - 600) * 1000)")
 
-    def test_a_hung_idle_relay(self):
+    def test_check_metrics_status_and_doctor_report_a_hung_idle_relay(self):
         self.run_dir = tempfile.mkdtemp(dir="/dev/shm")
         self.addCleanup(shutil.rmtree, self.run_dir)
         relay = self.start()
         self.all_say()
-        # This avoids waiting 30 s for the state to become stale.
+        # Freeze the relay and backdate its state file. Otherwise the test
+        # would have to wait 30 s until the file counts as stale.
         self.rewrite_state(relay, mono_ms=1)
         self.assertEqual(self.check(), {"stalled": "CRITICAL"})
         self.assertEqual(self.metrics(), {"stalled": "CRITICAL"})
@@ -81,7 +82,7 @@ class Verdict(RelayCase):
         self.put("gw/t", "x")
         self.all_say()
 
-    def test_drops_by_a_limit(self):
+    def test_drops_at_a_size_limit_are_still_reported_after_a_restart(self):
         self.start("max_rows = 64\noverflow = drop_oldest\n").stop()
         self.sql(*["INSERT INTO outbox(topic, payload)"
                    " VALUES ('gw/t', '')"] * 100)
@@ -92,7 +93,7 @@ class Verdict(RelayCase):
         self.assertEqual(self.health()["losses"],
                          {"limit_drops": self.status()["dropped"]})
 
-    def test_unconfirmed_and_refused_messages(self):
+    def test_unconfirmed_and_refused_messages_are_reported_after_restart(self):
         receipts = "receipt_topic = gw/r\n"
         self.put_old("gw/t")
         self.put_old("denied")
@@ -102,7 +103,7 @@ class Verdict(RelayCase):
         self.start(receipts)
         self.all_say(age="WARNING", refused="WARNING", unconfirmed="WARNING")
 
-    def test_dead_and_waiting_commands(self):
+    def test_dead_and_waiting_commands_are_reported_after_a_restart(self):
         pull = "[consumer a]\nfilter = gw/cmd\n"
         relay = self.start(pull)
         self.command(b'x\n{"id":1}\n')
@@ -113,7 +114,7 @@ class Verdict(RelayCase):
         self.start(pull)
         self.all_say(inbox="WARNING", command_age="CRITICAL")
 
-    def test_replays_and_requeued_messages_are_not_refused(self):
+    def test_replayed_and_requeued_messages_are_not_reported_as_refused(self):
         keep = "keep_s = 1000\nmax_attempts = 1\n"
         self.put("gw/t", "x")
         self.put("denied", "x")
@@ -127,7 +128,7 @@ class Verdict(RelayCase):
         self.start(keep)
         self.all_say(paused="WARNING")
 
-    def test_messages_without_a_receipt_are_counted(self):
+    def test_messages_that_need_no_receipt_are_counted_as_exempt(self):
         self.put("gw/raw", "x")
         self.put("gw/t", "x")
         self.start("receipt_topic = gw/r\nraw_topics = gw/raw\n")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A WAL that a peak has made large shrinks again beside a running relay."""
+"""After a large transaction has enlarged the WAL, a running relay shrinks it
+again."""
 import os
 import sqlite3
 import unittest
@@ -13,10 +14,11 @@ class WalSize(RelayCase):
     def wal_bytes(self):
         return os.path.getsize(self.db + "-wal")
 
-    def test_vacuum_beside_the_relay_keeps_only_the_prepared_size(self):
+    def test_wal_shrinks_to_its_prepared_size_after_a_vacuum(self):
         self.init("--prepare", str(5 * MIB))
         prepared = self.wal_bytes()
-        # MQTT 5 would warn that nobody subscribes
+        # Use MQTT 3.1.1. With MQTT 5, the relay would log a warning that
+        # nobody subscribes, and the test allows no warning.
         relay = self.relay(self.broker().port, more="mqtt_version = 4\n")
         self.wait_for_status(link="up")
         app = sqlite3.connect(self.db, timeout=10, isolation_level=None)
