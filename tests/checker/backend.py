@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The example consumer, and the checker's own MQTT clients."""
+"""Runs the example back end, consumer_sqlite.py, which the checker calls the
+consumer.  Also has minimal MQTT clients that publish and subscribe."""
 import contextlib
 import os
 import socket
@@ -13,7 +14,9 @@ from mqttwire import (CONNECT, DISCONNECT, PUBLISH, SUBSCRIBE, packet, packets,
                       text, varint)
 
 CLIENT_ID = "consumer"
-# The example's table `reading` has no id column, so a trigger records the ids.
+# consumer_sqlite.py stores payloads in the table `reading`, which has no id
+# column.  So this trigger records each message's source and id in the same
+# order.
 JOURNAL = """
 CREATE TABLE journal(source, id);
 CREATE TRIGGER note AFTER INSERT ON seen BEGIN
@@ -48,8 +51,9 @@ def exchange(port, client_id, requests):
 
 
 def publish(port, publications, response_topic=None):
-    """Publishes with QoS 1.  In response_topic, a placeholder such as {id} is
-    replaced by that user property."""
+    """Publishes each Publication with QoS 1.  A placeholder in
+    `response_topic`, such as {id}, is replaced by the message's user property
+    of that name."""
     requests = []
     for mid, (topic, payload, pairs, retain) in enumerate(publications, 1):
         properties = b"".join(b"\x26" + text(name) + text(value)
@@ -63,7 +67,8 @@ def publish(port, publications, response_topic=None):
 
 
 class Consumer:
-    """consumer_sqlite.py, subscribed to every topic."""
+    """The back end: a process of consumer_sqlite.py that subscribes to every
+    topic."""
 
     def __init__(self, folder, python, code_folder, port):
         self.folder, self.port = folder, port
@@ -85,9 +90,10 @@ class Consumer:
         self.db.executescript(JOURNAL)
 
     def create_session(self):
-        """Subscribes in the consumer's name, so that the broker queues
-        messages before the consumer connects."""
-        # An error means that the consumer has connected meanwhile.
+        """Subscribes with the consumer's client id, so that the broker queues
+        messages even before the consumer connects."""
+        # The broker closes this connection if the consumer connects meanwhile
+        # with the same client id.  Then try again.
         for _ in range(5):
             with contextlib.suppress(ConnectionError):
                 return exchange(self.port, CLIENT_ID, [packet(
@@ -105,7 +111,8 @@ class Consumer:
         self.process.kill()
 
     def commits(self):
-        """Returns the consumer's Commits so far, by (source, id)."""
+        """Maps (source, id) to a Commit, for each message that the consumer
+        has stored so far."""
         for number, source, id_, payload in self.db.execute(
                 "SELECT j.rowid, source, id, payload FROM journal j"
                 " JOIN reading r ON r.rowid = j.rowid WHERE j.rowid > ?",

@@ -26,8 +26,9 @@ CONSUMERS = (Consumer("plain", "relay", MAX_ATTEMPTS),
              Consumer("once", "relay", 1), Consumer("twice", "relay", 2),
              Consumer("script", "script", 12), Consumer("client", "client", 3))
 COMMON_KINDS = ("ok",) * 6 + ("slow", "reject")
-# The script gets no commands of the kind `fail`: `inbox fail` uses the default
-# backoff, so their retries would take too long.
+# The kinds of command that each type of handler gets.  The shell script gets
+# none of the kind `fail`.  It calls `postbag inbox fail`, whose default
+# backoff would make the retries too slow.
 KINDS = {"relay": (*COMMON_KINDS, "flaky", "fail"),
          "script": (*COMMON_KINDS, "flaky"),
          "client": (*COMMON_KINDS, "flaky", "fail", "put", "put")}
@@ -72,8 +73,9 @@ class CommandPlan(SuitePlan):
 class CommandWorld(SuiteWorld):
     def __init__(self, *arguments):
         super().__init__(*arguments)
-        self.sent = []  # Commands
-        self.pullers = {}  # runner: Process
+        self.sent = []  # every Command that was published
+        # Maps "script" and "client" to the process that pulls their commands.
+        self.pullers = {}
         self.kills_of = {"relay": self.kills, "script": [], "client": []}
         self.runs_path = Path(self.folder, "runs")
 
@@ -90,7 +92,8 @@ class CommandWorld(SuiteWorld):
     def _sections(self):
         self.consumers = CONSUMERS
         if "consumer.max_attempts" not in self.devices[0].known_options():
-            # Such a release is also too old for the client.
+            # This release lacks max_attempts per consumer, and is too old for
+            # the Python client.  Keep only the consumers "plain" and "script".
             self.consumers = (CONSUMERS[0], CONSUMERS[3])
         self.db.execute("CREATE TABLE effect(id)")
         settings = {**super()._sections(), "reply_topics": "gw/reply/#"}
@@ -122,7 +125,7 @@ class CommandWorld(SuiteWorld):
             self._end_puller(runner)
         super().close()
 
-    # Events
+    # Events of the plan: each public method carries out the event of its name.
 
     def _publish(self, commands):
         backend.publish(self.broker.port, [
@@ -165,10 +168,11 @@ class CommandWorld(SuiteWorld):
             self.kills_of[runner].append(time.time())
             self._start_puller(runner)
 
-    # Observations
+    # What the checker observes, as input for the rules
 
     def observed(self):
-        """The Commands, brought up to date."""
+        """Updates each sent Command from the database and from the handlers'
+        log of runs, and returns the Commands."""
         states = dict(self.db.execute("SELECT id, state FROM inbox"))
         effects = collections.Counter(
             id_ for id_, in self.db.execute("SELECT id FROM effect"))
@@ -194,8 +198,9 @@ class CommandEpisode(SuiteEpisode):
         return model.unfinished(self.world.observed())
 
     def _judge_end(self):
-        """Polls before it reports a violation, because stored replies may
-        still be on their way."""
+        """Checks the rules for commands at the end of a run.  It polls before
+        it reports a violation, because stored replies may still be on their
+        way to the broker."""
         world = self.world
         self._record(lasting(
             lambda: model.judge(world.observed(), world.outbox(),

@@ -15,15 +15,16 @@ from dataclasses import dataclass, field
 from model import rule
 from suite_model import has_arrived, unreported
 
-# For each kind of command: how many runs it needs, and its final state.  `put`
-# also queues a message.  If the outbox is full, it is retried without using an
-# attempt.
+# For each kind of command: how many handler runs it needs, and its final
+# state.  The handler of a `put` command also puts a message.  If the outbox is
+# full, that command is retried without using an attempt.
 KINDS = {"ok": (1, "done"), "slow": (1, "done"), "flaky": (2, "done"),
          "reject": (1, "dead"), "fail": (float("inf"), "dead"),
          "put": (1, "done")}
 REPLY_TOPIC, EFFECT_TOPIC = "gw/reply/{id}", "gw/effect/{id}"
 
-# runner: "relay", "script" or "client".
+# `runner` names the process that runs the consumer's handler: "relay",
+# "script" (a shell script) or "client" (the Python client).
 Consumer = collections.namedtuple("Consumer", "name runner max_attempts")
 
 
@@ -32,13 +33,14 @@ class Command:
     id: str
     consumer: Consumer
     kind: str
-    at: float  # before it was first published
-    state: str | None = None  # in the inbox
+    at: float  # a time just before the command was first published
+    state: str | None = None  # the column `state` of its inbox row
     attempts: list = field(default_factory=list)  # each run's attempt number
     overlaps: bool = False  # two runs of its consumer overlapped
     effects: int = 0
     key: str | None = None
-    places: list = field(default_factory=list)  # its runs' lines in the log
+    # The line number of each of this command's runs in the handlers' log.
+    places: list = field(default_factory=list)
 
     def __str__(self):
         return (f"{self.id} ({self.kind}, {self.consumer.name}, max_attempts"
@@ -47,15 +49,17 @@ class Command:
 
 
 def planned(command):
-    """Returns the command's number of runs and final state without kills."""
+    """Returns how often the command's handler runs, and the command's final
+    state, if no process is killed."""
     runs, state = KINDS[command.kind]
     limit = command.consumer.max_attempts
     return (runs, state) if runs <= limit else (limit, "dead")
 
 
 def kills_needed(command):
-    """The fewest kills that explain the command's runs and state.  It is
-    infinite if no number of kills explains them."""
+    """Returns how often the handler's process must have been killed to explain
+    the command's runs and state.  Returns infinity if no number of kills
+    explains them."""
     runs, state = planned(command)
     count = len(command.attempts)
     if command.kind == "put":
@@ -72,7 +76,9 @@ def unfinished(commands):
 
 @rule("C2", "no kill explains the runs of a command")
 def wrong_runs(commands, kills):
-    """`kills` maps each runner to the times at which it was killed."""
+    """Yields each command whose unplanned runs or state no kill explains.
+    `kills` maps each process that runs handlers to the times at which it was
+    killed.  A kill explains only one deviation per consumer."""
     unused = {}
     for one in reversed(commands):
         left = unused.setdefault(one.consumer,
@@ -116,8 +122,9 @@ def replies(commands, outbox):
 
 @rule("C5", "a reply is missing, wrong, or has two ids")
 def wrong_replies(commands, outbox):
-    """With reply_dead, a dead command gets an empty reply, except from the
-    script: `inbox fail` stores none."""
+    """A done command must have exactly one reply.  With the option reply_dead,
+    a dead command must have an empty reply.  The exception is a command of the
+    shell script, because `postbag inbox fail` stores no reply."""
     answers_dead = any("reply_dead" in one for one in outbox.options)
     for one, rows in replies(commands, outbox).items():
         wanted = [b"re " + one.id.encode()] if one.state == "done" \

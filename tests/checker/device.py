@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A gateway's database: the firmware's puts, the operator's commands, and
-what SELECT shows."""
+"""Access to a gateway's database: puts messages as a firmware does, runs
+`postbag` commands as an operator does, and reads the tables."""
 import contextlib
 import json
 import os
@@ -67,12 +67,18 @@ class Device:
         self.disk = os.path.join(folder, name)
         self.path = os.path.join(self.disk, "gw.db")
         self.run_dir = os.path.join(folder, name + ".run")
-        # The command line that starts postbag, and the database's path for it.
+        # `command` starts postbag.  `seen_path` is the database's path as that
+        # process sees it, which can differ from `path` in a mount namespace.
         self.command, self.seen_path = [command], self.path
         self.db = None
-        self.messages = {}  # seq: Message; Trails share this dictionary
-        self.stored_by_relay = []  # including those that a restore erased
-        self.by_name = {}  # id, or payload if it is unique: Message
+        # Maps each seq to its Message.  The history (Trail) of each relay
+        # refers to this same dictionary.
+        self.messages = {}
+        # The Messages that the relay itself has put, such as replies.  They
+        # stay in this list even if restoring a backup erases their rows.
+        self.stored_by_relay = []
+        # Finds a Message by its id, or by its payload if that is unique.
+        self.by_name = {}
         self.relays = []
         self.backup = None
         os.mkdir(self.disk)
@@ -112,7 +118,8 @@ class Device:
         return Backlog(*map(max, zip((0, 0), *rows)))
 
     def note_overflow(self):
-        """Call it after puts: they may have dropped older messages."""
+        """Marks the messages so far as ones that overflow = drop_oldest may
+        have dropped.  Call this after each put."""
         limits = self.limits()
         if limits["overflow"] == "drop_oldest":
             has_limit = bool(limits["max_rows"] or limits["max_bytes"])
@@ -126,9 +133,9 @@ class Device:
         self.by_name[message.id] = self.by_name[message.payload] = message
 
     def scan(self, expected=()):
-        """Adds the outbox's new rows to `messages`.  `expected` lists the
-        messages of `postbag put`, in order.  Any other row was stored by the
-        relay."""
+        """Adds the outbox's new rows to `messages`.  `expected` lists, in
+        order, the messages that the checker has just put with `postbag put`.
+        Any other new row counts as stored by the relay."""
         newest = len(self.messages)
         rows = {seq: row for seq, *row in self.db.execute(
             "SELECT seq, id, topic, CAST(payload AS BLOB), priority, dest"
@@ -154,8 +161,10 @@ class Device:
             self.note_overflow()
 
     def put_by_sql(self, messages):
-        """One transaction.  Returns (limits, backlog before and after,
-        accepted messages, first refused message and the backlog then)."""
+        """Inserts the messages in one transaction.  Returns the size limits,
+        the backlog before, the backlog after, the accepted messages, and the
+        first refusal.  The refusal is (message, backlog at that moment), or
+        None."""
         accepted, refusal = {}, None
         with transaction(self.db, "IMMEDIATE"):
             self.scan()
@@ -179,7 +188,8 @@ class Device:
         return limits, before, after, list(accepted.values()), refusal
 
     def put_by_cli(self, messages):
-        """Returns the error text, which is empty if all were accepted."""
+        """Puts the messages with `postbag put`.  Returns its error text, which
+        is empty if it accepted all of them."""
         self.scan()
         first = messages[0]
         flags = {"--key": first.key, "--priority": first.lane,

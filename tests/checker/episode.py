@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Runs one plan, and applies each rule at the moments when it must hold."""
+"""Runs the events that one seed has generated, and checks each rule of the
+model at the moments when the rule must hold."""
 import time
 
 import model
@@ -8,18 +9,20 @@ from plan import Plan
 from world import World
 
 POLL_S = .2
-# How long a wrong state may last without any change.
+# How long the checker polls without seeing progress before it reports a
+# violation.  STALL_S applies where it waits for work to complete.
 PATIENCE_S = 8
 STALL_S = 20
-# `check` runs with --warn-age 1, and must warn of a message older than this.
+# The checker runs `postbag check --warn-age 1`, which must warn if a message
+# has waited for longer than this.
 OVERDUE_S = 3
 COUNTS = ("pending", "held", "unconfirmed")
 
 
 def lasting(violations_of, seconds, progress=lambda: None):
-    """Polls until violations_of() finds nothing, or until `seconds` pass
-    without progress, and returns the remaining violations.  It counts polls
-    instead of time, so a loaded machine gets longer."""
+    """Polls until violations_of() finds nothing, or until progress() has not
+    changed for `seconds`.  Returns the remaining violations.  Time is measured
+    by counting polls, so a loaded machine gets more time."""
     polls, last = 0, None
     while violations := violations_of():
         now = progress()
@@ -38,8 +41,9 @@ class Episode:
         self.plan = plan
         self.world = self.world_class(plan, folder, tools)
         self.log = []  # the events so far, as text
-        self.violations = {}  # text: the first Violation
-        # After one wait in an audit has timed out, later audits do not wait.
+        self.violations = {}  # maps a text to the first Violation with it
+        # Set when a check in mid-run (an audit) has polled until its timeout.
+        # Later audits then skip the checks that poll, to save time.
         self.has_waited_in_vain = False
         self.began = time.time()
 
@@ -67,8 +71,9 @@ class Episode:
         return not violations
 
     def _view(self, relay, reported=False):
-        """Reads the tables before the proxy's and the consumer's records, so
-        that these include every event that the tables reflect."""
+        """Returns a snapshot for the rules.  The tables are read first, so
+        that the proxy's sends and the consumer's commits, which are read next,
+        include every event that the tables reflect."""
         state = relay.reported_state() if reported else relay.state()
         relay.observe()
         return model.View(relay.trail, state, self.world.consumer.commits())
@@ -138,7 +143,8 @@ class Episode:
                         examples.append(
                             f"{gateway.name}-{dest['dest']}: {counts},"
                             f" stalled: {dest['stalled']}")
-                # A clone has no handler for a command that was copied with it.
+                # Check only the original gateway.  A cloned gateway runs no
+                # handler, so the commands in its copied inbox stay due.
                 if status["inbox"]["due"] and gateway is world.devices[0]:
                     examples.append(f"{gateway.name}: commands are due")
             if not examples and (queued := world.queued()):
@@ -164,7 +170,9 @@ class Episode:
         def refused(relay):
             error = relay.device.put_by_cli([Message("gw/event", b"last")])
             if error and self.world.has_small_disk:
-                self.world.requeue(relay, seed=0)  # dead messages use space
+                # Dead messages may be what fills the small disk, so send them
+                # again.
+                self.world.requeue(relay, seed=0)
             return [Violation(4, "a put is refused with nothing pending",
                               [error])] if error else []
 

@@ -34,7 +34,8 @@ MIXED = (100, 4000, 60000, 500000)
 MAX_PAYLOAD = 512 * 1024
 TOPIC = "gw/flow"
 DIGITS = 8  # a payload starts with its number
-# Small messages share a transaction or a `postbag put`, up to this size.
+# Small messages are put together, in one transaction or one `postbag put`, up
+# to this many bytes.
 BATCH_BYTES = {"sql": 16000, "cli": 64000}
 # In an outage, the disk counts as full once puts have failed for this long.
 PATIENCE_S = .6
@@ -62,7 +63,8 @@ def payload(number, size):
 
 
 class Subscriber:
-    """Keeps only the number and the size of each intact message."""
+    """An MQTT subscriber.  For each message that arrives with an intact
+    payload, it adds (number, size) to `seen`."""
 
     def __init__(self, port):
         self.seen = set()
@@ -104,7 +106,8 @@ class Writer:
         self._waiting = []
 
     def offer(self):
-        """Returns the number of accepted messages."""
+        """Tries once to put the next batch of messages, and returns how many
+        were accepted.  The refused ones are kept for the next call."""
         if not self._waiting:
             size = self._rng.choice(self.case.sizes)
             count = max(1, BATCH_BYTES[self.case.writer] // size)
@@ -142,7 +145,8 @@ class Writer:
         rig.wait_for(self.offer, "a put is accepted")
 
     def fill(self):
-        """Returns the payload bytes that were accepted."""
+        """Puts messages until all puts have been refused for PATIENCE_S.
+        Returns the payload bytes that were accepted."""
         before, accepted_at = self.bytes, time.monotonic()
         while time.monotonic() < accepted_at + PATIENCE_S:
             assert self.bytes - before <= self.case.disk_bytes, \
@@ -204,7 +208,8 @@ class Flow:
                       interval=.02)
 
     def _outage(self):
-        """Returns the share of the disk that the writer has filled."""
+        """Cuts the link, fills the disk with messages, and restores the link.
+        Returns the share of the disk that their payloads took."""
         self.relay.proxy.is_up = False
         self.relay.proxy.cut()
         stored = self.writer.fill()

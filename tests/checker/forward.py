@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""The suite `forward`: programs publish at both brokers, and a second proxy
-records what the relay publishes at the local one."""
+"""The suite `forward` tests forwarding between a local and a remote broker.
+Messages are published at both.  A proxy in front of each broker records what
+the relay publishes."""
 import contextlib
 import os
 import random
@@ -40,7 +41,9 @@ class ForwardPlan(SuitePlan):
             self._pools["current"] = rules.CURRENT_RULES
         self.sections = tuple(map(self._section, self._pools))
         self._retained_share = rng.choice((0, .3, .3, 1))
-        self.state_keys = {}  # by side
+        # Maps LOCAL or REMOTE to the option that sets a state topic at that
+        # broker.
+        self.state_keys = {}
         if "state_topic" in self.features:
             self.state_keys[LOCAL] = "state_topic"
         if self.seed % 5 in (1, 2):
@@ -100,7 +103,9 @@ class ForwardWorld(SuiteWorld):
         lasting(self.unsubscribed, STALL_S)
 
     def _sections(self):
-        """Called just before the relay's first start."""
+        """Returns the relay's extra settings, with its [forward] sections.
+        This runs just before the relay's first start, so it also prepares the
+        brokers."""
         self.brokers = (self.local_broker, self.broker)
         self.proxies = (self.local_proxy, self.relay.proxy)
         # These retained values are older than the relay's subscriptions, so it
@@ -118,7 +123,9 @@ class ForwardWorld(SuiteWorld):
                     "client_id": section.name,
                     "mqtt_version": self.plan.versions[LOCAL],
                     "topic": list(section.rules),
-                    "drop_qos0": self.plan.seed % 2,  # must not affect QoS 1
+                    # Either value must work, because all messages here have
+                    # QoS 1.
+                    "drop_qos0": self.plan.seed % 2,
                     "mark_incoming": int(self.plan.seed % 4 == 3),
                     "retain": "yes" if section.retain else "no",
                     "coalesce": "yes" if section.coalesce else "no"}
@@ -137,7 +144,7 @@ class ForwardWorld(SuiteWorld):
         self.local_proxy.is_up = True
         super().heal()
 
-    # Events
+    # Events of the plan: each public method carries out the event of its name.
 
     def publish(self, _, side, count, retained, seed):
         rng = random.Random(seed)
@@ -190,13 +197,15 @@ class ForwardWorld(SuiteWorld):
         if not relay.is_running() or relay.was_standby:
             self.reload(relay, "restart", {})
             return
-        # Unlike `reload`, this lets the relay decide which connections end.
+        # Send SIGHUP directly. self.reload() would cut the connection to the
+        # remote broker, but here the relay must decide which connections to
+        # end.
         relay.configure(relay.chosen)
         count = self.notifications.reloads
         relay.process.signal(signal.SIGHUP)
         rig.wait_for(lambda: self.notifications.reloads > count, "a reload")
 
-    # Observations
+    # What the checker observes, as input for the rules
 
     def view(self):
         history = self.history
@@ -213,7 +222,8 @@ class ForwardWorld(SuiteWorld):
         return model.View(history)
 
     def unsubscribed(self):
-        """Returns a Violation if the relay lacks a subscription for a rule."""
+        """Returns a list with one Violation if the relay has not subscribed to
+        the filter of some forwarding rule, and else an empty list."""
         _, sections = self.history.configs[-1]
         lacking = [
             f"{section.name}: {rule}" for section in sections

@@ -26,8 +26,10 @@ class Published:
     payload: bytes
     retain: bool
     at: float
-    config: int  # the index in History.configs at the time
-    filters: frozenset  # (client id, filter) that the relay had at that broker
+    # The index in History.configs of the configuration that applied at `at`.
+    config: int
+    # The relay's subscriptions at this broker at `at`, as (client id, filter).
+    filters: frozenset
 
     def __str__(self):
         return (f"{self.payload.decode()} on {SIDES[self.side]} {self.topic}"
@@ -40,16 +42,19 @@ def pair():
 
 @dataclass
 class History:
-    """Each pair is indexed by the side."""
+    """What happened in a run with forwarding.  A field that is a pair has one
+    entry per broker, indexed by LOCAL or REMOTE."""
     versions: tuple
-    configs: list  # (since, sections)
+    configs: list  # each configuration: (start time, [forward] sections)
     published: list = field(default_factory=list)
-    wipes: tuple = pair()  # when the broker lost everything
-    breaks: tuple = pair()  # when a fault ended a connection to it
+    wipes: tuple = pair()  # times at which the broker lost all its data
+    breaks: tuple = pair()  # times at which a fault cut the relay from it
     # Whether the relay may have missed a CONNACK that reported no session.
     missed_connack: tuple = (False, False)
-    no_session_at: tuple = (0, 0)  # when a CONNACK last reported none
-    consumed: frozenset = frozenset()  # (source, id) that the consumer has
+    # The last time at which the broker's CONNACK reported no session.
+    no_session_at: tuple = (0, 0)
+    # The (source, id) of each message that the back end has committed.
+    consumed: frozenset = frozenset()
     outbox: Outbox = None
     local_sends: list = field(default_factory=list)
     # When a connection to the local broker ended, for any reason.
@@ -61,7 +66,8 @@ class View:
         self.history = history
         self.by_payload = {one.payload: one for one in history.published}
         self.sends = (history.local_sends, history.outbox.sends)
-        # (side, topic, payload): [Send]
+        # Maps (broker, topic, payload) to each Send of that message by the
+        # relay.
         self.copies = collections.defaultdict(list)
         for side, sends in enumerate(self.sends):
             for send in sends:
@@ -69,7 +75,9 @@ class View:
         self.rows = collections.defaultdict(list)  # (topic, payload): [Row]
         for row in history.outbox.rows:
             self.rows[row.topic, row.payload].append(row)
-        # A resend has no RETAIN, so these remote topics may keep an old value.
+        # The remote topics on which the broker has lost a retained message.
+        # The relay resends such a message without RETAIN, so the broker may
+        # keep an older retained value.
         self.stale = {send.topic for send in history.outbox.sends
                       if send.retain and send.fate == "lost"}
         self.written = {(one.side, one.topic) for one in history.published
@@ -80,8 +88,10 @@ class View:
                 in self.history.configs[published.config:]]
 
     def owed(self, one):
-        """The topics that a message must be forwarded to under every
-        configuration since its publication."""
+        """Returns the topics at the other broker to which the message `one`
+        must be forwarded.  A topic counts only if the relay was subscribed,
+        and every configuration since the publication forwards the message to
+        it."""
         def is_subscribed(crossing):
             return any(filter_ == crossing.filter and (
                 one.side == REMOTE or client == crossing.section.name)
@@ -94,9 +104,10 @@ class View:
             for sections in self.configs_from(one)))
 
     def is_forgotten(self, one):
-        """Whether a retained value may be forwarded again: after a lost
-        session or a changed rule, or if the remote broker lacks the last value
-        that the relay sent for a topic."""
+        """Whether `one` is a retained message that the relay may forward
+        again.  That is allowed if the rules have changed since its
+        publication, if a broker has lost its data, or if the remote broker has
+        lost any retained message from the relay."""
         history = self.history
         return one.retain and (
             one.config + 1 < len(history.configs) or bool(self.stale)
@@ -105,11 +116,11 @@ class View:
                    for at in wipes))
 
     def may_return(self, one, side, topic):
-        """Whether the copy of a message on (side, topic) may be forwarded
-        back.  That is allowed if the relay expects another retained value
-        there, as after a change on both sides.  It is also allowed if a rule
-        was added later, because the copy is not marked as an echo for that
-        rule."""
+        """The message `one` was forwarded to `topic` at the broker `side`.
+        Returns whether the relay may forward that copy back.  It may if it
+        expects another retained value on that topic, as after a change at both
+        brokers.  It also may if a rule was added later, because that rule does
+        not recognize the copy as an echo."""
         takers = {tuple(crossing.section.name
                         for crossing in crossings(sections, side, topic))
                   for sections in self.configs_from(one)}
@@ -120,7 +131,8 @@ class View:
             or side == REMOTE and topic in self.stale)
 
     def allowed(self, one):
-        """The (side, topic, RETAIN) of each copy that a message may cause."""
+        """Returns (broker, topic, RETAIN flag) for each copy that the relay
+        may publish when it forwards the message `one`."""
         found, sources = set(), [(one.side, one.topic)]
         for side, topic in sources:
             flags = {one.retain}
@@ -137,10 +149,11 @@ class View:
         return found
 
     def may_lose_retain(self, one, side, send):
-        """Whether a send may lack RETAIN.  That needs a retry, and either a
-        newer value for the topic or a second outbox row for this value.  A
-        first send to the remote broker counts as a retry after a disconnect,
-        because a stop also holds overtaken rows for a retry."""
+        """Whether the relay may forward the retained message `one` without
+        RETAIN.  It may only in a retry, and only if the topic has a newer
+        value or the outbox has this value twice.  After a disconnect, even the
+        first send to the remote broker counts as a retry, because a relay that
+        stops holds the rows that others have overtaken."""
         if self.copies[side, send.topic, send.payload][0] is send and not (
                 side == REMOTE and self.had_break([side], one.at, send.at)):
             return False
@@ -152,8 +165,9 @@ class View:
                 for newer in published[published.index(one) + 1:])
 
     def has_arrived(self, side, topic, payload):
-        """A message whose PUBACK was lost has arrived if the consumer has
-        it."""
+        """Whether the relay has delivered this message to the broker `side`.
+        The evidence is a PUBACK or, if the PUBACK was lost, a commit by the
+        back end."""
         return any(has_arrived(send) or send.fate == "passed"
                    and (send.source, send.id) in self.history.consumed
                    for send in self.copies.get((side, topic, payload), ()))
@@ -172,9 +186,10 @@ class View:
                    for side in sides for at in self.history.breaks[side])
 
     def may_be_copied(self, one, rows):
-        """Whether overlapping filters may cause a duplicate.  The broker sends
-        a copy for each filter, and the relay recognizes the copies only under
-        the same rules and on the same connection."""
+        """Whether `one` may be forwarded twice because several filters match
+        its topic.  The broker sends a copy for each filter.  The relay
+        recognizes the copies as one message only if its rules and its
+        connection do not change between them."""
         filters = {filter_ for _, filter_ in one.filters
                    if matches(filter_, one.topic)}
         return len(filters) > 1 and (len(self.history.configs) > 1 or any(
@@ -182,9 +197,9 @@ class View:
             for at in self.history.local_closings if rows))
 
     def may_be_replayed(self, one):
-        """Whether a broker's replay of a retained value may be forwarded as
-        well.  MQTT 3.1.1 sets RETAIN only in a replay, so there it always
-        may."""
+        """Whether the retained message `one` may be forwarded a second time,
+        when the broker replays it for a new subscription.  With MQTT 3.1.1
+        that is always allowed, because only the replay has the RETAIN flag."""
         return one.retain and (
             self.history.versions[one.side] != 5 or self.is_forgotten(one))
 
@@ -231,7 +246,9 @@ def out_of_order(view):
         seen.add(one)
         is_wiped = any(at > one.at for at in view.history.wipes[REMOTE])
         if send.topic not in view.owed(one) or is_wiped and one.retain:
-            continue  # it may be a replay
+            # This may be a retained value that the broker has replayed, which
+            # can come in any order.
+            continue
         if newest and position[one] < position[newest]:
             yield f"{one} after {newest}"
         else:
@@ -247,7 +264,8 @@ def repeated(view):
         if not one or view.may_be_replayed(one) \
                 or view.may_be_copied(one, rows):
             continue
-        # Receipts repeat by design, with the same id.
+        # Skip messages that need a receipt, because the relay may resend them
+        # without a fault.
         sends = [send for send in sends
                  if send.fate == "passed" and send.receipt is False]
         was_dropped = one.retain and any(
@@ -265,9 +283,10 @@ def repeated(view):
 
 
 def stays_local(view, local_topic, local_payload):
-    """Whether a local program published this value, and no rule retains it
-    remotely, as with `retain = no`.  A replayed remote value has no timestamp,
-    so it must not replace such a value."""
+    """Whether a local program published `local_payload`, and no rule keeps it
+    as a retained value at the remote broker, as with `retain = no`.  The two
+    brokers may then differ: a value that the remote broker replays has no
+    timestamp, so it must not replace the local value."""
     one = view.by_payload.get(local_payload)
     _, sections = view.history.configs[-1]
     return one and one.side == LOCAL and not any(
@@ -277,9 +296,10 @@ def stays_local(view, local_topic, local_payload):
 
 @rule("F4", "a retained value differs between the brokers")
 def diverged(view, values):
-    """`values` has each side's retained payloads by topic, after a connect
-    without faults.  Only a value that a program published on that side must be
-    forwarded; any other would be an echo."""
+    """Yields each retained value that is missing at the other broker.
+    `values` has each broker's retained payloads by topic, read after the relay
+    has connected without faults.  A value must be forwarded only from the
+    broker at which a program published it."""
     history = view.history
     _, sections = history.configs[-1]
     fates = {send.topic: send.fate for send in history.outbox.sends
@@ -288,7 +308,9 @@ def diverged(view, values):
     for side in (LOCAL, REMOTE):
         for topic, payload in values[side].items():
             one = view.by_payload.get(payload)
-            # After a wipe, only the relay can have put it back.
+            # Skip values that the relay has published here.  That includes a
+            # value that is older than this broker's loss of data, because only
+            # the relay can have put it back.
             if not one or one.side != side \
                     or any(at > one.at for at in history.wipes[side]):
                 continue
@@ -313,8 +335,8 @@ def diverged(view, values):
 
 @rule("F4", "a reconnect sent an unchanged value again")
 def resent(view, since):
-    """At the time `since`, everything had been forwarded, and nothing was
-    published afterwards."""
+    """Yields each send after the time `since`.  No such send is needed: by
+    then everything had been forwarded, and nothing was published later."""
     for side, sends in enumerate(view.sends):
         for send in sends:
             if send.at > since:
@@ -323,7 +345,9 @@ def resent(view, since):
 
 @rule("F5", "a state topic is wrong")
 def wrong_state(value, is_up):
-    """A wiped broker may have no value while the relay is away."""
+    """The retained value of a state topic must be "1" exactly while the relay
+    is connected to the remote broker.  At other times it may be missing,
+    because a broker may have lost its data."""
     if (value == b"1") != is_up:
         yield f"{value} while the uplink is {'up' if is_up else 'down'}"
 

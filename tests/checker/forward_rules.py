@@ -6,7 +6,8 @@ A side is LOCAL or REMOTE, and `1 - side` is the other one.
 from collections import namedtuple
 
 LOCAL, REMOTE = 0, 1
-# Each pair is indexed by the side.
+# For each direction of a rule: whether it forwards from the local broker, and
+# whether it forwards from the remote broker.
 WAYS = {"out": (True, False), "in": (False, True), "both": (True, True)}
 
 
@@ -27,14 +28,17 @@ class Rule(namedtuple("Rule", "pattern way prefixes")):
                          *(prefix or '""' for prefix in self.prefixes)])
 
 
-# A section that forwards a message, the matching filter, and the new topic.
+# How one message is forwarded to the other broker: the [forward] section that
+# takes it, the filter that matches it, and its topic at the other broker.
 Crossing = namedtuple("Crossing", "section filter topic")
 
 
 class Section(namedtuple("Section", "name rules exclude retain coalesce",
                          defaults=((), True, False))):
     def cross(self, side, topic):
-        """Returns a Crossing, or None if the topic is not forwarded."""
+        """Returns how this [forward] section forwards `topic` from the broker
+        `side`, as a Crossing.  Returns None if it does not forward the
+        topic."""
         rules = [rule for rule in self.rules if WAYS[rule.way][side]
                  and matches(rule.filter(side), topic)]
         if not rules:
@@ -57,10 +61,12 @@ def keeps_session(sections):
                for section in sections for rule in section.rules)
 
 
-# options.needs_receipt knows that forwarded topics start with this.
+# The prefix of the topics that are forwarded to the remote broker.
+# options.needs_receipt has a copy of this string.
 OUT = "gw/local/"
-# Each Rule maps to the sides on which it makes incoming and outgoing topics
-# overlap.  Those sides need MQTT 5.
+# The forwarding rules that a seed may choose.  Each maps to the brokers at
+# which it makes the relay subscribe to topics that the relay also publishes.
+# A seed may choose the rule only if those brokers use MQTT 5.
 RULES = {
     Rule("up/#", "out", ("", OUT)): (),
     Rule("up/a", "out", ("", OUT + "first/")): (),
@@ -74,15 +80,19 @@ RULES = {
     Rule("set/#", "both", ("", OUT)): (LOCAL, REMOTE),
     Rule(OUT + "same/#", "both", ("", "")): (LOCAL, REMOTE),
 }
-# For a second section, as in the manual's recipe for current values.
+# The rules for a second [forward] section, named "current".  It forwards the
+# same local topics again, under the prefix now/.
 CURRENT_RULES = {
     Rule("up/#", "out", ("", OUT + "now/")): (),
     Rule("set/#", "out", ("", OUT + "now/")): (LOCAL,),
 }
 EXCLUDES = ("+/secret", "site/down/secret", "cloud/+/secret")
-# Rules match these topics, but they must not be forwarded.
+# The relay reports the state of its link on these topics, at the local and at
+# the remote broker.  They match forwarding rules, but must not be forwarded.
 STATE_TOPICS = ("up/link", "cloud/down/link")
-# Both sides publish to the topics of `both`.  No rule matches `private`.
+# The topics to publish on, at the local and at the remote broker.  Topics of
+# rules with the direction `both` are in both lists.  No rule matches
+# private/#.
 TOPICS = [[f"{start}/{end}" for start in (*starts, OUT + "same", "private")
            for end in ("a", "b", "secret")] for starts in (
     ("up", OUT + "plain", "site/own", "set"),

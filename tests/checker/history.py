@@ -1,29 +1,33 @@
 # SPDX-License-Identifier: MIT
-"""What the checker observes.  The world fills these in; the model reads them.
+"""The records of what the checker observes.  world.py fills them in, and the
+rules in model.py read them.
 
 Times are seconds of the wall clock, as in outbox_lost.
 """
 from collections import namedtuple
 from dataclasses import dataclass, field
 
-# A row of outbox_lost, and one of outbox_held.
+# Loss is a row of the table outbox_lost.  Held is a row of outbox_held.
 Loss = namedtuple("Loss", "lo hi n reason exact at")
 Held = namedtuple("Held", "state error")
-# The consumer's effect for a message, and its position among all effects.
+# A message that the back end has stored.  `number` is its position in the
+# order in which the back end stored messages.
 Commit = namedtuple("Commit", "number payload")
 # Rows and bytes that wait for the slowest destination.
 Backlog = namedtuple("Backlog", "rows bytes")
 # A row that was once in the outbox.
 Row = namedtuple("Row", "seq id topic payload at")
-# All Rows, Sends and Losses, the dead seqs, and each set of options so far.
+# The outbox's history: every Row, Send and Loss, the seqs of the dead
+# messages, and each set of options that the relay has had.
 Outbox = namedtuple("Outbox", "rows sends losses dead options")
 Violation = namedtuple("Violation", "rule text examples")
 
 
 @dataclass(eq=False)
 class Message:
-    """A committed row.  Its topic is None if it was never seen: the relay
-    stored it, and it was deleted before the checker looked."""
+    """A message that was committed to the outbox.  `topic` is None if the
+    checker never saw the row, because the relay both put and deleted it
+    between two reads."""
     topic: str | None = None
     payload: bytes = b""
     is_text: bool = False
@@ -38,14 +42,22 @@ class Message:
     seq: int = 0
     put_at: float = 0  # a time at or before the put
     put_by: float = 0  # a time at or after the commit
-    may_overflow: bool = False  # drop_oldest applied to a later put
-    may_yield: bool = False  # drop_oldest may drop it on a full disk
-    # What the operator did to it:
+    # Whether a later put ran with a size limit and overflow = drop_oldest, and
+    # so may have dropped this message.
+    may_overflow: bool = False
+    # Whether a later put ran with overflow = drop_oldest, and so may have
+    # dropped this message if the disk was full.
+    may_yield: bool = False
+    # What the operator did to this message:
     replays: int = 0
-    handed_back: int = 0  # it stopped needing a receipt while unconfirmed
+    # How often a reload ended this message's need for a receipt while it was
+    # unconfirmed.  Each time, the relay may send it once more.
+    handed_back: int = 0
     requeued: bool = False
     discarded: bool = False
-    rewound: bool = False  # unfinished in a restored or cloned backup
+    # Whether a backup in which this message was unsettled or unconfirmed has
+    # been restored or cloned.
+    rewound: bool = False
 
     def __str__(self):
         more = "".join(
@@ -59,16 +71,20 @@ class Message:
 
 @dataclass(eq=False)
 class Send:
-    """One message in one PUBLISH of a relay."""
+    """One message that a relay has sent.  A PUBLISH with a batch gives several
+    Sends."""
     at: float
     topic: str
     id: str | None = None
     source: str | None = None
-    payload: bytes | None = None  # None inside a JSON event
+    payload: bytes | None = None  # None if it was wrapped in a JSON envelope
     replay: bool = False
     batched: bool = False
-    receipt: bool | None = False  # whether it needs a receipt; None: unknown
-    fate: str = "passed"  # passed on to the broker, "lost" or "refused"
+    # Whether the message needs a receipt, or None if that is unknown.
+    receipt: bool | None = False
+    # What became of the PUBLISH: "passed" on to the broker, "lost" although it
+    # was acknowledged, or "refused".
+    fate: str = "passed"
     acked: bool = False  # it got a PUBACK that reports success
     doubted: bool = False  # the relay may not have recorded the PUBACK
     retain: bool = False
@@ -83,16 +99,22 @@ class Send:
 class State:
     """A destination's tables, read in one transaction."""
     at: float = 0
-    acked: dict = field(default_factory=dict)  # lane: seq
-    confirmed: dict = field(default_factory=dict)  # empty without receipts
+    acked: dict = field(default_factory=dict)  # each lane's cursor, as a seq
+    # For each lane, the seq up to which receipts have arrived.  It is empty if
+    # the relay uses no receipts.
+    confirmed: dict = field(default_factory=dict)
     held: dict = field(default_factory=dict)  # seq: Held
     owed: set = field(default_factory=set)
     losses: list = field(default_factory=list)
-    pending: set = field(default_factory=set)  # stored above the cursor
-    settled_rows: int = 0  # in the log, and settled by all destinations
+    # The seqs of the rows that are stored above their lane's cursor.
+    pending: set = field(default_factory=set)
+    # The number of rows that are still in the log, although every destination
+    # has settled them.
+    settled_rows: int = 0
     paused: bool = False
     max_bytes: int = 0
-    # What `lost ls`, `ls` and outbox_status showed just before:
+    # What `postbag lost ls`, `postbag ls` and the view outbox_status reported
+    # just before the tables were read:
     shown_losses: list = field(default_factory=list)
     shown_dropped: set = field(default_factory=set)
     shown_confirmed: set = field(default_factory=set)
@@ -102,7 +124,8 @@ class State:
                 or message.seq in self.held)
 
     def is_unfinished(self, message):
-        """Unsettled or unconfirmed."""
+        """Whether the message is pending, held, or still waiting for its
+        receipt."""
         return (self.is_unsettled(message) or message.seq in self.owed
                 or message.seq > self.confirmed.get(message.lane, message.seq))
 
@@ -117,17 +140,20 @@ class Trail:
     name: str
     dest: str
     packet_limit: int | None = None
-    disk_bytes: int | None = None  # of a small disk
+    disk_bytes: int | None = None  # the disk's size, if the run limits it
     has_other_dest: bool = False
     # The database's messages by seq, without those that a restore erased.
     messages: dict = field(default_factory=dict)
     sends: dict = field(default_factory=dict)  # Message: [Send]
-    options: list = field(default_factory=list)  # (since, options)
-    commands: list = field(default_factory=list)  # payloads, with repeats
-    rewinds: list = field(default_factory=list)  # times of restore or clone
-    started_at: float = 0  # the relay's last start or reload
-    connected_at: float = 0  # the relay's last CONNECT
-    answered_at: float = 0  # the consumer's last answer
+    # Each set of options that the relay has had, as (start time, options).
+    options: list = field(default_factory=list)
+    # The payload of each command that the relay received, including repeats.
+    commands: list = field(default_factory=list)
+    # The times at which the database was restored from a backup or cloned.
+    rewinds: list = field(default_factory=list)
+    started_at: float = 0  # when the relay last started or reloaded
+    connected_at: float = 0  # when the relay last sent a CONNECT
+    answered_at: float = 0  # when the back end last answered a receipt request
     kills: int = 0
 
     def own(self):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A maximum matching of items to bins with a capacity."""
+"""Places as many items as possible in bins of limited capacity.  The checker
+uses it to assign missing messages to the rows of outbox_lost."""
 
 
 class Matching:
@@ -8,7 +9,9 @@ class Matching:
 
     def __init__(self, capacities):
         self.capacities = capacities
-        self.contents = {name: {} for name in capacities}  # item: its bins
+        # For each bin, maps each item in it to all the bins that the item may
+        # use.
+        self.contents = {name: {} for name in capacities}
         self.placed = set()
         self._closed = set()  # full bins from which no item can move
 

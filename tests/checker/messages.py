@@ -10,7 +10,8 @@ from history import Message
 
 TRAITS = ("keys", "lanes", "ttl", "coalesce", "retain", "content_types",
           "odd_payloads", "large_payloads")
-# Messages below act/ may be sent without an id, so their payloads are unique.
+# Topics under act/ may be sent without an envelope, and so without an id.
+# Their messages get unique payloads, by which the checker identifies them.
 TOPICS = ("gw/event", "gw/value", "gw/alarm", "act/relay")
 CONTENT_TYPES = (None, "application/json", "application/senml+json",
                  "text/plain", "application/octet-stream")
@@ -19,7 +20,8 @@ JSON_VALUES = ('1', '-0.50', '1e3', 'true', 'null', '"a b"', '"\\u00e9 \\""',
 BLANKS = ("", "", " ", "\n", "\t", "\r\n")
 OWN_PROPERTIES = {"source": "plc7", "sequence": "42", "type": "reading",
                   "unit": "kWh", "id": None}
-# The topic of forwarded messages with their own source, id or sequence.
+# The topic for messages to be forwarded that already have a user property
+# `source`, `id` or `sequence` from their publisher.
 FOREIGN_TOPIC = "local/foreign"
 
 Publication = namedtuple("Publication", "topic payload properties retain",
@@ -42,7 +44,8 @@ def is_utf8(data):
 
 
 class Style:
-    """The distributions of one program's messages."""
+    """Generates random messages as one program would, with its own mix of
+    topics, priorities, keys and TTLs."""
 
     def __init__(self, seed, traits, dests):
         rng = self.rng = random.Random(seed)

@@ -22,14 +22,16 @@ from history import Violation
 from matching import Matching
 
 CLOCK_SLACK_S = .02
-# The envelope of a packet is smaller than this.
+# An upper bound on the bytes that the envelope adds to a packet.
 ENVELOPE_BYTES = 450
-# The relay purges after every 256 rows, and only up to a multiple of 256.
+# How many settled rows may wait in the log for a purge.  The relay purges only
+# after every 256 rows, and only up to a seq that is a multiple of 256.
 PURGE_SLACK_ROWS = 600
 # A held row and its index entries add less than this to the payload.
 HELD_ROW_BYTES = 400
 RESTORE_NOTICE_S = 3
-# With more exact ranges than this, outbox_lost merges the oldest ones.
+# outbox_lost records dropped messages as ranges of seqs.  When it has more
+# exact ranges than this, the relay merges the oldest ones.
 LOST_RANGES = 1000
 JSON_BLANKS = " \t\r\n"
 
@@ -57,7 +59,9 @@ def is_json(text):
 
 
 def form_in_event(message):
-    """The payload as it arrives inside a JSON event."""
+    """Returns the payload as the back end gets it from a JSON envelope.  A
+    payload that is embedded as JSON loses the white space between its
+    tokens."""
     try:
         text = message.payload.decode()
     except UnicodeDecodeError:
@@ -76,7 +80,8 @@ def alike(message):
 
 
 class View:
-    """A trail at one moment, with the consumer's commits up to then."""
+    """The input of the rules: one destination's history (`trail`), its tables
+    at one moment (`state`), and what the back end has committed by then."""
 
     def __init__(self, trail, state, commits):
         self.trail, self.state, self.commits = trail, state, commits
@@ -96,8 +101,9 @@ class View:
         return next(filter(None, map(self.commits.get, keys)), None)
 
     def has_arrived(self, message):
-        """A message without an envelope has arrived once it is at the
-        broker, where other subscribers get it."""
+        """Whether the back end has committed the message.  The back end cannot
+        read a message without an envelope, so for such a message the broker's
+        PUBACK is enough."""
         return self.commit(message) is not None or any(
             send.fate == "passed" and send.acked and not send.is_readable
             for send in self.trail.sent(message))
@@ -123,8 +129,8 @@ class View:
 
     @functools.cached_property
     def last_accepted(self):
-        """Maps each topic to its highest seq that the broker did not
-        refuse."""
+        """Maps each topic to the highest seq that was sent on it and not
+        refused."""
         found = {}
         for message, sends in self.trail.sends.items():
             if any(send.fate != "refused" for send in sends):
@@ -138,10 +144,11 @@ class View:
 
     @functools.cached_property
     def beyond_share(self):
-        """The messages that a small disk may force the relay to drop.  These
-        are all that may have been held or dead, if together they can exceed
-        the smallest share of the disk that they are allowed.  They are dropped
-        only if the broker accepts other messages."""
+        """Returns the messages that the relay may drop because held and dead
+        messages fill too much of a small disk.  That is every message that may
+        have been held or dead, if together they can exceed an eighth of the
+        disk.  The set is empty if the broker has accepted no message at
+        all."""
         held, keys = set(), set()
         may_give_way = self.trail.disk_bytes and self.last_accepted
         for m in self.known if may_give_way else ():
@@ -149,12 +156,14 @@ class View:
                     or m.key and (m.key, m.lane) in keys):
                 held.add(m)
                 keys.add((m.key, m.lane))
-        # A row can leave almost half of its page unused.
+        # Count each row twice, because it can leave almost half of its page
+        # unused.
         most = sum(2 * (len(m.payload) + HELD_ROW_BYTES) for m in held)
         return held if held and most > self.trail.disk_bytes // 8 else set()
 
     def may_be_detached(self, message):
-        """Whether drop_oldest lets another destination's relay drop it."""
+        """Whether the relay of another destination may drop this bulk message
+        for this slower destination, as overflow = drop_oldest allows."""
         return (self.trail.has_other_dest and message.lane == 0
                 and message.may_overflow)
 
@@ -189,7 +198,8 @@ class View:
 
     @functools.cached_property
     def records(self):
-        """Maps each Message to the rows of outbox_lost that may count it."""
+        """Maps each Message to the rows of outbox_lost whose range includes it
+        and whose reason applies to it."""
         found = collections.defaultdict(list)
         for loss in self.state.losses:
             for message in self.within(loss):
@@ -198,17 +208,20 @@ class View:
         return found
 
     def may_count_as_dropped(self, message):
-        """Whether a message may be counted as dropped although it arrived. The
-        manual allows that if it was sent but not acknowledged."""
+        """Whether outbox_lost may count a message as dropped although it
+        arrived.  The manual allows that if the relay sent the message but did
+        not record its PUBACK."""
         return (message.rewound or message.discarded or any(
             send.doubted and send.fate != "refused"
-            # or it needed a receipt later, but the consumer could not read it
+            # A send without an envelope gets no receipt, so the message may be
+            # dropped if it needs one later.
             or not send.is_readable and self.may_need_receipt(message)
             for send in self.trail.sent(message)))
 
     def is_cover(self, loss):
-        """Whether a loss is a merged range: it is marked exact, but counts
-        fewer messages than it spans.  According to the manual, all of them are
+        """Whether this row of outbox_lost was merged from several ranges of
+        seqs.  Such a row is marked exact, but counts fewer messages than its
+        range holds.  The manual says that all messages in the range are then
         listed as dropped, even the delivered ones."""
         return (loss.exact and loss.reason not in ("limit", "coalesced")
                 and len(self.state.losses) >= LOST_RANGES
@@ -227,9 +240,10 @@ class View:
 
     @functools.cached_property
     def matching(self):
-        """Assigns each missing message to a row of outbox_lost, up to the
-        row's count.  Then it fills the remaining counts with other messages
-        that may be counted as dropped."""
+        """Returns a Matching of messages to the rows of outbox_lost.  A row
+        takes at most as many messages as it counts.  Messages that never
+        arrived are assigned first, and then any others that may be counted as
+        dropped."""
         matching = Matching({loss: loss.n for loss in self.state.losses})
         # Unsent messages are assigned first.  If the counts are too low, a
         # message that was sent is more likely to be the unrecorded loss.
@@ -248,7 +262,8 @@ class View:
         return matching
 
 
-# Rule 1
+# Rule 1: each message arrives intact, or its loss is recorded with a valid
+# reason.
 
 @rule(1, "neither delivered nor recorded")
 def unaccounted(view):
@@ -295,12 +310,16 @@ def falsely_dead(view):
         if error.startswith("refused"):
             applies = view.had(message, "refused")
         elif error.startswith("no receipt"):
-            # A restored backup lacks the later receipts, and the consumer has
-            # since deleted those sequence numbers.  If the broker then refuses
-            # the resends, they use up the attempts.
+            # The message was lost, or it was refused after a restore.  A
+            # restored backup lacks the receipts that came later, so the relay
+            # asks again.  The back end has already deleted those sequence
+            # numbers, so the relay resends the messages, and refusals use up
+            # their attempts.
             applies = view.had(message, "lost") or (
                 message.rewound and view.had(message, "refused"))
-            # A detach keeps the unconfirmed messages as dead letters.
+            # When another destination's relay drops this destination's
+            # backlog, the messages that were sent but not confirmed become
+            # dead.
             applies |= (view.may_be_detached(message)
                         and bool(view.trail.sent(message)))
         else:
@@ -323,7 +342,8 @@ def changed(view):
     for message, sends in view.trail.sends.items():
         forms = {message.payload if send.payload is not None
                  else form_in_event(message) for send in sends}
-        if message.rewound:  # a clone may have sent it in the other form
+        # A cloned gateway may have sent it with or without a JSON envelope.
+        if message.rewound:
             forms |= {message.payload, form_in_event(message)}
         commit = view.commit(message)
         if commit and commit.payload not in forms:
@@ -335,14 +355,16 @@ def changed(view):
 
 @rule(1, "accepted by a broker, but never stored")
 def not_stored(payloads, stored):
-    """Checks forwarded messages and the replies to commands."""
+    """Yields the payloads of forwarded messages and of replies to commands
+    that the relay should have put in the outbox, but did not.  A row that was
+    purged before the checker saw it may be any one of them."""
     seen = {message.payload for message in stored}
     missing = [payload for payload in payloads if payload not in seen]
     if len(missing) > sum(message.topic is None for message in stored):
         yield from missing
 
 
-# Rule 2
+# Rule 2: a message is confirmed only if the back end has committed it.
 
 @rule(2, "confirmed, but the consumer lacks it")
 def falsely_confirmed(view):
@@ -355,7 +377,7 @@ def falsely_confirmed(view):
             yield view.describe(message)
 
 
-# Rule 3
+# Rule 3: order, coalescing, repeats and size limits are as the manual states.
 
 def groups(messages, name_of):
     found = collections.defaultdict(list)
@@ -375,7 +397,9 @@ def out_of_order(view):
                 and not (message.replays or taken[0].replay)):
             first[message] = taken[0].at
     for group in groups(first, lambda m: (m.key, m.lane)):
-        newer = group[-1]  # the first one sent among the later messages
+        # Walk from the highest seq down.  Of the messages passed so far,
+        # `newer` is the one that was sent first.
+        newer = group[-1]
         for message in reversed(group):
             if first[message] <= first[newer]:
                 newer = message
@@ -412,12 +436,14 @@ def repeated(view):
     for message in view.known:
         taken = [send for send in view.trail.sent(message)
                  if send.fate != "refused"]
-        # a command that arrives again gets the same reply again
+        # The message may be a reply, which is sent again each time its command
+        # arrives again.
         firsts = max(1, view.trail.commands.count(message.payload))
         if (len(taken) > firsts + message.replays
                 + sum(send.doubted for send in taken)
                 and not message.rewound and not view.may_need_receipt(message)
-                # without an id, a forwarded duplicate looks like a repeat
+                # If the send lacks the message's id, it may belong to another
+                # row with the same payload.
                 and (taken[0].id == message.id or twins[message.payload] < 2)):
             yield view.describe(message)
 
@@ -442,7 +468,8 @@ def wrong_limit(puts, has_small_disk):
         sizes = [len(m.topic) + len(m.payload) for m in accepted]
         excess = max(sizes, default=0)
         if limits["overflow"] == "drop_oldest":
-            # a put frees at most the limit, even if it is larger itself
+            # A message that is larger than the limit drops at most the limit's
+            # worth of older bytes, so the backlog can grow by the rest.
             excess += sum(max(0, size - limit_of(limits, "bytes", m.lane))
                           for size, m in zip(sizes, accepted))
         if (after.rows > max(before.rows, limit_of(limits, "rows", lane))
@@ -469,7 +496,9 @@ def window_of(chosen):
 
 @rule(3, "the log keeps settled rows without a bound")
 def unbounded_log(trails, state):
-    """Beyond the backlog, the manual allows receipt_window rows per lane."""
+    """Reports a log that keeps too many settled rows.  The manual allows
+    receipt_window of them for each lane and destination, plus those that wait
+    for the next purge."""
     chosen = [one for trail in trails for _, one in trail.options]
     if any("keep_s" in one or "keep_rows" in one for one in chosen):
         return
@@ -480,12 +509,15 @@ def unbounded_log(trails, state):
         yield f"{trails[0].name}: {state.settled_rows} rows, above {bound}"
 
 
-# Rule 5
+# Rule 5: `postbag check` warns of losses and delays, and is OK in a healthy
+# run.
 
 @rule(5, "a lane is held up below its receipt window")
 def held_up(view):
-    """Applies to a connected relay whose broker refuses nothing.  `check`
-    cannot report this cause, so the delay itself is the violation."""
+    """Yields each lane that has pending messages, but does not send although
+    its receipt_window has room.  Call this only while the relay is connected
+    and the broker refuses nothing.  `postbag check` cannot report such a
+    stall, so the stall itself is the violation."""
     trail, state = view.trail, view.state
     chosen = trail.options[-1][1]
     if (state.paused or state.max_bytes or trail.rewinds
@@ -494,7 +526,9 @@ def held_up(view):
     for lane in groups(view.own, lambda message: message.lane):
         waiting = [m for m in lane if m.seq in state.pending]
         sends = [send for message in lane for send in trail.sent(message)]
-        # The lane's own losses shrink its window.
+        # Skip a lane that may wait for a valid reason: bulk_hours holds it
+        # back, or the broker has lost some of its messages, which shrinks the
+        # lane's receipt window.
         if not waiting or waiting[0].lane == 0 and "bulk_hours" in chosen \
                 or any(send.replay or send.fate == "lost"
                        and send.at < trail.answered_at for send in sends):
@@ -514,9 +548,10 @@ def limit_drops(view):
 
 @rule(5, "check is OK although a message is overdue")
 def overdue(view, verdict, before):
-    """`verdict` is the state from a `check` that must warn of any wait that
-    began earlier than `before`.  The wait for a receipt begins when the relay
-    asks for it, which is after the PUBACK and needs a connection."""
+    """Yields the messages that have waited since earlier than the time
+    `before`, if `postbag check` still gave the `verdict` OK.  A wait for a
+    receipt counts from when the relay can ask for it, which is after both the
+    PUBACK and the last connect."""
     if verdict != "OK":
         return
     bulk_waits = view.trail.ever("bulk_hours")
@@ -557,8 +592,8 @@ def silent_loss(view, verdict):
 
 @rule(5, "check is not OK although all is well")
 def false_alarm(view, report, happened):
-    """Applies when all work is complete.  Each finding of `check` must have a
-    cause in the history."""
+    """Yields each warning of `postbag check` that has no cause in the history.
+    Call this only when all work is complete."""
     trail = view.trail
     causes = {
         "dead": view.state.dead(),

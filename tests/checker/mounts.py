@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Small disks and cloned images, in a private mount namespace."""
+"""Mounts in a private namespace: a tmpfs as a small disk, and a bind mount
+that shows a cloned gateway its files at the original's path."""
 import contextlib
 import ctypes
 

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""The relay's options that a seed may set.  A new option is one row."""
+"""The relay's options that a seed may set at random.  To test another option,
+add a row to OPTIONS."""
 from collections import namedtuple
 
-# chance: the probability that a seed sets the option.  reloads: its weight
-# when the options that a reload changes are drawn.  needs: another option,
-# without which this one is left out.
+# `chance` is the probability that a seed sets the option.  `reloads` is the
+# option's weight in the random choice of what a reload changes.  `needs` names
+# another option, without which this one is left out.
 Option = namedtuple("Option", "name chance values reloads needs",
                     defaults=(1, None))
 OPTIONS = (
@@ -42,12 +43,14 @@ OPTIONS = (
 TIMERS = {"retry_base_ms": 50, "retry_cap_ms": 400, "reconnect_base_ms": 50,
           "reconnect_cap_ms": 200, "stable_ms": 100, "poll_ms": 1000,
           "niceness": 1}
-# A standby or a relay with receipt_inherit takes these from the last relay.
+# The database stores these options.  A standby, or a relay with
+# receipt_inherit, takes their values from the previous relay.
 STORED = ("receipt_topic", "receipt_window", "receipt_s", "raw_topics")
-# With one of these, a message that is not authorized may use up its attempts.
+# If one of these options is set, a message that the broker refuses as "not
+# authorized" can become dead instead of waiting.
 LIMITS_OF_WAITING = ("max_attempts", "held_max_rows")
 RECEIPT_S = 1
-RECEIPT_WINDOW = 500  # the default
+RECEIPT_WINDOW = 500  # Postbag's default for receipt_window
 
 
 def draw(rng, excluded):
@@ -56,7 +59,8 @@ def draw(rng, excluded):
 
 
 def draw_changes(rng, excluded):
-    """Draws the option changes of a reload, for `changed` to apply."""
+    """Chooses one to three random option values for a reload.  The function
+    `changed` applies them."""
     rows = [option for option in OPTIONS if option.name not in excluded]
     chosen = rng.choices(rows, [option.reloads for option in rows],
                          k=rng.choice((1, 1, 2, 3)))
@@ -64,8 +68,8 @@ def draw_changes(rng, excluded):
 
 
 def changed(options, changes):
-    """Applies the changes.  An option that already has the new value is unset
-    instead."""
+    """Returns `options` with `changes` applied.  An option that already has
+    the new value is removed instead, so that each change has an effect."""
     result = {**options, **changes}
     return {name: value for name, value in result.items()
             if name not in changes or options.get(name) != value}
@@ -78,7 +82,9 @@ def effective(options):
 
 
 def inherited(options, before):
-    """The options that apply, given those that applied before."""
+    """Returns the options that are in effect.  With receipt_inherit and no
+    receipt_topic of its own, a relay takes the STORED options from `before`,
+    the options of the previous relay."""
     if ("receipt_inherit" not in options or "receipt_topic" in options
             or "receipt_topic" not in before):
         return options
@@ -93,8 +99,8 @@ def without_stored(options):
 
 
 def ini(options):
-    """The text of a configuration file.  "a.b" is key b of section a.  A list
-    repeats its key."""
+    """Returns the text of a configuration file.  The name "a.b" sets the key b
+    in the section [a].  A list of values gives one line for each value."""
     sections = {}
     for name, value in options.items():
         section, _, key = name.rpartition(".")
@@ -106,7 +112,8 @@ def ini(options):
 
 
 def matches(filters, topic):
-    """The table has only literal filters and those that end in #."""
+    """Whether one of the comma-separated MQTT filters matches the topic.  The
+    wildcard + is not supported, because no filter in OPTIONS uses it."""
     return any(topic == one or one.endswith("#") and topic.startswith(one[:-1])
                for one in filters.split(","))
 

@@ -10,7 +10,7 @@ from collections import namedtuple
 import messages
 import options
 
-# feature: the chance that a seed has it
+# FAULTS and SETUPS map each feature to the probability that a seed enables it.
 FAULTS = {"kill_relay": .3, "restart": .35, "kill_broker": .2, "outage": .35,
           "consumer_away": .45, "lose": .65, "refuse": .35, "pause": .3,
           "restore": .35, "clone": .15, "reload": .4, "operator": .3,
@@ -18,11 +18,13 @@ FAULTS = {"kill_relay": .3, "restart": .35, "kill_broker": .2, "outage": .35,
 SETUPS = {"packet_limit": .15, "forward": .2, "commands": .12,
           "second_dest": .12, "released_consumer": .5}
 HEALTHY = .06  # the share of seeds without faults
-STANDBYS = .2  # the share in which a standby replaces a relay that stops
-# The share of the seeds with refusals in which a wrong ACL causes them all.
-# These seeds unset the options that limit how long a refused message waits.
+STANDBYS = .2  # the share of seeds in which a standby takes over at each stop
+# Among the seeds in which the broker refuses messages, this share imitates a
+# wrong ACL: every refusal is "not authorized".  Those seeds unset the options
+# that limit how long a refused message waits.
 ACLS = .5
-# The sizes of a run's bursts.
+# Each run picks one of these tuples.  Each put event then takes its
+# approximate number of messages from that tuple.
 COUNTS = ((1, 3, 8, 30), (1, 8, 30, 100, 300), (1, 30, 100, 300, 900),
           (8, 300, 900))
 MAX_MESSAGES = 4000
@@ -31,8 +33,9 @@ NOT_AUTHORIZED = 0x87
 
 
 class Event(namedtuple("Event", "name relay values")):
-    """World has a method of that name.  `relay` selects one of the relays
-    that exist at the time, modulo their number."""
+    """One step of a run.  The method `name` of the class World carries it out,
+    with `values` as its arguments.  `relay` is an index into the relays that
+    exist at that time, modulo their number."""
 
     def __str__(self):
         values = " ".join(f"{name}={value}"
@@ -56,13 +59,17 @@ class Plan:
         if "small_disk" in self.features:
             self.disk_bytes = rng.choice((3, 4, 8)) << 20
         if "packet_limit" in self.features:
-            # MQTT 3.1.1 does not announce the limit.
+            # Stay with MQTT 5, because a broker cannot announce its packet
+            # size limit in MQTT 3.1.1.
             self.packet_limit = rng.choice((600, 1024, 4096))
             self.excluded.add("mqtt.mqtt_version")
         if "commands" in self.features:
-            self.excluded.add("mqtt.mqtt_version")  # for the response topic
+            # Stay with MQTT 5, because replies need its response topic.
+            self.excluded.add("mqtt.mqtt_version")
         if "restore" in self.features:
-            # The model does not know which options a backup has stored.
+            # A restored backup brings back its stored receipt options.  The
+            # checker does not track those, so it could not tell what a relay
+            # inherits.
             self.excluded.add("receipt_inherit")
         self.options = options.draw(rng, self.excluded)
         if ("refuse" in self.features
@@ -76,7 +83,8 @@ class Plan:
         self.dests = ["main"] + ["cloud"] * ("second_dest" in self.features)
         self.events = []
         self._messages_left, self._wait_left = MAX_MESSAGES, MAX_WAIT_S
-        self._endings = {}  # feature: the Event that ends its fault
+        # Maps each active fault to the Event that will end it.
+        self._endings = {}
         self._has_backup = False
         self._styles = rng.choice((1, 2, 3, 3, 8))
         self._counts = rng.choice(COUNTS)
@@ -84,7 +92,8 @@ class Plan:
         self._generate()
 
     def _prepare(self):
-        """A suite draws its own settings here."""
+        """A subclass overrides this to choose its own random settings before
+        the events are generated."""
 
     def style(self, number):
         return messages.Style(f"{self.seed}/{number}", self.features,
@@ -124,8 +133,8 @@ class Plan:
         self.events.append(Event(name, self._relay, values))
 
     def _until(self, feature, name, **values):
-        """Adds this event, which ends a fault, when the feature is next
-        drawn."""
+        """Prepares the event `name`, which ends the fault `feature`.  The
+        event is added to the plan when that fault is next chosen."""
         self._endings[feature] = Event(name, self._relay, values)
 
     def _put(self):
@@ -135,7 +144,9 @@ class Plan:
         self._messages_left -= count
         by = rng.choice(("sql", "sql", "cli"))
         if count > 1 and self.features & {"forward", "commands"}:
-            by = "sql"  # `put --lines` does not print which seq a line got
+            # The relay puts messages too, and `put --lines` does not print the
+            # seqs that would tell the two apart.
+            by = "sql"
         self._add("put", count=count, by=by, style=rng.randrange(self._styles),
                   seed=rng.getrandbits(32))
 
@@ -149,7 +160,8 @@ class Plan:
         self._add("audit")
 
     def _while_stopped(self):
-        """The firmware may put before the relay is back."""
+        """Adds up to two put events while the relay is stopped, and then the
+        relay's start."""
         for _ in range(self.rng.choice((0, 1, 1, 2))):
             self._put()
         self._add("start")

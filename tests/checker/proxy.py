@@ -17,8 +17,8 @@ from mqttwire import (CONNACK, CONNECT, DISCONNECT, PUBACK, PUBLISH, SUBACK,
 
 CLEAN_START, SESSION_PRESENT = 0x02, 0x01
 MESSAGE_EXPIRY, USER_PROPERTY = 0x02, 0x26
-# A relay that disconnects by itself may not have read the PUBACKs for the
-# messages of the last UNREAD_S seconds.
+# A relay that disconnects by itself may leave PUBACKs unread.  The checker
+# assumes that for all messages sent in the last UNREAD_S seconds.
 UNREAD_S = 3
 
 Trouble = collections.namedtuple("Trouble", "share topic code",
@@ -26,7 +26,7 @@ Trouble = collections.namedtuple("Trouble", "share topic code",
 
 
 def decode(topic, attributes, payload):
-    """The Sends of a PUBLISH."""
+    """Returns a Send for each message in a PUBLISH, which may hold a batch."""
     batched = "id" not in attributes and payload.startswith((b"[", b"\x78"))
     if batched:
         events = json.loads(payload if payload.startswith(b"[")
@@ -42,8 +42,9 @@ def decode(topic, attributes, payload):
 
 
 def without_expiry(whole, properties, payload):
-    """mosquitto would drop an expired message that waits for the consumer.
-    Only the proxy may lose messages, so that each loss is known."""
+    """Returns the packet with its Message Expiry Interval raised to 18 hours.
+    Otherwise mosquitto could drop a message that is queued for the back end,
+    and the checker would not know of that loss."""
     for code, value in properties:
         if code == MESSAGE_EXPIRY:
             old = bytes([code]) + value.to_bytes(4, "big")
@@ -61,9 +62,11 @@ class Link(faultproxy.Link):
         self.is_for_commands = False
         self.client_id = None
         self.may_miss_connack = False
-        self.requested = {}  # packet id of a SUBSCRIBE: its filters
+        self.requested = {}  # maps a SUBSCRIBE's packet id to its filters
         self.sends = []
-        # packet id: [Sends, PUBACK or None].  PUBACKs keep this order.
+        # Maps the packet id of each unanswered PUBLISH to [its Sends, its
+        # PUBACK or None].  The relay gets the PUBACKs in the order of this
+        # dictionary.
         self.unanswered = {}
 
     def after_properties(self, body, at):
@@ -104,16 +107,21 @@ class Proxy(faultproxy.Proxy):
     def __init__(self, broker_port, seed):
         self.rng = random.Random(seed)
         self.lose = self.refuse = Trouble()
-        self.options = {}  # the relay's; None during a reload
+        self.options = {}  # the relay's options, or None during a reload
         self.sends = []
-        self.commands = []  # each payload that was passed to the relay
+        self.commands = []  # the payload of each command passed to the relay
         self.connected_at = self.answered_at = 0
-        self.is_subscribed = False  # to the command topics
-        self.filters = set()  # (client id, filter) that the broker has granted
+        # Whether the relay has subscribed to the command topics.
+        self.is_subscribed = False
+        # The subscriptions that the broker has granted, as (client id,
+        # filter).
+        self.filters = set()
         self.closed_at = []  # when each connection ended
-        # The relay may have missed a CONNACK that reported no session.
+        # Set if a connection ended so early that the relay may have missed a
+        # CONNACK that reported no session.
         self.failed_first_connect = False
-        self.may_end_session = False  # by a clean start
+        # Whether the relay may end its session by connecting with Clean Start.
+        self.may_end_session = False
         self.no_session_at = 0  # when a CONNACK last reported no session
         self.ignored_topic = None
         self.is_up = True
@@ -153,7 +161,9 @@ class Proxy(faultproxy.Proxy):
                 send.doubted = True
 
     def to_broker(self, link, first, body, whole):
-        """Returns the bytes for the broker."""
+        """Records a packet from the relay, and returns the bytes to pass on to
+        the broker.  They are empty if the proxy loses or refuses the
+        PUBLISH."""
         if first >> 4 == CONNECT:
             self.connected_at = time.time()
             link.version = body[6]
@@ -190,7 +200,8 @@ class Proxy(faultproxy.Proxy):
         reader, filters = link.after_properties(body, 2), set()
         while reader.at < len(body):
             filters.add((link.client_id, reader.text()))
-            reader.take(kind == SUBSCRIBE)  # its options
+            # In a SUBSCRIBE, skip the byte of options after each filter.
+            reader.take(kind == SUBSCRIBE)
         if kind == SUBSCRIBE:
             link.requested[body[:2]] = filters
         else:
@@ -214,7 +225,9 @@ class Proxy(faultproxy.Proxy):
                 and self.rng.random() < trouble.share)
 
     def to_relay(self, link, first, body, whole):
-        """Returns the bytes for the relay."""
+        """Records a packet from the broker, and returns the bytes to pass on
+        to the relay.  A PUBACK is queued instead, so that it stays in order
+        with the PUBACKs that the proxy makes up."""
         if first >> 4 == PUBACK:
             link.unanswered[int.from_bytes(body[:2], "big")][1] = whole
             return b""

@@ -25,19 +25,22 @@ class Relay:
         self.proxy = Proxy(broker_port, seed)
         self.trail = Trail(self.name, dest, messages=gateway.messages)
         self.ini = os.path.join(folder, self.name + ".ini")
-        self.chosen = {}  # the options that the seed has drawn
-        self.applied = {}  # the same, plus the inherited options
-        self.sections = {}  # [forward] and [consumer]
+        self.chosen = {}  # the options that were chosen at random
+        # `chosen`, plus options inherited from the last relay.
+        self.applied = {}
+        self.sections = {}  # settings of the [forward] and [consumer] sections
         self.environment = {}
         self.process = None
-        self.was_standby = False  # if so, it reads the .standby file
+        # Whether the running process started as a standby.  Its configuration
+        # file then has the suffix .standby.
+        self.was_standby = False
         self._settings = {}
         self._sends_read = 0
         gateway.relays.append(self)
 
     def configure(self, chosen):
-        """Writes the relay's file, without the options that this build
-        lacks."""
+        """Writes the relay's configuration file.  It leaves out the options
+        that the tested build of postbag lacks."""
         known = self.device.known_options()
         self.chosen = chosen = {name: value for name, value in chosen.items()
                                 if f"`{name.split('.')[-1]}`" in known}
@@ -59,8 +62,9 @@ class Relay:
         return self.process is not None and self.process.is_running()
 
     def _starts(self):
-        """Counts starts and reloads in the log.  If the file is unchanged,
-        SIGHUP only causes a reconnect."""
+        """Counts the starts and reloads that the relay has logged.  A SIGHUP
+        with an unchanged configuration file logs only a reconnect, so that
+        counts too."""
         log = self.process.err()
         return log.count("relaying\n") + log.count("reconnect requested")
 
@@ -83,12 +87,12 @@ class Relay:
 
     def take_over(self, kill, inherits):
         """Starts a standby and stops the running relay.  With `inherits`, the
-        standby's file has no receipt options."""
+        standby's configuration has no receipt options, so it must take them
+        from the database."""
         if not self.is_running():
             return
-        # Wait until the first relay has the lease.  If it found the database
-        # locked at its start, the second could get the lease first.  That one
-        # would then be no standby, and would inherit nothing.
+        # Wait until the running relay has the lease.  Otherwise the new
+        # process could get the lease first, and would not start as a standby.
         rig.wait_for(lambda: "outbound link: "
                      in self.process.err().rpartition(", epoch ")[2],
                      "the owner has started")
@@ -106,8 +110,8 @@ class Relay:
         if self.is_running():
             with self.interrupted():
                 self.process.kill() if kill else self.process.end()
-            # If the relay could not record its stop, the next start counts a
-            # crash.
+            # Count a stop on a full disk as a kill.  The relay cannot record
+            # its clean stop then, so its next start assumes a crash.
             self.trail.kills += kill or (
                 "at shutdown: database or disk is full" in self.process.err())
         self.process = None
@@ -122,9 +126,10 @@ class Relay:
 
     @contextlib.contextmanager
     def interrupted(self):
-        """Wraps any action that ends the relay's connection.  The relay may
-        then repeat, or count as dropped, the messages that it had not yet
-        recorded as settled."""
+        """A context for any action that ends the relay's connection.  It marks
+        the last send of each unsettled message as `doubted`: the relay may not
+        have recorded the PUBACK.  The rules then allow that message to be
+        repeated, or counted as dropped."""
         before = self.state()
         with self.proxy.held():
             yield
@@ -138,8 +143,10 @@ class Relay:
         return device.read_state(self.device.db, self.dest)
 
     def reported_state(self):
-        """The State, plus the output of `ls` and `lost ls`.  They run before
-        the tables are read, so a row that they misreport is still there."""
+        """Returns the State of the tables, plus what `postbag ls` and `postbag
+        lost ls` report.  The commands run first.  So if they call a message
+        dropped or confirmed and the tables disagree, the commands were
+        wrong."""
         rows = self.device.rows("ls", self.dest)
         losses = [
             Loss(row["first"], row["last"], row["messages"], row["reason"],
@@ -159,7 +166,8 @@ class Relay:
         return state
 
     def observe(self):
-        """Adds the proxy's new Sends to the trail."""
+        """Assigns each send that the proxy has newly recorded to its Message,
+        in this relay's history (`trail`)."""
         new = self.proxy.sends[self._sends_read:]
         self._sends_read += len(new)
         self.device.scan()

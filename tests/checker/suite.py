@@ -24,7 +24,9 @@ CREATE TRIGGER note AFTER INSERT ON outbox BEGIN
 
 
 class SuitePlan(Plan):
-    """A subclass has _traffic, which takes the place of most puts."""
+    """A plan in which most put events are replaced by other traffic.  A
+    subclass defines _traffic(), which adds commands or messages to be
+    forwarded."""
     faults = {"kill_relay": .5, "restart": .35, "restart_broker": .3,
               "outage": .45, "consumer_away": .2, "lose": .3, "refuse": .2,
               "pause": .4, "reload": .4}
@@ -40,8 +42,8 @@ class SuitePlan(Plan):
             self.options["max_rows"] = 40
 
     def _fix(self, option, value):
-        """Sets an option that no reload may change.  None means the
-        default."""
+        """Sets an option for the whole run, so that no reload changes it.  A
+        `value` of None leaves the option at its default."""
         self.excluded.add(option)
         self.options.pop(option, None)
         if value is not None:
@@ -99,7 +101,8 @@ class SuiteWorld(World):
     def restart_broker(self, relay, wipes=False):
         was_running = self.consumer.is_running()
         with relay.interrupted():
-            # A restart is faster than the consumer's reconnect delay.
+            # Kill the back end too and start it again below, because that is
+            # faster than waiting for it to reconnect.
             self.consumer.kill()
             self._restart(self.broker, wipes)
             if wipes:
@@ -109,12 +112,14 @@ class SuiteWorld(World):
             self.consumer.start()
 
     def queued(self):
-        """These suites follow a message only as far as the broker."""
+        """Reports no messages as waiting for the back end, because the suites
+        `forward` and `commands` follow a message only as far as the broker."""
         return []
 
     def outbox(self):
-        """Reads the tables before the proxy's records, so that these include
-        every send that the tables reflect."""
+        """Returns the outbox's history.  The tables are read before the
+        proxy's list of sends, so that the list includes every send that the
+        tables reflect."""
         state = self.relay.state()
         rows = [Row(*row) for row in self.db.execute("SELECT * FROM journal")]
         sends = [send for send in self.relay.proxy.sends[:]
@@ -124,7 +129,8 @@ class SuiteWorld(World):
 
 
 class SuiteEpisode(Episode):
-    """The outbox's own rules are left to the suite `outbox`."""
+    """A run that skips the outbox rules of model.py, because the suite
+    `outbox` checks those."""
 
     def _judge_now(self, reported):
         pass

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What forward_model.py and commands_model.py share."""
+"""Helpers for the rules in forward_model.py and commands_model.py: whether a
+message has arrived, and whether its loss was reported."""
 from matching import Matching
 
 
@@ -8,8 +9,9 @@ def has_arrived(send):
 
 
 def unreported(outbox, missing, is_replaced=lambda row: False):
-    """`missing` maps each message that has not arrived to its Rows.  Returns
-    the messages that are neither dead nor in outbox_lost for a reason that
+    """Returns the messages that were lost without a report.  `missing` maps
+    each message that has not arrived to its outbox Rows.  A loss is reported
+    if the message is dead, or if outbox_lost counts it for a reason that
     applies."""
     may_drop = any(one.get("overflow") == "drop_oldest"
                    for one in outbox.options)

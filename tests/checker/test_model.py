@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Negative controls: each rule accepts a correct history, and rejects it after
-one change."""
+"""Tests the checker's own rules: each rule must accept a correct history, and
+reject that history after one change."""
 import unittest
 
 import model
@@ -58,20 +58,22 @@ class Controls(unittest.TestCase):
         message.ttl_ms = 60000
         self.expect("unaccounted", "overcounted")
 
-    def test_held_messages_are_dropped_only_beyond_their_share(self):
+    def test_held_messages_may_be_dropped_only_if_they_crowd_the_disk(self):
         self.send(self.put("act", bytes(70000), key="k"), "refused")
         behind = self.put(key="k")
         self.record(1, 2, 2, "dead_overflow")
         for self.trail.disk_bytes in (None, 8 << 20):
             self.expect("unaccounted", "overcounted")
         self.trail.disk_bytes = 1 << 20
-        self.expect("unaccounted", "overcounted")  # nothing was accepted
+        # The drop is still wrong, because the broker has accepted no message
+        # yet.
+        self.expect("unaccounted", "overcounted")
         self.send(self.put())
         self.expect()
         behind.key = "other"
         self.expect("unaccounted", "overcounted")
 
-    def test_inexact_loss_range_must_have_the_right_count(self):
+    def test_loss_record_must_count_exactly_the_missing_messages(self):
         for _ in range(3):
             newest = self.put(coalesce="v")
         self.send(newest)
@@ -79,7 +81,7 @@ class Controls(unittest.TestCase):
             self.record(1, 3, n, "coalesced", exact=False)
             self.expect(*rules)
 
-    def test_an_exact_range_names_no_delivered_message(self):
+    def test_exact_loss_record_must_not_include_a_delivered_message(self):
         self.put(may_overflow=True)
         self.send(self.put())
         self.record(1, 1, 1, "limit")
@@ -87,7 +89,7 @@ class Controls(unittest.TestCase):
         self.record(1, 2, 1, "limit")
         self.expect("falsely_dropped")
 
-    def test_a_dead_message_needs_a_cause(self):
+    def test_dead_message_is_a_violation_unless_its_reason_applies(self):
         message = self.put()
         self.send(message, "refused")
         self.state.held = {1: Held("dead", "refused: unspecified error")}
@@ -113,7 +115,7 @@ class Controls(unittest.TestCase):
         self.send(self.put())
         self.expect()
 
-    def test_a_lagging_destination_loses_only_bulk(self):
+    def test_a_slow_destination_may_lose_only_bulk_messages(self):
         message = self.put(may_overflow=True)
         self.record(1, 1, 1, "detached")
         self.expect("unaccounted", "overcounted")
@@ -122,7 +124,7 @@ class Controls(unittest.TestCase):
         message.lane = 1
         self.expect("unaccounted", "overcounted")
 
-    def test_loss_ranges_may_be_merged_only_in_a_full_table(self):
+    def test_loss_records_may_be_merged_only_if_outbox_lost_is_full(self):
         self.put(ttl_ms=1)
         self.send(self.put())
         self.record(1, 2, 1, "ttl")
@@ -142,7 +144,7 @@ class Controls(unittest.TestCase):
         self.commits[SOURCE, "2"] = Commit(2, b"1")
         self.expect("changed")
 
-    def test_a_lost_message_is_not_confirmed(self):
+    def test_confirming_a_message_that_the_broker_lost_is_a_violation(self):
         self.send(self.put(), "lost")
         self.assertTrue(model.falsely_confirmed(self.view()))
         self.state.owed = {1}
@@ -156,14 +158,14 @@ class Controls(unittest.TestCase):
         old.requeued = True
         self.expect()
 
-    def test_the_latest_value_arrives_last(self):
+    def test_coalesced_value_arriving_after_a_newer_one_is_a_violation(self):
         old, new = self.put(coalesce="v"), self.put(coalesce="v")
         self.send(old, "lost")
         self.send(new)
         self.send(old)
         self.expect("stale_value")
 
-    def test_a_repeat_needs_a_cause(self):
+    def test_message_may_be_repeated_only_if_its_puback_may_be_lost(self):
         message = self.put("act/relay")
         first = self.send(message)
         self.send(message)
@@ -171,7 +173,7 @@ class Controls(unittest.TestCase):
         first.doubted = True
         self.expect()
 
-    def test_a_repeated_command_repeats_its_reply(self):
+    def test_reply_may_be_repeated_only_if_its_command_was_repeated(self):
         reply = self.put("act/reply", b"c1")
         self.send(reply)
         self.send(reply)
@@ -180,7 +182,7 @@ class Controls(unittest.TestCase):
         self.trail.commands.append(b"c1")
         self.expect()
 
-    def test_a_put_frees_at_most_the_limit(self):
+    def test_oversized_puts_may_grow_the_backlog_only_by_their_excess(self):
         def put(overflow, size, growth):
             return [({"max_rows": 0, "max_bytes": 80, "overflow": overflow},
                      Backlog(9, 900), Backlog(9, 900 + growth),
@@ -200,7 +202,7 @@ class Controls(unittest.TestCase):
         self.state.settled_rows = 3000
         self.assertTrue(model.unbounded_log([self.trail], self.state))
 
-    def test_a_lane_may_wait_only_at_its_window(self):
+    def test_lane_that_stalls_below_its_receipt_window_is_a_violation(self):
         self.put(lane=3)
         self.state.pending = {1}
         self.assertTrue(model.held_up(self.view()))
@@ -227,7 +229,7 @@ class Controls(unittest.TestCase):
         self.assertTrue(model.silent_loss(self.view(), "OK"))
         self.assertFalse(model.silent_loss(self.view(), "WARNING"))
 
-    def test_a_placed_item_moves_to_make_room(self):
+    def test_matching_moves_an_item_to_another_bin_to_make_room(self):
         matching = Matching({"ttl": 1, "limit": 1})
         matching.add("either", ["ttl", "limit"])
         matching.add("expired", ["ttl"])

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Negative controls for the suites `forward` and `commands`: each rule accepts
-a correct history, and rejects it after one change."""
+"""Tests the checker's rules for forwarding and for commands: each rule must
+accept a correct history, and reject that history after one change."""
 import unittest
 
 import commands_model
@@ -58,7 +58,7 @@ class Forwarding(Case):
         self.assertEqual({rule.__name__ for rule in forward_model.AT_THE_END
                           if rule(View(self.history))}, set(rules))
 
-    def test_a_rule_with_a_prefix_wins(self):
+    def test_first_matching_rule_with_a_prefix_sets_the_new_topic(self):
         section = Section("s", (Rule("#", "out", ("", "")),
                                 Rule("+/a", "out", ("", "x/")),
                                 Rule("up/#", "out", ("", "y/"))))
@@ -76,7 +76,7 @@ class Forwarding(Case):
         send.acked = False
         self.expect("lost")
 
-    def test_a_wiped_broker_excuses_only_what_was_not_stored(self):
+    def test_broker_data_loss_excuses_only_messages_not_in_the_outbox(self):
         one = self.publish(LOCAL, "up/a")
         self.history.wipes[LOCAL].append(self.tick())
         self.expect()
@@ -94,7 +94,7 @@ class Forwarding(Case):
         self.store("gw/up/a", self.publish(LOCAL, "up/a").payload)
         self.expect("lost")
 
-    def test_only_coalesce_replaces_a_message(self):
+    def test_only_an_older_message_may_be_dropped_by_coalescing(self):
         old, new = self.publish(LOCAL, "up/a"), self.publish(LOCAL, "up/a")
         self.store("gw/up/a", old.payload)
         self.store("gw/up/a", new.payload)
@@ -114,7 +114,7 @@ class Forwarding(Case):
             self.send(one, REMOTE, "gw/" + topic)
             self.expect("stray")
 
-    def test_nothing_echoes(self):
+    def test_echo_is_a_violation_unless_the_broker_lost_its_data(self):
         one = self.publish(LOCAL, "set/a", retain=True)
         self.send(one, REMOTE, "gw/set/a")
         self.expect()
@@ -123,7 +123,7 @@ class Forwarding(Case):
         self.history.wipes[LOCAL].append(self.tick())
         self.expect()
 
-    def test_retain_is_kept_unless_the_section_clears_it(self):
+    def test_retain_flag_must_be_kept_unless_retain_is_set_to_no(self):
         send = self.send(self.publish(LOCAL, "up/a", retain=True), REMOTE,
                          "gw/up/a", retain=False)
         self.expect("stray")
@@ -140,7 +140,7 @@ class Forwarding(Case):
         self.history.local_sends.reverse()
         self.expect("out_of_order")
 
-    def test_a_repeat_needs_a_fault_after_the_publication(self):
+    def test_message_may_be_forwarded_twice_only_after_a_disconnect(self):
         self.history.breaks[REMOTE].append(self.tick())
         one = self.publish(REMOTE, "gw/down/a")
         first = self.send(one, LOCAL, "site/down/a")
@@ -149,7 +149,7 @@ class Forwarding(Case):
         self.history.breaks[REMOTE].append(first.at)
         self.expect()
 
-    def test_only_a_local_fault_stores_a_message_twice(self):
+    def test_message_may_be_stored_twice_only_after_a_local_disconnect(self):
         one = self.publish(LOCAL, "up/a")
         for _ in range(2):
             self.store("gw/up/a", one.payload)
@@ -159,7 +159,7 @@ class Forwarding(Case):
         self.history.breaks[LOCAL].append(one.at + 1)
         self.expect()
 
-    def test_a_reconnect_may_separate_the_copies_for_two_filters(self):
+    def test_message_matching_two_filters_may_repeat_after_a_reconnect(self):
         one = self.publish(LOCAL, "up/a", filters=FILTERS | {("site", "up/+")})
         for _ in range(2):
             self.store("gw/up/a", one.payload)
@@ -181,7 +181,7 @@ class Forwarding(Case):
         self.assertFalse(forward_model.resent(view, send.at))
         self.assertTrue(forward_model.resent(view, send.at - 1))
 
-    def test_a_wiped_broker_gets_the_values_unless_a_connack_was_lost(self):
+    def test_lost_retained_value_must_return_unless_connack_was_missed(self):
         one = self.publish(LOCAL, "up/a", retain=True)
         self.history.wipes[REMOTE].append(self.tick())
         values = [{"up/a": one.payload}, {}]
@@ -231,7 +231,7 @@ class Commands(Case):
         self.assertEqual([violation.rule for violation in commands_model.judge(
             self.commands, self.outbox, self.kills)], list(rules))
 
-    def test_a_retry_holds_up_only_its_key(self):
+    def test_only_a_command_with_another_key_may_overtake_a_retry(self):
         first, second = self.command("flaky", attempts=(1, 2)), self.command()
         first.places, second.places = [0, 2], [1]
         first.key, second.key = "a", "b"
@@ -239,11 +239,11 @@ class Commands(Case):
         second.key = "a"
         self.expect("C6")
 
-    def test_a_command_must_end(self):
+    def test_command_that_is_neither_done_nor_dead_is_a_violation(self):
         self.command(state="due")
         self.expect("C1")
 
-    def test_each_further_run_needs_a_later_kill_of_its_runner(self):
+    def test_handler_may_run_again_only_once_per_kill_of_its_process(self):
         self.kills["relay"].append(self.tick())
         self.command(attempts=(1, 2))
         self.kills["client"].append(self.tick())
@@ -254,13 +254,13 @@ class Commands(Case):
         self.kills["relay"].append(self.tick())
         self.expect()
 
-    def test_failures_use_exactly_max_attempts(self):
+    def test_failing_command_must_run_exactly_max_attempts_times(self):
         one = self.command("fail", limit=2, state="dead", attempts=(1, 2))
         self.expect()
         one.attempts.pop()
         self.expect("C2")
 
-    def test_at_most_once_holds_through_kills(self):
+    def test_command_with_one_attempt_must_not_run_again_after_a_kill(self):
         one = self.command(limit=1, state="dead")
         self.expect("C2")
         self.kills["relay"].append(self.tick())
@@ -268,7 +268,7 @@ class Commands(Case):
         one.attempts.append(2)
         self.expect("C2")
 
-    def test_nothing_is_done_without_a_run(self):
+    def test_done_command_whose_handler_never_ran_is_a_violation(self):
         self.command(attempts=())
         self.kills["relay"].append(self.tick())
         self.expect("C2")

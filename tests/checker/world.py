@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The processes of one seed, and the events that happen to them."""
+"""Runs the brokers, relays and back end for one seed, and carries out the
+plan's events on them."""
 import collections
 import contextlib
 import copy
@@ -23,18 +24,21 @@ REPLY_TOPIC = "gw/reply"
 
 
 class World:
-    """Each event is a method that takes a relay and the event's values."""
+    """The system under test.  For each kind of event in a plan, it has a
+    method of that name, which takes a relay and the event's values."""
 
     def __init__(self, plan, folder, tools):
         self.plan, self.folder, self.tools = plan, folder, tools
         self.relays, self.devices = [], []
         self.broker = self.local_broker = self.consumer = None
         self.puts = []  # the results of Device.put_by_sql
-        self.forwarded = []  # payloads that the local broker has accepted
-        self.commanded = []  # payloads that the broker has accepted
-        self.excused = set()  # payloads that a fault may lose or repeat
+        self.forwarded = []  # payloads published locally, to be forwarded
+        self.commanded = []  # payloads of the commands that were published
+        # The payloads from those two lists that a fault may have lost or
+        # repeated.
+        self.excused = set()
         self.has_small_disk = bool(plan.disk_bytes and tools.can_mount)
-        self.happened = set()  # names of events
+        self.happened = set()  # the names of the events so far
 
     def open(self):
         plan, tools = self.plan, self.tools
@@ -124,7 +128,7 @@ class World:
             relay.start()
             self.resume(relay)
 
-    # The firmware and other programs of the gateway
+    # Events caused by the firmware and other programs of the gateway
 
     def put(self, relay, count, by, style, seed):
         burst = messages.burst(self.plan.style(style), seed, count,
@@ -167,7 +171,7 @@ class World:
         with contextlib.suppress(FileNotFoundError):
             os.unlink(os.path.join(self.devices[0].disk, "filler"))
 
-    # The relay
+    # Events that start, stop or reload the relay
 
     def start(self, relay):
         for each in relay.device.relays:
@@ -177,7 +181,9 @@ class World:
         relay.stop(kill)
 
     def take_over(self, relay, kill, inherits):
-        if self.has_small_disk:  # a standby may be unable to start
+        # A standby may be unable to start on a full disk, so only stop the
+        # relay.
+        if self.has_small_disk:
             relay.stop(kill)
         relay.take_over(kill, inherits)
 
@@ -190,14 +196,16 @@ class World:
         relay.configure(options.changed(relay.chosen, changes))
         relay.reload() if relay.is_running() else relay.start()
         relay.observe()
-        # A message that no longer needs its receipt is sent once more.
+        # If the new options need no receipt for an unconfirmed message, the
+        # relay sends that message once more.  `handed_back` tells the rules to
+        # allow this.
         for m in relay.trail.own():
             m.handed_back += bool(
                 m.topic and state.is_unfinished(m)
                 and options.needs_receipt(old, m.topic)
                 and not options.needs_receipt(relay.applied, m.topic))
 
-    # The network, the broker and the consumer
+    # Events in the network, the broker and the back end (`consumer`)
 
     def link(self, relay, up):
         if up:
@@ -219,15 +227,17 @@ class World:
         self.consumer.start()
 
     def queued(self):
-        """The Sends that wait at the broker for the consumer."""
+        """Returns the Sends that the broker has accepted, but the back end has
+        not yet committed."""
         commits = self.consumer.commits()
         return [send for relay in self.relays for send in relay.proxy.sends[:]
                 if send.fate == "passed" and send.acked and send.is_readable
                 and (send.source, send.id) not in commits]
 
     def kill_broker(self, _):
-        """Kills the broker, which loses its queues.  If they hold a message
-        that needs no receipt, this only cuts the connections instead."""
+        """Kills the broker, which loses its queued messages.  If one of them
+        needs no receipt, Postbag could not recover it.  In that case the
+        broker stays up, and only the connections are cut."""
         with contextlib.ExitStack() as stack:
             for relay in self.relays:
                 stack.enter_context(relay.interrupted())
@@ -236,7 +246,8 @@ class World:
                 return
             was_running = self.consumer.is_running()
             self.broker.kill()
-            # A restart is faster than the consumer's reconnect delay.
+            # Kill the back end too and start it again below, because that is
+            # faster than waiting for it to reconnect.
             self.consumer.kill()
             for send in self.queued():
                 send.fate = "lost"
@@ -247,7 +258,7 @@ class World:
             if was_running:
                 self.consumer.start()
 
-    # The operator
+    # Events in which an operator runs a `postbag` command
 
     def pause(self, relay):
         relay.device.cli("pause", "--dest", relay.dest)
@@ -272,7 +283,8 @@ class World:
         relay.device.cli("dead requeue", "--dest", relay.dest, "--all")
         relay.observe()
         for message in relay.trail.own():
-            # It may have died since the table was read.
+            # A message that was refused or lost may have become dead after
+            # `held` was read, so it may have been requeued too.
             message.requeued |= message.seq in held or any(
                 send.fate != "passed" for send in relay.trail.sent(message))
 
@@ -292,7 +304,7 @@ class World:
             relay.device.cli("replay", "--dest", relay.dest, "--from", seqs[0],
                              "--to", last)
 
-    # Backups and images
+    # Events that back up, restore or clone the gateway's database
 
     def _take_backup(self, gateway):
         path = os.path.join(self.folder, f"backup.{time.time():.3f}.db")
@@ -333,16 +345,18 @@ class World:
         gateway.open()
 
     def restore(self, relay, how):
-        """Restores the backup.  If `how` is running, stopped or killed, it
-        works like `.restore`, with the relays in that state.  `file` replaces
-        the database file, and `image` replaces the witness file too."""
+        """Restores the backup.  If `how` is "running", "stopped" or "killed",
+        it copies the content as sqlite3's `.restore` does, with the relays in
+        that state. "file" replaces the database file. "image" also replaces
+        the -witness file, by which Postbag detects a restore."""
         gateway = relay.device if relay.device.backup else self.devices[0]
         backup = gateway.backup
         if backup is None:
             return
         self.free_disk()
         for each in gateway.relays:
-            # A small disk may lack the room for `.restore`.
+            # Stop the relays on a small disk too.  It may lack the room for
+            # `.restore`, so the file is replaced instead.
             if how != "running" or self.has_small_disk:
                 each.stop(kill=how == "killed")
             each.observe()

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""client.py DB LOG: as program.sh, but with an effect in the database."""
+"""client.py DB LOG: handles commands with the Python client.  Each run is
+appended to LOG, and inserts a row into the table `effect`.  The payload's
+second word selects the outcome."""
 import sys
 import time
 from pathlib import Path
