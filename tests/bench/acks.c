@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See work.h. */
+/* Counts PUBACKs in shared memory, so that all threads and child processes of a
+ * benchmark can wait for them. */
 #include <limits.h>
 #include <pthread.h>
 #include <time.h>
@@ -12,7 +13,9 @@ static struct {
     pthread_mutex_t lock;
     pthread_cond_t reached;
     long count;
-    long wanted; /* waking a waiter earlier would distort the measurement */
+    /* Waiters are woken only when `count` reaches this value, because waking them
+     * at each PUBACK would distort the measurement. */
+    long wanted;
     int64_t last_ns, longest_ns;
 } * acks;
 

@@ -60,7 +60,8 @@ def cpu_s(pid):
 
 
 class Traffic:
-    """The sources take turns, so no commit has two messages of one source."""
+    """Generates the messages of SOURCES gateways.  The gateways take turns, so
+    no transaction of the back end has two messages from the same gateway."""
 
     def __init__(self):
         self.random = random.Random(rig.SEED)
@@ -164,7 +165,8 @@ class Example(Subscriber):
         for name in ("consumer_postgresql.py", "consumer_postgresql.sql"):
             (self.folder / name).write_bytes(subprocess.check_output(
                 ["git", "show", f"{RELEASE}:{EXAMPLES}/{name}"], cwd=ROOT))
-        # Today's copies of these also work with paho-mqtt 2.
+        # Take these two modules from the checkout instead of the old release,
+        # because their current versions also work with paho-mqtt 2.
         for name in ("postbag_events.py", "postbag_wire.py"):
             (self.folder / name).symlink_to(ROOT / EXAMPLES / name)
         self.db.execute((self.folder / "consumer_postgresql.sql").read_text())
@@ -181,8 +183,9 @@ class Package(Subscriber):
                 self.server.url())
 
     def is_done(self):
-        # If the pause exceeds the keepalive, the worker reconnects and the
-        # backlog is lost, because these messages have no receipts.
+        # drain() pauses the subscriber.  If that lasts longer than the
+        # keepalive, the subscriber reconnects and loses the backlog, because
+        # these messages have no receipts.  Fail at once in that case.
         assert "trying again" not in self.process.err(), self.process.err()
         return self.messages == self.value(
             "SELECT max(number) FROM postbag_message")

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Commits, and then lets another program publish. The program, child=COMMAND,
- * reads one byte per message. It writes 's' when it is ready or has stored a
- * message, and 'a' for each PUBACK.
- */
+/* A system under test that commits, and then lets another program publish. The
+ * argument child=COMMAND names that program. For each message to publish, the
+ * program reads one byte from stdin. It writes 's' to stdout when it is ready or
+ * has stored a message, and 'a' for each PUBACK. */
 #include <pthread.h>
 #include <semaphore.h>
 #include <sys/socket.h>

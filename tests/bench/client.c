@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * See work.h. Uses MQTTAsync directly and limits the messages in flight itself.
- * The packets match those that Postbag sends with the same envelope.
- */
+/* A plain Paho client, for the systems that are compared with Postbag. It uses
+ * MQTTAsync directly and limits the messages in flight itself. Its packets match
+ * those that Postbag sends with the same envelope. */
 #include <MQTTAsync.h>
 #include <limits.h>
 #include <netinet/in.h>
@@ -157,8 +156,8 @@ static void publish_one(void)
         client_publish(payload, flood_len);
 }
 
-/* With chained=1, this fills one window, and each PUBACK's callback sends the next
- * message. */
+/* Publishes until the run ends. With the argument chained=1, this thread sends only
+ * the first `window` messages, and each PUBACK's callback sends the next one. */
 static void *flood(void *arg)
 {
     long left = after_puback != NULL ? number_of("window", 64) : LONG_MAX;

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""CPU time of the Python client's put, against a plain INSERT of the same
-message into outbox.  The commit costs both the same, and is left out."""
+"""Compares the CPU time of the Python client's put with a plain INSERT of the
+same message into the outbox.  The commit is not measured, because it takes the
+same time for both."""
 import contextlib
 import functools
 import json

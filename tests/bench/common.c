@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See work.h. */
+/* Helpers of bench_work for arguments, errors, time and SQLite. work.h declares
+ * them. */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>

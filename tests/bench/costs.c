@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * See work.h. A VFS wraps SQLite's default one and counts written bytes and syncs.
- * With flash=1, syncs simulate slow flash instead of reaching the disk. They run
- * one at a time, and each takes 3 ms plus the unsynced bytes at 10 MB/s.
- */
+/* Measures written bytes, syncs and memory. A VFS wraps SQLite's default VFS and
+ * counts the bytes and syncs. With the argument flash=1, syncs simulate slow flash
+ * instead of reaching the disk. They run one at a time, and each takes 3 ms plus
+ * the time to write the unsynced bytes at 10 MB/s. */
 #include <fcntl.h>
 #include <malloc.h>
 #include <pthread.h>
@@ -55,7 +54,8 @@ static int count_sync(sqlite3_file *file, int flags)
     return SQLITE_OK;
 }
 
-/* The wrapped methods are stored after the real VFS's file object. */
+/* Opens a file with the real VFS, and replaces its xWrite and xSync by versions
+ * that count. The new method table is stored behind the real VFS's file object. */
 static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file,
     int flags, int *flags_out)
 {

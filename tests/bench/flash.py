@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: MIT
-"""What the relay costs the firmware and its flash: the write lock, commit
-latency, bytes and syncs.  Each figure is measured beside its baseline."""
+"""Measures how the relay affects the firmware and its flash: contention for
+the write lock, commit latency, written bytes and syncs.  Each figure is
+compared with a baseline."""
 import concurrent.futures
 import contextlib
 import sqlite3
 
 from lab import Row
 
-# A running relay purges in batches, so this many rows may stay in the log.
+# The log counts as purged when fewer rows than this remain.  A running relay
+# purges in batches, so it never deletes them all.
 PURGED = 640
-# While a writer runs, the purge shrinks the log by one row per commit.  So
-# this backlog determines how long a measurement takes.
+# The backlog, in rows, for measurements in which a writer keeps committing.
+# The log then shrinks by only one row per commit, so this number determines
+# how long such a measurement takes.
 PACED_BACKLOG = 4000
 SLOW_FLASH = {"flash": 1, "pause_us": 5000}
 FIXED_SQLITE = 3051003
@@ -23,8 +26,9 @@ def together(*trials):
 
 
 def until_purged(trial, **words):
-    """Runs a writer until PACED_BACKLOG rows are purged.  If it had to stop
-    earlier, the rest was purged without it, and the figures would mislead."""
+    """Measures a writer that commits until the relay has purged a backlog of
+    PACED_BACKLOG rows.  Fails if the writer reaches its limit of commits
+    first, because the figures would then include time without a writer."""
     most = 2 * PACED_BACKLOG
     figures = trial(PACED_BACKLOG, commits=most, purged=PURGED, **words)
     if figures.commits >= most:
@@ -53,7 +57,8 @@ def latency_rows(when, alone, beside):
 
 
 def slow_flash(lab):
-    """The databases are in memory, so the emulated flash is the only source of
+    """Compares commit latency on slow flash with and without a relay.  The
+    databases are in memory, so the emulated flash is the only source of
     delay."""
     def trial(backlog, **words):
         with lab.empty("/dev/shm") as folder:

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * A minimal outbox with a relay thread, as a lower bound on the cost. Its log has
- * no constraints. The thread is woken at each commit, reads and publishes 64 rows
- * at a time, and deletes 256 at a time. It stores no cursor, deletes without
- * waiting for PUBACKs, and builds no envelope.
- */
+/* A minimal outbox with a relay thread, which shows the lowest possible cost. Its
+ * table has no constraints. The thread is woken at each commit, publishes 64 rows
+ * at a time, and deletes 256 at a time. It stores no cursor, deletes rows without
+ * waiting for their PUBACKs, and builds no envelope. */
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>

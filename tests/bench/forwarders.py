@@ -14,8 +14,9 @@ from targets import run
 
 SYNC_US = 5000
 SLOW_SYNC = f"{BUILD}/tests/bench/libbench_slow_sync.so"
-# A bridge needs an unlimited queue to hold a backlog.  In a comparison, every
-# system's broker gets these settings.
+# Settings for mosquitto.  A mosquitto bridge needs an unlimited queue to hold
+# a backlog.  To keep comparisons fair, Postbag's local broker gets the same
+# settings.
 UNLIMITED = ("max_queued_messages 0", "max_inflight_messages 0",
              "set_tcp_nodelay true")
 
@@ -58,10 +59,11 @@ class Mosquitto(rig.Broker):
 
 
 class Forwarder(contextlib.ExitStack):
-    """Publishers connect to `broker`; `writer` is the process that stores.
+    """A system that stores and forwards messages.  Publishers connect to
+    `broker`.  `writer` is the process that writes the messages to the disk.
 
-    The disk is in memory, so that only the emulation delays a sync.  It is an
-    ext4 if we may mount one.  Logs and settings are not on it.
+    The disk is in memory, so that only the emulated flash delays a sync.  It
+    has ext4 if mounting is permitted.  Logs and settings are stored elsewhere.
     """
     saves = True
 
@@ -83,7 +85,8 @@ class Forwarder(contextlib.ExitStack):
         return process
 
     def costs(self):
-        """The totals so far.  The CPU time includes the local broker's."""
+        """Returns the bytes, syncs and CPU time used so far.  The CPU time
+        includes that of the local broker."""
         device = 0
         if self.device:
             run("sync", "-f", self.disk)
@@ -145,8 +148,9 @@ class Bridge(Forwarder):
 
 
 class SnapshotBridge(Bridge):
-    """The built-in persistence, which rewrites one file: after each change,
-    or by default every 30 minutes."""
+    """A bridge with mosquitto's built-in persistence, which rewrites one file.
+    With `saves` it does so after each change, and otherwise every 30
+    minutes."""
 
     def start(self, saves):
         self.saves = saves

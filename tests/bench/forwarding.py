@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""[forward] on slow flash: its targets, and mosquitto bridges beside it.
+"""Measures forwarding on slow flash, against targets and mosquitto bridges.
 
 docs/benchmarks.md describes the method.  Only a lost message fails this part.
-The bytes are reports like the rates, because timing decides how many messages
-share a commit.
+Byte counts and rates are only reported, because timing decides how many
+messages share a commit.
 """
 import collections
 import contextlib
@@ -35,7 +35,8 @@ Figures = collections.namedtuple(
 
 
 class Publisher(mqtt5.Client):
-    """Numbers its messages from 0."""
+    """An MQTT client that publishes messages numbered from 0, with at most
+    `window` of them in flight."""
 
     def __init__(self, system, window):
         super().__init__(system.broker.port, "sensor", None)
@@ -43,8 +44,9 @@ class Publisher(mqtt5.Client):
         self.window, self.count = window, 0
 
     def send(self, count, seconds, pace=float("inf")):
-        """Stops early when the time is over.  Returns how many it has sent,
-        all of them acknowledged."""
+        """Publishes `count` messages at up to `pace` per second, but stops
+        after `seconds`.  Waits for all PUBACKs, and returns the number
+        sent."""
         begun, sent = time.monotonic(), 0
         while sent < count and (now := time.monotonic() - begun) < seconds:
             early = sent / pace - now
@@ -71,8 +73,9 @@ def wait_stored(system, count):
 
 
 def missing(count, numbers):
-    """Returns how many of the messages 0 to count - 1 are not in numbers(). It
-    waits until all have arrived, or none has for SILENCE_S."""
+    """Returns how many of the message numbers 0 to count - 1 are missing from
+    numbers().  It first waits until all have arrived, or until no new one has
+    arrived for SILENCE_S."""
     seen, changed = 0, time.monotonic()
     while seen < count and time.monotonic() - changed < SILENCE_S:
         time.sleep(0.1)
@@ -179,15 +182,18 @@ def measure(lab, kind, *settings):
 
         peak_mib = system.peak_mib()
         backlog = publisher.count
-        publisher.paced(PACE, 2.5)  # half of the default flush_period
+        # Publish for half of mosquitto's default flush_period, so that the
+        # kill comes between two flushes.
+        publisher.paced(PACE, 2.5)
         system.kill()
         return Figures(rate, *each, backlog, peak_mib,
                        len(set(range(publisher.count)) - system.stored()))
 
 
 def compare(lab, mosquitto21):
-    """Returns each system's Figures for each round.  The two systems that the
-    targets compare run alternately."""
+    """Maps each system's name to its Figures, one per round.  Postbag and
+    RIVAL run alternately, so that a change in the machine's load affects
+    both."""
     trial = functools.partial(measure, lab)
     rounds = collections.defaultdict(list)
     for _ in range(lab.size(3, 1)):

@@ -31,7 +31,8 @@ BATCHES = "batch_max = 64\ncompress = deflate"
 
 
 class Link(faultproxy.Proxy):
-    """Counts the PUBLISH and PUBACK packets of gw/#, without TCP or TLS."""
+    """A proxy that counts the bytes of PUBLISH packets on gw/# and of their
+    PUBACKs.  TCP and TLS overhead is not counted."""
 
     def __init__(self, port, round_trip_ms=0):
         self.bytes = self.pubacks = 0
@@ -65,7 +66,8 @@ def key_rate(lab, keys, acks, **words):
 
 
 def readings():
-    """(created_ms, JSON of 65 bytes): a random walk, about every 10 s."""
+    """Yields (created_ms, payload) for sensor readings about 10 s apart.  Each
+    payload is 65 bytes of JSON, whose values follow a random walk."""
     dice = random.Random(1)
     at_ms, values = 1790000000000, [21.5, 45.0, 450.0, 700.0]
     for _ in range(READINGS):

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See work.h. Runs the workload and prints its cost as JSON.
+ * The program bench_work runs one workload and prints its cost as JSON. Arguments:
  *
  *   system=NAME db=PATH uri=URI
  *   relay=0        do not start the system, so messages are only queued
@@ -9,7 +9,8 @@
  *   writers=N      writer threads, or processes with processes=1
  *   lockstep=1     a writer waits for the PUBACK before its next commit
  *   acks=N         run until N PUBACKs have arrived
- *   purged=N       also until the log spans under N rows; writers stop then
+ *   purged=N       also run until the log spans fewer than N seqs, at which
+ *                  point the writers stop
  *   synchronous=LEVEL (FULL), page=BYTES (4096), flash=1, device=STAT-FILE
  */
 #include <pthread.h>
@@ -30,9 +31,10 @@ static const struct system *the;
 static long commits, puts_each, keys, writers, is_lockstep, purged_rows;
 static int64_t *begin_ns, *commit_ns, *puback_ns;
 static struct {
-    pthread_barrier_t all; /* the writers and main */
+    pthread_barrier_t all; /* for all writers and the main thread */
     atomic_long commits;
-    /* The writers' syncs, and the allocations in their puts. */
+    /* How often the writers have synced, and how often their puts have allocated
+     * memory. */
     atomic_llong syncs, allocations;
 } * tally;
 
@@ -123,8 +125,8 @@ static void *write_all(void *arg)
     must(w.payload_len > PAYLOAD, "payload");
     sqlite3_randomness((int)w.payload_len, payload);
     call(the->join, &w, NULL);
-    meet(); /* ready */
-    meet(); /* go */
+    meet(); /* this writer is ready */
+    meet(); /* the main thread has started the measurement */
     tally->syncs -= costs_own_syncs();
     for (long i = 0; i < commits; i++) {
         transact(&w, update);
@@ -133,8 +135,8 @@ static void *write_all(void *arg)
             break;
     }
     tally->syncs += costs_own_syncs();
-    meet(); /* done */
-    meet(); /* measured */
+    meet(); /* this writer has made all its commits */
+    meet(); /* the main thread has ended the measurement */
     call(the->leave, &w, NULL);
     must(sqlite3_finalize(update) || sqlite3_close_v2(w.db), "close");
     return arg;

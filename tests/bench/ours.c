@@ -154,7 +154,8 @@ static enum postbag_outcome handle(
     return POSTBAG_DONE;
 }
 
-/* Several runs may share a broker. */
+/* Returns a client id that contains the pid, because several benchmark processes
+ * may share a broker. */
 static const char *own_client_id(void)
 {
     static char id[16];
@@ -191,7 +192,7 @@ const struct system system_postbag = {.name = "postbag",
     .leave = leave,
     .close = close_engine};
 
-/* ---- stepped ---- */
+/* ---- the system `stepped`: no thread, and a mock transport ---- */
 
 static void step(void)
 {
@@ -210,7 +211,9 @@ static void start_stepped(void)
     sink.is_offline = number_of("offline", 0) != 0;
     port = sink.port;
     open_engine(&c);
-    for (int i = 0; i < 3; i++) /* lease, start jitter, connection */
+    /* Step three times: to take the lease, to pass the random start delay, and to
+     * connect. */
+    for (int i = 0; i < 3; i++)
         step();
 }
 

@@ -79,8 +79,9 @@ class Drain(contextlib.ExitStack):
     def file_bytes(self):
         """Runs the relay, and returns the bytes that it wrote to the database
         and the WAL."""
-        # strace stops a thread at every system call until it has made a traced
-        # one, and each thread starts with set_robust_list.
+        # Trace set_robust_list only for speed. strace stops a new thread at
+        # every system call until the thread makes a traced call, and
+        # set_robust_list is each thread's first call.
         self.relay("strace", "-fqy", "-s0", "--seccomp-bpf", "-o", "trace",
                    "-e", "trace=pwrite64,set_robust_list")
         return sum(map(int, re.findall(r'/db(?:-wal)?>, ""\.*, (\d+),',
@@ -93,7 +94,8 @@ class Drain(contextlib.ExitStack):
 
 
 def cost(lab, has_receipts):
-    """File bytes and wire bytes per message."""
+    """Drains a backlog.  Returns the bytes per message that were written to
+    the database files, and those sent over MQTT."""
     with Drain(lab, CONSUMER, has_receipts) as drain:
         proxy = CountingProxy(drain.broker.port, framed=False)
         drain.callback(proxy.close)
@@ -101,7 +103,8 @@ def cost(lab, has_receipts):
         proxy.bytes = 0
         written = drain.file_bytes()
         wire_bytes = proxy.bytes
-        # Both runs must end with the same rows purged.
+        # Rerun the relay until the log is purged, so that the figures with and
+        # without receipts include the same purging.
         for _ in range(10):
             if drain.count("db", "outbox") <= PURGE_ROWS:
                 return written / COST_MESSAGES, wire_bytes / COST_MESSAGES

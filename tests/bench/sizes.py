@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""How much of Postbag a program links on armhf.  Part of `run --only counted`;
-run by itself, it prints only these figures.  They have no bound.
-"""
+"""Measures how many bytes of Postbag a program links on armhf.
+`tests/bench/run --only counted` includes these figures, and this script prints
+them alone.  No limit applies to them."""
 import pathlib
 import re
 import sys
@@ -22,9 +22,9 @@ SECTION = r"(?m)^ \.(?:text|rodata)\S*\s+(0x\w+) +(0x\w+) (.+)"
 
 
 def our_bytes(link_map):
-    """The size of Postbag's code and constants.  A section whose strings were
-    merged into another may still show its old size, so each section is counted
-    only up to the start of the next."""
+    """Returns the size of Postbag's code and constants in a linker map.  The
+    map may show the old size of a section whose strings were merged into
+    another, so each section is counted only up to the start of the next."""
     placed = link_map.split("Linker script and memory map")[1]
     sections = [(int(at, 16), int(size, 16), file)
                 for at, size, file in re.findall(SECTION, placed)]

@@ -90,19 +90,23 @@ def relay(lab, folder, configure):
 
 
 def per_message(lab, device, configure=None, **words):
-    """Returns the device bytes per commit.  Without `configure`, no relay
-    runs, and a commit changes only the application's state."""
+    """Returns the bytes written to the block device per commit.  `configure`
+    writes the relay's configuration.  Without it, no relay runs and the
+    commits put no message, which gives the baseline."""
     folder, counters = device
     if folder is None:
         return None
-    # 75 messages fill the WAL, so the long run includes a checkpoint.
+    # Measure for 25 writeback periods in a full run, and 6 in a quick one.
+    # The 75 messages of a full run fill the WAL, so that run includes a
+    # checkpoint.
     periods = lab.size(25, 6)
     commit = functools.partial(lab.work, folder, relay=0,
                                puts=int(bool(configure)), **words)
     with contextlib.ExitStack() as stack:
         if configure:
             stack.enter_context(relay(lab, folder, configure))
-        commit(commits=WARM, pause_us=5000)  # gives the files their size
+        # Warm up, so that the database and the WAL reach their usual size.
+        commit(commits=WARM, pause_us=5000)
         pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1))
         writer = pool.submit(commit, commits=(periods + 3) * PER_WRITEBACK,
                              pause_us=PAUSE_S * 1000000)

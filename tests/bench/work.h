@@ -16,7 +16,9 @@
 
 /* ---- common.c ---- */
 
-/* Stores the command's arguments. words_demand_used fails if one was never read. */
+/* words_keep stores the program's NAME=VALUE arguments, which text_of and number_of
+ * look up. words_demand_used exits with an error if an argument was never looked
+ * up. */
 void words_keep(char **words);
 void words_demand_used(void);
 const char *text_of(const char *name, const char *otherwise);
@@ -47,14 +49,14 @@ int64_t acks_longest_gap_ns(void);
 /* ---- costs.c ---- */
 
 struct costs {
-    int64_t bytes, syncs; /* that SQLite has asked for */
-    int64_t device_bytes; /* that reached the block device */
+    int64_t bytes, syncs; /* SQLite's writes and syncs */
+    int64_t device_bytes; /* bytes that reached the block device */
     int64_t cpu_us;
 };
 
 void costs_install(void);
 struct costs costs_now(void);
-/* These count only the calling thread. */
+/* These return the syncs and the allocations of the calling thread alone. */
 int64_t costs_own_syncs(void);
 int64_t costs_own_allocations(void);
 void costs_note_heap(void);
@@ -64,8 +66,8 @@ int64_t costs_most_rss(void);
 /* ---- client.c: plain Paho ---- */
 
 void client_connect(void);
-/* Waits for a free slot in the window, then publishes. The PUBACK calls
- * acks_note. */
+/* Waits until fewer than `window` messages are in flight, then publishes. acks_note
+ * is called when the PUBACK arrives. */
 void client_publish(const void *payload, size_t len);
 /* Publishes the first column of the statement's current row. */
 void client_publish_row(sqlite3_stmt *s);
@@ -76,7 +78,7 @@ void client_close(void);
 
 struct writer {
     sqlite3 *db;
-    void *own; /* private to the system */
+    void *own; /* for use by the system under test */
     const void *payload;
     size_t payload_len;
     const char *key;
@@ -90,11 +92,13 @@ struct system {
     void (*start)(void); /* returns once it is connected */
     void (*join)(struct writer *w);
     void (*begin)(struct writer *w);
-    void (*put)(struct writer *w); /* in the transaction */
+    void (*put)(struct writer *w); /* called inside the transaction */
     void (*commit)(struct writer *w);
-    void (*after)(struct writer *w); /* once for each message */
+    void (*after)(struct writer *w); /* called per message after the commit */
     void (*leave)(struct writer *w);
-    void (*drive)(long acks); /* steps a system that has no thread */
+    /* Runs a system that has no thread of its own, until `acks` PUBACKs have
+     * arrived. */
+    void (*drive)(long acks);
     void (*close)(void);
 };
 

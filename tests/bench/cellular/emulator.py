@@ -2,8 +2,8 @@
 """An emulated radio link between two new network namespaces.  Needs root.
 
 Each namespace has one TUN device, and a thread copies packets between them.
-TCP is the kernel's own, with CUBIC.  The bill counts every IP byte that leaves
-a queue, also if it is then lost.
+TCP is the kernel's own, with CUBIC.  `billed` counts the bytes that a carrier
+would charge for: every IP packet that is transmitted, even if it is then lost.
 """
 import collections
 import contextlib
@@ -35,8 +35,8 @@ LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def profile(name):
-    """`name` is a key of PROFILES, or the five fields of a Profile, as in
-    9.6/9.6/3/0.01/16000."""
+    """Returns the link's Profile.  `name` is a key of PROFILES, or the five
+    fields of a Profile, as in 9.6/9.6/3/0.01/16000."""
     return PROFILES.get(name) or Profile(*map(float, name.split("/")))
 
 
@@ -104,8 +104,9 @@ class Direction:
 
 
 class Link:
-    """While is_silent, all packets vanish.  IPv6 packets always do.  The NAT
-    drops the packets of a connection that was idle for nat_s."""
+    """The emulated link between a device and a server.  It drops all packets
+    while `is_silent` is set, and IPv6 packets always.  Its NAT drops the
+    packets of a connection that has been idle for `nat_s` seconds."""
 
     def __init__(self, shape, nat_s=300, seed=1):
         self.shape, self.nat_s = shape, nat_s
@@ -114,7 +115,9 @@ class Link:
         self.up = Direction(shape.up_kbit, self.server.tun)
         self.down = Direction(shape.down_kbit, self.device.tun)
         self.is_silent = False
-        self.flows = {}  # the device's address and port: time of last packet
+        # The NAT's table.  It maps the device's address and port to the time
+        # of that connection's last packet.
+        self.flows = {}
         self.attachments = 0
         self.server.configure(SERVER)
         self.attach()

@@ -33,8 +33,8 @@ def make_certificates(folder):
         ("client", "root", "extendedKeyUsage=clientAuth"),
     ):
         signer = f"-CA {issuer}.pem -CAkey {issuer}.key" if issuer else ""
-        # The comment pads the certificate to the size of a public one, which
-        # has URLs and policies.
+        # The extension nsComment pads the certificate to the size of one from
+        # a public CA, which has URLs and policies.
         comment = "x" * (1 if name == "client" else 430)
         subprocess.run(
             f"openssl req -config /dev/null -x509 -newkey rsa:2048 -nodes "
@@ -54,7 +54,8 @@ def make_certificates(folder):
 
 
 def payload(name, size):
-    """JSON of that size, filled with random text."""
+    """Returns a JSON payload of `size` bytes that holds `name` and random
+    text."""
     start = f'{{"n":"{name}","v":"'
     return (
         start
@@ -143,7 +144,8 @@ class End:
 class Server(End):
     def __init__(self, link):
         self.link = link
-        self.arrivals = collections.defaultdict(list)  # name: times
+        # Maps the name in each payload to the times at which it arrived.
+        self.arrivals = collections.defaultdict(list)
         self.run_mosquitto(
             link.server,
             "server",
@@ -163,7 +165,8 @@ require_certificate true
             self.arrivals[name.decode()].append(time.monotonic())
 
     def command(self, name):
-        """The device replies with the same payload."""
+        """Publishes a command to the device, which replies with the same
+        payload."""
         self.client.publish(
             "gw/7/cmd/echo",
             payload(name, 40),
@@ -213,9 +216,10 @@ topic gw/7/cmd/# in 1
 
 
 class Postbag(End):
-    """A relay, configured with a file of port/dist, or with the defaults and
-    urgent replies.  `speed` divides the PERIODS, which determine how much data
-    it uses."""
+    """A relay.  `file` names its configuration in port/dist, or is "default"
+    for the default options plus urgent replies.  The options in PERIODS
+    determine how much data the relay uses over time.  They are divided by
+    `speed`, to shorten a measurement."""
 
     PERIODS = (
         ("mqtt", "keepalive_s", "60s"),

@@ -43,7 +43,9 @@ def drain(link, server, device, size=2000, seconds=120):
     """Send a backlog that takes about `seconds` to drain.  Alarms and commands
     are sent meanwhile, and use up to a tenth of the link."""
     count = max(2, int(seconds * link.up.rate / (size + 350)))
-    count = min(count, 2500)  # mosquitto allows only 20 in flight
+    # Limit the run's length: a mosquitto bridge has only 20 messages in
+    # flight, so it drains slowly.
+    count = min(count, 2500)
     limit_s = 300 + 2 * count * (size + 350) / link.up.rate
     gap_s = max(7, 10000 / link.up.rate)
     begin = now()
@@ -95,10 +97,11 @@ def windows(
     first_s=600,
     size=0,
 ):
-    """Alternate long outages with short windows of coverage.  In an outage,
-    the route is gone or the link drops all packets.  A window counts as used
-    if the alarm that was put before it arrives.  If `size` is not 0, a bulk
-    message of that size waits too."""
+    """Alternates long outages with short windows of radio coverage.  With
+    `outage` = "route", the device loses its route; otherwise the link silently
+    drops all packets.  An alarm is put in each outage, and the next window
+    counts as used if that alarm arrives.  If `size` is not 0, a bulk message
+    of that size is also queued."""
 
     def cover(is_up):
         link.is_silent = not is_up
@@ -112,7 +115,8 @@ def windows(
         if size and i == 0:
             device.put([payload("large", size)])
         down = (down_s if i else first_s) * link.random.uniform(0.9, 1.1)
-        # The alarm is put in the first minute, as if one came every minute.
+        # Put the alarm in the outage's first minute, as on a device that
+        # raises an alarm every minute.
         before = link.random.uniform(0, min(down, 60))
         time.sleep(before)
         device.put([payload(f"a{i}", 65)], priority=1)
@@ -133,13 +137,16 @@ def windows(
 
 
 def bill(link, server, device, every_s=60, minutes=60, speed=1):
-    """Measure the MB used in 30 days by a 65-byte reading every `every_s`
-    seconds (0: no readings), without packet loss or reconnects.  Afterwards a
-    command must get through the NAT."""
+    """Measures the MB that 30 days would use, with a 65-byte reading every
+    `every_s` seconds, or with no readings if that is 0.  There is no packet
+    loss and no reconnect.  Finally it sends a command, to check that the NAT
+    has kept the connection."""
     link.shape = link.shape._replace(loss=0)
     link.nat_s /= speed
     start_online(link, server, device)
-    time.sleep(35)  # a second connection has its own start jitter
+    # The relay may open a second connection, for commands, after a random
+    # delay.  Wait, so that its handshake is not measured.
+    time.sleep(35)
     begin, billed, readings = now(), link.billed(), {}
     for i in range(minutes * 60 // every_s if every_s else 0):
         time.sleep(max(0, begin + i * every_s / speed - now()))

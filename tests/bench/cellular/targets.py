@@ -3,9 +3,11 @@
 from emulator import PROFILES
 
 SIZES = (200, 2000, 16000, 60000)
-# (configuration, every_s, how many times cheaper than the bridge it should be)
+# Targets for monthly data use.  Each has a configuration, the seconds between
+# readings, and the factor by which Postbag should use less data than a
+# mosquitto bridge.
 BILLS = (("cellular", 60, 3), ("production", 0, 1))
-ROW = 22  # pixels
+ROW = 22  # the height of a row in the chart, in pixels
 
 
 def drain(who, profile, size):

@@ -14,11 +14,16 @@ enum { COMMANDS = 32, FEW = 8 };
 
 struct mix {
     const char *name;
-    const char *values; /* consumer, state, key and due_ms of command i */
-    int is_done;        /* status need not count them */
+    /* SQL for the columns consumer, state, key and due_ms of stored command number
+     * i. */
+    const char *values;
+    /* Whether the stored commands are done. If so, the cost of reading the status
+     * must not grow with their number. */
+    int is_done;
 };
 
-/* Within retry_cap_ms of the start; a later time would count as due. */
+/* A due_ms for commands that wait for a retry. It is within retry_cap_ms of the
+ * mock clock's start, because the inbox treats any later time as due at once. */
 #define LATER "63000"
 
 static const struct mix mixes[] = {
@@ -72,7 +77,8 @@ static void measure_commands(struct inbox_world *w, const struct mix *mix)
     for (int i = 0; i <= COMMANDS; i++) {
         char id[16];
 
-        if (i == 1) /* the first one includes the work of a start */
+        /* Do not measure the first command, which includes start-up work. */
+        if (i == 1)
             meter_start();
         meter_cool();
         (void)snprintf(id, sizeof(id), "%d", i);
@@ -100,7 +106,9 @@ static void measure_pulls(struct inbox_world *w, struct sqlite3 *app)
     for (int i = -2; i < FEW; i++) {
         char id[16];
 
-        if (i == 0) /* the first two place the bookmark */
+        /* Do not measure the first two pulls. They scan the stored commands once,
+         * and later pulls resume from the position that they save. */
+        if (i == 0)
             meter_start();
         meter_cool();
         (void)snprintf(id, sizeof(id), "%d", i);
@@ -114,7 +122,8 @@ static void measure_pulls(struct inbox_world *w, struct sqlite3 *app)
     postbag_writer_close(writer);
 }
 
-/* Each retained command is the first on its topic, and has no id. */
+/* Measures the cost of receiving a command with the RETAIN flag. Each such command
+ * is the first on its topic, and has no id. */
 static void measure_retained(struct inbox_world *w)
 {
     char topic[32];
@@ -122,7 +131,8 @@ static void measure_retained(struct inbox_world *w)
         .topic = topic, .payload = "go", .payload_len = 2, .retain = 1};
 
     for (int i = -1; i < FEW; i++) {
-        if (i == 0) /* the first one creates an index */
+        /* Do not measure the first command, which creates an index. */
+        if (i == 0)
             meter_start();
         meter_cool();
         (void)snprintf(topic, sizeof(topic), "cmd/pull/%d", i);
@@ -158,8 +168,9 @@ static void run(const void *one, int rows)
     struct inbox_world *w = world_new();
     struct sqlite3 *app = tempdb_connect(&w->t.file);
 
-    /* The ids are scattered, as random ones are.  N is doubled, so that the
-       retention has a full batch beyond INBOX_KEEP_NEWEST. */
+    /* Store commands whose ids are scattered like random ones. Store twice `rows`,
+     * so that the purge of old commands finds a full batch beyond the
+     * INBOX_KEEP_NEWEST commands that it always keeps. */
     sql_run(app,
         "UPDATE inbox_sum SET max_rows = 0, max_bytes = 0;"
         "INSERT INTO inbox(id, topic, payload, received_ms, due_boot, consumer,"
@@ -181,7 +192,7 @@ static void run(const void *one, int rows)
     world_free(w);
 }
 
-PLAIN_CASE(test_no_cost_grows_with_the_inbox)
+PLAIN_CASE(test_sqlite_work_stays_bounded_with_ten_times_the_commands)
 {
     int missed = 0;
 

@@ -11,7 +11,9 @@ enum { CONNECTIONS = 16, OPERATIONS = 16, PAGE_BYTES = 4096 };
 struct cost {
     const char *operation;
     long long steps, bytes;
-    long long file_bytes; /* 0: the cost must be flat */
+    /* The database's size, if the operation's reads may grow with it. It is 0 if
+     * the cost must not grow. */
+    long long file_bytes;
     int most_steps;
     char dearest[200];
 };

@@ -11,10 +11,12 @@ struct sqlite3;
 /* Empties the page caches, so that the next operation reads all that it uses. */
 void meter_cool(void);
 void meter_start(void);
-/* Ends a measurement whose cost may grow by half at most. */
+/* Ends a measurement of `repeats` runs of an operation. With ten times the rows,
+ * the operation's instructions and reads may grow by at most 50 %. */
 void meter_flat(const char *operation, int repeats);
-/* Ends the measurement of an operation that counts rows. Its reads may grow by
- * about as much as the file has grown. */
+/* Ends the measurement of an operation that may read each row once, such as a
+ * count. With ten times the rows, its reads may grow by about as many bytes as the
+ * database file. */
 void meter_once(const char *operation, struct sqlite3 *db);
 
 /* Calls `run` with N and with 10 N rows, and prints a line for each measurement.

@@ -18,14 +18,15 @@ enum limit { NO_LIMIT, DROP_BY_ROWS, DROP_BY_BYTES };
 
 struct mix {
     const char *name;
-    /* priority, key, coalesce and ttl_ms of message i, in a store of n */
+    /* SQL for the columns priority, key, coalesce and ttl_ms of message number i.
+     * In it, n is the number of stored messages. */
     const char *values;
     enum stored stored;
     enum limit limit;
     int is_large;   /* a measured put is as large as 20 stored messages */
     int is_refused; /* the put fails, because nothing can be dropped */
     int has_receipts;
-    int has_second_dest; /* whose relay is stopped */
+    int has_second_dest; /* a second destination has no running relay */
 };
 
 #define PRIORITY(sql) .values = sql ", NULL, NULL, NULL"
@@ -118,7 +119,8 @@ static void deliver_answer(void)
     answer[0] = '\0';
 }
 
-/* Returns how many were acknowledged. */
+/* Runs the relay and acknowledges its messages until at least `wanted` are sent.
+ * Returns how many were sent. */
 static int send_some(int wanted)
 {
     int sent = 0;
@@ -180,7 +182,8 @@ static void fill(void)
 
     if (mix->has_second_dest)
         assert_ok(postbag__dest_add(&db, "cloud", POSTBAG_FROM_OLDEST));
-    /* Filling under a byte limit would take most of the run's time. */
+    /* Fill the outbox under max_rows, even for a test of max_bytes. Filling it
+     * under max_bytes would take most of the run's time. */
     if (mix->limit != NO_LIMIT)
         limits.max_rows = (uint32_t)stored_rows / 7 * 8;
     assert_ok(postbag__limits_set(&db, &limits));
@@ -195,7 +198,8 @@ static void fill(void)
     if (mix->stored == KEPT) {
         start_relay(1);
         send_some(stored_rows);
-        /* status reads unconfirmed rows, up to a window of them */
+        /* Let all receipts arrive. Otherwise the measured status call would also
+         * read up to receipt_window unconfirmed rows. */
         for (int s = 0; mix->has_receipts && s < 120; s++) {
             relay_run_ms(&relay, 1000);
             fake_settle_all(relay.out, 0);
@@ -262,7 +266,9 @@ static void measure_checks(void)
 static void run(const void *one, int rows)
 {
     mix = one;
-    /* Without a purge, a send is mostly look-ahead, which must not run out. */
+    /* With a stopped second destination nothing is purged, so most of a send's cost
+     * is reading ahead in the log. Store twice the rows, so that the smaller run
+     * also has enough rows to read ahead. */
     stored_rows =
         mix->has_second_dest && mix->stored == PENDING ? 2 * rows : rows;
     put_rows = 0;
@@ -278,7 +284,8 @@ static void run(const void *one, int rows)
     if (mix->stored != PENDING)
         assert_ok(put(4 * SENDS, MESSAGE_BYTES));
     start_relay(1);
-    /* The first purge after a start passes all waiting urgent rows, once. */
+    /* Send some messages before measuring, because only the first purge after a
+     * start scans all pending urgent rows. */
     send_some(SENDS / 2);
     relay_run_ms(&relay, 2000);
     meter_start();
@@ -289,7 +296,7 @@ static void run(const void *one, int rows)
     world_remove(&world);
 }
 
-PLAIN_CASE(test_no_cost_grows_with_the_outbox)
+PLAIN_CASE(test_sqlite_work_stays_bounded_with_ten_times_the_messages)
 {
     int missed = 0;
 

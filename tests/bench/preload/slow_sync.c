@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Slow flash for whole programs, through LD_PRELOAD.  Each fsync or fdatasync
- * is carried out and then lasts until SLOW_SYNC_US have passed, one at a time.
- * The first 8 bytes of the file SLOW_SYNC_COUNTER count them.
- */
+/* Emulates slow flash for a whole program, through LD_PRELOAD. Each fsync or
+ * fdatasync is carried out, and then delayed until it has taken SLOW_SYNC_US
+ * microseconds. Only one runs at a time. Their count is kept in the first 8 bytes
+ * of the file that SLOW_SYNC_COUNTER names. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
