@@ -17,7 +17,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-# Only these files may build a text at run time.  Their tests run each one.
+# Only these folders may build SQL text at run time, which this script cannot
+# check.  Their own tests run each such statement.
 BUILT_AT_RUN_TIME = re.compile(r"src/(db|recovery)/")
 
 LITERAL = r'"(?:\\.|[^"\\])*"'
@@ -27,8 +28,9 @@ TOKEN = re.compile(rf"{LITERAL}|[][(){{}},]")
 
 
 def preprocess(cc, root, path):
-    """Preprocesses a source file.  Character constants are replaced by 0,
-    because they may hold quotes."""
+    """Returns a source file after preprocessing.  Character constants are
+    replaced by 0, because a quote in one would look like the start of a
+    string."""
     code = subprocess.check_output(
         [cc, "-E", "-P", "-Isrc", "-Iinclude", path], cwd=root, text=True)
     return re.sub(rf"({LITERAL})|'(?:\\.|[^'\\])+'",
@@ -40,7 +42,8 @@ def value(literals):
 
 
 def arguments(code, start):
-    """The arguments of the call whose parenthesis ends at start."""
+    """Yields the text of each argument of a C call.  `start` is the offset in
+    `code` just after the call's opening parenthesis."""
     depth = 0
     for token in TOKEN.finditer(code, start):
         if depth == 0 and token[0] in ",)":
@@ -52,8 +55,9 @@ def arguments(code, start):
 
 
 def texts(expression, code):
-    """The possible texts of a literal, a ?: of literals, or a constant.
-    Returns [] for any other expression."""
+    """Returns the SQL texts that a C expression can have.  It may be a string
+    literal, a conditional (?:) between literals, or the name of a constant
+    string.  Returns [] for any other expression."""
     if re.fullmatch(r"\w+", expression):
         constant = re.search(
             rf"const char {expression}\[\] =\s*({LITERALS});", code)
@@ -65,20 +69,25 @@ def texts(expression, code):
 
 
 def parameter_count(rest):
-    """How many parameters the arguments bind; None if that varies."""
+    """Returns how many SQL parameters the C arguments in `rest` bind, or None
+    if the number is known only at run time."""
     if "SQL_ARG_COLUMNS" in rest:
         return None
     return sum("SQL_ARG_" in arg and arg != "SQL_ARG_TO" for arg in rest)
 
 
 def make_database(root, sources):
-    """Schema 2, and the tables that the sources create on demand."""
+    """Returns an in-memory database to compile statements against.  It has the
+    tables of docs/schema.sql, and those that the C sources create on
+    demand."""
     db = sqlite3.connect(":memory:")
     schema = (root / "docs/schema.sql").read_text("utf-8")
     db.executescript(schema.split("\n-- max_rows")[0])
     db.create_function("postbag_json", 1, str)
     db.execute("CREATE TABLE app(id INTEGER PRIMARY KEY AUTOINCREMENT)")
-    db.execute("PRAGMA writable_schema=ON")  # for the rebuild
+    # The code that rebuilds a damaged database writes to SQLite's schema
+    # table.
+    db.execute("PRAGMA writable_schema=ON")
     for code in sources.values():
         for text in map(value, re.findall(LITERALS, code)):
             if re.match(r"CREATE (TEMP )?TABLE [^%]*$", text):

@@ -36,7 +36,8 @@ USES = {
 }
 CORE = r"src/(?!cli/)"
 FEATURE = re.compile(r"src/((sender|inbox)/\w+|disk)/")
-# (files that the rule covers, pattern in code or #include, reason)
+# Each entry has a pattern for the paths that it applies to, a pattern that
+# their code and #include lines must not match, and the reason to print.
 FORBIDDEN = [
     (r"(include/|src/(?!db/|cli/))", r"#include <sqlite3|\bSQLITE_\w+",
      "only src/db uses SQLite's header"),
@@ -70,8 +71,10 @@ def forbidden_uses(source):
 
 
 def several_senders(sources):
-    """Sends from two threads can crash Paho, so one file of the core sends.
-    The bridge sends only on the thread that steps the link."""
+    """Reports a violation if more than one file of the core calls a
+    transport's `send`, because sends from two threads can crash Paho.
+    src/bridge is exempt, because it sends only on the thread that drives the
+    connection."""
     paths = [source.path for source in sources
              if re.match("src/(?!cli/|bridge/)", source.path)
              and SEND.search(source.code)]
@@ -80,7 +83,8 @@ def several_senders(sources):
 
 
 def dependencies(sources):
-    """{module: the modules it uses}, within one library or program."""
+    """Maps each module in `sources` to the other modules in `sources` that it
+    uses."""
     paths = {source.path for source in sources}
     owner = {function.name: source.path[:-2] for source in sources
              for function in source.functions()
@@ -101,7 +105,9 @@ def dependencies(sources):
 
 
 def bypassed_features(sources):
-    """Code outside a feature's folder uses only its one header."""
+    """Each folder that matches FEATURE has one public header, named after the
+    folder.  Yields a violation wherever outside code uses another header or a
+    private function of that folder."""
     by_path = {source.path: source for source in sources}
     for folder in {m[0] for path in by_path if (m := FEATURE.match(path))}:
         header = f"{folder}{posixpath.basename(folder[:-1])}.h"

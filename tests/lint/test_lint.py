@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Each of our own checks fails on a small bad sample."""
+"""Tests the project's own lint scripts: each must fail on a small sample that
+breaks its rule."""
 import subprocess
 import tempfile
 import unittest
@@ -10,7 +11,8 @@ HERE = Path(__file__).resolve().parent
 
 class Checks(unittest.TestCase):
     def check(self, files, *command):
-        """The exit code and output of a command in a tree of these files."""
+        """Runs a command in a temporary folder that holds `files`.  Returns
+        its exit code and its output."""
         with tempfile.TemporaryDirectory() as root:
             for name, text in files.items():
                 Path(root, name).parent.mkdir(parents=True, exist_ok=True)
@@ -24,7 +26,7 @@ class Checks(unittest.TestCase):
         self.assertEqual(code, 1, output)
         self.assertIn(finding, output)
 
-    def test_structure(self):
+    def test_structure_check_reports_each_forbidden_dependency(self):
         send = "void f(void) { t->send(t); }\n"
         for finding, files in {
             "SQLite's header": {"src/base/a.c": "#include <sqlite3.h>\n"},
@@ -50,7 +52,7 @@ class Checks(unittest.TestCase):
             with self.subTest(finding):
                 self.assert_finds(finding, files, HERE / "structure.py", ".")
 
-    def test_sql(self):
+    def test_sql_check_reports_each_broken_statement(self):
         for finding, arguments in {
             "no such column: b": '"SELECT b" " FROM t"',
             "no such table: u": 'x ? "SELECT a FROM t" : "SELECT a FROM u"',
@@ -66,7 +68,7 @@ class Checks(unittest.TestCase):
                         f"SQL_RUN(db, {arguments});\n",
                 }, HERE / "sql.py", "cc", ".")
 
-    def test_calls(self):
+    def test_call_check_reports_forbidden_libc_functions(self):
         for call in ("atoi", "socket", "malloc"):
             with self.subTest(call):
                 text = f"int {call}(); int f(void) {{ return {call}(0); }}\n"
@@ -75,7 +77,7 @@ class Checks(unittest.TestCase):
                     'cc -w -fno-builtin -c a.c b.c && "$0" nm core a.o b.o',
                     HERE / "calls")
 
-    def test_hardening(self):
+    def test_hardening_check_reports_an_executable_without_pie(self):
         self.assert_finds(
             "no, normal executable", {"a.c": "int main(void) { return 0; }"},
             "sh", "-c", 'cc -no-pie a.c && "$0" .',
@@ -93,14 +95,14 @@ class Checks(unittest.TestCase):
         for finding in ("F401", "no-untyped-def", "SC2086"):
             self.assertIn(finding, output)
 
-    def test_old_scripts_are_exempt_also_after_a_move(self):
+    def test_exempt_script_is_not_linted_even_after_it_has_moved(self):
         code, output = self.scripts(
             {"tests/a.py": "import os\n", "tests/new/b.py": "import os\n",
              "tests/untyped.py": "def f(x):\n    pass\n"},
             "tests/a.py\ntests/old/b.py")
         self.assertEqual(code, 0, output)
 
-    def test_frozen_scripts_are_exempt(self):
+    def test_scripts_of_past_releases_are_not_linted(self):
         code, output = self.scripts({"tests/compat/0.2.0/a.py": "import os\n"})
         self.assertEqual(code, 0, output)
 

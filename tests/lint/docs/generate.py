@@ -25,9 +25,12 @@ from option_rows import output  # noqa: E402
 PART = re.compile(
     r"^(<!-- (include|options|commands) (.*?)-->\n).*?^(?=<!-- end -->)",
     re.DOTALL | re.MULTILINE)
-SHARED_FROM = 3  # a flag of at least this many commands is described once
-# The page has only the first line of a description, except for commands
-# that can lose data, or have their own exit codes or signals.
+# A flag that at least this many commands have is described once, under "Shared
+# flags".
+SHARED_FROM = 3
+# The generated page shows only the first line of a command's description.
+# These commands get their whole description, because they can lose data, or
+# have their own exit codes or signals.
 DESCRIBED_IN_FULL = {"check", "relay", "dead-discard", "dest-remove",
                      "inbox-next", "inbox-discard", "purge", "archive",
                      "vacuum"}
@@ -55,7 +58,8 @@ def take_options(unplaced, patterns):
 
 
 def read_help(postbag, command):
-    """The usage line, the description and [(flag, meaning)]."""
+    """Parses a command's --help.  Returns its usage line, its description, and
+    a list of (flag, meaning)."""
     head, description, flags = re.fullmatch(
         r"(.*?)\n\n(.*?)\n\n( +-.*)",
         output(postbag, *command.split("-"), "--help"), re.DOTALL).groups()
@@ -70,7 +74,8 @@ def read_help(postbag, command):
 
 
 def takers(helps, flag):
-    """The commands with this flag, or those without it if they are fewer."""
+    """Returns a table cell that lists the commands with this flag.  If fewer
+    commands lack the flag, the cell says "all except" those."""
     have, lack = [], []
     for usage, _, flags in helps:
         name = re.match(r"postbag ([a-z ]*[a-z])", usage)[1]
@@ -106,7 +111,8 @@ def commands(postbag):
 
 
 def generated(postbag):
-    """{path: new text} of all pages."""
+    """Maps the path of each Markdown page to its text with the generated parts
+    renewed."""
     unplaced = option_rows.rows(postbag)
     makers = {"include": lambda words: include(*words),
               "options": lambda words: take_options(unplaced, words),

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Asks the command for the rows of the tables in docs/configuration.md.
+"""Builds the option tables of docs/configuration.md by running `postbag`.
 
-`relay --options` shows the fields of the C structs, where 0 or "" can stand
-for "unset" and a choice of words is only a length.  So stored defaults are
-read from a new database, and choices from the error for a wrong word.
+Most facts come from `postbag relay --options`, but it lacks two.  The defaults
+of options that the database stores are read from a new database.  The words
+that an option allows are read from the error message for a wrong word.
 """
 import collections
 import contextlib
@@ -16,15 +16,21 @@ import tempfile
 
 Option = collections.namedtuple("Option", "name default low high unit help")
 
-TEXT = "text"  # the unit of a text option; low and high bound its length
-MAX_CHOICE_BYTES = 32  # a text option up to this length is a choice of words
+# The `unit` of an option whose value is text.  For such an option, `low` and
+# `high` limit the text's length.
+TEXT = "text"
+# A text option whose maximum length is at most this takes one of a fixed set
+# of words.
+MAX_CHOICE_BYTES = 32
 SUFFIXES = {
     "ms": (("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000),
            ("ms", 1)),
     "s": (("d", 86_400), ("h", 3600), ("m", 60), ("s", 1)),
     "bytes": (("GB", 10**9), ("M", 2**20), ("K", 2**10)),
 }
-NEEDS = {  # other keys, without which some values of an option are refused
+# For each option here, the other settings that the relay needs before it
+# accepts all of the option's values.
+NEEDS = {
     "batch_wait_ms": {"postbag": {"batch_max": 2}},
     "compress": {"postbag": {"batch_max": 2}},
     "profile": {"mqtt": {"mqtt_version": 4}},
@@ -37,7 +43,9 @@ ROW = re.compile(r"\| `(\w+)` \| `?(.*?)`? \| (`?)(\d+)\.\.(\d+)`? (.*?) \| "
 STORED_CLAUSE = re.compile(r"; (stored in|unset( or 0)?: keep) the .*")
 DEFAULT_CLAUSE = re.compile(r"; (?:unset|0): ([^;]*)")
 OVERRIDE = re.compile(r"^overrides option \w+")
-BARE_CHOICES = re.compile(r": (\w+, )*\w+ or \w+$")  # as in the values' column
+# Matches a final list such as ": a, b or c" in a help text.  It is removed,
+# because the table's column "Values" has the same list.
+BARE_CHOICES = re.compile(r": (\w+, )*\w+ or \w+$")
 
 
 def output(*command):
@@ -46,7 +54,8 @@ def output(*command):
 
 
 def listed_options(postbag):
-    """Names outside [postbag] get their section, as in mqtt.uri."""
+    """Yields an Option for each row of `postbag relay --options`.  The name of
+    an option outside [postbag] starts with its section, as in mqtt.uri."""
     prefix = ""
     for line in output(postbag, "relay", "--options").splitlines():
         if line.startswith("`["):
@@ -59,7 +68,8 @@ def listed_options(postbag):
 
 
 def stored_defaults(postbag, folder):
-    """{name: value} in a new database; a limit of 0 means none."""
+    """Maps each option that the database stores to its value in a new
+    database.  For a limit, 0 means unlimited."""
     path = os.path.join(folder, "new.db")
     output(postbag, "init", path)
     status = json.loads(output(postbag, "status", path, "-o", "json"))
@@ -71,7 +81,8 @@ def stored_defaults(postbag, folder):
 
 
 def check(postbag, folder, name, value):
-    """The result of `relay --check` for a small file with this option."""
+    """Runs `postbag relay --check` on a minimal configuration that sets the
+    option `name` to `value`, and returns the finished process."""
     sections = {
         "postbag": {"db": os.path.join(folder, "new.db")},
         "mqtt": {"uri": "tcp://127.0.0.1:1883", "client_id": "gw1"},
@@ -112,7 +123,7 @@ def is_stored(option):
 
 
 def spelled(option, value):
-    """Formats a value as a user would write it in the file."""
+    """Formats a value as a user would write it in the configuration file."""
     if option.unit == TEXT:
         return f"`{value}`"
     number = int(value)
@@ -125,8 +136,8 @@ def spelled(option, value):
 
 
 def default_and_meaning(option, stored):
-    """Returns the cells for the default and the meaning.  A default that the
-    help text names is moved from the meaning to its own cell."""
+    """Returns an option's table cells "Default" and "Meaning".  If the help
+    text names the default, that clause moves to the cell "Default"."""
     text = BARE_CHOICES.sub("", STORED_CLAUSE.sub("", option.help))
     if is_stored(option):
         value = stored[option.name]
@@ -161,7 +172,8 @@ def allowed_values(postbag, folder, option):
 
 
 def rows(postbag):
-    """{name: the cells for option, default, values and meaning}"""
+    """Maps each option's name to its four table cells: option, default, values
+    and meaning."""
     cells = {}
     with tempfile.TemporaryDirectory() as folder:
         stored = stored_defaults(postbag, folder)

@@ -44,7 +44,8 @@ def send_signal(engine, number):
 @unittest.skipUnless(CAN_UNSHARE, "needs namespaces")
 class Guide(harness.CliTest):
     def host(self, path):
-        """Where a host's path or a volume is in this test."""
+        """Returns the path in the test's folder that stands for a path on the
+        container's host, or for a named volume."""
         return Path(self.folder, "host", path.lstrip("/"))
 
     def add(self, source, path):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Follows the guides from start to end.  Those for Python, Node and the bridge
-are followed beside the other tests of the clients and of forwarding."""
+"""Runs the commands of each guide in docs/guides from start to end.  The
+guides for Python, Node and the bridge are not run here, but with the tests of
+the clients and of forwarding."""
 import contextlib
 import os
 import re
@@ -24,7 +25,7 @@ class Guide(harness.CliTest):
 
 
 class Short(Guide):
-    def test_receipts(self):
+    def test_commands_of_the_receipts_guide_work(self):
         if subprocess.run(["/usr/bin/python3", "-c", "import paho.mqtt, pip"],
                           check=False).returncode != 0:
             self.skipTest("not installed: python3-paho-mqtt python3-pip")
@@ -32,12 +33,13 @@ class Short(Guide):
         self.follow("receipts", {"-m venv": "-m venv --without-pip",
                                  "pip install": "pip install --no-index"})
 
-    def test_monitoring_without_prometheus(self):
+    def test_commands_of_the_monitoring_guide_work_without_prometheus(self):
         self.follow("monitoring", end="## With Prometheus")
 
     def file_bytes(self, size, page=4096):
-        """Returns the file's growth per message.  The rows are copies of a
-        real put, with the timestamp of a year of uptime."""
+        """Returns the bytes by which the database grows per message of `size`
+        bytes.  It inserts copies of a row from `postbag put`.  Their mono_ms
+        is a year of uptime, so that the column has a realistic size."""
         count = min(2000, 2_000_000 // size)
         self.db = self.path(f"{size}-{page}.db")
         self.init("--page-size", str(page))
@@ -51,7 +53,7 @@ class Short(Guide):
             after, = db.execute("PRAGMA page_count").fetchone()
         return (after - before) * page / count
 
-    def test_disk_table_and_formula_match_the_file(self):
+    def test_sizes_in_the_disk_guide_match_a_real_database(self):
         text = pages.read("docs/guides/disk.md")
         overhead = int(re.search(r"plus (\d+) bytes", text)[1])
         for cells in pages.table(text, "Topic and payload")[1:]:
@@ -70,9 +72,10 @@ class Short(Guide):
 
 
 class Long(Guide):
-    def test_c(self):
-        """The guide clones a repository, so this makes one that includes the
-        checkout's uncommitted changes."""
+    def test_commands_of_the_c_guide_work(self):
+        """The C guide clones Postbag's repository.  Make a temporary
+        repository for it, so that the checkout's uncommitted changes are
+        tested too."""
         clone = self.path("postbag")
         for name in "include", "port", "src":
             shutil.copytree(os.path.join(pages.ROOT, name), f"{clone}/{name}")
@@ -83,10 +86,10 @@ class Long(Guide):
                            stdout=subprocess.DEVNULL)
         self.follow("c", {"/path/to/postbag": clone})
 
-    def test_disk(self):
+    def test_commands_of_the_disk_guide_work(self):
         self.follow("disk")
 
-    def test_monitoring(self):
+    def test_commands_of_the_monitoring_guide_work_with_prometheus(self):
         self.follow("monitoring", {"_interval: 15s": "_interval: 1s"})
 
 

@@ -52,17 +52,17 @@ class Pages(harness.CliTest):
         self.assertEqual([link for path, text in PAGES.items()
                           for link in broken_links(path, text)], [])
 
-    def test_a_missing_file_or_anchor_is_found(self):
+    def test_link_to_a_missing_file_or_anchor_is_reported(self):
         text = "[a](LICENSE) [b](LICENCE) [c](#limits) [d](#no-such-heading)"
         self.assertEqual(list(broken_links("README.md", text)),
                          ["README.md: LICENCE", "README.md: #no-such-heading"])
 
-    def test_sizes(self):
+    def test_no_page_exceeds_its_size_limit(self):
         sizes = {path: len(text.encode()) for path, text in PAGES.items()}
         self.assertEqual({path: size for path, size in sizes.items()
                           if size > max_size(path)}, {})
 
-    def test_index_lists_guides_and_reference_apart(self):
+    def test_readme_lists_guides_and_reference_pages_in_separate_tables(self):
         def listed(head):
             return {path for row in pages.table(PAGES["README.md"], head)
                     for path in re.findall(r"\]\((.*?)\)", row[0])}
@@ -71,7 +71,7 @@ class Pages(harness.CliTest):
         self.assertEqual(listed("Reference"),
                          set(pages.files(".md", folder="docs")) - guides)
 
-    def test_generated_parts_are_fresh(self):
+    def test_generated_parts_of_the_pages_are_up_to_date(self):
         stale = [path for path, text in
                  generate.generated(harness.POSTBAG).items()
                  if text != PAGES[path]]
@@ -79,7 +79,8 @@ class Pages(harness.CliTest):
             stale, [], f"run tests/lint/docs/generate.py {harness.POSTBAG}")
 
     def test_defaults_and_values_of_options_are_accepted(self):
-        """Each value is tried as the page spells it, with its unit."""
+        """Passes each default and allowed value in docs/configuration.md to
+        `relay --check`, exactly as the page spells it, with its unit."""
         cells = re.findall(r"(?m)^\| `([\w.]+)` \| (.*?) \| (.*?) \| ",
                            PAGES["docs/configuration.md"])
         self.assertEqual(len(cells), len(list(
@@ -95,7 +96,8 @@ class Pages(harness.CliTest):
         self.assertEqual(refused, {})
 
     def test_examples_run(self):
-        """Each page gets a new database."""
+        """Runs or compiles the SQL, Python, C and JSON examples.  The examples
+        of one page share a new database."""
         for number, (path, text) in enumerate(PAGES.items()):
             examples = [block for block in pages.FENCE.findall(text)
                         if block[0] in ("sql", "python", "c", "json")]
@@ -119,7 +121,8 @@ class Pages(harness.CliTest):
                                 code.count("INSERT INTO outbox"))
 
     def run_sql(self, code):
-        """Statements with parameters are only compiled."""
+        """Runs an SQL example.  An example with parameters is only compiled,
+        because it has no values for them."""
         parameters = dict.fromkeys(re.findall(r"[ (]:(\w+)", code))
         with contextlib.closing(
                 sqlite3.connect(self.db, isolation_level=None)) as db:
@@ -147,7 +150,7 @@ class Pages(harness.CliTest):
     def run_json(self, code):
         json.loads(code)
 
-    def test_receipts_cover_all_topics_of_the_device(self):
+    def test_each_receipt_topics_example_covers_all_topics_of_a_device(self):
         self.assertEqual(
             [(path, line) for path, text in PAGES.items()
              for line in re.findall(r"(?m)^receipt_topics = .*", text)
@@ -180,7 +183,7 @@ class Pages(harness.CliTest):
              for row in pages.table(text, head)
              for words in pages.quoted(row[0]) if words not in source], [])
 
-    def test_named_tests_exist(self):
+    def test_each_test_that_a_page_names_exists(self):
         """Each name after "Tests:" on a page must be a CTest test."""
         # Run ctest in another folder, or it would overwrite the log of the
         # ctest that runs this test.

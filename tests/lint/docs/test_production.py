@@ -87,7 +87,8 @@ class Production(harness.CliTest):
         self.wait_for_reading()
         self.kill("broker", "gateway")
         self.start("broker", "gateway")
-        self.wait_for_reading()  # with an alarm
+        # The restarted gateway also raises an alarm with this reading.
+        self.wait_for_reading()
         self.send()
         self.start("backend")
         harness.wait_for(lambda: self.rows(
