@@ -4,7 +4,8 @@
 
     booted.py [TEST...]
 
-The root is read-only, the CPU has 32 bits, and BusyBox is sh and kill.
+The root file system is read-only, the CPU has 32 bits, and BusyBox provides
+the commands `sh` and `kill`.
 """
 import json
 import shlex
@@ -114,7 +115,8 @@ class Unit(unittest.TestCase):
         self.systemctl("start", "a")
 
     def assert_relays(self, user, db):
-        """A put of this user arrives, and `status` shows the relay's state."""
+        """Asserts that a message that `user` puts reaches the broker, and that
+        `postbag status` shows this user that the link is up."""
         self.puts += 1
         topic = f"{self.prefix}/{self.puts}"
         run_as(user, f"postbag put {db} {topic} -m x")
@@ -124,7 +126,8 @@ class Unit(unittest.TestCase):
         ))["destinations"][0]["link"] == "up", 60)
 
     def handle(self, script, service=""):
-        """Run this as the program for a command; returns its row."""
+        """Sends a command that the shell `script` handles.  Returns
+        "state|error|result" from the command's inbox row."""
         write("/data/handler", f"#!/bin/sh\nset -e\n{script}\n")
         guest.run("chmod 755 /data/handler")
         topic = f"{self.prefix}/cmd"
@@ -141,12 +144,13 @@ class Unit(unittest.TestCase):
         return outcome()
 
     def test_the_guest_reaches_only_the_forwarded_port(self):
-        """10.0.2.2 would be the host's loopback without qemu's restrict=on."""
+        """qemu maps 10.0.2.2 to the host's loopback interface.  Its option
+        restrict=on must block that address."""
         guest.run("nc -w 60 broker 1883 -e true")
         self.assertNotEqual(guest.attempt(
             f"nc -w 10 10.0.2.2 {backend.plain_port} -e true")[0], 0)
 
-    def test_reload_with_busybox_kill(self):
+    def test_reload_works_with_the_kill_command_of_busybox(self):
         self.start_in_data()
         self.configure("a", "/data/gw/b.db", "User=firmware")
         self.systemctl("reload", "a")
@@ -164,7 +168,8 @@ class Unit(unittest.TestCase):
 
     def test_a_relay_that_cannot_start_is_tried_less_often(self):
         self.configure("a", "/data/a.db", "RestartSec=0", "colour = red")
-        # Pretend that ten starts have failed, because each takes seconds.
+        # The unit counts failed starts in this file.  Set the count to ten,
+        # because ten real starts would take too long.
         guest.run("echo 10 >/run/postbag-a.starts")
         self.assertNotEqual(
             guest.attempt("systemctl start postbag-relay@a")[0], 0)
@@ -187,12 +192,12 @@ class Unit(unittest.TestCase):
             "adjtimex -q -f 1 || printf refused",
             "SystemCallFilter=@setuid"), "done||refused")
 
-    def test_a_forbidden_system_call_is_named(self):
+    def test_forbidden_system_call_gives_an_error_that_names_the_filter(self):
         self.assertRegex(
             self.handle("exec swapoff /data/none", "SystemCallFilter=@setuid"),
             r"^dead\|.*signal 31 \(SIGSYS.*SystemCallFilter")
 
-    def test_starts_on_a_read_only_root(self):
+    def test_relay_starts_on_a_read_only_root(self):
         guest.run("mkdir /data/gw; chown firmware: /data/gw")
         self.configure("a", "/data/gw/a.db", "User=firmware")
         self.systemctl("start", "a")
@@ -204,19 +209,19 @@ class Unit(unittest.TestCase):
         self.systemctl("start", "a")
         self.assert_relays(user, f"{STATE}/a.db")
 
-    def test_user_line_is_enough_without_a_package(self):
+    def test_relay_runs_as_the_units_user_without_a_package(self):
         make_var_writable()
         self.assert_user_line_is_enough("firmware")
 
-    def test_user_line_is_enough_with_a_package(self):
+    def test_relay_runs_as_the_units_user_with_a_package(self):
         install_package()
         self.assert_user_line_is_enough("firmware")
 
-    def test_root_needs_no_user_line(self):
+    def test_relay_works_as_root_if_the_unit_names_no_user(self):
         install_package()
         self.assert_user_line_is_enough("root")
 
-    def test_an_existing_installation_survives_a_relay_of_root(self):
+    def test_relay_run_as_root_leaves_other_users_files_to_them(self):
         make_var_writable()
         guest.run(f"mkdir {STATE} /run/postbag;"
                   f"chown firmware: {STATE} /run/postbag")
@@ -228,7 +233,7 @@ class Unit(unittest.TestCase):
             guest.run(f"find {STATE} /run/postbag ! -user firmware"), "")
         self.assert_relays("firmware", f"{STATE}/a.db")
 
-    def test_user_line_may_be_added_after_the_first_start(self):
+    def test_relay_can_change_from_root_to_a_user_after_a_start(self):
         make_var_writable()
         self.configure("a", "/data/a.db")
         self.systemctl("start", "a")
@@ -240,7 +245,7 @@ class Unit(unittest.TestCase):
         self.systemctl("start", "a")
         self.assert_relays("firmware", "/data/gw/a.db")
 
-    def test_relays_of_different_users(self):
+    def test_relays_of_different_users_run_side_by_side(self):
         install_package()
         users = ("firmware", "meter", "root")
         for user in users:
@@ -263,7 +268,8 @@ class Unit(unittest.TestCase):
         self.systemctl("start", "a")
         self.assert_relays("app", db)
         self.systemctl("stop", "a")
-        # The last connection of plain SQLite removes the -wal and -shm files.
+        # Let the sqlite3 shell close the database last, which removes the -wal
+        # and -shm files.  The user `app` must then create them for its put.
         run_as("firmware", f"sqlite3 {db} 'SELECT count(*) FROM outbox';"
                f"test ! -e {db}-wal")
         run_as("app", f"postbag put {db} {self.prefix}/early -m x")

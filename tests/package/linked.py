@@ -11,8 +11,9 @@ import re
 import subprocess
 import sys
 
-# Every engine checks the inbox's options, stores its limits and purges its old
-# rows, since another process may be the one that receives or pulls commands.
+# The inbox modules that even a program that only sends must link.  Every
+# engine checks the inbox's options, stores its limits and purges its old rows,
+# because another process may receive or pull commands.
 FOR_ANY_ENGINE = ("identity/identity_options|versions/order|template"
                   "|inbox_limit|inbox_retention|inbox_yield|retained")
 INBOX = (rf"inbox/(?!({FOR_ANY_ENGINE})$)"
@@ -27,7 +28,8 @@ def main(nm, receiver, sender, writer, app, file, *objects):
                                    text=True)
     module_of = {symbol: module for module, symbol in re.findall(
         r"(?m)\.dir/(?:\./|__/)*([\w/]+)\.c\.o:\w+ \w (postbag_\w+)$", text)}
-    # Any other name could collide with one of the firmware.
+    # Find global symbols of the configuration reader that lack the prefix
+    # postbag_.  They could collide with the firmware's own symbols.
     unprefixed = re.findall(
         rf"(?m)/(?:{READER})\w*\.c\.o:\w+ [TDRB] (?!postbag_|_)(\w+)$", text)
 

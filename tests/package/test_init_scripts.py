@@ -98,7 +98,7 @@ class BusyBox(Case):
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
-    def test_start_status_restart_and_stop(self):
+    def test_start_status_restart_and_stop_act_on_every_relay(self):
         self.configure()
         self.configure("b", db=self.folder / "data/b.db")
         self.assertIn("gateway: stopped", self.service("status", 3))
@@ -134,14 +134,14 @@ class BusyBox(Case):
         self.wait_for_log("daemon.3 continuing with the old configuration")
         self.assertEqual(self.relay_pid(), pid)
 
-    def test_a_late_file_is_awaited(self):
+    def test_relay_starts_once_its_configuration_file_appears(self):
         self.service("start")
         self.wait_for_log("etc/gateway.ini")
         self.assertIn("waiting to start", self.service("status", 1))
         self.configure()
         self.wait_for_log("relaying")
 
-    def test_an_invalid_file_is_tried_less_often_until_a_reload(self):
+    def test_invalid_configuration_slows_the_restarts_until_a_reload(self):
         self.configure(more="colour = red")
         self.service("start")
         self.wait_for_log("exited with 2; next start in 240 s")
@@ -151,7 +151,7 @@ class BusyBox(Case):
         self.service("reload")
         self.wait_for_log("relaying")
 
-    def test_exit_6_is_not_restarted(self):
+    def test_relay_that_exits_with_code_6_is_not_restarted(self):
         self.configure()
         self.mock_relay("echo began; exit 6")
         self.service("start")
@@ -190,7 +190,7 @@ class BusyBox(Case):
         self.wait_for_log("relaying")
         self.assertEqual(self.log.read_text().count("waiting for the"), 1)
 
-    def test_a_partition_in_the_fstab_is_awaited(self):
+    def test_relay_waits_for_the_mount_of_a_partition_in_fstab(self):
         (self.folder / "link").symlink_to("data")
         self.configure(db=f'"{self.folder}/link/a.db" # on /dev/b')
         folder = str(self.folder).replace(" ", r"\040")
@@ -198,7 +198,7 @@ class BusyBox(Case):
                    f"/dev/d {folder}/dat ext4\n/dev/b {folder}/data/ ext4\n")
         self.assert_waits_for_the_partition()
 
-    def test_a_partition_in_the_fstab_of_openwrt_is_awaited(self):
+    def test_relay_waits_for_the_mount_of_a_partition_in_openwrts_fstab(self):
         self.configure()
         self.write("uci", "config 'mount'\n"
                    f"\toption\ttarget\t'{self.db.parent}'\n")
@@ -230,12 +230,12 @@ class Procd(Case):
             env=self.env)
         return [line.split("\t")[:-1] for line in done.stdout.splitlines()]
 
-    def test_both_scripts_are_executable_and_share_the_supervisor(self):
+    def test_both_scripts_are_executable_with_the_same_supervisor_code(self):
         self.assertTrue(os.access(PROCD, os.X_OK))
         self.assertTrue(os.access(BUSYBOX, os.X_OK))
         self.assertEqual(supervisor_of(PROCD), supervisor_of(BUSYBOX))
 
-    def test_each_configuration_gets_an_instance(self):
+    def test_each_configuration_file_gets_a_procd_instance(self):
         for name in "a.ini", "b.ini", "b.ini.old":
             self.write(f"etc/{name}", "")
         requests = self.requests("start_service")
@@ -245,12 +245,12 @@ class Procd(Case):
             requests.count(["set_param", "term_timeout", "30"]), 2)
         self.assertEqual(requests.count(["close_instance"]), 2)
 
-    def test_reload_signals_also_if_the_file_is_unchanged(self):
+    def test_reload_signals_the_relay_even_if_its_file_is_unchanged(self):
         self.configure()
         self.assertIn(["send_signal", "postbag"],
                       self.requests("reload_service"))
 
-    def test_the_instance_waits_for_a_late_file_and_logs_priorities(self):
+    def test_procd_service_waits_for_its_file_and_logs_with_priorities(self):
         params = {r[1]: r[2:] for r in self.requests("start_service")
                   if r[0] == "set_param"}
         env = dict(pair.split("=", 1) for pair in params["env"])

@@ -43,16 +43,16 @@ class Install(unittest.TestCase):
         self.assertIn("Run this as root", output)
         self.assertIn("install.sh demo\n", output)
 
-    def test_without_sudo(self):
+    def test_user_without_sudo_is_told_what_to_run_as_root(self):
         self.mock_debian()
         self.assert_advice()
 
-    def test_sudo_refuses(self):
+    def test_user_whom_sudo_refuses_is_told_what_to_run_as_root(self):
         self.mock_debian()
         self.mock("sudo", "exit 1")
         self.assert_advice()
 
-    def test_unknown_package_does_not_stop_the_others(self):
+    def test_other_packages_are_installed_if_apt_lacks_one(self):
         self.mock_debian()
         self.mock("sudo", 'cat; echo "$*"')
         self.mock("apt-cache", r"printf 'cmake:\n  Candidate: 3\n'")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The verdict of boards/qemu/demo notices each fault that it names."""
+"""boards/qemu/demo ends with a count for each kind of fault, such as lost
+messages.  These tests check that each kind is detected."""
 import dataclasses
 import sys
 import unittest
@@ -32,7 +33,7 @@ BAD = {
 
 
 class Verdict(unittest.TestCase):
-    def test_a_duplicate_is_no_fault(self):
+    def test_duplicate_message_is_not_counted_as_a_fault(self):
         self.assertEqual(faults(GOOD), dict.fromkeys(BAD, 0))
 
     def test_each_fault_is_counted_under_its_name(self):

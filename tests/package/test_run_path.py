@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Which run path CMake gives the installed command of a shared build."""
+"""Tests the library search path (RPATH) that CMake gives the installed
+`postbag` command in a build with shared libraries."""
 import re
 import subprocess
 import tempfile
@@ -20,7 +21,7 @@ def run_path(build, prefix):
 
 
 class RunPath(unittest.TestCase):
-    def test_only_a_private_prefix_gets_a_run_path(self):
+    def test_command_gets_an_rpath_only_outside_the_system_prefix(self):
         with tempfile.TemporaryDirectory() as build:
             self.assertEqual(run_path(build, "/opt/gw"),
                              "$ORIGIN/../lib64:$ORIGIN")

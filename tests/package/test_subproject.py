@@ -32,7 +32,8 @@ class Subproject(unittest.TestCase):
         (cls.folder / "empty.c").touch()
 
     def configure(self, own, tls):
-        """CMake's output, and the firmware's link line."""
+        """Configures the firmware's project, with `own` as its Paho targets.
+        Returns CMake's output and the firmware's link line."""
         build = self.folder / "build"
         said = subprocess.run(
             ["cmake", "-G", "Unix Makefiles", "-S", self.folder, "-B", build,
@@ -42,7 +43,7 @@ class Subproject(unittest.TestCase):
         return said.stdout, (
             build / "CMakeFiles/firmware.dir/link.txt").read_text()
 
-    def test_the_projects_targets_are_linked(self):
+    def test_firmwares_own_paho_and_zlib_targets_are_linked(self):
         for tls, name in (("ON", "3as"), ("OFF", "3a")):
             _, line = self.configure(
                 "paho-mqtt3a-static;paho-mqtt3as-static", tls)
@@ -57,7 +58,8 @@ class Subproject(unittest.TestCase):
         self.assertIn("PAHO_WITH_SSL", said)
 
     def test_link_options_are_plain_flags(self):
-        """Meson does not translate CMake's prefix LINKER:."""
+        """The link options must not use CMake's prefix "LINKER:", because
+        Meson projects that import Postbag would not translate it."""
         said, line = self.configure("", "ON")
         self.assertNotIn("LINKER:", said)
         self.assertIn("-u,postbag__linux_deflate", line)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The archive and the sysroot of port/dist/static, with mosquitto.
+"""Tests the archive and the sysroot that port/dist/static builds.
 
     test_command.py FOLDER CPU
 
@@ -15,7 +15,8 @@ from pathlib import Path
 import rig
 
 ROOT = Path(__file__).resolve().parents[3]
-# The MIPS core has no FPU, like those of most routers.
+# The qemu command for each CPU.  The MIPS model 24Kc is chosen because it has
+# no FPU, like the CPUs of most routers.
 EMULATORS = {"amd64": [], "arm64": ["qemu-aarch64-static"],
              "armhf": ["qemu-arm-static"],
              "mipsel": ["qemu-mipsel-static", "-cpu", "24Kc"]}
@@ -43,7 +44,9 @@ def run(*command, **options):
 
 
 class MockDns(threading.Thread):
-    """Answers A with 127.0.0.1, and AAAA with the error `aaaa`."""
+    """A DNS server that answers A queries with 127.0.0.1.  It answers AAAA
+    queries with the error code in `self.aaaa`, or not at all if that is
+    SILENCE."""
 
     def __init__(self):
         super().__init__(daemon=True)
@@ -86,13 +89,13 @@ class Archive(Case):
         self.assertNotIn(b"GLIBC", command.read_bytes())
         self.assertIn(ARCHIVE.name.split("-")[1], self.postbag("--version"))
 
-    def test_has_examples_and_init_scripts(self):
+    def test_archive_has_example_configurations_and_init_scripts(self):
         for name in "production.ini", "openwrt/postbag.ini":
             self.assertIn("[mqtt]", (self.top / name).read_text("utf-8"))
         for name in "openwrt/postbag.init", "busybox/S60postbag":
             self.assertTrue(os.access(self.top / name, os.X_OK), name)
 
-    def test_has_the_licences(self):
+    def test_archive_has_the_licence_of_each_component(self):
         for name, words in {
                 "postbag": "Permission is hereby granted",
                 "musl": "Rich Felker", "openssl": "Apache License",
@@ -137,13 +140,13 @@ class Relay(Case):
             "status", self.db_path, "--run-dir", self.folder),
             "5 are counted", interval=0.2)
 
-    def test_no_subscribers_over_tcp(self):
+    def test_relay_reports_messages_without_subscribers_over_tcp(self):
         self.assert_reports_no_subscribers(self.mosquitto.uri())
 
-    def test_no_subscribers_over_tls(self):
+    def test_relay_reports_messages_without_subscribers_over_tls(self):
         self.assert_reports_no_subscribers(f"ssl://127.0.0.1:{self.tls_port}")
 
-    def test_delivers_over_mutual_tls(self):
+    def test_relay_delivers_over_mutual_tls(self):
         subscriber = self.subscriber(self.mosquitto)
         self.postbag("put", self.db_path, "door", "-m", "open")
         relay = self.relay(f"ssl://127.0.0.1:{self.tls_port}")
@@ -151,7 +154,7 @@ class Relay(Case):
         self.assertEqual(relay.end(), 0)
         self.postbag("verify", self.db_path)
 
-    def test_connects_despite_a_bad_aaaa_answer(self):
+    def test_relay_connects_although_the_ipv6_dns_query_fails(self):
         for count, DNS.aaaa in enumerate(
                 (SERVFAIL, NXDOMAIN, NOTIMP, SILENCE), 1):
             relay = self.relay(f"ssl://broker.test:{self.tls_port}")
@@ -188,7 +191,9 @@ class Sysroot(rig.Case):
 
 
 def use_mock_dns():
-    """Call this in a network namespace of its own."""
+    """Starts the mock DNS server, and points /etc/resolv.conf at it in a
+    private mount namespace.  The caller must already be in its own network
+    namespace."""
     if not os.environ.get("POSTBAG_OWN_MOUNTS"):
         os.environ["POSTBAG_OWN_MOUNTS"] = "1"
         os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv])

@@ -53,7 +53,7 @@ class Script(unittest.TestCase):
             self.assertEqual(done.returncode, -signal.SIGKILL)
         self.assertEqual(self.first_step(), "static: building zlib\n")
 
-    def test_failure_shows_its_cause(self):
+    def test_failed_build_of_a_dependency_prints_its_output(self):
         done = self.run_with_mock_zlib("echo no luck; exit 1")
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stderr, "no luck\nstatic: cannot build zlib")

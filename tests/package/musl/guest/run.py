@@ -78,7 +78,8 @@ class Gateway(unittest.TestCase):
         return {m["payload"] for m in self.backend.received(topic)}
 
     def replies(self):
-        """The list of payloads for each command."""
+        """Maps each command's correlation data to the payloads of its
+        replies."""
         found = {}
         for reply in self.backend.received("gw/gw1/res/"):
             found.setdefault(reply["properties"]["correlation-data"],
@@ -119,8 +120,9 @@ class Gateway(unittest.TestCase):
             "grep '^Uid:.900' /proc/$(cat /var/run/postbag-meter.pid)/status\n"
             f"{SERVICE} stop; test -z \"$(pidof postbag)\"\n"
             "postbag put /data/meter/meter.db gw/meter/reading -m early\n"
-            # Make the bare mount point writable, so that a relay that did not
-            # wait for the mount would create a second database.
+            # Unmount /data and make the folder below it writable.  A relay
+            # that did not wait for the mount would then create a second
+            # database, which the test can detect.
             "umount /data; mkdir /data/meter; chown meter /data/meter; sync")
 
     def work_until_cut(self, boot):
@@ -149,7 +151,8 @@ class Gateway(unittest.TestCase):
                       lambda: set(self.replies()) == set(self.commands))
         runs = self.guest.run("cat /srv/runs").split()
         self.assertEqual(set(runs), set(self.commands))
-        # A program runs again if a cut comes before its result is committed.
+        # Allow one extra run per power cut: a handler runs again if the power
+        # fails before its result is committed.
         self.assertLessEqual(len(runs), len(self.commands) + CUTS)
         before = self.replies()
         for name in self.commands:
@@ -170,7 +173,7 @@ class Gateway(unittest.TestCase):
         self.assertEqual(len(ids), len(self.payloads("gw/gw1/readings")))
         print(f"{len(committed())} commits, {len(copies) - len(ids)} repeats")
 
-    def test_setup_service_and_power_cuts(self):
+    def test_new_gateway_loses_no_message_or_command_in_power_cuts(self):
         self.boot()
         self.set_up_gateway()
         self.crash_and_reload()
