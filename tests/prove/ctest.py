@@ -11,19 +11,24 @@ import threading
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-SLOTS = 3 * len(os.sched_getaffinity(0))  # as in tests/support/presets.sh
-TIMEOUT_S = 1800  # for a test of the gate that has no TIMEOUT of its own
-# The caller's own values of these would change sizes and seeds.
+# How many tests run at once. tests/support/presets.sh uses the same number.
+SLOTS = 3 * len(os.sched_getaffinity(0))
+# The time limit in the release gate for a test without a TIMEOUT property.
+TIMEOUT_S = 1800
+# These environment variables are not passed on from the caller, because they
+# would change the tests' sizes and seeds.
 CONTROLS = ("POSTBAG_FULL", "POSTBAG_PROVE", "POSTBAG_SEED",
             "POSTBAG_FIRST_SEED")
 OUTPUT = re.compile(r"(\d+): (.*)", re.DOTALL)
 START = re.compile(r" +Start +(\d+): (\S+)$")
 END = re.compile(r" *\d+/\d+ Test +#(\d+): (\S+) [. ]*(.*?) +([\d.]+) sec$")
 
-# folder: the folder of the test's CMakeLists.txt.  words: its command and
-# environment.
+# `folder` holds the test's CMakeLists.txt.  `slots` is how many of ctest's
+# parallel jobs the test takes.  `words` has its command line and its
+# environment variables.
 Test = collections.namedtuple("Test", "name folder labels slots words")
-# state: passed, skipped, failed, or stopped before its end.
+# `state` is "passed", "skipped", "failed", or "stopped" for a test that was
+# killed before its end.
 Result = collections.namedtuple("Result", "name state seconds output")
 
 
@@ -75,7 +80,8 @@ def parse_results(lines):
 
 
 def run(preset, names, environment, limit_s=None):
-    """Yields the results.  It stops all tests after limit_s."""
+    """Runs the named tests with ctest, and yields a Result for each.  After
+    `limit_s` seconds, it kills the tests that still run."""
     inherited = {name: value for name, value in os.environ.items()
                  if name not in CONTROLS}
     process = subprocess.Popen(
@@ -101,7 +107,9 @@ def run(preset, names, environment, limit_s=None):
 
 
 def exit_on_signals():
-    """Lets `run` end its tests, which do not get the terminal's signals."""
+    """Turns SIGINT, SIGTERM and SIGHUP into SystemExit, so that run() kills
+    its tests on the way out.  The tests have their own session, so the
+    terminal's signals do not reach them."""
     def leave(number, _):
         raise SystemExit(128 + number)
     for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
@@ -109,7 +117,8 @@ def exit_on_signals():
 
 
 def show(result, log):
-    """Prints a line, or the end of a failure; the whole output goes to log."""
+    """Prints one line for a test's result, plus the last 40 lines of output if
+    the test failed.  Writes the whole output to the file `log`."""
     log.write_text(result.output, "utf-8")
     print(f"{result.state:<7} {result.seconds:6.0f} s  {log.stem}")
     if result.state == "failed":

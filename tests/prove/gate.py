@@ -20,18 +20,23 @@ import sections  # noqa: E402
 RESULTS = ctest.ROOT / "build/proof"
 SEEDS = ctest.ROOT / "tests/prove/seeds"
 
-# name: unique in the gate; seed: None, or one from the file `seeds`.
+# One run of a test in the release gate.  `name` is unique among the jobs.
+# `seed` is None, or a seed from tests/prove/seeds with which the test once
+# failed.
 Job = collections.namedtuple("Job", "name section test seed fingerprint")
 
 
 def found_seeds():
-    """(section, test, seed) of each line."""
+    """Returns [section, test, seed] for each line of tests/prove/seeds, which
+    lists the seeds with which a test once failed."""
     return [line.split()[:3] for line in SEEDS.read_text("utf-8").splitlines()
             if line.strip() and not line.startswith("#")]
 
 
 def environment(section, seed):
-    """A seed from the search runs at the largest size, as when it failed."""
+    """Returns the environment variables that set a test's size and seed.  A
+    seed that once failed in `tests/run --search` runs at the largest test
+    size, as it did then."""
     if seed is None:
         return section.build.size
     return {**sections.LARGEST, "POSTBAG_SEED": seed}
@@ -88,7 +93,9 @@ def run_round(jobs):
         section = next(iter(batch.values())).section
         for result in ctest.run(section.build.preset, batch,
                                 environment(section, seed)):
-            if result.name in batch:  # ctest adds the fixtures of a test
+            # ctest also runs the fixtures that a test needs.  Do not store
+            # their results.
+            if result.name in batch:
                 keep(batch[result.name], result)
     return len(due)
 
@@ -99,7 +106,8 @@ def evidence(jobs):
 
 
 def summarize(jobs, is_whole):
-    """Returns the reasons why the gate has not passed."""
+    """Prints a table of the results.  Returns the reasons why the release gate
+    has not passed, or an empty list if it has."""
     seconds = {job.name: (load(job) or {}).get("seconds", 0) for job in jobs}
     print("\nsection      tests  passed  seconds, summed")
     for name in dict.fromkeys(job.section.name for job in jobs):

@@ -5,7 +5,7 @@ A test depends on:
 
 - every file outside tests/, except the documents;
 - the helper files of its folder and of the folders above it, which includes
-  tests/support.  A folder is one with a CMakeLists.txt, and a helper is any
+  tests/support.  Only folders with a CMakeLists.txt count.  A helper is any
   file that is not named test_*;
 - the programs and scripts that its command and environment name, and the
   documents and the Python files of tests/ that those import or name;
@@ -20,7 +20,8 @@ from pathlib import Path
 
 # These files select the tests to run, but do not affect a test's result.
 RUNNER = ("tests/prove/", "tests/run", ".ci/")
-# Further inputs of some tests: a prefix of test names, and a pattern of paths.
+# Further files that some tests depend on.  Each key is a prefix of test names,
+# and its value is a pattern for the paths of those files.
 ALSO = {"docs_": r".*\.md$",
         "package_debian": r".*\.md$|tests/package/test_debs",
         "cross_": "tests/(unit|contract/port|fault/sim)/",
@@ -51,7 +52,9 @@ class Tree:
         return hashlib.sha256((self.root / name).read_bytes()).hexdigest()
 
     def shared(self, folder):
-        """The product, and the helpers of that folder."""
+        """Returns the files that every test in `folder` depends on: the
+        product's files, and the helpers in that folder and the folders above
+        it."""
         def counts(path):
             if path.parts[0] != "tests":
                 return True
@@ -62,8 +65,9 @@ class Tree:
                 and not name.startswith(RUNNER) and counts(Path(name))}
 
     def named_by(self, script):
-        """The documents and Python files that a script imports or names.  A
-        module beside the script hides others of the same name."""
+        """Returns the Markdown and Python files that a script imports or
+        names.  If several files have a name, the one in the script's own
+        folder is preferred."""
         data = (self.root / script).read_bytes()
         if not script.endswith(".py") and not data.startswith(b"#!"):
             return set()
@@ -91,7 +95,9 @@ class Tree:
         return found
 
     def mutant_killers(self):
-        """The tests that the list of mutants names, with their helpers."""
+        """tests/fault/mutants/list names, for each deliberate bug (mutant),
+        the tests that must detect it.  Returns the files of those tests and
+        their helpers."""
         text = (self.root / "tests/fault/mutants/list").read_text("utf-8")
         patterns = " ".join(re.findall(r"(?m)^mutant \S+ (.*)", text))
         return {name for name in self.files

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""The gate and the search, with the real ctest on a small mock project.
+"""Tests gate.py and search.py, with the real ctest on a small mock project.
 
-The mock project has a copy of this folder, and its own sections and rows.
+The mock project has a copy of this folder, but its own groups of tests
+(sections.py) and its own list of claims to prove (the file `rows`).
 """
 import json
 import os
@@ -19,7 +20,8 @@ PRESETS = {"version": 3,
            "configurePresets": [{"name": "prove", "binaryDir": "build/prove"}],
            "buildPresets": [{"name": "prove", "configurePreset": "prove"}],
            "testPresets": [{"name": "prove", "configurePreset": "prove"}]}
-# Each mock test notes its name and its environment in build/ran.
+# Each mock test imports this code, which appends the test's name and its
+# POSTBAG_* size and seed variables to the file build/ran.
 NOTE = """import os, sys
 with open(os.path.dirname(__file__) + "/../../build/ran", "a") as f:
     print(os.path.basename(sys.argv[0])[5:-3], *sorted(
@@ -102,13 +104,13 @@ class Project(unittest.TestCase):
 
 
 class Gate(Project):
-    def test_gate_runs_at_medium_size_without_the_callers_seed(self):
+    def test_gate_sets_postbag_full_and_ignores_the_callers_seed(self):
         self.assertIn("the gate has passed: 4 of 4", self.call("gate.py"))
         self.assertEqual(self.notes(), [f"{name} FULL=1" for name in GATE])
         self.assertRegex(self.call("gate.py", "table"),
                          r"F1 \| the first \| 150 .* 2.0e-02 \| lie 3/20")
 
-    def test_a_change_reruns_only_what_depends_on_it(self):
+    def test_gate_reruns_only_the_tests_that_depend_on_a_changed_file(self):
         self.ran()
         for name, expected in (("README.md", []),
                                ("guide.md", ["a2", "a3"]),
@@ -121,7 +123,7 @@ class Gate(Project):
                 self.append(name, "#")
                 self.assertEqual(self.ran(), expected)
 
-    def test_only_what_failed_runs_again(self):
+    def test_second_gate_run_repeats_only_the_failed_test(self):
         self.append("tests/one/test_a1.py", "assert False, 'the cause'")
         self.assertRegex(self.call("gate.py", code=1),
                          "(?s)the cause.*failed: a-a1.*has NOT passed")
@@ -138,7 +140,7 @@ class Gate(Project):
         self.append("build/prove/go", "")
         self.assertEqual(self.ran(), ["b1"])
 
-    def test_missing_or_false_evidence_fails(self):
+    def test_gate_fails_if_a_test_is_skipped_or_reports_no_valid_trials(self):
         path = self.root / "tests/one/test_a3.py"
         for text, expected in (
                 ("print('control: F1 x hits=0 trials=9')", "noticed nothing"),
@@ -153,14 +155,14 @@ class Gate(Project):
             path.write_text(text, "utf-8")
             self.assertIn("F2: nothing was", self.call("gate.py", code=1))
 
-    def test_unknown_names_are_refused(self):
+    def test_gate_refuses_an_unknown_section_or_test_name(self):
         self.assertIn("no section 'c'", self.call("gate.py", "c", code=1))
         self.append("tests/prove/seeds", "a b1 7")
         self.assertIn("has no test b1", self.call("gate.py", code=1))
 
 
 class Search(Project):
-    def test_a_seed_that_fails_joins_the_gate(self):
+    def test_seed_that_fails_in_the_search_is_repeated_by_the_gate(self):
         self.append("tests/two/test_b2.py", """
 import os, signal
 first = os.environ.get("POSTBAG_FIRST_SEED")
@@ -180,7 +182,7 @@ raise SystemExit(1)""")
         self.call("gate.py", code=1)
         self.assertEqual(self.notes(), [f"b2 FULL=1 PROVE=1 SEED={seed}"])
 
-    def test_each_seed_that_fails_in_one_run_joins_the_gate(self):
+    def test_all_failing_seeds_of_one_run_are_added_to_the_seeds_file(self):
         self.call("gate.py")
         self.append("tests/two/test_b2.py", "for seed in 7, 9:\n"
                     "    print(f'  repeat: POSTBAG_SEED={seed} run')\n"
@@ -189,7 +191,7 @@ raise SystemExit(1)""")
         self.assertEqual((self.root / "tests/prove/seeds").read_text(),
                          "b b2 7\nb b2 9\n")
 
-    def test_a_failure_counts_although_its_test_is_stopped(self):
+    def test_failing_seed_is_recorded_even_if_time_ends_before_the_test(self):
         self.call("gate.py")
         self.append("tests/two/test_b2.py", "import signal\n"
                     "print('seed 9: FAILED, POSTBAG_SEED=9', flush=True)\n"

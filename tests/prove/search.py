@@ -2,13 +2,13 @@
 # SPDX-License-Identifier: MIT
 """The search (tests/run --search):  search.py [MINUTES] [SECTION]
 
-Runs tests at their largest size from fresh seeds, until the time is up.  The
-next batch comes from the section that has had the least time, and has the
-tests that have waited longest.  build/search remembers both, so searches add
-up.
+Runs tests at their largest size with fresh seeds, until the time is up.  Each
+batch of tests comes from the section (a group in sections.py) that has run for
+the least time, and has the tests that ran longest ago.  build/search stores
+these times, so the next search continues where this one stopped.
 
-A seed that fails is added to the file `seeds`, and an input that a fuzzer
-finds to its corpus.  The gate then repeats them.
+A seed that fails is added to the file `seeds`, and a fuzzer's failing input is
+added to its corpus.  The release gate then repeats both.
 """
 import json
 import random
@@ -27,17 +27,20 @@ WORK = ctest.ROOT / "build/search"
 FUZZ_FINDS = ctest.ROOT / "build/fuzz/broken"
 CORPUS = ctest.ROOT / "tests/fuzz/corpus"
 DEFAULT_MINUTES = 60
-# A new search begins with these sections, which the gate covers least.
+# The first search begins with these groups of tests, because the release gate
+# covers them least.
 FIRST = ("fuzz", "checker", "cpus", "simulation")
-# Some tests go on after a failure, and may be stopped before they exit.
+# Matches output that shows a failure.  Some tests continue after a failure, so
+# the time limit may kill them before they exit with an error.
 FAILURE = re.compile(r"\[  FAILED  \]|^seed \d+: FAILED|^repeat with "
                      r"|: broken \(exit", re.MULTILINE)
 
 
 def failing_seeds(output):
-    """Returns the failing seeds in a test's output.  The checker names each
-    one.  For other tests, this takes the last seed before cmocka's first
-    failure, or else the last seed of all."""
+    """Returns the failing seeds in a test's output.  The tests in
+    tests/checker print a "repeat:" line for each one.  For other tests, this
+    takes the last seed printed before cmocka's first failure, or else the last
+    seed in the output."""
     if seeds := re.findall(r"repeat: POSTBAG_SEED=(\d+)", output):
         return seeds
     before = re.split(r"\[  (?:FAILED |ERROR  ) \]", output)[0]
@@ -66,7 +69,8 @@ def add_to_gate(section, result):
 
 
 def next_batch(section, members, started):
-    """The tests that have waited longest, as many as can run at once."""
+    """Returns the names of the tests to run next: those that ran longest ago,
+    and as many as can run at once."""
     batch, free = [], ctest.SLOTS
     for test in sorted(members, key=lambda test: started.get(
             f"{section.name}-{test.name}", 0)):
@@ -101,7 +105,8 @@ def load_history():
 
 
 def search(chosen, limit_s):
-    """Returns the results."""
+    """Runs batches of tests from the `chosen` sections for `limit_s` seconds,
+    and returns the result of each test run."""
     WORK.mkdir(parents=True, exist_ok=True)
     history = load_history()
     seconds, started = history["seconds"], history["started"]
@@ -120,7 +125,9 @@ def search(chosen, limit_s):
         begun = time.monotonic()
         ended = run_batch(section, batch, deadline - begun)
         if [result.state for result in ended] == ["skipped"] * len(members):
-            chosen.remove(section)  # nothing of it can run here
+            # Every test of this section was skipped, so it cannot run on this
+            # machine.
+            chosen.remove(section)
         results += ended
         seconds[section.name] = (seconds.get(section.name, 0)
                                  + time.monotonic() - begun)

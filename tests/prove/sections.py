@@ -1,31 +1,34 @@
 # SPDX-License-Identifier: MIT
-"""The sections of the release gate and of the search."""
+"""Divides the tests into named groups, called sections, for the release gate
+(tests/run --prove) and the search with fresh seeds (tests/run --search)."""
 import collections
 import re
 
-# preset: the test preset of CMakePresets.json; build: its configure preset;
-# size: the environment that sets the tests' size in the gate; label: the gate
-# runs every test that has it.
+# `preset` is a test preset of CMakePresets.json, and `build` is its configure
+# preset.  `size` has the environment variables that set the tests' size in the
+# release gate.  The gate runs every test with the CTest label `label`.
 Build = collections.namedtuple("Build", "preset build size label")
 PLAIN = Build("prove", "prove", {"POSTBAG_FULL": "1"}, "prove")
 ASAN = Build("asan-all", "asan", {}, "slow_asan")
 TSAN = Build("tsan-all", "tsan", {}, None)
 LARGEST = {"POSTBAG_FULL": "1", "POSTBAG_PROVE": "1"}
 
-# A test belongs to the first section of its build whose pattern `tests`
-# matches the start of its name.  The search runs all of a section's tests.
-# The gate runs those that also match the pattern `share` or have the build's
-# label, unless they are labelled `search`.  `share` leaves out the tests that
-# CI already runs at the same size.
+# A section is a named group of tests.  A test belongs to the first section of
+# its build whose pattern `tests` matches the start of the test's name.
+# `tests/run --search` runs all tests of a section.  The release gate runs only
+# those that match the pattern `share` or have the build's label, and none with
+# the label `search`.  `share` leaves out the tests that CI already runs at the
+# same size.
 Section = collections.namedtuple(
     "Section", "name tests about build share is_searched",
     defaults=(PLAIN, "", True))
 NONE = "$"
 
-# One ctest runs the sections of a round together, so that tests that wait
-# share the cores with tests that compute.  Compilers get a round of their own,
-# because they would starve the low-priority relays.  The round in which a
-# change most often fails comes first.
+# Each inner tuple is a round: one ctest process runs all its sections
+# together, so that tests that mostly wait share the cores with tests that
+# compute.  Tests that run compilers get a separate round, because they would
+# starve the relays, which have a low priority.  The round that fails most
+# often comes first.
 ROUNDS = (
     (Section("simulation", "sim_", "simulated device lifetimes with faults"),
      Section("power_cuts", "crash_power_cut_",
@@ -94,7 +97,8 @@ SECTIONS = {section.name: section for group in ROUNDS for section in group}
 
 
 def members(section, tests):
-    """Those of a build's tests that belong to the section."""
+    """Returns those of `tests` that belong to `section`, which is the first
+    section whose pattern matches their names."""
     def owner(test):
         return next((other for other in SECTIONS.values()
                      if other.build == section.build
