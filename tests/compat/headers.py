@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: MIT
-"""What a C file gets by including public headers."""
+"""Finds the declarations that a C file gets by including public headers."""
 import re
 import subprocess
 
 
 class Declarations:
-    """The declarations that these headers provide.  They are taken from the
-    preprocessor's output, so it does not matter which file holds each."""
+    """The declarations that the headers `names` in the folder `include`
+    provide. They are taken from the preprocessor's output, so it does not
+    matter which file holds each declaration."""
 
     def __init__(self, include, *names):
         self.includes = [f"#include <postbag/{name}>" for name in names]

@@ -24,7 +24,8 @@ def includes(folder):
 
 
 def declarations(compiler, folder):
-    """The preprocessed headers in a folder, without those of the system."""
+    """Returns the preprocessed text of Postbag's headers in `folder`, without
+    the system headers that they include."""
     text = subprocess.check_output(
         [compiler, "-E", "-I.", "-"], input=includes(folder), text=True,
         cwd=folder)
@@ -34,7 +35,7 @@ def declarations(compiler, folder):
 
 
 def released(compiler):
-    """The declarations of each release."""
+    """Returns the preprocessed public headers of each release, by version."""
     found = {}
     for path in sorted(HERE.glob("*/include.tar.gz")):
         with tempfile.TemporaryDirectory() as work, tarfile.open(path) as tar:
@@ -57,7 +58,8 @@ def field_names(body):
 
 
 def structs(code):
-    """The names of each struct's fields."""
+    """Returns the field names of each Postbag struct in the C text `code`, by
+    struct name."""
     found = {}
     for name, body in re.findall(r"\bstruct (postbag_\w+)\s*\{([^}]*)", code):
         if re.search("[{:]", body):

@@ -40,12 +40,15 @@ def include(version):
 
 
 def firmware(version, headers):
-    """A release's firmware, built with these headers or "current" ones."""
+    """Returns the path of the test firmware of release `version`. `headers`
+    names the release whose headers it was built with, or is "current" for
+    today's headers."""
     return BUILD / version / f"firmware_{headers}"
 
 
 def files(pattern, only=None):
-    """The matching files of one release or all, oldest release first."""
+    """Returns the files that match `pattern` in the folder of each release,
+    oldest release first. `only` limits the search to one release."""
     found = [path for version in ([only] if only else RELEASES)
              for path in sorted((HERE / version).glob(pattern))]
     assert found, f"no release has {pattern}"
@@ -53,7 +56,8 @@ def files(pattern, only=None):
 
 
 def lines(name, only=None):
-    """The lines of a list of one release or all, without comments."""
+    """Returns the lines of the file `name` of each release, or of the release
+    `only`. Empty lines and comments are left out."""
     found = [line for path in files(name, only)
              for line in path.read_text("utf-8").splitlines()
              if line and not line.startswith("#")]
@@ -62,7 +66,7 @@ def lines(name, only=None):
 
 
 def samples(name):
-    """The members of a JSON file of all releases."""
+    """Merges the JSON objects in the file `name` of all releases."""
     return {key: value for path in files(name)
             for key, value in json.loads(path.read_text("utf-8")).items()}
 
@@ -73,7 +77,8 @@ def query(path, sql):
 
 
 def frozen(name, sql):
-    """Query a frozen database."""
+    """Returns the rows of a query on the database `name`, which a release
+    wrote. The file is not changed."""
     path, = files(name)
     return query(f"{path}?immutable=1", sql)
 
@@ -87,14 +92,16 @@ class Case(rig.Case):
         self.db_path = os.path.join(self.folder, f"{self.databases}.db")
 
     def copy(self, name):
-        """Make a copy of a frozen database the test's current database."""
+        """Copies the database `name`, which a release wrote, and makes the
+        copy the test's current database."""
         self.new_path()
         path, = files(name)
         shutil.copyfile(path, self.db_path)
 
     def pass_for_original(self):
-        """Store the file's inode in it and clear the machine id, so that
-        Postbag does not detect it as a copy."""
+        """Keeps Postbag from detecting that the current database is a copy.
+        Postbag compares the inode and machine id that are stored in the
+        database, so this stores the copy's inode and clears the machine id."""
         self.database().run(
             "UPDATE outbox_meta SET value = iif(key = 'file', ?, zeroblob("
             "length(value))) WHERE key IN ('file', 'machine')",
@@ -107,7 +114,8 @@ class Case(rig.Case):
             env={**os.environ, **(env or {})}, check=False)
 
     def ok(self, command, *words):
-        """The output of a command that must succeed on the database."""
+        """Runs a `postbag` command on the current database, asserts that it
+        succeeds, and returns its output."""
         done = self.postbag(*command.split(), self.db_path, *words)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout

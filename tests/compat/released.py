@@ -30,7 +30,8 @@ def run_alone(version, *command, **options):
 
 @functools.lru_cache(maxsize=None)
 def source(version):
-    """The folder with a release's sources."""
+    """Extracts a release's sources from the git history, and returns their
+    folder. If the commit is missing, all tests of the file are skipped."""
     rig.need("git", "tar")
     archive = subprocess.run(
         ["git", "-C", release.HERE.parent.parent, "archive", COMMITS[version]],
@@ -58,14 +59,16 @@ def program(version, target, name=None):
 
 
 def command(version):
-    """A release's `postbag`."""
+    """Returns the path of a release's `postbag` command, and builds the
+    command if necessary."""
     given = version == LAST and os.environ.get("POSTBAG_RELEASE_COMMAND")
     return given or program(version, "postbag_cli", "postbag")
 
 
 def only_in_proof(*classes):
-    """A module's load_tests.  Without POSTBAG_PROVE=1 it leaves these classes
-    out, but not their subclasses."""
+    """Returns a `load_tests` function for a test module. Unless
+    POSTBAG_PROVE=1 is set, that function leaves out the tests of `classes`.
+    The tests of their subclasses still run."""
     def load_tests(loader, suites, _pattern):
         return loader.suiteClass(test for suite in suites for test in suite
                                  if rig.PROVE or type(test) not in classes)
@@ -73,12 +76,14 @@ def only_in_proof(*classes):
 
 
 class Case(test_receipts.Case):
-    """Several builds take turns on one database."""
+    """A test case in which the programs of several releases, and today's, use
+    one database one after the other."""
     options = {}
     starts = 0
 
     def ok_with(self, build, verb, *words):
-        """Like ok(), with the `postbag` of any build."""
+        """Runs the `postbag` executable `build` on the current database,
+        asserts that it succeeds, and returns its output."""
         done = subprocess.run(
             [build, *verb.split(), self.db_path, *words], text=True,
             capture_output=True, timeout=rig.WAIT_S, check=False)
@@ -103,6 +108,7 @@ class Case(test_receipts.Case):
         return self.start_program(build, "relay", "--config", config)
 
     def received(self):
-        """The payloads that the consumer has applied, in that order."""
+        """Returns the payloads that the back end has stored, in the order in
+        which it stored them."""
         return [payload for payload, in release.query(
             self.backend, "SELECT payload FROM reading ORDER BY rowid")]

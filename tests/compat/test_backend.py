@@ -50,7 +50,8 @@ COMMANDS = "SELECT id, state, reply FROM postbag_command ORDER BY number"
 
 
 def get(port, path):
-    """The status and the text of a worker's answer."""
+    """Sends a GET request to the HTTP port of a back-end worker. Returns the
+    status and the body of the response."""
     with contextlib.closing(http.client.HTTPConnection(
             "127.0.0.1", port, timeout=rig.WAIT_S)) as server:
         server.request("GET", path)
@@ -74,14 +75,14 @@ class Flags(unittest.TestCase):
     def accepts(self, verb, flag):
         return self.parse(verb, *self.POSITIONAL.get(verb, "").split(), flag)
 
-    def test_verbs_and_flags(self):
+    def test_released_subcommands_and_flags_are_still_accepted(self):
         self.assertFalse(self.accepts("init", "--no-such-flag"))
         self.assertEqual([
             (verb, flag)
             for verb, flags in test_cli.groups("backend/flags.txt").items()
             for flag in flags if not self.accepts(verb, flag)], [])
 
-    def test_variables_equal_their_flags(self):
+    def test_each_environment_variable_has_the_same_effect_as_its_flag(self):
         for line in release.lines("backend/environment.txt"):
             variable, flag = line.split()
             with self.subTest(variable):
@@ -93,7 +94,10 @@ class Flags(unittest.TestCase):
 
 
 class Tests:
-    """A subclass has `name`, `DEFINITIONS`, `empty` and `load`."""
+    """Tests that run on both SQLite and PostgreSQL. A subclass sets `name`,
+    the stem of the released files, and `DEFINITIONS`, a query for the table
+    definitions. Its `load` opens a copy of the released database, and its
+    `empty` switches to an empty database."""
     version = "0.4.0"
 
     def setUp(self):
@@ -104,8 +108,9 @@ class Tests:
                     "PYTHONPATH": f"{backend.PACKAGE}:{self.frozen}"}
 
     def lines(self, name):
-        """Reads a list of this release only, because the list depends on the
-        rows in that release's database."""
+        """Returns the lines of the expected-results file `name` of this
+        release only. The results depend on the rows in this release's
+        database."""
         return release.lines(f"backend/{name}", self.version)
 
     def rows(self, sql):
@@ -127,7 +132,8 @@ class Tests:
         return self.broker()
 
     def start_worker(self, *words):
-        """Starts a worker that resends the frozen commands at any age."""
+        """Starts a back-end worker. The commands in the released database are
+        old, so the worker is told to resend commands for 100 years."""
         subscribed = "Sending SUBACK to postbag-backend"
         before = self.mosquitto.err().count(subscribed)
         worker = self.keep(rig.Process(self.folder, f"worker{before}", [
@@ -137,14 +143,16 @@ class Tests:
         return worker
 
     def start_other_consumers(self):
-        """Starts the database's other consumers, which receipts wait for."""
+        """A subclass starts a worker here for each further consumer in its
+        database. The back end confirms a message only when every consumer has
+        committed it."""
 
     def repeat(self, topic, attributes, payload):
         self.publish(self.mosquitto, topic, payload.decode(), *(
             word for pair in json.loads(attributes).items()
             for word in ("-D", "publish", "user-property", *pair)))
 
-    def test_gateway_and_worker_finish_their_work(self):
+    def test_gateway_and_worker_finish_the_work_that_a_release_left(self):
         before = self.rows(MESSAGES)
         commands = self.rows(COMMANDS)
         worker = self.start_worker()
@@ -206,7 +214,7 @@ class Tests:
             self.rows(self.DEFINITIONS), upgraded,
             "changed tables need a new version and a migration")
 
-    def test_json_keys_and_metrics(self):
+    def test_released_json_keys_and_metrics_are_still_printed(self):
         lists = test_cli.groups("backend/json-keys.txt", self.version)
         for line, keys in lists.items():
             self.assert_kept(keys,
@@ -229,7 +237,7 @@ class Sqlite(Tests, test_cli.Case):
     def connect(self):
         return sqlite3.connect(self.place)
 
-    def test_exit_codes(self):
+    def test_released_exit_codes_are_unchanged(self):
         for item in self.lines("exit-codes.txt"):
             code, line = item.split(" ", 1)
             done = self.call(line)
@@ -267,7 +275,7 @@ class Tests050(Tests):
         return [tuple(json.loads(row))
                 for row, in self.rows("SELECT * FROM audited")]
 
-    def test_consumer_continues_with_its_ids_versions_and_retries(self):
+    def test_consumer_keeps_its_seen_ids_key_versions_and_retries(self):
         before = self.audited()
         self.output("dead retry 1 --consumer audit")
         self.start_other_consumers()
@@ -286,7 +294,7 @@ class Tests050(Tests):
             *before, ("later", 2), ("refused", None), ("4", 3)])
         self.assertEqual(self.rows("SELECT * FROM postbag_postponed"), [])
 
-    def test_worker_keeps_its_name_and_sends_a_version_and_headers(self):
+    def test_worker_keeps_client_id_and_sends_stored_command_attributes(self):
         (name,), = self.rows("SELECT name FROM postbag_name")
         port = rig.free_port()
         self.start_worker("--listen", str(port))

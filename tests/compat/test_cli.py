@@ -17,8 +17,8 @@ JSON_TYPES = {bool: "bool", int: "number", float: "number", str: "string",
 
 
 def groups(name, only=None):
-    """Reads a frozen list in which each heading is followed by indented items.
-    Returns the items by heading."""
+    """Reads the file `name` of the releases, in which each heading is followed
+    by indented items. Returns the items by heading."""
     found = {}
     for line in release.lines(name, only):
         if not line.startswith(" "):
@@ -29,7 +29,9 @@ def groups(name, only=None):
 
 
 def json_keys(value, path=""):
-    """Each "PATH" and "PATH TYPE" in a document.  A null fits every type."""
+    """Returns the strings "PATH" and "PATH TYPE" for each value in a JSON
+    document, such as ".dead" and ".dead number". A null is listed with every
+    type."""
     found = {path, *(f"{path or '.'} {name}"
                      for kind, name in JSON_TYPES.items()
                      if value is None or type(value) is kind)}
@@ -43,7 +45,9 @@ def json_keys(value, path=""):
 
 
 def metrics(text):
-    """Each "NAME TYPE", "NAME LABEL" and "NAME LABEL=VALUE"."""
+    """Returns a set of strings that describe the Prometheus metrics in `text`.
+    They have the forms "NAME", "NAME TYPE", "NAME LABEL" and "NAME
+    LABEL=VALUE"."""
     found = set(re.findall(r"^# TYPE (.*)", text, re.MULTILINE))
     for name, labels in re.findall(r"^(\w+)(.*)", text, re.MULTILINE):
         found.add(name)
@@ -68,10 +72,11 @@ class Case(release.Case):
 
 class Input(Case):
     def accepts(self, words):
-        """The command parses all options before it acts on --help."""
+        """Returns whether `postbag` accepts these arguments. The added --help
+        keeps the command from running, but all options are parsed first."""
         return self.postbag(*words.split(), "--help").returncode == 0
 
-    def test_commands_and_flags(self):
+    def test_released_commands_and_flags_are_still_accepted(self):
         self.assertFalse(self.accepts("no-such-command"))
         self.assertFalse(self.accepts("put --no-such-flag"))
         for command, flags in groups("flags.txt").items():
@@ -83,7 +88,7 @@ class Input(Case):
                         flag for flag in flags
                         if self.accepts(f"{command} {flag}")])
 
-    def test_ini_keys(self):
+    def test_released_configuration_keys_are_still_accepted(self):
         """An unknown key is added after all released keys.  It must cause the
         first error, which shows that the others were accepted."""
         path = Path(self.folder, "gw.ini")
@@ -114,17 +119,17 @@ class ExitCodes(Case):
                 done = self.command_line(line, env)
                 self.assertEqual(done.returncode, int(code), done.stderr)
 
-    def test_sound_database(self):
+    def test_exit_codes_on_a_sound_database_are_unchanged(self):
         Path(self.folder, "text").write_text("no database" * 100, "utf-8")
         self.check("sound")
 
-    def test_waiting_commands(self):
+    def test_exit_codes_with_waiting_commands_are_unchanged(self):
         self.copy("receipts.db")
         self.ok("init")
         os.rename(self.config(rig.nowhere()), Path(self.folder, "gw.ini"))
         self.check("commands wait")
 
-    def test_kept_replies_and_a_file_with_variables(self):
+    def test_exit_codes_with_waiting_replies_and_ini_variables_are_kept(self):
         self.copy("replies.db")
         fleet, = release.files("fleet.ini")
         Path(self.folder, "serial").write_text("7\n", "utf-8")
@@ -132,22 +137,22 @@ class ExitCodes(Case):
             fleet.read_text("utf-8").replace("FOLDER", self.folder), "utf-8")
         self.check("replies are kept", {"DATABASE": self.db_path})
 
-    def test_locked_database(self):
+    def test_exit_codes_on_a_locked_database_are_unchanged(self):
         self.database().run("BEGIN IMMEDIATE")
         self.check("locked")
 
-    def test_unsound_database(self):
+    def test_exit_codes_on_a_database_that_lacks_a_trigger_are_unchanged(self):
         self.database().run("DROP TRIGGER outbox_frozen")
         self.check("unsound")
         self.new_path()
 
-    def test_broker_refuses(self):
+    def test_exit_codes_when_the_broker_refuses_are_unchanged(self):
         broker = self.broker(lines=["allow_anonymous false"])
         os.rename(self.config(broker.uri()), Path(self.folder, "gw.ini"))
         self.uri = broker.uri()
         self.check("refused")
 
-    def test_commit_fails(self):
+    def test_exit_codes_when_a_commit_fails_are_unchanged(self):
         if not os.environ["POSTBAG_KILLPOINT"]:
             self.skipTest("a sanitizer does not allow LD_PRELOAD")
         self.database().put("keeps the WAL open")
@@ -170,12 +175,12 @@ class Output(Case):
             with self.subTest(line):
                 self.assert_kept(keys, self.keys_printed_by(line))
 
-    def test_json_keys(self):
+    def test_released_json_keys_are_still_printed(self):
         self.copy("states.db")
         self.ok("init")
         self.check_keys(groups("json-keys.txt"))
 
-    def test_json_keys_with_receipts(self):
+    def test_released_json_keys_about_receipts_are_still_printed(self):
         self.copy("receipts.db")
         self.ok("init")
         self.check_keys(groups("json-keys-receipts.txt"))
@@ -190,7 +195,7 @@ class Output(Case):
             "status", "--run-dir", "run", "-o", "json"))["destinations"][0][
                 "last_refusal"], "a refusal", interval=.1)
 
-    def test_json_keys_after_a_refusal(self):
+    def test_released_json_keys_are_printed_after_a_broker_refusal(self):
         self.start_refused_relay()
         self.check_keys(groups("json-keys-refused.txt"))
 
@@ -208,12 +213,12 @@ class Output(Case):
                 file.seek((page - 1) * 1024)
                 file.write(bytes(1024))
 
-    def test_json_keys_of_a_damaged_database(self):
+    def test_released_json_keys_are_printed_for_a_damaged_database(self):
         self.damage()
         self.check_keys(groups("json-keys-damaged.txt"))
         self.new_path()
 
-    def test_csv_columns_keep_their_places(self):
+    def test_released_csv_columns_keep_their_positions(self):
         self.copy("states.db")
         self.ok("init")
         for line, headings in groups("csv-columns.txt").items():
@@ -235,7 +240,8 @@ class Output(Case):
         message = rig.wait_for(health.payloads, "a health message")[0]
         rig.wait_for(lambda: self.live_state().get("last_puback_ms", "0")
                      != "0", "the relay reports a PUBACK")
-        # Add the live state that the relay would report for a TLS connection.
+        # This relay does not use TLS, so it reports no certificate expiry.
+        # Append those values to its state file, so that their metrics appear.
         relay.pause()
         state, = Path(self.folder, "run").glob("*.state")
         with state.open("a", encoding="utf-8") as file:
@@ -243,7 +249,7 @@ class Output(Case):
                        "server_certificate_end_s=4000000000\n")
         return json.loads(message)
 
-    def test_metrics_and_json_keys_of_a_running_relay(self):
+    def test_released_metrics_and_json_keys_appear_while_a_relay_runs(self):
         health = self.start_relay()
         released = groups("json-keys-relay.txt")
         self.assert_kept(released.pop("health message"), json_keys(health))
@@ -252,7 +258,9 @@ class Output(Case):
                          metrics(self.ok("metrics", "--run-dir", "run")))
 
     def environment_of_a_program(self):
-        """The lines that env prints for the second command of receipts.db."""
+        """Runs `env` as the handler of the commands stored in receipts.db.
+        Returns the environment variables that it got for the second
+        command."""
         self.copy("receipts.db")
         self.ok("init")
         broker = self.broker()
@@ -262,7 +270,7 @@ class Output(Case):
         rig.wait_for(lambda: len(replies.payloads()) >= 2, "two replies")
         return replies.payloads()[1].replace(self.db_path, "DB").splitlines()
 
-    def test_stored_commands_reach_a_program(self):
+    def test_exec_handler_gets_the_released_environment_variables(self):
         lines = self.environment_of_a_program()
         self.assert_kept(release.lines("exec-environment.txt"),
                          lines + [line.split("=")[0] for line in lines])

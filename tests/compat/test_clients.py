@@ -35,7 +35,8 @@ class Clients(release.Case):
         self.copy("replies.db")
         broker = self.broker(name=f"broker{self.databases}")
         self.drain(broker)
-        # Run a copy, so that the program does not import the client beside it.
+        # Run a copy of the program. The original lies beside the released
+        # client, and would import that one instead of `client`.
         subprocess.run(
             [interpreter, shutil.copy(program, self.folder), self.db_path],
             env={**os.environ, "PYTHONPATH": str(client),
@@ -57,10 +58,10 @@ class Clients(release.Case):
                     self.assertCountEqual(
                         self.sent(interpreter, program, client), expected)
 
-    def test_python(self):
+    def test_released_python_program_works_with_old_and_new_client(self):
         self.check(sys.executable, "app.py", PORT / "python")
 
-    def test_node(self):
+    def test_released_node_program_works_with_old_and_new_client(self):
         self.check("node", "app.js", PORT / "node")
 
 

@@ -7,47 +7,55 @@
                   its relay crashed with a message in flight
   reject.db       full by max_rows and inbox_max_rows, with limits in bytes
   drop-oldest.db  the same outbox limits with overflow drop_oldest
-  disk-full.db    with the trigger that a relay leaves on a full disk
+  disk-full.db    with the trigger that a relay creates to refuse puts on a
+                  full disk
   profiles.db     a destination for each broker profile
   salvaged.db     made from a damaged one by doctor --salvage
 0.2.0:
   unsent.db       schema 1; pending messages with each kind of payload
-  receipts.db     schema 2; unconfirmed, owed, held, pending and dead ("no
-                  receipt") messages, and two commands for consumer valve
+  receipts.db     schema 2; unconfirmed messages in outbox and in outbox_owed;
+                  held, pending and dead ("no receipt") messages; two commands
+                  for consumer valve
   false-range.db  schema 2; max_rows 80 with drop_oldest.  None of its 70
-                  delivered rows is confirmed, and 29 of them lie in an exact
-                  range of outbox_lost
+                  delivered rows is confirmed, and outbox_lost wrongly lists 29
+                  of them as dropped
 0.3.0:
-  replies.db      a full outbox; kept replies of a program, a repeat, a
-                  client and dead commands; five commands for consumer valve;
-                  its relay crashed during the only attempt of a program
+  replies.db      a full outbox, so replies wait in inbox_reply: those of an
+                  exec handler, of a repeated command, of a client and of dead
+                  commands; five commands for consumer valve; its relay crashed
+                  during the only attempt of an exec handler
   streams.db      schema 2; stored receipt options, unconfirmed messages of
-                  three runs, and an owed message that was coalesced
-  copies.db       the same after a change of receipt_topics made held copies
-  forward.db      two `both` rules; their filters, records of retained values,
-                  and waiting messages in each direction
-  metered.db      the allowance that a crash leaves on a small disk, and a put
-                  with an unsynchronized clock
+                  three relay runs, and a message in outbox_owed that was
+                  coalesced
+  copies.db       like streams.db, after a change of receipt_topics copied
+                  unconfirmed messages to outbox_held
+  forward.db      two rules that forward in both directions; their filters, the
+                  retained values that the relay has seen, and waiting messages
+                  in each direction
+  metered.db      the limit on added bytes that a crashed relay leaves on a
+                  small disk, and a put with an unsynchronized clock
   rebuilt.db      after the rebuild of a damaged outbox suspended auto_vacuum
 0.4.0:
-  parked.db       150 refused messages of two topics, some of them parked; the
-                  index outbox_held_retained
+  parked.db       150 refused messages of two topics, some of which wait until
+                  their topic is accepted; the index outbox_held_retained
   sources.db      schema 2; unconfirmed messages of two sources, and a pending
                   one
   migration.db    made by init --sql; the clients' rows, with and without a
                   synchronized clock; no relay has run
-  padded.db       with auto_vacuum, sector_padding and its filler, and the mark
-                  of a standby's drain
-  urgent.db       full by max_rows 80 with drop_oldest; no_bulk spans 32 of
-                  its 40 urgent messages
-  retained.db     a `both` rule; its brokers, records of retained values, a
-                  value that waits to replace another, and a count of losses
+  padded.db       with auto_vacuum, sector_padding and its filler row, and the
+                  record that a standby called for a drain
+  urgent.db       full by max_rows 80 with drop_oldest; the key no_bulk in
+                  outbox_meta covers 32 of its 40 urgent messages
+  retained.db     a rule that forwards in both directions; its brokers, the
+                  retained values that the relay has seen, a value that waits
+                  to replace another, and a count of lost messages
   recreated.db    after init recreated a dropped outbox_cursor
   commands.db     a stored reply_priority, a requeued command, and a retained
                   one without an id; the index inbox_content, whose 1500 other
                   commands were deleted with SQL
   yielded.db      a stored reply and expired messages were deleted on a full
-                  disk; the allowance that a clean stop leaves there
+                  disk; the limit on added bytes that a stopped relay leaves on
+                  such a disk
 0.5.0:
   setup.db        made by setup, and used with setup.ini; confirmed,
                   unconfirmed and pending messages; a done, a due and a dead
@@ -71,23 +79,29 @@ from release import frozen, query
 
 NAMES = [path.name for path in release.files("*.db")]
 WIRE = release.samples("wire.json")
-# 0.2.0 skipped the rows in the false range, so what it sent is no reference.
-# Kept replies get their ids when they are queued; test_state.py checks them.
-# It also checks the two long backlogs.
+# These databases have no expected packets in wire.json. From false-range.db,
+# release 0.2.0 wrongly skipped messages, so its output is no reference. The
+# replies in replies.db get new ids in each run. test_state.py checks those
+# replies, and the long backlogs of parked.db and urgent.db.
 WITHOUT_WIRE = ["false-range.db", "replies.db", "parked.db", "urgent.db"]
-# A relay with a client id adds outbox_name, which test_rollback.py covers.
+# Selects the definitions of Postbag's tables, indexes and triggers. The table
+# outbox_name is left out, because only a relay with a client id creates it.
 DDL = ("SELECT name, sql FROM sqlite_schema WHERE tbl_name GLOB '*box*'"
        " AND name <> 'outbox_name'")
 MIGRATE = "changed DDL needs a new schema version and a migration"
-# These indexes only speed up queries, and older releases tolerate them.
+# Today's build creates these indexes, which old databases lack. They only
+# speed up queries, and older releases tolerate them.
 ADDED = {"outbox_alike", "outbox_held_alike", "inbox_retry"}
-# A relay adds these when it first needs them.
+# A relay creates these tables and indexes only when it first needs them, so a
+# new database lacks them.
 ON_DEMAND = {"outbox_held_retained", "inbox_content", "outbox_overtaken",
              "outbox_detach", "outbox_discard"}
-# For drop_oldest, a relay replaces the text that these had before 0.4.0.
+# With overflow = drop_oldest, these triggers had another definition before
+# 0.4.0. Today's relay replaces it, so the old text is not compared.
 DROPPING = {"outbox_limit_rows", "outbox_limit_bytes"}
-# A relay also replaces outbox_limit_room, which now applies to the clients'
-# rows too.  These are the old and new texts.
+# Today's relay also replaces the trigger outbox_limit_room, which refuses puts
+# on a nearly full disk. Each pair holds a piece of the trigger's old SQL and
+# the piece that replaces it.
 GUARD_WHEN = ("WHEN NEW.boot IS NULL",
               "WHEN ifnull(substr(NEW.boot, 9, 1) = x'00', 1)")
 GUARD_SLACK = ("BETWEEN 1 +", "BETWEEN iif(NEW.priority > 0, 8192, 1) +")
@@ -98,8 +112,10 @@ def destinations(name):
 
 
 def with_first_source(name, message):
-    """Gives an expected message the source of its first send.  0.3.0 resent it
-    under the changed source, so a back end counted it twice."""
+    """Returns the expected `message` with the `source` under which it was
+    first sent. The samples of 0.3.0 need this correction: that release resent
+    a message under the newly configured source, so a back end counted it
+    twice."""
     for source, in frozen(name, "SELECT json_extract(value, '$.source') FROM"
                           " outbox_meta WHERE key = 'receipts/main' AND"
                           " json_extract(value, '$.has_sources') IS NULL"):
@@ -110,17 +126,18 @@ def with_first_source(name, message):
 
 
 class Databases(release.Case):
-    def test_all_frozen_databases_are_covered(self):
+    def test_each_released_database_has_wire_samples_or_is_exempt(self):
         self.assertCountEqual([*WIRE, *WITHOUT_WIRE], NAMES)
 
-    def test_verify_accepts_every_frozen_database(self):
+    def test_verify_accepts_every_released_database(self):
         for name in NAMES:
             with self.subTest(name):
                 self.copy(name)
                 self.ok("verify")
 
     def drain(self, name, broker, subscriber):
-        """What the relays send from a copy, by destination."""
+        """Copies the released database `name`, and runs a relay for each of
+        its destinations. Returns the published messages by destination."""
         self.copy(name)
         self.ok("init")
         sent = {}
@@ -165,7 +182,9 @@ class Databases(release.Case):
             self.publish(broker, "cmd", "one", "-D", "publish",
                          "user-property", "id", one)
         own = self.database()
-        # "before" was done, with one effect, and "gap" was deferred
+        # Expect one effect for each of three commands. The release had
+        # finished "before", so its repeat has no effect. It had deferred
+        # "gap". Only "after" is new.
         rig.wait_for(lambda: own.value(
             "SELECT count(*) FROM inbox WHERE state = 'done'"
             " AND CAST(id AS TEXT) IN ('before', 'gap', 'after')") == 3,
@@ -174,7 +193,8 @@ class Databases(release.Case):
         self.assertEqual(own.value("SELECT count(*) FROM effect"), 3)
 
     def create_like(self, name):
-        """A new database with the settings of a frozen one."""
+        """Creates a database with today's build, with the same settings as the
+        released database `name`."""
         self.new_path()
         meta = dict(frozen(name, "SELECT key, value FROM outbox_meta"))
         self.ok("init", "--max-payload", str(meta["max_payload"]))
@@ -206,7 +226,7 @@ class Databases(release.Case):
             [release.firmware(version, version), self.db_path, *words],
             capture_output=True, check=True, timeout=rig.WAIT_S)
 
-    def test_ddl_created_today_is_the_released_ddl(self):
+    def test_new_database_has_the_same_schema_as_a_released_one(self):
         for name in NAMES:
             with self.subTest(name):
                 self.create_like(name)

@@ -47,7 +47,7 @@ discarded 0
 
 
 class Firmware(release.Case):
-    def test_compiled_with_its_own_and_all_later_headers(self):
+    def test_released_firmware_runs_with_its_own_and_all_later_headers(self):
         for at, version in enumerate(release.RELEASES):
             for headers in (*release.RELEASES[at:], "current"):
                 with self.subTest(version, headers=headers):

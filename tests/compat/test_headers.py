@@ -16,7 +16,8 @@ NUMBER = re.compile(r" (\d+|INT64_C\(\d+\))")
 
 
 def program(old):
-    """C that compiles only if all of these declarations are there."""
+    """Returns a C program that compiles only if the headers still provide all
+    the released declarations in `old`."""
     lines = [*old.includes, "int not_empty;"]
     lines += [f"__typeof__({name}) *use_{name};"
               for name in old.functions + old.typedefs]
@@ -42,7 +43,7 @@ def errors(source):
 
 
 class Headers(unittest.TestCase):
-    def test_each_path_declares_what_it_did_without_a_warning(self):
+    def test_each_header_keeps_its_released_declarations_without_warning(self):
         for version in release.RELEASES:
             include = release.include(version)
             paths = headers.paths(include)
@@ -53,7 +54,7 @@ class Headers(unittest.TestCase):
                     found = errors(program(old))
                     self.assertFalse(found, f"\n{found}")
 
-    def test_missing_declarations_are_noticed(self):
+    def test_header_check_reports_missing_declarations(self):
         old = headers.Declarations(release.include("0.1.0"), "stats.h")
         old.includes = []
         found = errors(program(old))

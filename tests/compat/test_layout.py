@@ -13,7 +13,8 @@ import rig
 CPUS = dict(line.split()[:2] for line in (
     release.HERE.parents[1] / "boards/cpus").read_text("utf-8").splitlines()
     if not line.startswith("#")) | {"amd64": "x86_64-linux-gnu"}
-# The assertions themselves are tested on the headers of this release.
+# The tests of the layout check itself add fields to a copy of this release's
+# headers.
 EDITED = "0.3.0"
 OPTIONS = "    POSTBAG_OPTION_MAP(POSTBAG_FIELD)\n"
 
@@ -24,7 +25,9 @@ class Layout(unittest.TestCase):
         cls.releases = layout.released("gcc")
 
     def errors(self, include, releases, cpus, edits=()):
-        """The compiler's messages for each CPU that has any."""
+        """Compiles the layout assertions for each CPU, after applying `edits`
+        to a copy of the headers. Returns the compiler's errors by CPU, for the
+        CPUs that fail."""
         with tempfile.TemporaryDirectory() as work:
             folder = shutil.copytree(include, Path(work, "include"))
             for name, after, added in edits:
@@ -33,7 +36,8 @@ class Layout(unittest.TestCase):
                 self.assertEqual(text.count(after), 1, after)
                 path.write_text(text.replace(after, after + added), "utf-8")
             source = layout.source("gcc", folder, releases)
-            # Replaces the only header that would need each CPU's C library.
+            # A stub replaces <sys/uio.h>. It is the only included header that
+            # would need a C library for each target CPU.
             (folder / "sys").mkdir()
             (folder / "sys/uio.h").write_text(
                 "typedef long ssize_t; struct iovec;\n", "utf-8")
@@ -57,22 +61,22 @@ class Layout(unittest.TestCase):
             self.assertIn(f"{field} lies within the struct of {EDITED}", text)
         return errors
 
-    def test_current_headers_pass_on_every_cpu(self):
+    def test_current_structs_keep_the_released_layout_on_every_cpu(self):
         errors = self.errors(release.INCLUDE, self.releases, CPUS)
         self.assertFalse(list(errors), "".join(errors.values()))
 
-    def test_field_in_trailing_padding_of_a_struct_that_grows(self):
+    def test_new_field_in_trailing_padding_fails_even_if_struct_grows(self):
         self.assert_refused(
             ("postbag.h", OPTIONS, "uint32_t added; const char *more;\n"),
             "postbag_config.added", ["amd64"])
 
-    def test_field_in_padding_that_only_arm_has(self):
+    def test_new_field_in_padding_that_only_arm_has_fails_on_arm(self):
         self.assert_refused(
             ("admin.h", "const char *topic_prefix; /**< NULL: all */\n",
              "void (*added)(void *ctx, int n);\n"),
             "postbag_row_filter.added", ["armhf"])
 
-    def test_field_in_inner_padding(self):
+    def test_new_field_in_padding_between_fields_fails_the_check(self):
         errors = self.assert_refused(
             ("admin.h", "int state;                /**< enum postbag_row_state"
              " */\n", "char added[2];\n"),
@@ -80,7 +84,7 @@ class Layout(unittest.TestCase):
         self.assertNotIn("another offset", errors["amd64"])
         self.assertIn("after_seq has another offset", errors["i386"])
 
-    def test_fields_beyond_the_released_size_pass(self):
+    def test_new_fields_after_the_released_struct_size_pass_the_check(self):
         self.assertEqual(self.errors_after(
             ("postbag.h", OPTIONS, "uint32_t reserved_1, added;\n"),
             ("port.h", "int (*is_clock_unsynced)(void *ctx);\n",

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Today's relay and the consumer of 0.2.0 finish unconfirmed work."""
+"""Today's relay gets the unconfirmed messages in released databases confirmed.
+The back end is the example consumer of release 0.2.0."""
 import json
 import os
 import subprocess
@@ -29,7 +30,8 @@ def python_with_paho():
 
 
 def messages(name, *queries):
-    """Payloads by id, from a frozen database."""
+    """Runs the queries on the released database `name`, and returns the
+    selected payloads by message id."""
     return {str(uuid.UUID(bytes=raw)): payload for sql in queries
             for raw, payload in release.frozen(name, sql)}
 
@@ -50,7 +52,8 @@ class Case(release.Case):
         return dest
 
     def finish(self, broker, expected, **options):
-        """Run a relay until the consumer has confirmed these messages."""
+        """Runs a relay until it has nothing left to send. Asserts that the
+        back end has stored and confirmed exactly the `expected` messages."""
         def seen():
             return {one for one, in release.query(self.backend,
                                                   "SELECT id FROM seen")}
@@ -78,12 +81,12 @@ class Receipts(Case):
                                  HELD)
         self.assertEqual(len(self.expected), 13)
 
-    def test_upgrade_in_place(self):
+    def test_unconfirmed_messages_are_confirmed_after_an_upgrade(self):
         self.pass_for_original()
         self.finish(self.mosquitto, self.expected)
         self.assertEqual(self.status()["dead"], 2)
 
-    def test_copy_with_requeued_dead_messages_and_batches(self):
+    def test_copied_database_delivers_requeued_dead_messages_in_batches(self):
         self.ok("dead requeue", "--all")
         self.expected.update(messages("receipts.db", DEAD))
         self.finish(self.mosquitto, self.expected, batch_max=10)
@@ -91,12 +94,14 @@ class Receipts(Case):
 
 
 class Streams(Case):
-    """The five messages of streams.db and copies.db that still have to arrive.
-    A sixth was coalesced, and the others need no receipt."""
+    """The databases streams.db and copies.db each hold five messages that the
+    back end has yet to confirm. PAYLOADS lists them. A sixth message was
+    coalesced, and all other messages need no receipt."""
     PAYLOADS = (b"owed", b"newest", b"second run", b"third run", b"pending")
 
     def complete(self, name, **options):
-        """Returns the stream that each message was sent under."""
+        """Relays a copy of the database `name` until all is confirmed.
+        Returns, by payload, the stream id that each message was sent with."""
         self.copy(name)
         self.pass_for_original()
         broker = self.broker()
@@ -116,7 +121,7 @@ class Streams(Case):
             [("coalesced", 1)])
         return streams
 
-    def test_messages_keep_the_stream_of_their_run(self):
+    def test_resent_messages_keep_the_stream_id_of_their_first_send(self):
         sent = self.complete("streams.db", receipt_topics="gw/#")
         (runs,), = release.frozen("streams.db", "SELECT value FROM outbox_meta"
                                   " WHERE key = 'streams/main'")
@@ -125,7 +130,7 @@ class Streams(Case):
             [runs[at:at + 16].hex() for at in (0, 24, 48)])
         self.assertGreater(sent[b"pending"], sent[b"third run"])
 
-    def test_copies_of_unconfirmed_messages_are_sent(self):
+    def test_unconfirmed_messages_copied_to_outbox_held_are_resent(self):
         self.complete("copies.db", receipt_topics="gw/#")
 
 
@@ -148,15 +153,16 @@ class Sources(Case):
 
 
 class FalseRange(Case):
-    """The database has a loss range with the reason `limit` that is marked
-    exact, but spans 29 rows that are still stored."""
+    """In false-range.db, a row of outbox_lost wrongly claims that a size limit
+    dropped every message in a range of seqs. In fact, 29 messages of that
+    range are still stored."""
 
     def setUp(self):
         super().setUp()
         self.copy("false-range.db")
         self.ok("init")
 
-    def test_commands_report_no_stored_row_as_dropped(self):
+    def test_cli_reports_no_stored_message_as_dropped(self):
         self.assertEqual(self.status()["unconfirmed"], 70)
         rows = json.loads(self.ok("ls", "--limit", "99", "-o", "json"))
         self.assertEqual([row["state"] for row in rows], 70 * ["published"])
@@ -169,7 +175,7 @@ class FalseRange(Case):
         self.ok("replay", "--from", "1")
         self.assertEqual(self.status()["held"], 70)
 
-    def test_relay_corrects_the_view_and_delivers_all(self):
+    def test_relay_delivers_stored_messages_wrongly_recorded_as_lost(self):
         broker = self.broker()
         self.start_consumer(broker)
         self.finish(broker, messages("false-range.db", MESSAGES + "outbox"))

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A release takes over from today's relay, and hands back."""
+"""A database that today's relay has used still works after a rollback to a
+release, and after another upgrade to today's build."""
 import os
 import signal
 import sqlite3
@@ -21,7 +22,8 @@ RECEIPTS = {"receipt_topic": "gw/r", "receipt_s": 1, "source": "/gw",
 
 
 class Case(released.Case):
-    """Both builds read the same configuration."""
+    """A test case that runs today's relay and the relay of the release
+    `version` in turn, with the same database and configuration."""
     version = released.LAST
 
     def begin(self):
@@ -33,7 +35,8 @@ class Case(released.Case):
         self.puts = 0
 
     def put(self, size=0, coalesce=None):
-        """Returns the payload, or None if there is no room for it."""
+        """Puts a new message and returns its payload. Returns None if the
+        outbox or the disk is full."""
         self.puts += 1
         payload = (b"%d" % self.puts).ljust(size)
         try:
@@ -71,7 +74,7 @@ class Case(released.Case):
 class DroppedTables(Case):
     options = RECEIPTS
 
-    def test_tables_from_sql_are_dropped_and_recreated(self):
+    def test_both_versions_relay_after_init_recreates_dropped_tables(self):
         self.old = released.command(self.version)
         self.mosquitto = self.broker()
         db = sqlite3.connect(self.db_path)
@@ -96,7 +99,7 @@ class DroppedTables(Case):
 class DiscardedTopic(Case):
     knows_requests = True
 
-    def test_release_takes_over_with_a_request_and_a_backlog(self):
+    def test_rollback_works_while_a_topic_discard_is_unfinished(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         acl = Path(self.folder, "acl")
@@ -118,7 +121,8 @@ class DiscardedTopic(Case):
 
 
 class DiscardedTopic040(DiscardedTopic):
-    """0.4.0 ignores the discard request, and sends the backlog."""
+    """Release 0.4.0 does not read the table outbox_discard. So it still sends
+    the pending messages of a topic that the operator has discarded."""
     version = "0.4.0"
     knows_requests = False
 
@@ -140,7 +144,7 @@ class NameAndReason(Case):
             "SELECT json_extract(headers, '$.status'), json_extract(headers,"
             " '$.reason') FROM outbox WHERE topic = 'gw/res/1' ORDER BY seq")
 
-    def test_release_takes_over_with_an_earlier_name_and_a_kept_reason(self):
+    def test_rollback_works_with_stored_client_ids_and_a_reject_reason(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         for name in "earlier", "gw":
@@ -183,17 +187,17 @@ class SmallDisk(Case):
         rig.wait_for(lambda: "room_small" in self.guard(), "the guard")
         return relay
 
-    def test_metered_guard_of_a_killed_relay(self):
+    def test_rollback_works_after_a_relay_is_killed_on_a_small_disk(self):
         self.start_guarding().kill()
         self.fill()
         self.roll_back()
 
-    def test_metered_guard_of_a_stopped_relay(self):
+    def test_rollback_works_after_a_relay_is_stopped_on_a_small_disk(self):
         self.assertEqual(self.start_guarding().end(), 0)
         self.assertTrue(all(self.put(20000) for _ in range(20)))
         self.roll_back()
 
-    def test_disk_filled_after_a_stop(self):
+    def test_rollback_works_after_puts_fill_the_disk_without_a_relay(self):
         self.assertEqual(self.start_guarding().end(), 0)
         self.fill()
         if not self.frees_spare_file:
@@ -201,8 +205,9 @@ class SmallDisk(Case):
         self.roll_back()
 
     def fill(self):
-        """Puts until one is refused.  Without a relay, nothing renews the
-        allowance of bytes that writers may add."""
+        """Puts messages until one is refused. On a small disk, a trigger
+        limits the bytes that writers may add, and only a running relay renews
+        that allowance."""
         self.assertFalse(all(self.put(20000)
                              for _ in range(DISK_BYTES // 20000)))
 
@@ -243,7 +248,7 @@ class SmallDisk020(SmallDisk030):
 class DropOldest(Case):
     options = {"max_rows": 80, "max_bytes": 100000, "overflow": "drop_oldest"}
 
-    def test_each_relay_writes_its_own_triggers(self):
+    def test_drop_oldest_keeps_urgent_messages_under_either_version(self):
         self.begin()
         for build in (rig.COMMAND, self.old, rig.COMMAND):
             relay = self.start(build, rig.nowhere())
@@ -260,7 +265,7 @@ class DropOldest(Case):
                 ["urgent"] * 40 + newest[-30:])
             self.verify_with(build, rig.COMMAND)
 
-    def test_requeued_command(self):
+    def test_release_accepts_a_database_with_a_requeued_command(self):
         self.begin()
         self.db.run("INSERT INTO inbox(consumer, id, state, topic, payload,"
                     " received_ms, content_hash)"
@@ -272,12 +277,13 @@ class DropOldest(Case):
 
 
 class KeptReplies(Case):
-    # All replies sent after the rollback, and all after the next upgrade.
+    # `sent` has two lists of the reply topics that the broker has seen so far:
+    # one after the rollback, and one after the next upgrade.
     sent = (["res/1", "res/2"], ["res/1", "res/2"])
     options = {"max_rows": 8, "reply_topics": "res/#",
                "sections": "[consumer a]\nfilter = cmd/a\nexec = printf ok"}
 
-    def test_each_reply_is_sent_once(self):
+    def test_reply_waiting_for_outbox_space_is_sent_once_after_rollback(self):
         self.begin()
         replies = self.keep(rig.Subscriber(self.folder, self.mosquitto,
                                            topic="res/#"))
@@ -345,7 +351,8 @@ class Forwarding(Case):
         send(self.local, "old", cloud)
         finish(relay)
 
-        # The session of 0.2.0 lacks No Local.
+        # Release 0.2.0 subscribed at the local broker without the MQTT option
+        # No Local, and today's relay takes over that session.
         site = self.subscriber(self.local, name="site", topic="t/#")
         relay = self.forward(rig.COMMAND, "topic = t/# both")
         relay.wait_err("subscribed to", 2)
@@ -377,7 +384,7 @@ class Forwarding(Case):
 
 
 class RetainedValues(Case):
-    def test_each_release_reads_the_records_of_the_other(self):
+    def test_retained_values_are_forwarded_once_across_version_changes(self):
         self.begin()
         local = self.broker(name="local")
         self.options = {"sections": "[forward site]\n"
@@ -388,8 +395,9 @@ class RetainedValues(Case):
         self.publish(local, "t/same", "same", "-r")
         self.publish(self.mosquitto, "t/also", "also", "-r")
         for turn, command in enumerate((self.old, rig.COMMAND) * 2):
-            # The broker does not queue QoS 0, so the relay finds this value
-            # only by comparing the retained values with its records.
+            # The broker does not queue a QoS 0 message for the stopped relay.
+            # So the next relay finds this value only by comparing the broker's
+            # retained values with those that the previous relay recorded.
             self.publish(brokers[turn // 2], "t/set", f"missed{turn}", "-r",
                          "-q", "0")
             relay = self.start(command)
@@ -440,21 +448,24 @@ class Receipts(Case):
         for _ in range(5):
             self.assertTrue(self.put())
 
-    def test_unconfirmed_messages_of_a_killed_relay(self):
-        """No consumer runs yet, so the broker discards the messages."""
+    def test_unconfirmed_messages_arrive_after_a_kill_and_a_rollback(self):
+        """The back end starts only after the relay is killed. Until then the
+        broker has no subscriber, so it discards the messages."""
         self.db.run("INSERT INTO outbox(topic, payload, coalesce)"
                     " VALUES ('gw/t', 'old', 'c')")
         self.put_some()
         relay = self.start(rig.COMMAND)
         self.db.wait_settled()
         self.put(coalesce="c")
-        # These need no receipt, so the others move to outbox_owed.
+        # These 100 messages need no receipt. To purge them, the relay moves
+        # the older, unconfirmed messages to the table outbox_owed.
         self.db.put_many(0, 100)
         rig.wait_for(lambda: self.db.rows(
             "SELECT 1 FROM outbox_owed WHERE retain = -1"), "a replaced row")
         relay.kill()
         self.assertLessEqual({"receipts/main", "streams/main"}, self.meta())
-        # as after the rebuild of a damaged table
+        # Add the key that a relay leaves after it rebuilds a damaged table.
+        # The release must tolerate that key.
         self.db.run("INSERT INTO outbox_meta VALUES ('auto_vacuum', 1)")
         self.put_some()
         self.start_consumer(self.mosquitto)
@@ -464,9 +475,11 @@ class Receipts(Case):
 
 
 class SourceAndPadding(Case):
-    sources = b"1 /gw\x000 /new\x00"  # after a rollback to another source
+    # The expected value of the key sources/main in outbox_meta, after the
+    # release has run with another `source` than today's relay.
+    sources = b"1 /gw\x000 /new\x00"
 
-    def test_new_source_and_padding_survive_a_rollback(self):
+    def test_changed_source_and_sector_padding_survive_a_rollback(self):
         self.options = RECEIPTS
         self.begin()
         self.put()
@@ -484,7 +497,7 @@ class SourceAndPadding(Case):
             "SELECT value FROM outbox_meta WHERE key = 'sources/main'"),
             b"1 /new\x000 /gw\x00")
 
-    def test_the_old_configuration_has_another_source(self):
+    def test_messages_arrive_after_a_rollback_that_changes_the_source(self):
         self.begin()
         for command, source in ((rig.COMMAND, "/new"), (self.old, "/gw")):
             self.options = {**RECEIPTS, "source": source}
@@ -500,7 +513,8 @@ class SourceAndPadding(Case):
 
 
 class SourceAndPadding030(SourceAndPadding):
-    """0.3.0 resends all messages with its own configured source."""
+    """Release 0.3.0 resends all messages with the `source` in its own
+    configuration, not with the source of their first send."""
     version = "0.3.0"
     sources = b"0 /gw\x00"
 
@@ -508,7 +522,7 @@ class SourceAndPadding030(SourceAndPadding):
 class Parked(Case):
     options = {"retry_base_ms": 10, "retry_cap_ms": 20, "max_attempts": 10000}
 
-    def test_each_build_sends_what_the_other_has_parked(self):
+    def test_each_version_sends_refused_messages_that_the_other_held(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         acl = Path(self.folder, "acl")
@@ -527,7 +541,8 @@ class Parked(Case):
 
 
 class WrongAcl(Case):
-    """max_attempts is unset, so a refused topic uses no attempts."""
+    """The broker's ACL refuses every publish. max_attempts is unset, so
+    today's relay lets the messages wait, and none becomes dead."""
     options = {"retry_base_ms": 10, "retry_cap_ms": 20}
     # A third of the messages have no key, and the others share five keys.
     BACKLOG = """INSERT INTO outbox(topic, key, priority, payload)
@@ -559,7 +574,9 @@ class WrongAcl(Case):
         return self.refuse(self.old, 50)
 
     def upgrade_and_roll_back(self):
-        """Returns the release's relay.  The ACL is still wrong."""
+        """Runs the release, today's relay and the release again, while the
+        broker's ACL refuses every publish. Returns the last relay, which is
+        still running."""
         self.begin()
         self.acl = Path(self.folder, "acl")
         self.acl.write_text("topic read #\n", "utf-8")
@@ -600,12 +617,12 @@ class WrongAcl(Case):
         self.assertEqual(relay.end(), 0, relay.err())
         self.verify_with_both()
 
-    def test_the_release_sends_the_backlog(self):
+    def test_release_sends_the_refused_backlog_once_the_acl_is_corrected(self):
         relay = self.upgrade_and_roll_back()
         self.correct_acl()
         self.assert_nothing_is_lost(relay, self.held("state = 'dead'"))
 
-    def test_a_second_upgrade_sends_the_backlog(self):
+    def test_refused_backlog_is_sent_after_a_rollback_and_an_upgrade(self):
         self.upgrade_and_roll_back().kill()
         dead = self.held("state = 'dead'")
         relay = self.refuse(rig.COMMAND, 50)
@@ -650,9 +667,10 @@ class BackEnd(Case):
         return [payload for payload, in release.query(
             self.backend, "SELECT payload FROM postbag_message")]
 
-    def test_workers_take_turns_and_apply_each_message_once(self):
-        """Each build's worker runs with the other build's relay, and gets a
-        replay of all messages."""
+    def test_back_ends_of_both_versions_apply_each_message_once(self):
+        """Today's back end runs with the released relay, and the released back
+        end with today's relay. After each turn all messages are replayed, so
+        the next back end gets duplicates."""
         self.begin()
         self.options = {**self.options, "keep_rows": 10}
         self.backend = os.path.join(self.folder, "backend.db")

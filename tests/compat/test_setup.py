@@ -22,7 +22,8 @@ import wire
 
 MACHINE_ID = Path("/etc/machine-id")
 DATABASE = "/var/lib/postbag/gateway.db"
-# The release, too, warns of a lost session and of a new database.
+# Matches a warning or error in the relay's log. It leaves out the warnings
+# about a lost session and a new database, which the release logs too.
 NEW_WARNING = re.compile(
     "^<[0-4]>(?!.*reports no session|created a new database).*", re.MULTILINE)
 META = "SELECT value FROM outbox_meta WHERE key = ?"
@@ -30,7 +31,9 @@ META = "SELECT value FROM outbox_meta WHERE key = ?"
 
 class Case(test_receipts.Case, test_cli.Case):
     def install(self, name, *changes):
-        """Writes gw.ini.  Each change is a pattern and its replacement."""
+        """Writes the released configuration file `name` to gw.ini, with this
+        test's paths. Each of `changes` is a pattern for one line, and the
+        replacement of that line."""
         path, = release.files(name)
         text = path.read_text("utf-8").replace(DATABASE, self.db_path).replace(
             "[postbag]\n", f"[postbag]\nrun_dir = {self.folder}/run\n")
@@ -46,7 +49,8 @@ class Case(test_receipts.Case, test_cli.Case):
         self.assertEqual((done.returncode, done.stderr), (0, ""))
 
     def start(self, name, device, *changes):
-        """Returns the relay, and the health message that it sent first."""
+        """Starts a relay with the released configuration file `name`. Returns
+        the relay and its first health message."""
         self.install(name, ("uri = .*", f"uri = {self.mosquitto.uri('mqtt')}"),
                      ("start_jitter_ms = 5s", "start_jitter_ms = 1"),
                      ("ack_delay_ms = 10s", "ack_delay_ms = 10"), *changes)
@@ -72,7 +76,7 @@ class Device(Case):
         self.copy("setup.db")
         self.pass_for_original()
 
-    def test_file_is_read_without_a_warning(self):
+    def test_released_setup_file_is_read_without_a_warning(self):
         self.install("setup.ini")
         self.assert_read_without_a_warning()
 
@@ -82,7 +86,8 @@ class Device(Case):
         sent = self.subscriber(self.mosquitto, topic="gw/gw1/t",
                                login=("-t", "gw/gw1/res/#"))
         db = self.database()
-        # However old the done command gets, its id must still be known.
+        # The database holds a finished command that gets older with each year.
+        # Keep ids for ten years, so that its repeat below is recognized.
         relay, health = self.start("setup.ini", "gw1", (
             "reply_dead = 1", "reply_dead = 1\ninbox_keep_s = 315360000"))
         self.assert_kept(release.lines("json-keys-health-receipts.txt"),
@@ -124,7 +129,7 @@ class Device(Case):
         self.assertEqual(db.value("SELECT max_bytes FROM inbox_sum"), 64 << 20)
         self.assertEqual(db.value("PRAGMA page_size"), 1024)
 
-    def test_json_keys_of_the_end_to_end_test(self):
+    def test_end_to_end_check_still_prints_its_released_json_keys(self):
         broker = self.broker()
         self.start_consumer(broker)
         self.install("setup.ini", ("uri = .*", f"uri = {broker.uri()}"))
@@ -134,7 +139,7 @@ class Device(Case):
 
 
 class Fleet(Case):
-    def test_files_are_read_without_a_warning(self):
+    def test_released_fleet_files_are_read_without_a_warning(self):
         if not (MACHINE_ID.exists() and MACHINE_ID.read_bytes().strip()):
             self.skipTest("this machine has no id")
         self.ok("init")
@@ -144,8 +149,9 @@ class Fleet(Case):
                 self.assert_read_without_a_warning()
 
     def start_device(self, name):
-        """Starts a device whose name comes from a file, because a container
-        may have no machine id."""
+        """Starts a relay with the released configuration file `name`. The
+        device name is read from a file instead of the machine id, which a
+        container may lack."""
         serial = Path(self.folder, "serial")
         serial.write_text("gw7\n", "utf-8")
         self.mosquitto = self.broker()

@@ -58,7 +58,7 @@ class Case(release.Case):
 
 
 class State030(Case):
-    def test_kept_replies_are_sent_and_no_program_runs_again(self):
+    def test_stored_replies_are_sent_and_no_handler_runs_again(self):
         db = self.open("replies.db")
         broker = self.broker()
         replies = self.subscriber(broker, topic="res/#")
@@ -82,7 +82,7 @@ class State030(Case):
         self.assertEqual(db.rows("SELECT * FROM inbox_reply"), [])
         self.assertEqual(db.counts()["delivered"], 8 + 6)
 
-    def test_forwarding_continues_without_the_second_rule(self):
+    def test_forwarding_continues_after_one_of_two_rules_is_removed(self):
         db = self.open("forward.db")
         remote = self.broker_with_session("gw", "gw/old/#")
         local = self.broker_with_session("site-gw", "old/#")
@@ -120,7 +120,7 @@ class State030(Case):
         retained = self.subscriber(broker, topic="gw/cfg/out")
         self.assertEqual(rig.wait_for(retained.payloads, "a value"), ["out 2"])
 
-    def test_relay_removes_the_disk_guard_when_space_is_free(self):
+    def test_relay_drops_the_full_disk_trigger_when_space_is_free(self):
         db = self.open("metered.db")
         with self.assertRaisesRegex(sqlite3.DatabaseError, "is full"):
             db.put_many(0, 20, 60000)
@@ -131,7 +131,7 @@ class State030(Case):
         db.put_many(0, 20, 60000)
         self.assertEqual(db.wait_settled()["delivered"], 22)
 
-    def test_vacuum_restores_the_mode_that_a_rebuild_suspended(self):
+    def test_vacuum_restores_auto_vacuum_after_a_table_was_rebuilt(self):
         self.copy("rebuilt.db")
         self.ok("vacuum")
         db = self.database()
@@ -153,7 +153,7 @@ class State040(Case):
                      "id", name, "-D", "publish", "response-topic",
                      f"res/{name}")
 
-    def test_parked_messages_leave_in_the_order_of_their_keys(self):
+    def test_held_messages_of_a_refused_topic_are_sent_in_key_order(self):
         db = self.open("parked.db")
         self.assertTrue(db.rows(
             "SELECT 1 FROM outbox_held WHERE due_boot = zeroblob(16)"))
@@ -168,7 +168,7 @@ class State040(Case):
         keyed = [payload for payload, key in held if key]
         self.assertEqual([one for one in sent if one in keyed], keyed)
 
-    def test_parked_messages_use_no_attempt_while_they_are_refused(self):
+    def test_held_messages_use_no_attempt_while_their_topic_is_refused(self):
         db = self.open("parked.db")
         acl = Path(self.folder, "acl")
         acl.write_text("topic read #\n", "utf-8")
@@ -184,7 +184,7 @@ class State040(Case):
         self.assertLessEqual(before, set(db.rows(
             "SELECT seq, attempts FROM outbox_held WHERE state = 'retry'")))
 
-    def test_drop_oldest_continues_behind_the_urgent_messages(self):
+    def test_drop_oldest_skips_urgent_messages_before_and_after_upgrade(self):
         db = self.open("urgent.db")
         stored = [payload for payload, in db.rows(
             "SELECT payload FROM outbox ORDER BY seq")]
@@ -199,7 +199,7 @@ class State040(Case):
             [*stored[:40], *stored[42:], "released trigger",
              "today's trigger"])
 
-    def test_commits_stay_padded(self):
+    def test_sector_padding_stays_on_after_an_upgrade(self):
         db = self.open("padded.db")
         filler = "SELECT value FROM outbox_meta WHERE key = 'padding'"
         before = db.value(filler)
@@ -210,7 +210,7 @@ class State040(Case):
         self.assertEqual(counts["delivered"], counts["put"])
         self.assertEqual(db.value("PRAGMA auto_vacuum"), 2)
 
-    def test_retained_values_and_the_count_of_losses_continue(self):
+    def test_forwarder_keeps_its_known_retained_values_and_loss_count(self):
         db = self.open("retained.db")
         self.assertEqual(self.status()["forward_lost"], 1)
         remote = self.broker_with_session("gw", "none")
@@ -308,7 +308,7 @@ class State050(Case):
         rig.wait_for(lambda: not db.rows("SELECT 1 FROM outbox_discard"),
                      "the request is deleted")
 
-    def test_overtaken_value_is_not_retained(self):
+    def test_retained_message_overtaken_by_a_newer_one_is_not_retained(self):
         self.open("overtaken.db")
         broker = self.broker()
         self.publish(broker, "v", "new", "-r")
@@ -318,8 +318,9 @@ class State050(Case):
              for one in self.all_messages(self.subscriber(broker), "end")],
             [("v", "new"), ("w", "only")])
 
-    def test_waiting_batch_is_sent_before_the_detach_limit(self):
-        """The stored limit is 2000 bytes, and the wait ends at half of it."""
+    def test_batch_stops_waiting_before_its_destination_is_detached(self):
+        """The database stores detach_after_bytes = 2000. A relay stops waiting
+        for a fuller batch when its backlog reaches half of that limit."""
         db = self.open("detach.db")
         db.put_many(2, 1, 1000)
         broker = self.broker()
@@ -332,7 +333,7 @@ class State050(Case):
         self.assertEqual(db.rows("SELECT * FROM outbox_detach"),
                          [("main", 86400, 2000)])
 
-    def test_salvage_is_reported(self):
+    def test_check_reports_a_salvage_that_the_release_made(self):
         self.copy("salvage-report.db")
         self.database().run(
             "UPDATE outbox_meta SET value = json_replace(value, '$.at_ms', ?)"

@@ -25,16 +25,21 @@ import rig
 import test_receipts
 
 LAST_TURN = 4
-BACKLOG = 200  # more than a window
+# The messages in each backlog. They are more than the option `window` lets a
+# relay have in flight.
+BACKLOG = 200
 VALVE = "[consumer valve]\nfilter = cmd/valve\n"
-# The example application sets a valve.  The trigger records each update.
+# The tables of the example application, whose commands set a valve. The
+# trigger logs each update, so the test can count a command's effects.
 APPLICATION = """
 CREATE TABLE valve(name TEXT PRIMARY KEY, is_open);
 CREATE TABLE moved(name TEXT);
 CREATE TRIGGER valve_moved AFTER UPDATE ON valve
 BEGIN INSERT INTO moved VALUES (new.name); END;
 """
-# A handler that fails until the turn named in the payload has begun.
+# A shell script that handles commands. The test runs in numbered turns, one
+# for each relay version. The script fails until the turn whose number is in
+# the payload has begun.
 NOTE = """
 cd "$(dirname "$0")" && test -e "turn$(cat)" || exit 1
 echo "$POSTBAG_ID" >>notes
@@ -45,7 +50,9 @@ printf %s "$POSTBAG_ID"
 class Case(released.Case):
     version = None  # the release that creates the database
     rollback_to = released.LAST
-    separators = None  # of the JSON in the application's replies
+    # The `separators` of json.dumps that give the same JSON text as the
+    # example application's replies.
+    separators = None
     is_killed = False
     common = {"client_id": "gw1", "reply_topics": "gw/gw1/res/#",
               "max_attempts": 1000000, "retry_base_ms": 50,
@@ -56,7 +63,9 @@ class Case(released.Case):
         self.first = released.command(self.version)
         self.fallback = released.command(self.rollback_to)
         self.turn = 0
-        # These map a payload or command id to the turn that must finish it.
+        # The test runs in numbered turns, one for each relay version. These
+        # map each payload and each command id to the turn in which it must be
+        # delivered or handled.
         self.messages, self.commands = {}, {}
         self.ordered = collections.defaultdict(list)  # payloads by key
         self.dead = []
@@ -145,7 +154,8 @@ class Case(released.Case):
                 ] + self.notes.read_text("utf-8").split()
 
     def wait_finished(self, read, work):
-        """Waits until read() has each item of `work` that is due by this turn
+        """`work` maps each payload or command id to the turn that must finish
+        it. Waits until read() returns each item of this or an earlier turn
         exactly once, and nothing else."""
         due = collections.Counter(
             name for name, turn in work.items() if turn <= self.turn)
@@ -157,8 +167,8 @@ class Case(released.Case):
         self.wait_equal(difference, {"missing": [], "extra": []})
 
     def wait_inbox(self, build):
-        """Waits until every command is stored, and only those for later turns
-        are still due."""
+        """Waits until every command is in the inbox. Those that this or an
+        earlier turn must handle have to be done, and the rest still due."""
         self.wait_equal(
             lambda: {row["id"]: row["state"] for row in json.loads(
                 self.ok_with(build, "inbox ls", "--limit", "999", "-o",
@@ -193,7 +203,8 @@ class Case(released.Case):
             for payloads in self.ordered.values() for payload in payloads))
 
     def leave_unconfirmed(self, build):
-        """Subclasses that use receipts override this."""
+        """Leaves unconfirmed messages for the next relay version. It does
+        nothing here; subclasses that use receipts override it."""
 
     def put_backlog(self):
         for number in range(BACKLOG):
@@ -225,9 +236,9 @@ class Case(released.Case):
         self.assertGreaterEqual(self.status_of(build)["pending"], BACKLOG)
 
     def leave_session(self):
-        """Queues repeated and new commands in the broker's session.  The new
-        ones come last, so their effect proves that the repeats have
-        arrived."""
+        """Publishes all earlier commands again, and then three new ones, while
+        no relay runs. The broker queues them in that order, so the effect of
+        the new commands proves that the repeats have arrived."""
         for words in self.repeats:
             self.publish(self.mosquitto, *words)
         for _ in range(3):
@@ -271,11 +282,12 @@ class Case(released.Case):
 
 
 class From010(Case):
-    """`postbag relay` of 0.1.0 only sends.  The example relay.c stores the
-    commands, until a section [consumer] replaces it after the upgrade."""
+    """Upgrades from 0.1.0, whose `postbag relay` only sends. Before the
+    upgrade, that release's example relay.c stores the commands. After it, a
+    [consumer] section in the configuration does."""
     version = "0.1.0"
 
-    def test_upgrade_and_rollback(self):
+    def test_no_work_is_lost_or_repeated_by_upgrade_and_rollback(self):
         self.configure()
         self.begin_turn()
         example = self.start_program(
@@ -292,7 +304,9 @@ class From010(Case):
         stored = dict(self.commands), dict(self.messages)
         self.leave_session()
 
-        # With the unchanged file, the commands in the session have to wait.
+        # The configuration has no [consumer] section yet, so this relay does
+        # not receive the commands that wait at the broker. Expect only the
+        # work that is already in the database.
         everything = self.commands, self.messages
         self.commands, self.messages = stored
         self.begin_turn()
@@ -307,7 +321,8 @@ class From010(Case):
 
 
 class From020(Case):
-    """With receipts, forwarding and a second consumer that runs a program."""
+    """Upgrades from 0.2.0. The device also uses receipts, forwarding, and a
+    second consumer that runs a program."""
     version = rollback_to = "0.2.0"
     rules = "filter = gw/#"
 
@@ -339,7 +354,9 @@ class From020(Case):
         super().leave_commands(build)
 
     def leave_unconfirmed(self, build):
-        """The consumer loses its session, so the broker has no subscriber."""
+        """Leaves 12 unconfirmed messages. The back end is killed and its
+        session is cleared first, so the broker acknowledges the messages and
+        discards them."""
         self.wait_status(build, unconfirmed=0)
         self.consumer.kill()
         self.consumer = None
@@ -352,13 +369,14 @@ class From020(Case):
         self.wait_status(build, pending=0, unconfirmed=12)
 
     def note_order(self, key, payload):
-        """After a kill, the order is not checked: the broker discards the
-        messages in flight for lack of a subscriber, and their resends arrive
-        out of order."""
+        """Records the expected order of a key's messages, unless the test
+        kills its relays. At a kill, the broker discards the messages in
+        flight, because it has no subscriber. Their resends then arrive out of
+        order."""
         if not self.is_killed:
             super().note_order(key, payload)
 
-    def test_upgrade_and_rollback(self):
+    def test_no_work_is_lost_or_repeated_by_upgrade_and_rollback(self):
         note = Path(self.folder, "note.sh")
         note.write_text(NOTE, "utf-8")
         self.configure(
@@ -373,7 +391,8 @@ class From020(Case):
 
 
 class From030(From020):
-    """It also forwards from the remote broker to the local one."""
+    """Upgrades from 0.3.0. The device also forwards messages from the remote
+    broker to the local one."""
     version = rollback_to = "0.3.0"
     separators = (",", ":")
     rules = "topic = gw/# out 1\ntopic = down/# in 1"
@@ -384,8 +403,8 @@ class From030(From020):
         self.read_site("-E")
 
     def read_site(self, *options):
-        """Reads the incoming messages from a persistent session at the local
-        broker."""
+        """Returns the payloads that the relay has forwarded to the local
+        broker. A persistent session there collects them."""
         return subprocess.check_output(
             ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.local.port),
              "-c", "-i", "site", "-q", "1", "-t", "down/#", *options],

@@ -18,7 +18,9 @@ class Wire(release.Case):
         self.listener = self.subscriber(self.mosquitto, kind=wire.Publish)
 
     def sent(self, name, database, options):
-        """Returns all that a relay sends, up to its first receipt question."""
+        """Runs a relay on a copy of `database`, and returns the messages that
+        it publishes. With receipts, the list ends at the relay's first request
+        for a receipt."""
         self.copy(database)
         self.ok("init")
         first = len(self.listener.messages())

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What a relay publishes, in the form of the frozen samples."""
+"""Converts a relay's messages to the form of the recorded samples of the
+releases, so that the two can be compared."""
 import functools
 import json
 import re
@@ -7,14 +8,15 @@ import zlib
 
 import release
 
-# Random for each copy of a database, or for each question.
+# Stream ids differ for each copy of a database, and nonces for each request
+# for a receipt. Both are replaced by fixed text before a comparison.
 STREAM = re.compile(r"\b[0-9a-f]{32}(?=-\d{20}\b)")
 RANDOM_MEMBERS = ("stream", "nonce")
 RAW_DEFLATED = b"\xffPB\x01"
 
 
 class Publish:
-    """A line of mosquitto_sub."""
+    """One received message, parsed from a line that mosquitto_sub prints."""
 
     FORMAT = "%t\t%r\t%F\t%C\t%R\t%D\t%x\t%P"
     FIELDS = ("topic", "retain", "is_text", "content_type", "response_topic",
@@ -23,7 +25,8 @@ class Publish:
     def __init__(self, line):
         *values, properties = line.split("\t")
         self.payload = bytes.fromhex(values[-1]).decode(errors="replace")
-        # IoT Hub takes what follows its telemetry topic as added properties
+        # For Azure IoT Hub, the relay appends properties to the telemetry
+        # topic. A later release may add more, so they are not compared.
         values[0] = re.sub("(?<=/messages/events/).*", "", values[0])
         self.fields = decoded(dict(
             zip(self.FIELDS, values),
@@ -60,7 +63,8 @@ def is_deflated(payload):
 
 
 def objects(fields):
-    """The events or the question in a payload."""
+    """Returns the JSON objects in a decoded message: its CloudEvents, or its
+    request for a receipt."""
     value = fields.get("json", [])
     return value if isinstance(value, list) else [value]
 
@@ -71,7 +75,8 @@ def property_name(text):
 
 @functools.lru_cache(maxsize=None)
 def released_names():
-    """The names of all properties and JSON members in the frozen samples."""
+    """Returns the names of all MQTT user properties and JSON members that
+    occur in the recorded messages of any release."""
     groups = [sample["sent"]
               for sample in release.samples("wire-options.json").values()]
     for destinations in release.samples("wire.json").values():
@@ -84,7 +89,8 @@ def released_names():
 
 
 def without_additions(sent):
-    """Remove the attributes whose names no frozen sample has."""
+    """Removes from the messages in `sent` each attribute that no release has
+    sent, and returns `sent`. New attributes are a compatible change."""
     known = released_names()
     for fields in sent:
         fields["properties"] = [text for text in fields["properties"]
