@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Import this first. It finds the package and the fleet's modules, and
-switches to Debian's Python if only that has paho-mqtt and psycopg."""
+"""The back end's tests import this module first. It adds postbag_backend and
+the example fleet to sys.path. If this Python lacks paho-mqtt or psycopg, it
+restarts the test with Debian's Python."""
 import contextlib
 import functools
 import importlib.util
@@ -27,8 +28,8 @@ except services.Failure as error:
 
 @functools.cache
 def postgresql():
-    """Returns the shared server. The tests crash only processes, never the
-    machine, so it runs without fsync."""
+    """Returns the PostgreSQL server that all tests of a module share. The
+    tests crash only processes, never the machine, so it runs without fsync."""
     return services.Postgresql(
         unittest.enterModuleContext(contextlib.ExitStack()), "--fsync=off")
 

@@ -13,8 +13,9 @@ NAME = "'gw-' || (100000 + n)"
 
 
 def add(db, gateways):
-    """Adds gateways, of which one in 100 is away. Each has one waiting and two
-    answered commands, and one in ten has a dead letter."""
+    """Adds `gateways` invented gateways to the back end's database. One in 100
+    has been silent for two hours, and one in ten has a dead letter. Each has
+    one waiting and two answered commands."""
     with db.transaction():
         db.run(f"{COUNT} INSERT INTO postbag_gateway(name, contact_ms, health,"
                f" away_after_ms, backlog, problems) SELECT {NAME}, {{now}} -"

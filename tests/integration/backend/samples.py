@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Hand-written traffic of a gateway."""
+"""Builds the MQTT messages that a gateway would send to the back end."""
 import json
 
 from postbag_backend.model import Publish

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A small example fleet for the fleet page, made from hand-written traffic."""
+"""Fills a database with a few example gateways, for the tests of the back
+end's web page."""
 import contextlib
 import logging
 
@@ -84,7 +85,8 @@ def odd(db):
 
 @contextlib.contextmanager
 def served(place):
-    """Serves the fleet page for this database, and yields its port."""
+    """Serves the back end's web page for the database at `place`, and yields
+    the HTTP port."""
     port = rig.free_port()
     site = WorkerSite(open_database(place, False), 1000, "default", Counters(),
                       lambda: True)

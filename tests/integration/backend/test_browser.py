@@ -16,7 +16,8 @@ from postbag_backend import schema
 from postbag_backend.cli import open_database
 
 DESKTOP, PHONE = 1200, 360
-# For each visible text: its contents, colour and background.
+# A script that returns the text, the text colour and the background colour of
+# each visible element that has text.
 COLOURS = """
 const fill = e => {
   const colour = getComputedStyle(e).backgroundColor;
@@ -54,7 +55,8 @@ def show(browser, url, width=DESKTOP, scheme="light"):
 
 
 def luminance(colour):
-    """Returns the luminance of WCAG 2, plus the 0.05 of contrast ratios."""
+    """Returns the relative luminance of a CSS rgb() colour, plus 0.05. The
+    quotient of two results is then their WCAG 2 contrast ratio."""
     parts = [int(part) / 255 for part in colour[4:-1].split(",")]
     return 0.05 + sum(
         weight * (x / 12.92 if x <= 0.04045 else ((x + 0.055) / 1.055) ** 2.4)
@@ -85,7 +87,7 @@ class Page(unittest.TestCase):
     def await_title(self, title):
         rig.wait_for(lambda: self.browser.title == f"{title} · Postbag", title)
 
-    def test_search_and_open_a_gateway(self):
+    def test_search_finds_a_gateway_and_its_link_opens_the_details(self):
         for width in DESKTOP, PHONE:
             self.show("", width)
             self.assertEqual(self.find("td a").text, "pump-0412")
@@ -95,7 +97,7 @@ class Page(unittest.TestCase):
             self.await_title("tank-0031")
             self.assertIn("KeyError: 'level'", self.find("main").text)
 
-    def test_page_fits_has_no_script_and_loads_only_its_style(self):
+    def test_page_fits_the_screen_has_no_script_and_loads_only_its_css(self):
         for width, path in itertools.product((DESKTOP, PHONE), (
                 "", f"?q={quote(scene.MARKUP)}", "gateway?name=pump-0412",
                 f"gateway?name={quote(scene.MARKUP)}",
@@ -113,7 +115,7 @@ class Page(unittest.TestCase):
                 self.assertEqual(self.browser.get_log("browser"), [])
         self.assertEqual(self.find("h1 bdi").text, "W" * 255)
 
-    def test_text_has_contrast_in_both_schemes(self):
+    def test_text_has_enough_contrast_in_light_and_dark_mode(self):
         for scheme, path in itertools.product(
                 ("light", "dark"), ("", "gateway?name=pump-0412")):
             self.show(path, DESKTOP, scheme)
@@ -122,7 +124,7 @@ class Page(unittest.TestCase):
                 self.assertGreater(light / dark, 4.5, text)
                 self.assertEqual(luminance(fill) == dark, scheme == "dark")
 
-    def test_another_name_for_loopback_gets_no_page(self):
+    def test_request_to_loopback_under_a_foreign_host_name_is_refused(self):
         self.browser.get(f"http://other.test:{self.port}/")
         self.assertIn("must be localhost", self.find("body").text)
 

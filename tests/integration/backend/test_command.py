@@ -98,7 +98,7 @@ class Case(rig.Case):
 
 
 class Short(Case):
-    def test_production_file_behind_an_acl_for_each_name(self):
+    def test_production_ini_works_with_an_acl_that_isolates_each_gateway(self):
         Path("acl").write_text("pattern readwrite gw/%u/#\n"
                                "user backend\ntopic readwrite gw/#\n")
         Path("password").touch(0o600)
@@ -167,7 +167,7 @@ class Short(Case):
                 [(each, not has_id) for each in payloads], forms[name])
             relay.kill()
 
-    def test_receipts_commands_and_status_over_tls(self):
+    def test_receipts_commands_and_status_work_over_tls(self):
         self.call(program=["sh", f"{rig.HERE}/certificates.sh"])
         self.call("-c", "-b", "users", "u", "secret",
                   program=["mosquitto_passwd"])
@@ -247,7 +247,7 @@ class Short(Case):
             self.assertIn(cause, self.call(*send, *words, code=3))
         self.assertEqual(self.call(*send, "echo", "-m", most), most)
 
-    def test_a_crash_acknowledges_nothing_and_a_dead_letter_is_retried(self):
+    def test_crash_loses_no_message_and_a_dead_letter_can_be_retried(self):
         broker = self.broker()
         run = "run", broker.uri(), "--handler=app:handle"
         worker = self.start(*run)
@@ -273,7 +273,7 @@ class Short(Case):
 
 
 class Long(Case):
-    def test_mqtt_311_and_a_broker_restart(self):
+    def test_commands_work_on_mqtt_311_after_a_broker_restart(self):
         broker = self.broker()
         worker = self.start("run", broker.uri(), "--mqtt-version=3.1.1")
         broker.restart()
@@ -283,7 +283,7 @@ class Long(Case):
             "send", "a", "echo", "-mhi", "--wait"))["data"], "hi")
         self.call("send", "a", "refuse", "--wait", code=3)
 
-    def test_a_command_outlives_the_session_that_held_it(self):
+    def test_command_is_resent_after_the_gateways_session_expires(self):
         broker = self.broker()
         self.start("run", broker.uri())
         relay = self.relay("a", broker.uri(), [b"x"], "session_expiry_s = 1")
@@ -294,7 +294,9 @@ class Long(Case):
         self.call(*send, "--timeout=0.1", code=6)
         broker.wait_err("'gw/a/cmd/echo'")
         relay.kill()
-        time.sleep(3)  # mosquitto 2.0.11 does not log the expiry
+        # Wait until the gateway's session has expired. mosquitto 2.0.11 does
+        # not log the expiry, so the test cannot wait for a log line.
+        time.sleep(3)
         self.relay("a", broker.uri(), [])
         self.assertEqual(self.call(*send, "--wait"), "hi")
         (sends,), = self.rows(1, "SELECT sends FROM postbag_command")
@@ -316,7 +318,7 @@ class Long(Case):
         self.assertEqual(self.rows(1, "SELECT payload FROM postbag_dead"),
                          [(b"bom",)])
 
-    def test_a_db_value_that_is_no_file_name_creates_no_file(self):
+    def test_db_option_that_is_not_a_file_name_or_url_creates_no_file(self):
         before = set(Path().iterdir())
         for place in "host=127.0.0.1 user=app", "service=prod", "$DB", "":
             for program in ([*PROGRAM, "init", f"--db={place}"], [
@@ -326,7 +328,7 @@ class Long(Case):
                                   self.call(program=program, code=1))
         self.assertEqual(set(Path().iterdir()), before)
 
-    def test_mistakes_are_named(self):
+    def test_wrong_arguments_get_an_error_that_names_the_cause(self):
         url = self.broker().uri()
         Path("wide").write_text("secret", encoding="utf-16")
         Path("long").write_text("x" * 65536)

@@ -19,8 +19,8 @@ import fleet
 import rig
 from postbag_backend.broker import CAN_DELAY_ACKS
 
-# MESSAGES and COMMANDS are counts per gateway. KILLS is the count for each
-# server and each worker.
+# MESSAGES and COMMANDS are counts per gateway. KILLS says how often the
+# broker, PostgreSQL and each back-end worker are killed.
 GATEWAYS, MESSAGES, COMMANDS, KILLS = (
     (100, 2000, 20, 3) if rig.PROVE and CAN_DELAY_ACKS else
     (10, 600, 20, 3) if rig.PROVE or rig.FULL else (3, 60, 3, 1))
@@ -36,12 +36,14 @@ class Kills(unittest.TestCase):
                                  rig.COMMAND, backend.postgresql())
 
     def plan(self):
-        """Returns pairs of (number of effects, event). Each event is due at
-        that number of effects, not at a time."""
+        """Returns the kills, session expiries and commands of the test, as
+        pairs of (count, event). An event is due when the back end has
+        committed more than `count` messages."""
         victims = KILLS * [self.fleet.broker, self.fleet.database,
                            *self.fleet.workers]
         events = [(self.kill, each) for each in victims + self.fleet.gateways]
-        # Only the gateways on MQTT 5 choose their session's lifetime.
+        # Only every second gateway uses MQTT 5, and only MQTT 5 lets a client
+        # set the short session lifetime that expire_session needs.
         events += [(self.expire_session, each) for each
                    in self.random.sample(self.fleet.gateways[::2], KILLS)]
         events += [(self.fleet.command_each_gateway,)] * (COMMANDS - KILLS)
@@ -80,8 +82,9 @@ class Kills(unittest.TestCase):
                          (GATEWAYS * MESSAGES, GATEWAYS * COMMANDS))
         self.fleet.check_commands()
         self.assertEqual(self.fleet.sql("SELECT error FROM postbag_dead"), "")
-        # The sequence numbers of each stream's last receipt question stay in
-        # the table.
+        # The back end deletes the sequence numbers of confirmed messages,
+        # except those that each gateway last asked about. So the table stays
+        # small.
         if rig.PROVE:
             self.assertLessEqual(
                 int(self.fleet.sql("SELECT count(*) FROM postbag_sequence")),
@@ -128,7 +131,7 @@ class Command(unittest.TestCase):
         self.assertEqual(process.popen.wait(rig.WAIT_S), 0)
         self.assert_nothing_is_left(process)
 
-    def test_the_fleet_script_runs_until_stopped_with_stay(self):
+    def test_fleet_script_with_the_stay_flag_runs_until_it_is_stopped(self):
         process = self.start("--stay")
         self.assertEqual(process.end(), 128 + signal.SIGTERM)
         self.assert_nothing_is_left(process)

@@ -31,8 +31,8 @@ class Reading(models.Model):
     gateway = models.TextField()
     value = models.FloatField()
 """
-# Django silently rolls back message 2. For message 3, a hook fails after
-# Django has committed.
+# A handler with two traps. For payload 2, Django rolls back without an
+# exception. For payload 3, an on_commit hook fails after Django has committed.
 DJANGO_PITFALLS = """
 import ingest
 from django.db import transaction
@@ -94,7 +94,7 @@ class Project:
         self.assertEqual(self.count("postbag_dead"), 2)
         self.assertEqual(worker.end(), 0)
 
-    def test_sqlite(self):
+    def test_framework_handler_stores_the_valid_messages_in_sqlite(self):
         self.create(None)
         self.migrate()
         worker = self.worker(*RECIPE, url="backend.db")
@@ -105,7 +105,7 @@ class Project:
         self.assertEqual(self.rows(2, "SELECT value FROM reading"),
                          [(1,), (2,)])
 
-    def test_another_database_is_named_and_makes_no_dead_letter(self):
+    def test_wrong_handler_database_is_logged_and_makes_no_dead_letter(self):
         self.create(None)
         worker = self.worker(*RECIPE)
         self.feed("1")

@@ -29,7 +29,7 @@ class Case(workers.Case):
 
 
 class Short(Case):
-    def test_an_observer_takes_nothing_while_production_is_stopped(self):
+    def test_observe_mode_is_refused_on_a_stopped_workers_database(self):
         self.assertEqual(self.worker(STORE, "--alone").end(), 0)
         self.server.sql("UPDATE postbag_answering"
                         " SET heartbeat_ms = heartbeat_ms - 3600000")
@@ -39,7 +39,7 @@ class Short(Case):
         self.wait_count("effect", 20)
         self.assertEqual(self.count("postbag_message"), 0)
 
-    def test_an_observer_runs_on_a_mock_copy_until_production_starts(self):
+    def test_observe_mode_runs_on_a_mock_copy_until_a_real_worker_starts(self):
         self.worker(STORE, "--alone").popen.kill()
         refused = self.worker("--observe", "--alone", until="using")
         self.assert_refused(refused)
@@ -53,7 +53,7 @@ class Short(Case):
         self.assert_refused(observer)
         self.assertEqual(self.count("postbag_message"), 1)
 
-    def test_the_example_of_in_order_accepts_a_message_without_a_key(self):
+    def test_readme_example_of_in_order_accepts_a_message_without_a_key(self):
         Path("example.py").write_text(
             pages.only_block("port/backend/README.md", "### Order", "py"))
         self.worker("--handler=example:handle", "--alone")
@@ -82,7 +82,7 @@ class Long(Case):
         self.assertNotIn("retire",
                          self.worker(STORE, "--consumer=billing").err())
 
-    def test_dead_names_the_other_consumers_with_dead_letters(self):
+    def test_dead_subcommand_names_other_consumers_with_dead_letters(self):
         self.stderr("init")
         self.assertEqual(self.stderr("dead", "list"), "")
         self.server.sql(
@@ -99,7 +99,7 @@ class Long(Case):
         self.assertIn("there is no consumer bb", refusal)
         self.assertIn(hint, refusal)
 
-    def test_an_alert_fires_for_the_metrics_of_an_absent_consumer(self):
+    def test_alert_fires_when_a_consumer_has_no_worker(self):
         if not shutil.which("promtool"):
             self.skipTest("not installed: promtool")
         self.assertEqual(self.worker().end(), 0)

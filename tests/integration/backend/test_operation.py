@@ -74,7 +74,7 @@ class Case(workers.Case):
 
 
 class Short(Case):
-    def test_metrics_page_and_log(self):
+    def test_worker_reports_its_work_in_metrics_web_page_and_log(self):
         worker = self.worker(f"--listen={self.port}", "--alone",
                              "--handler=app:handle")
         self.wait_probe(200)
@@ -133,7 +133,7 @@ class Short(Case):
         self.assertRegex(self.mosquitto.err(), "as won .*u'backend'")
         self.assertEqual(worker.err(), "")
 
-    def test_mistakes_are_named(self):
+    def test_invalid_variable_or_busy_port_is_named_in_the_error(self):
         for name, value in (("ALONE", "maybe"), ("MQTT_VERSION", "4"),
                             ("KEEP_MESSAGES", "30"), ("LISTEN", "::1")):
             name = PREFIX + name
@@ -144,7 +144,7 @@ class Short(Case):
             "run", self.mosquitto.uri(), f"--listen={self.mosquitto.port}",
             code=1))
 
-    def test_an_invalid_variable_lists_the_choices(self):
+    def test_error_for_an_invalid_variable_lists_the_valid_values(self):
         for name, choices in (("LOG_LEVEL", "debug, info, warning, error"),
                               ("MQTT_VERSION", "5, 3.1.1"),
                               ("ALONE", "1, true, yes, 0, false, no")):
@@ -170,7 +170,7 @@ class Short(Case):
                 typos)
             self.assertNotIn("secret", log)
 
-    def test_a_flag_overrides_both_variables_of_the_log_level(self):
+    def test_log_level_flag_overrides_the_environment_variables(self):
         for variables, flags, level in (
                 ({"VERBOSE": "1"}, ["--log-level=error"], "error"),
                 ({"LOG_LEVEL": "error"}, ["-v"], "debug"),
@@ -183,14 +183,14 @@ class Short(Case):
                     "-c", SHOW_LEVEL, "run", "wrong", *flags,
                     program=[sys.executable]), f"{level.upper()}\n")
 
-    def test_the_unit_restarts_slowly_and_never_gives_up(self):
+    def test_systemd_unit_restarts_slowly_and_never_gives_up(self):
         for wrong in ["htp://x"], [self.mosquitto.uri(), "--handler=no:such"]:
             self.call("run", *wrong, code=1)
         unit = dict(re.findall(r"(?m)^(\w+)=(.*)", UNIT.read_text()))
         self.assertGreaterEqual(int(unit["RestartSec"]), 30)
         self.assertEqual(unit["StartLimitIntervalSec"], "0")
 
-    def test_the_wheel_is_complete(self):
+    def test_wheel_contains_the_package_licence_and_readme(self):
         self.call("-c", f"import os; os.chdir({str(backend.PACKAGE)!r});"
                   " import wheel_builder;"
                   f" wheel_builder.build_wheel({self.folder!r})",
@@ -220,7 +220,7 @@ class Short(Case):
 
 
 class Long(Case):
-    def test_the_probe_follows_the_database_and_the_broker(self):
+    def test_readiness_probe_fails_while_database_or_broker_is_down(self):
         self.worker(f"--listen={self.port}", "--alone")
         self.wait_probe(200)
         self.server.stop()
@@ -234,12 +234,12 @@ class Long(Case):
         self.wait_probe(503)
         self.wait_metrics("database_up 1", "worker_ready 0")
 
-    def test_a_wrong_database_name_is_never_ready(self):
+    def test_worker_with_a_wrong_database_name_is_not_ready(self):
         self.worker(f"--listen={self.port}", url=self.server.url("wrong"),
                     until="does not exist")
         self.assertEqual(self.get("/ready")[0], 503)
 
-    def test_retention_is_off_unless_set(self):
+    def test_old_messages_and_commands_are_deleted_only_if_configured(self):
         self.call("init", "--db", self.url)
         self.server.sql(
             "INSERT INTO postbag_command(gateway, name, state, created_ms,"
@@ -284,7 +284,7 @@ class Long(Case):
                      "the metrics server answers",
                      10, 0.05)
 
-    def test_process_1_ends_at_sigterm(self):
+    def test_back_end_running_as_pid_1_exits_on_sigterm(self):
         unshare = ["unshare", "--map-root-user", "--pid", "--kill-child"]
         if subprocess.run([*unshare, "true"], check=False).returncode:
             self.skipTest("not permitted: unshare --pid")
@@ -297,7 +297,7 @@ class Long(Case):
                     .read_text()), signal.SIGTERM)
         self.assertEqual(parent.popen.wait(10), 128 + signal.SIGTERM)
 
-    def test_an_editable_install(self):
+    def test_editable_pip_install_gives_a_working_command(self):
         self.call("-m", "venv", "--without-pip", "--system-site-packages",
                   "venv", program=["/usr/bin/python3"])
         self.call("-m", "pip", "install", "--no-index", "-e", backend.PACKAGE,
@@ -305,7 +305,7 @@ class Long(Case):
         shutil.rmtree("postbag_backend")
         self.call("init", program=["venv/bin/postbag-backend"])
 
-    def test_the_unit_is_valid(self):
+    def test_systemd_analyze_accepts_the_unit_file(self):
         self.need("systemd-analyze")
         unit = Path("postbag-backend@main.service").absolute()
         unit.write_text(re.sub("/opt/\\S+", "/bin/true", UNIT.read_text()))

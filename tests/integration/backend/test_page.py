@@ -42,7 +42,8 @@ class Case(unittest.TestCase):
             return response.read().decode()
 
     def text(self, path):
-        """The page's words, separated by single blanks."""
+        """Returns the text of the page at `path`, without HTML tags and with
+        single spaces between the words."""
         return " ".join(html.unescape(
             re.sub("<[^>]*>", " ", self.get(path))).split())
 
@@ -65,7 +66,7 @@ class OnPostgresql:
 
 
 class Contents:
-    def test_totals_order_filters_and_search(self):
+    def test_page_shows_totals_and_sorts_filters_and_searches_gateways(self):
         self.assertIn("No gateway has sent anything", self.text("/"))
         scene.ordinary(self.db)
         self.assertIn("6 Gateways 1 Critical 3 Warning 1 Away 18,528 Backlog"
@@ -80,7 +81,7 @@ class Contents:
                 ("q=refused", ["pump-0077"]), ("q=p_mp", []), ("q='", [])):
             self.assertEqual(self.names(f"/?{query}"), names)
 
-    def test_the_status_view_agrees_with_the_released_fleet_view(self):
+    def test_views_postbag_status_and_postbag_fleet_have_the_same_rows(self):
         crowd.add(self.db, 120)
         scene.ordinary(self.db)
         scene.command(self.db, "unheard", "reboot")
@@ -93,7 +94,7 @@ class Contents:
             self.assertEqual(self.db.run("SELECT * FROM postbag_status"),
                              self.db.run("SELECT * FROM postbag_fleet"))
 
-    def test_pages_list_each_gateway_once(self):
+    def test_pagination_lists_each_gateway_once(self):
         crowd.add(self.db, 120)
         names = [name for page in (1, 2, 3, 4)
                  for name in self.names(f"/?page={page}")]
@@ -101,7 +102,7 @@ class Contents:
         self.assertIn("Previous Next", self.text("/?page=2"))
         self.assertNotIn("Next", self.text("/?page=3"))
 
-    def test_a_gateway_has_problems_commands_and_dead_letters(self):
+    def test_gateway_page_shows_its_problems_commands_and_dead_letters(self):
         scene.ordinary(self.db)
         self.sql("INSERT INTO postbag_consumer_dead(consumer, gateway, topic,"
                  " attributes, payload, error, malformed) SELECT 'billing',"
@@ -123,7 +124,7 @@ class Contents:
                       self.text("/gateway?name=a"))
         self.assertNotRegex(self.get("/gateway?name=a"), "<img|<script")
 
-    def test_dead_and_stalled_workers_are_named(self):
+    def test_page_shows_dead_and_stalled_workers(self):
         scene.ordinary(self.db)
         self.assertNotIn("alarm", self.get("/"))
         self.sql("INSERT INTO postbag_consumer(name) VALUES ('billing')")
@@ -157,7 +158,7 @@ class Sqlite(OnSqlite, Contents, Case):
         self.assertEqual(len(self.links("/")), 2)
         self.assertNotIn("<b>", self.get("/gateway?name=a"))
 
-    def test_only_local_host_names_on_loopback(self):
+    def test_page_on_loopback_is_served_only_for_local_host_names(self):
         for host in "localhost", "LOCALHOST:80", "127.0.0.1:1", "[::1]:1":
             self.get("/", Host=host)
         for host in ("example.com", "localhost.example.com", "",
@@ -194,7 +195,7 @@ class Postgresql(OnPostgresql, Contents, Case):
 
 
 class Size:
-    def test_100000_gateways(self):
+    def test_page_for_100000_gateways_loads_within_2_s_and_2_mb(self):
         crowd.add(self.db, 100_000)
         self.sql("ANALYZE")
         tracemalloc.start()

@@ -63,7 +63,9 @@ class Rules:
                              **options), wait or self.fail)
 
     def receive(self, *publishes, **options):
-        """Commits the traffic. Returns the `have` ranges of each answer."""
+        """Passes these MQTT messages to the back end, which commits them.
+        Returns one list for each request for a receipt that is answered: the
+        ranges of sequence numbers that the answer confirms."""
         answers = self.intake(**options).commit(
             [arrival for publish in publishes
              for arrival in wire.decode(Topics(), publish)])
@@ -113,7 +115,7 @@ class Rules:
                               ["id2", "id7"])
         self.assertEqual(self.states(), ["waiting"] * 3 + ["rejected"])
 
-    def test_duplicates_need_the_same_gateway_source_and_id(self):
+    def test_message_is_a_duplicate_only_with_same_gateway_source_and_id(self):
         for _ in range(2):
             self.receive(message(1), message(2, id="id1"), bare(event(1)),
                          message(1, gateway="b'\\"), message(1, source="t"),
@@ -125,7 +127,7 @@ class Rules:
              ("a", "", 1)])
         self.assertEqual(self.receive(question([1, 9])), [[[1, 2]]])
 
-    def test_receipts_cover_exactly_what_this_stream_committed(self):
+    def test_receipt_lists_only_committed_messages_of_the_asked_stream(self):
         numbers = random.Random(rig.SEED).choices(range(1, 60), k=50)
         self.receive(*map(message, numbers[:25]))
         self.receive(*map(message, numbers[25:]))
@@ -180,7 +182,7 @@ class Rules:
             self.receive(message(seq), handler=mock.Mock(side_effect=fault))
         self.assertEqual(self.count("dead"), len(faults))
 
-    def test_the_settings_of_a_handler_do_not_affect_the_worker(self):
+    def test_handler_that_changes_connection_settings_breaks_nothing(self):
         def handler(db, given):
             effect(db, given)
             self.change_settings(db)
@@ -203,7 +205,7 @@ class Rules:
                      " WHERE topic = 'gw/a/data'", event(1))
         self.assertEqual(self.sql("SELECT id FROM postbag_message"), ["id1"])
 
-    def test_ids_outlast_an_absence_and_are_then_pruned_in_steps(self):
+    def test_old_ids_are_pruned_in_steps_but_not_while_gateway_is_away(self):
         self.enterContext(mock.patch.object(prune, "STEP_ROWS", 4))
         self.receive(*map(message, range(1, 11)))
         # The gateway returns after 100 days each time, but sends only its
@@ -228,7 +230,8 @@ class Rules:
         self.command("one")
         self.assertEqual(self.sent(), [])
         self.receive(health(), health("offline"))
-        # This message arrives after the will, but was sent before it.
+        # This message arrives after the gateway's "offline" will message, but
+        # was sent before it. So the gateway still counts as away.
         self.receive(message(1))
         self.assertEqual(self.sent(), [])
         self.receive(health())
@@ -237,7 +240,7 @@ class Rules:
         self.receive(message(2))
         self.assertEqual(self.sent(), ["one"])
 
-    def test_only_its_own_reply_releases_the_next_command_of_a_key(self):
+    def test_next_command_of_a_key_waits_for_the_reply_to_the_previous(self):
         self.receive(health())
         for name, key in ("1k", "2k", "3j"):
             self.command(name, key)
@@ -266,7 +269,9 @@ class Rules:
         self.assertEqual(json.loads(first[0].payload)["id"], "one")
         for expected in (first, []):
             self.later(2 * DAY_S)
-            self.receive(message(2))  # now on MQTT 5
+            # The gateway switches to MQTT 5. The resent command must keep the
+            # MQTT 3.1.1 form of its first send.
+            self.receive(message(2))
             self.assertEqual(self.due(), expected)
         self.assertEqual(self.states(), ["unknown"])
         self.receive(reply("one"))
@@ -285,14 +290,15 @@ class Rules:
                          ["unknown", "expired", *["rejected"] * 5, "expired"])
 
     def settle(self, *replies):
-        """Returns the state and detail of the commands c0, c1 and so on."""
+        """Queues the commands c0, c1 and so on, one for each reply, and
+        receives the replies. Returns the state and detail of each command."""
         for number in range(len(replies)):
             self.command(f"c{number}")
         self.receive(*replies)
         return self.sql("SELECT state, detail FROM postbag_command"
                         " ORDER BY number")
 
-    def test_only_the_reply_to_a_dead_command_has_a_reason(self):
+    def test_reason_is_stored_only_from_the_reply_to_a_dead_command(self):
         self.assertEqual(self.settle(
             reply("c0", status="rejected", reason="at most 100 \u2113"),
             reply("c1", status="rejected", reason=""),
@@ -306,7 +312,7 @@ class Rules:
             ("answered", None), ("answered", None),
             ("answered", "the gateway reports: 204")])
 
-    def test_a_reason_becomes_one_short_line(self):
+    def test_rejection_reason_is_stored_as_one_short_line(self):
         reasons = {"a\x1b[2J\r\nb\x9b\u202ec": "a [2J  b  c",
                    "a\0\ud800b": "a  b", "x" * 100000: "x" * 200}
         for number in range(len(reasons)):
@@ -321,7 +327,7 @@ class Rules:
             [f"the gateway reports: rejected: {text}"
              for text in reasons.values()])
 
-    def test_any_json_value_can_be_the_reason_of_an_event(self):
+    def test_rejection_reason_of_any_json_type_is_stored_or_refused(self):
         values = ('"no"', "1e999", '{"a":\n[1]}', "9" * 5000, "null",
                   r'"\u0000"', r'"\ud800"')
         prefix = "the gateway reports: rejected"
@@ -333,9 +339,11 @@ class Rules:
             *(("rejected", prefix + text) for text in (
                 ": no", ": 1e999", ': {"a": [1]}', ": " + "9" * 200, "")),
             ("waiting", None), ("waiting", None)])
-        self.assertEqual(self.count("dead"), 2)  # these two are malformed
+        # The last two replies are dead letters, because their reasons hold a
+        # NUL and a lone surrogate.
+        self.assertEqual(self.count("dead"), 2)
 
-    def test_the_fleet_is_listed_worst_first(self):
+    def test_gateways_are_listed_with_the_worst_problems_first(self):
         self.command("one", gateway='never"')
         self.receive(
             message(1), question(), message(1, gateway="b"),
@@ -352,7 +360,7 @@ class Rules:
             self.assertIn(f"\npostbag_backend_{line}\n",
                           metrics.of_database(self.db, 9))
 
-    def test_a_receipt_waits_for_each_consumer(self):
+    def test_message_is_confirmed_only_after_every_consumer_commits_it(self):
         for name in "ab":
             Heartbeat(name).beat(self.db)
         a, b = ({"consumer": name, "handler": effect} for name in "ab")
@@ -377,7 +385,7 @@ class Rules:
         self.assertEqual(self.receive(question([1, 9]), **a), [[[1, 2]]])
         self.assertEqual(consumers.problems(self.db), [])
 
-    def test_in_order_ignores_old_versions_and_shows_gaps(self):
+    def test_in_order_handler_skips_old_versions_and_gets_the_previous(self):
         seen = []
 
         @in_order
@@ -399,7 +407,7 @@ class Rules:
         self.assertEqual(seen, [("2", None), ("5", 2), (None, None),
                                 ("1", None), ("1", None), ("2", None)])
 
-    def test_a_handler_gets_later_attempts_up_to_its_limit(self):
+    def test_retry_later_repeats_a_handler_up_to_its_attempt_limit(self):
         def handler(db, given):
             effect(db, given)
             if given.id in failing:
@@ -423,7 +431,7 @@ class Rules:
         self.assertEqual(self.sql("SELECT error FROM postbag_dead"),
                          ["RetryLater: no service"])
 
-    def test_a_group_that_takes_too_long_is_committed_in_parts(self):
+    def test_messages_with_slow_handlers_are_split_over_several_commits(self):
         self.enterContext(mock.patch.object(writer, "HANDLERS_S", -1))
         handler = mock.Mock(side_effect=effect)
         self.assertEqual(self.receive(
@@ -432,7 +440,7 @@ class Rules:
         self.assertEqual(self.sql("SELECT n FROM effect"), [1, 2, 3])
         self.assertEqual(handler.call_count, 3)
 
-    def test_a_slow_mock_handler_makes_the_worker_claim_fewer_ids(self):
+    def test_slow_mock_handler_makes_a_worker_take_fewer_ids_per_commit(self):
         claim = self.enterContext(
             mock.patch.object(writer.ids, "claim", wraps=writer.ids.claim))
 
@@ -449,7 +457,7 @@ class Rules:
             self.assertEqual(sizes(range(21, 51)), [2, 4, 8, 16])
         self.assertEqual(self.sql("SELECT n FROM effect"), [*range(1, 51)])
 
-    def test_a_will_just_after_another_workers_report_is_ignored(self):
+    def test_will_is_ignored_just_after_another_worker_got_a_report(self):
         self.receive(health(), worker="1")
         self.receive(health("offline"), worker="2")
         self.assertEqual(self.count("presence WHERE online"), 1)
@@ -471,7 +479,7 @@ class Rules:
         self.assertEqual([row["gateway"] for row in report.fleet(self.db, 9)
                           if "lost_confirmed" in row["problems"]], ["lost"])
 
-    def test_a_command_has_its_version_and_headers_or_is_rejected(self):
+    def test_command_is_sent_with_valid_headers_and_rejected_with_bad(self):
         self.receive(health())
         for name, headers in (("good", '{"traceparent":"t"}'), ("list", "[]"),
                               ("reserved", '{"id":"x"}'),
@@ -487,7 +495,7 @@ class Rules:
         prune.tidy(self.db)
         self.assertEqual(self.count("command_extra"), 1)
 
-    def test_newer_tables_are_refused(self):
+    def test_database_with_a_newer_schema_version_is_refused(self):
         self.sql("UPDATE postbag_version SET version = 2")
         with self.assertRaisesRegex(Error, "have version 2"):
             schema.create(self.db)
@@ -497,7 +505,7 @@ class Sqlite(Rules, unittest.TestCase):
     def change_settings(self, db):
         db.text_factory = bytes
 
-    def test_a_command_with_bad_text_stops_no_other(self):
+    def test_command_with_invalid_utf8_does_not_block_other_commands(self):
         self.receive(health())
         for value in ("CAST(x'e9' AS text)", "x'e9'"):
             for column in ("id", "name", "key", "content_type", "gateway"):
@@ -513,14 +521,15 @@ class Sqlite(Rules, unittest.TestCase):
         return self.enterContext(tempfile.TemporaryDirectory()) + "/db"
 
     def test_a_full_database_makes_no_dead_letter(self):
-        # The limit lasts until the worker reconnects.
+        # This size limit makes the first commit fail. It ends with the
+        # connection, so the retry succeeds after the worker has reconnected.
         self.sql("PRAGMA max_page_count = 1")
         waits = []
         self.receive(message(1, bytes(99999)), wait=waits.append)
         self.assertIn("full", str(*waits))
         self.assertEqual((self.count("message"), self.count("dead")), (1, 0))
 
-    def test_an_id_takes_at_most_130_bytes(self):
+    def test_remembered_message_id_takes_at_most_130_bytes_on_disk(self):
         self.receive(*(message(n, source="s" * 200) for n in range(3000)))
         self.assertLessEqual(self.sql(
             "SELECT sum(pgsize) / 3000 FROM dbstat"
@@ -534,7 +543,7 @@ class Postgresql(Rules, unittest.TestCase):
     def new_database(self):
         return backend.empty_postgresql().url()
 
-    def test_a_reason_that_the_encoding_cannot_hold_is_escaped(self):
+    def test_reason_that_the_database_encoding_cannot_hold_is_escaped(self):
         backend.postgresql().sql("CREATE DATABASE latin ENCODING 'LATIN1'"
                                  " LOCALE 'C' TEMPLATE template0")
         self.place = backend.postgresql().url("latin")
@@ -555,13 +564,13 @@ class Postgresql(Rules, unittest.TestCase):
         self.assertEqual((self.sql("SELECT n FROM effect"), len(waits),
                           self.count("dead")), ([1], 1, 0))
 
-    def test_a_locked_table_is_waited_out_and_a_locked_row_postponed(self):
+    def test_worker_waits_for_a_table_lock_but_postpones_on_a_row_lock(self):
         def handler(db, given):
             try:
                 db.execute("SET LOCAL lock_timeout = 10")
                 db.execute("UPDATE effect SET n = -n WHERE n = %s",
                            [int(given.id[2:])])
-            except Exception as error:  # as a framework does
+            except Exception as error:  # wrap it, as a framework would
                 raise RuntimeError("wrapped") from error
 
         self.sql("INSERT INTO effect(n) VALUES (1), (2), (3)")
@@ -579,7 +588,7 @@ class Postgresql(Rules, unittest.TestCase):
         self.assertCountEqual(self.sql("SELECT n FROM effect"), [-1, 2, -3])
         self.assertEqual((self.count("postponed"), self.count("dead")), (1, 0))
 
-    def test_the_example_of_in_order_keeps_the_newest_value(self):
+    def test_readme_example_of_in_order_keeps_the_newest_value(self):
         self.sql("CREATE TABLE setting(gateway text, key text, value bytea,"
                  " PRIMARY KEY (gateway, key))")
         example = {}
@@ -590,7 +599,7 @@ class Postgresql(Rules, unittest.TestCase):
                      handler=example["handle"])
         self.assertEqual(self.sql("SELECT value FROM setting"), [b"3"])
 
-    def test_the_session_keeps_no_state(self):
+    def test_worker_leaves_no_state_in_its_postgresql_session(self):
         state = ("SELECT name FROM pg_settings WHERE source = 'session'"
                  " AND name <> 'transaction_isolation'"
                  " UNION ALL SELECT name FROM pg_prepared_statements"
@@ -600,7 +609,7 @@ class Postgresql(Rules, unittest.TestCase):
                      handler=lambda db, _: db.execute("SELECT * FROM effect"))
         self.assertEqual(self.db.run(state), [])
 
-    def test_statements_are_prepared_for_one_transaction(self):
+    def test_prepared_statements_last_only_for_one_transaction(self):
         def handler(db, given):
             db.execute("SELECT * FROM effect")
             prepared.append(db.execute("SELECT 1 FROM pg_prepared_statements",
@@ -620,7 +629,7 @@ class Postgresql(Rules, unittest.TestCase):
         self.assertEqual(self.count("dead"), 1)
         self.assertEqual(self.sql("SELECT 1 FROM pg_prepared_statements"), [])
 
-    def test_a_new_column_makes_no_dead_letter(self):
+    def test_adding_a_column_to_a_handlers_table_makes_no_dead_letter(self):
         for seq in range(1, 9):
             if seq == 8:
                 self.sql("ALTER TABLE effect ADD more text")
@@ -628,7 +637,7 @@ class Postgresql(Rules, unittest.TestCase):
                 "SELECT * FROM effect"))
         self.assertEqual(self.count("dead"), 0)
 
-    def test_two_workers_with_one_message_have_one_effect(self):
+    def test_message_that_two_workers_get_at_once_has_one_effect(self):
         self.receive(health())
         inside, release = threading.Event(), threading.Event()
 
@@ -648,7 +657,7 @@ class Postgresql(Rules, unittest.TestCase):
         self.assertEqual([worker.result() for worker in workers], [[], []])
         self.assertEqual(self.sql("SELECT n FROM effect"), [1])
 
-    def test_the_ids_of_the_old_example_can_be_kept(self):
+    def test_readme_script_imports_the_ids_seen_by_the_old_example(self):
         self.sql("CREATE TABLE seen AS"
                  " SELECT '/gateways/a' AS source, 'id1' AS id")
         script, = pages.blocks(pages.read("port/backend/README.md"), "pgsql")

@@ -21,7 +21,7 @@ def batch(*events):
 
 
 class Wire(unittest.TestCase):
-    def test_json_data_is_copied(self):
+    def test_json_data_of_an_event_is_kept_byte_for_byte(self):
         for data in ("1.10", "9" * 5000, '"a\\n"', "null", '{"data":"],"}'):
             for payload in (one := event(1, f'"data":{data}'), batch(one),
                             zlib.compress(batch(one))):
@@ -29,7 +29,7 @@ class Wire(unittest.TestCase):
                 self.assertEqual((arrival.message.id, arrival.message.payload),
                                  ("id1", data.encode()))
 
-    def test_raw_payloads_are_not_taken_for_the_protocol(self):
+    def test_raw_payload_is_not_mistaken_for_a_batch_or_control_message(self):
         for subtopic in ("data", "ask", "answer", "health"):
             for payload in (b"", b"[1,2]", b'[{"a":1}]', b"xyz", b"\xff",
                             zlib.compress(b"[1]"), b'{"a":"specversion"}',
@@ -46,7 +46,7 @@ class Wire(unittest.TestCase):
             self.assertEqual([each.malformed for each in arrivals],
                              [False, True, False])
 
-    def test_limits_and_damage_are_named(self):
+    def test_oversized_or_damaged_message_gets_an_error_with_the_cause(self):
         large = batch(event(1, f'"data":"{"x" * 2**20}"'))
         for publish, cause in (
                 (bare(zlib.compress(large)), "more than 1048576 bytes"),

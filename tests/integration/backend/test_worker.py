@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Workers beside other workers, slow handlers and strict brokers."""
+"""Tests postbag-backend's workers with other workers, with slow handlers, and
+with brokers that set limits."""
 import contextlib
 import os
 import random
@@ -22,7 +23,7 @@ from postbag_backend.broker import CAN_DELAY_ACKS
 
 STORE = "--handler=app:store"
 RECEIPTS = "receipt_topic = gw/a/receipts\nreceipt_s = 1"
-RELEASE = "8f005116"  # 0.4.0
+RELEASE = "8f005116"  # the git commit of release 0.4.0
 
 
 class Short(workers.Case):
@@ -34,9 +35,10 @@ class Short(workers.Case):
         self.worker(*mode)
         self.wait_count("postbag_message", 50)
 
-    def test_a_shared_worker_drains_before_it_ends(self):
-        # The backlog needs several commit groups. With paho-mqtt 1.6, each
-        # message is a group of its own.
+    def test_shared_subscription_worker_finishes_its_backlog_on_sigterm(self):
+        # The backlog must be too large for one commit. With paho-mqtt 1.6,
+        # which cannot delay PUBACKs, the worker commits each message alone, so
+        # fewer messages suffice.
         count = 600 if CAN_DELAY_ACKS else 100
         worker = self.worker(STORE)
         worker.pause()
@@ -49,7 +51,7 @@ class Short(workers.Case):
         self.assertEqual([each["state"] for each in self.workers()],
                          ["absent"])
 
-    def test_a_second_back_end_takes_nothing_and_is_reported(self):
+    def test_second_back_end_steals_no_messages_and_both_log_a_warning(self):
         first = self.worker("--alone")
         second = self.worker(url="backend.db")
         self.relay("a", self.mosquitto.uri(), [b"x"] * 20, RECEIPTS)
@@ -58,7 +60,7 @@ class Short(workers.Case):
         for each in first, second:
             each.wait_err("another back end")
 
-    def test_shared_workers_of_two_databases_each_get_every_message(self):
+    def test_workers_of_two_databases_each_get_every_message(self):
         self.server.sql("CREATE SCHEMA staging")
         self.addCleanup(self.server.sql, "SET client_min_messages = warning;"
                         "DROP SCHEMA staging CASCADE")
@@ -70,7 +72,7 @@ class Short(workers.Case):
         self.wait_count("staging.postbag_message", 20)
         staging.end()
 
-    def test_commands_obey_the_limits_of_a_mock_broker_and_expire(self):
+    def test_commands_obey_a_mock_brokers_limit_and_carry_an_expiry(self):
         mock = self.fake_broker("recvmax=10", "hold=1")
         self.worker("--alone", uri=mock.uri())
         mock.tell("publish gw/a/data x")
@@ -85,7 +87,7 @@ class Short(workers.Case):
             max(map(int, re.findall(r"inflight=(\d+)", mock.log()))), 10)
         self.assertEqual(len(re.findall(r" 0x02=\d\d\b", mock.log())), 16)
 
-    def test_send_gives_a_gateway_the_version_and_the_headers(self):
+    def test_send_passes_the_key_version_and_headers_to_the_gateway(self):
         self.worker(url="backend.db")
         self.relay("a", self.mosquitto.uri(), []).wait_err("subscribed")
         send = "send", "a", "echo", "--id=1", "--header=correlationid=a=b"
@@ -111,7 +113,7 @@ class Long(workers.Case):
             self.assertEqual(each.end(), 0)
             self.assertNotIn("another back end", each.err())
 
-    def test_a_message_that_breaks_the_connection_stops_no_other(self):
+    def test_message_that_ends_the_database_session_blocks_no_other(self):
         self.worker(STORE, "--alone", url=self.url + "&options="
                     "-cidle_in_transaction_session_timeout%3D500")
         self.feed("sleep 0.8", *"x" * 49)
@@ -135,7 +137,7 @@ class Long(workers.Case):
         self.assertEqual(worker.popen.wait(15), 0)
         self.assertNotIn("< PUBACK", mock.log())
 
-    def test_a_second_signal_ends_a_stop_at_once(self):
+    def test_second_sigterm_ends_a_stopping_worker_at_once(self):
         worker = self.worker(STORE, "--alone")
         self.feed("sleep 600")
         rig.wait_for(Path("sleeping").exists, "the handler runs")
@@ -144,13 +146,16 @@ class Long(workers.Case):
             "it ends before the deadline of a stop", 5, interval=0.5)
         self.assertEqual(worker.popen.wait(), 0)
 
-    def test_handlers_that_deadlock_in_a_backlog_apply_each_once(self):
-        """Each commit group would take longer than deadlock_timeout. Workers
-        that retried whole groups would keep aborting each other."""
+    def test_each_message_is_applied_once_although_handlers_deadlock(self):
+        """The workers put many messages in one transaction, which would take
+        longer than PostgreSQL's deadlock_timeout. If they retried such a
+        transaction as a whole, they would keep aborting each other."""
         self.server.sql("CREATE TABLE total AS SELECT 0 AS n, name"
                         " FROM generate_series(0, 999) AS name")
         self.call("init", "--db", self.url)
-        # Otherwise the workers would wait in turn for the gateway's new row.
+        # Create the gateway's row now. Otherwise the first worker would insert
+        # it, and the other workers would wait for that row instead of
+        # deadlocking.
         self.server.sql("INSERT INTO postbag_gateway(name) VALUES ('a')")
         started = [self.worker("--handler=app:share") for _ in range(3)]
         for each in started:
@@ -178,7 +183,7 @@ class Long(workers.Case):
         self.mosquitto.wait_err("'gw/a/cmd/echo'")
         self.assertLess(self.count("effect"), 100)
 
-    def test_status_names_a_stall_and_a_migration_makes_no_dead_letter(self):
+    def test_migration_lock_shows_as_a_stall_and_makes_no_dead_letter(self):
         self.worker(STORE, "--alone")
         self.feed(*"x" * 20)
         self.wait_count("effect", 20)
@@ -192,7 +197,7 @@ class Long(workers.Case):
                      "the stall has ended")
         self.assertEqual(self.count("postbag_dead"), 0)
 
-    def test_workers_behind_pgbouncer(self):
+    def test_workers_store_every_message_through_pgbouncer(self):
         url = self.pooler()
         for _ in range(3):
             self.worker(STORE, url=url)
@@ -221,7 +226,7 @@ class Long(workers.Case):
         self.feed("x", "x" * 50000)
         self.wait_count("postbag_message", 2)
 
-    def test_websockets_with_tls(self):
+    def test_worker_receives_messages_over_websockets_with_tls(self):
         self.call(program=["sh", f"{rig.HERE}/certificates.sh"])
         port = rig.free_port()
         self.mosquitto = self.keep(rig.DefaultBroker(self.folder, "wss", (
@@ -233,13 +238,13 @@ class Long(workers.Case):
         self.feed("x", "x" * 50000)
         self.wait_count("postbag_message", 2)
 
-    def test_the_broker_keeps_back_a_packet_above_the_limit(self):
+    def test_broker_does_not_send_a_packet_larger_than_max_packet(self):
         self.worker("--alone", "--max-packet=100000")
         self.feed("x" * 200000, "x")
         self.wait_count("postbag_message WHERE payload = 'x'", 1)
         self.assertEqual(self.count("postbag_message"), 1)
 
-    def test_a_mock_broker_without_shared_subscriptions_is_named(self):
+    def test_worker_reports_a_mock_broker_without_shared_subscriptions(self):
         server = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         server.settimeout(rig.WAIT_S)
         worker = self.worker(
@@ -259,7 +264,7 @@ class Long(workers.Case):
         self.worker("--alone")
         first.wait_err("another worker may have the client id")
 
-    def test_a_restored_database_is_reported(self):
+    def test_status_reports_confirmed_messages_lost_by_a_restore(self):
         def put(count):
             with contextlib.closing(sqlite3.connect("a.db")) as db, db:
                 db.executemany("INSERT INTO outbox(topic, payload)"
@@ -278,11 +283,13 @@ class Long(workers.Case):
 
         def is_reported():
             put(1)
-            time.sleep(1.5)  # the relay saves its receipt floor while idle
+            # Let the relay become idle, so that it saves its `floor`: the
+            # sequence number up to which it needs no more receipts.
+            time.sleep(1.5)
             return "lost_confirmed" in self.call("status")
         rig.wait_for(is_reported, "the loss is reported")
 
-    def test_workers_of_release_0_4_0_are_replaced_one_at_a_time(self):
+    def test_rolling_upgrade_from_0_4_0_applies_each_message_once(self):
         archive = subprocess.run(
             ["git", "-C", backend.ROOT, "archive", f"{RELEASE}:port/backend"],
             capture_output=True)

@@ -62,7 +62,7 @@ class Case(test_command.Case):
                           url or self.url, *words, **options)
 
     def pooler(self):
-        """The URL of a pgbouncer in transaction mode."""
+        """Starts pgbouncer in transaction mode, and returns its URL."""
         rig.need("pgbouncer")
         port = rig.free_port()
         Path("pooler.ini").write_text(
@@ -86,7 +86,8 @@ class Case(test_command.Case):
         self.assertEqual(self.count(source), count)
 
     def feed(self, *payloads, subtopic="data/level"):
-        """Publishes messages of the gateway `a`, with new ids."""
+        """Publishes each payload as a message of the gateway named "a", with a
+        new message id."""
         packets = [packet(1, 0, text("MQTT") + b"\5\2\0\0\0" + text("feed"))]
         for payload in payloads:
             self.seq += 1
