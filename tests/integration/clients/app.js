@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT
-// app.js DATABASE OPTIONS: the same as app.py.
+// app.js DATABASE OPTIONS: handles the commands in the inbox, for the tests of
+// the Node client. A command's payload selects what the handler does. OPTIONS
+// is a JSON object. app.py is the same program in Python.
 "use strict";
 
 const fs = require("node:fs");

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""app.py DATABASE OPTIONS: the payload says what the handler does.
+"""app.py DATABASE OPTIONS: handles the commands in the inbox, for the tests.
 
-app.js is the same for Node.  OPTIONS is a JSON object.
+A command's payload selects what the handler does.  OPTIONS is a JSON object.
+app.js is the same program for Node.
 """
 import contextlib
 import dataclasses

@@ -17,19 +17,19 @@ def counts():
 
 
 class InMemory(TestCase):
-    def test_many_puts(self):
+    def test_300_puts_in_one_test_transaction_are_all_stored(self):
         for _ in range(300):
             postbag.put(connection, "t", "x")
         self.assertEqual(counts(), (0, 300))
 
-    def test_inner_block_rolls_back(self):
+    def test_rollback_of_an_inner_atomic_block_undoes_its_put(self):
         with contextlib.suppress(KeyError), transaction.atomic():
             record("undone", {})
             raise KeyError
         record("kept", {})
         self.assertEqual(counts(), (1, 1))
 
-    def test_broken_transaction_is_refused(self):
+    def test_put_is_refused_in_a_transaction_marked_for_rollback(self):
         with transaction.atomic():
             transaction.set_rollback(True)
             with self.assertRaises(transaction.TransactionManagementError):
@@ -37,7 +37,7 @@ class InMemory(TestCase):
 
 
 class Autocommit(TransactionTestCase):
-    def test_put_is_refused(self):
+    def test_put_is_refused_in_autocommit_mode(self):
         for db in connection, connection.connection:
             with self.assertRaisesRegex(postbag.Error, "needs a transaction"):
                 postbag.put(db, "t", "x")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What the tests of the clients share: a test runs once for each language."""
+"""Base classes that let one test run with the Python client and with the Node
+client."""
 import os
 import subprocess
 import sys

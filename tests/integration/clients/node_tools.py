@@ -26,7 +26,7 @@ def run(*command, cwd=FOLDER):
 
 
 def compile_driver(version):
-    # Debian 12 has Node 18, which needs the older driver.
+    # Debian 12 has Node 18, which needs an older version of better-sqlite3.
     if version.startswith("v18."):
         shutil.rmtree(MODULES / "better-sqlite3")
         (MODULES / "better-sqlite3-node18").rename(MODULES / "better-sqlite3")

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
-// Connections, put and the checks of arguments; test_calls.py runs this.
+// Tests the Node client's connections, its put and its argument checks.
+// test_calls.py runs this file.
 "use strict";
 
 const assert = require("node:assert/strict");
@@ -30,12 +31,12 @@ function inMemory() {
   return own;
 }
 
-test("connection settings", { skip: isBuiltIn }, () => {
+test("connect sets the three SQLite pragmas", { skip: isBuiltIn }, () => {
   assert.deepEqual(["synchronous", "busy_timeout", "wal_autocheckpoint"].map(
     (name) => db.pragma(name, { simple: true })), [2, 5000, 1000]);
 });
 
-test("wrong databases are refused", { skip: isBuiltIn }, () => {
+test("a missing, foreign or newer file is refused", { skip: isBuiltIn }, () => {
   assert.throws(() => postbag.connect(`${path}.2`), /does not exist/);
   assert.ok(!fs.existsSync(`${path}.2`));
   const other = new Database(`${path}.2`).exec("CREATE TABLE state(n)");
@@ -47,7 +48,7 @@ test("wrong databases are refused", { skip: isBuiltIn }, () => {
   assert.throws(() => postbag.connect(`${path}.2`), /schema 99/);
 });
 
-test("values are stored exactly", () => {
+test("put stores its arguments exactly", () => {
   assert.equal(ID, put("t", { ü: 2n ** 64n, at: new Date(0), no: undefined }, {
     id: ID.toUpperCase(), key: "5", keyVersion: 2n ** 63n - 1n, type: "a",
     headers: { n: 5 }, priority: 3, retain: true, dest: "main", ttlMs: 9,
@@ -91,7 +92,7 @@ test("invalid values are refused with the argument's name", () => {
   assert.deepEqual(rows("SELECT count(*) FROM outbox"), before);
 });
 
-test("a full outbox rolls the state back", () => {
+test("a full outbox rolls back the application's writes", () => {
   db.exec(`CREATE TABLE state(n);
     CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN
     SELECT RAISE(ABORT, 'postbag: outbox is full: '); END`);
@@ -103,7 +104,7 @@ test("a full outbox rolls the state back", () => {
   assert.deepEqual(rows("SELECT * FROM state"), []);
 });
 
-test("misuse of transactions and of the inbox", async () => {
+test("wrong use of transactions or of the inbox throws", async () => {
   const inbox = new postbag.Inbox(db);
   await assert.rejects(inbox.run(), /no handler/);
   assert.throws(() => postbag.transaction(db, async () => {}), /async/);
@@ -114,7 +115,7 @@ test("misuse of transactions and of the inbox", async () => {
   assert.throws(() => postbag.transaction(db, () => inbox.step()), /open/);
 });
 
-test("run waits for the application's transaction, and stops", async () => {
+test("run waits for an open transaction, and stops on abort", async () => {
   const stop = new AbortController();
   const lines = [];
   db.exec(`BEGIN; INSERT INTO inbox(consumer, id, payload, received_ms,
@@ -127,7 +128,7 @@ test("run waits for the application's transaction, and stops", async () => {
   assert.deepEqual(rows("SELECT state FROM inbox"), [["done"]]);
 });
 
-test("the boot time is as in C", () => {
+test("put stores the same boot id and uptime as the C library", () => {
   command("put", path, "t", "-m", "x");
   put("t", "x");
   command("put", path, "t", "-m", "x");
@@ -149,7 +150,7 @@ test("put joins the application's transaction, and keeps its rowid", () => {
   assert.deepEqual(rows("SELECT n FROM t, outbox", own), [[0n]]);
 });
 
-test("the inbox works in memory", () => {
+test("the inbox works on an in-memory database", () => {
   const own = inMemory();
   own.exec(`INSERT INTO inbox(consumer, id, received_ms, content_hash)
     VALUES ('a', x'ff', 0, zeroblob(32))`);
@@ -172,7 +173,7 @@ test("promises and async drivers are refused", () => {
   }
 });
 
-test("a connection may be opened again", { skip: !isBuiltIn }, () => {
+test("put works after its connection is reopened", { skip: !isBuiltIn }, () => {
   db.close();
   db.open();
   put("t", "x");

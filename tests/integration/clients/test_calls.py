@@ -21,7 +21,9 @@ ID = "01234567-89ab-4def-8123-456789abcdef"
 
 
 class Config:
-    """`READ` prints the name and the database, or the client's error."""
+    """Tests how a client reads the relay's configuration file. A subclass sets
+    `READ` to a program that prints the device name and the database path from
+    that file, or the client's error."""
 
     def read(self, *path, folder=os.path.dirname(rig.COMMAND)):
         script = Path(self.folder, "read" + self.SUFFIX)
@@ -33,13 +35,14 @@ class Config:
             timeout=rig.WAIT_S))
 
     def mock(self, script):
-        """Returns a folder whose `postbag` runs this script."""
+        """Creates a fake `postbag` command that runs the shell code `script`.
+        Returns its folder, for use as PATH."""
         path = Path(self.folder, "postbag")
         path.write_text(f"#!/bin/sh\n{script}\n")
         path.chmod(0o700)
         return self.folder
 
-    def test_name_and_database_are_resolved(self):
+    def test_read_config_expands_variables_in_the_name_and_database_path(self):
         Path(self.folder, "name").write_text("SN-0003\n")
         for path in "gateway.ini", "--help", "a b;$(c)'ü.ini":
             Path(self.folder, path).write_text(
@@ -49,17 +52,17 @@ class Config:
             self.assertEqual(self.read(path),
                              ["SN-0003", "/data/ü SN-0003.db"])
 
-    def test_without_a_path_the_command_finds_the_file(self):
+    def test_read_config_without_a_path_lets_postbag_find_the_file(self):
         folder = self.mock("""printf '{"name":"%s","db":"a","new":1}' "$*" """)
         self.assertEqual(self.read(folder=folder), ["config -o json", "a"])
 
-    def test_failure_has_the_message_of_the_command(self):
+    def test_read_config_fails_with_the_error_of_the_postbag_command(self):
         done = subprocess.run([rig.COMMAND, "config", "--config", "no.ini"],
                               cwd=self.folder, capture_output=True, text=True)
         self.assertIn("no.ini", done.stderr)
         self.assertEqual(self.read("no.ini"), done.stderr.strip())
 
-    def test_missing_old_or_broken_command_is_named(self):
+    def test_read_config_reports_a_missing_old_or_broken_postbag_command(self):
         self.assertIn("not in PATH", self.read("a.ini", folder=self.folder))
         for script, error in (
                 ("""echo 'postbag: unknown command "config"; see postbag"""
@@ -98,13 +101,13 @@ class Python(languages.Case):
         self.addCleanup(self.own.close)
         self.own.execute("CREATE TABLE state(n)")
 
-    def test_connection_settings(self):
+    def test_connect_sets_synchronous_busy_timeout_and_autocheckpoint(self):
         self.assertEqual(
             [self.own.execute(f"PRAGMA {name}").fetchone()[0] for name in
              ("synchronous", "busy_timeout", "wal_autocheckpoint")],
             [2, 5000, 1000])
 
-    def test_wrong_databases_are_refused(self):
+    def test_missing_uninitialized_or_newer_database_is_refused(self):
         path = os.path.join(self.folder, "other?#%41.db")
         with self.assertRaisesRegex(postbag.Error, "does not exist"):
             postbag.connect(path)
@@ -124,7 +127,7 @@ class Python(languages.Case):
         with self.assertRaisesRegex(postbag.Error, "schema 99"):
             postbag.connect(path)
 
-    def test_values_are_stored_exactly(self):
+    def test_put_stores_its_arguments_exactly(self):
         with postbag.transaction(self.own):
             self.assertEqual(ID, postbag.put(
                 self.own, "t", {"ü": 2**64}, id=ID.upper(), key="5",
@@ -170,7 +173,7 @@ class Python(languages.Case):
                 postbag.put(self.own, "t", "x")
         self.assertEqual(self.count("outbox"), 0)
 
-    def test_full_outbox_rolls_the_state_back(self):
+    def test_full_outbox_rolls_back_the_applications_writes(self):
         self.db.run("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
                     " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
         with self.assertRaises(postbag.OutboxFull):
@@ -180,12 +183,12 @@ class Python(languages.Case):
         self.db.run("DROP TRIGGER mock_limit")
         self.assertEqual(self.count("state"), 0)
 
-    def test_hidden_commit_is_reported(self):
+    def test_commit_by_executescript_inside_a_transaction_is_reported(self):
         with self.assertRaisesRegex(postbag.Error, "executescript"):
             with postbag.transaction(self.own):
                 self.own.executescript("SELECT 1")
 
-    def test_connection_of_the_application(self):
+    def test_put_and_inbox_work_on_the_applications_own_connection(self):
         db = sqlite3.connect(self.db_path)
         self.addCleanup(db.close)
         db.row_factory, db.text_factory = lambda *_: {}, bytes
@@ -203,7 +206,7 @@ class Python(languages.Case):
         self.assertEqual(seen, [b"\xff"])
         self.assertEqual(self.count("inbox WHERE state = 'done'"), 1)
 
-    def test_misuse_of_the_inbox(self):
+    def test_wrong_use_of_the_inbox_raises_an_error(self):
         async def handler(command):
             pass
 
@@ -217,7 +220,7 @@ class Python(languages.Case):
 
 
 class Node(languages.Node, languages.Case):
-    def test_calls(self):
+    def test_node_client_passes_the_tests_in_test_calls_js(self):
         self.env = {**self.env, "POSTBAG_DB": self.db_path}
         tests = self.start(HERE / "test_calls.js")
         self.assertEqual(tests.popen.wait(rig.WAIT_S), 0, tests.out())

@@ -26,8 +26,9 @@ class SmallDisk:
         self.db_path = os.path.join(disk, "gw.db")
         self.postbag("init", self.db_path)
         self.db = self.database()
-        # Keep a connection open, so that the client's is not the last one to
-        # close.
+        # This query keeps the test's connection open. Otherwise the client's
+        # connection would be the last to close, and SQLite would delete the
+        # WAL.
         self.count("outbox")
 
     def put(self, count, payload, code=0):
@@ -41,7 +42,7 @@ class SmallDisk:
         self.put(400, "x" * 65)
         self.assertLess(os.path.getsize(self.db_path + "-wal"), 1100000)
 
-    def test_puts_obey_the_free_space_allowance(self):
+    def test_put_is_refused_when_the_relays_disk_allowance_is_used_up(self):
         relay = self.relay(self.broker())
         rig.wait_for(lambda: self.count(
             "sqlite_schema WHERE name = 'outbox_limit_room'"),
@@ -51,12 +52,12 @@ class SmallDisk:
                     " WHERE key IN ('room_small', 'room_large')")
         self.assertIn("OutboxFull", self.put(10, "x" * 20000, 1).err())
 
-    def test_a_disk_that_filled_without_a_relay_drains(self):
+    def test_backlog_that_filled_the_disk_is_sent_when_a_relay_starts(self):
         self.assertIn("is full", self.put(1000, "x" * 20000, 1).err())
         self.relay(self.broker())
         self.db.wait_drained()
 
-    def test_stored_padding_keeps_a_commit_out_of_the_last_sector(self):
+    def test_sector_padding_keeps_a_payload_out_of_the_last_wal_sector(self):
         self.postbag("init", self.db_path, "--sector-padding")
         self.db.rows("PRAGMA wal_checkpoint(TRUNCATE)")
         self.put(1, "needle")

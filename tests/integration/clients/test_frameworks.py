@@ -19,8 +19,9 @@ from node_tools import HERE, run
 
 GUIDE = pages.read("docs/guides/existing-application.md")
 COUNT = 1000
-# The pause lets the relay write between the transactions.  Each name that
-# begins with "bad" fails after its put.
+# A program that stores COUNT readings, each with a message. Its pause lets the
+# relay write between the transactions. record() raises after its put if the
+# name begins with "bad", so those messages must be rolled back.
 LOAD = f"""
 import contextlib, time
 from record import record
@@ -66,7 +67,8 @@ class Project(languages.Python, languages.Case):
         self.shell("## Create the outbox in a migration", folder)
 
     def read_name(self):
-        """Returns the guide's code, for the file of this test's relay."""
+        """Returns the guide's code that reads the device's name, changed to
+        read this test's relay.ini."""
         return "import postbag\n" + blocks(NAME)[0].replace(
             "/etc/postbag/gateway.ini", "relay.ini")
 
@@ -103,7 +105,7 @@ class Frameworks(Project):
             *(f"invalidate_caches(); call_command(*{command.split()})"
               for command in commands)]))
 
-    def test_django(self):
+    def test_django_project_sends_one_message_per_committed_row(self):
         options, backend, operations, put = blocks("### Django")
         management.call_command("startproject", "gateway", self.folder)
         if django.VERSION < (5, 1):
@@ -142,7 +144,7 @@ class Frameworks(Project):
         self.python("-c", "\n".join(["from alembic.config import main", *(
             f"main({command.split()})" for command in commands)]))
 
-    def test_sqlalchemy_with_alembic(self):
+    def test_sqlalchemy_project_sends_one_message_per_committed_row(self):
         begin, include, upgrade, put = blocks("### SQLAlchemy and Alembic")
         # SQLAlchemy 1.4 uses no pool by default, which makes this test three
         # times as slow.
@@ -153,7 +155,8 @@ class Frameworks(Project):
                     f"engine = create_engine('sqlite:///gateway.db', {pool})"
                     f"\n{begin}Base = declarative_base()\n"
                     "class Reading(Base):\n"
-                    # The table's name deliberately resembles those of Postbag.
+                    # The name deliberately starts with "inbox_", like
+                    # Postbag's tables. Alembic must still migrate this table.
                     "    __tablename__ = 'inbox_reading'\n"
                     "    name = Column(Text, primary_key=True)")
         self.alembic("init migrations", "revision -m postbag")
@@ -176,7 +179,7 @@ class Frameworks(Project):
         self.python("-c", LOAD)
         self.assert_rows_are_delivered("inbox_reading")
 
-    def test_trigger_gets_the_name_of_the_last_start(self):
+    def test_sql_trigger_uses_the_device_name_stored_at_the_last_start(self):
         self.postbag("init", self.db_path)
         for name in "old", "SN'7":
             (self.root / "relay.ini").write_text(
@@ -202,7 +205,7 @@ class Frameworks(Project):
         self.python("-c", "import postbag, sqlite3\nfrom pathlib import Path\n"
                     + blocks("## Unit tests")[0])
 
-    def test_removal_leaves_only_the_application(self):
+    def test_guides_removal_steps_leave_only_the_applications_data(self):
         def dump():
             return subprocess.check_output(
                 ["sqlite3", self.db_path, ".dump", "PRAGMA journal_mode"])
@@ -227,7 +230,7 @@ class Frameworks(Project):
 
 
 class Text(unittest.TestCase):
-    def test_removal_names_every_table(self):
+    def test_guides_removal_steps_name_every_postbag_table(self):
         code, = blocks("## Remove Postbag", "sh")
         names = set(re.findall(
             r"CREATE TABLE (?:IF NOT EXISTS )?(?:main\.)?(?:in|out)box(_\w+)",

@@ -61,7 +61,7 @@ class Handlers:
     def kept(self, columns):
         return self.db.rows(f"SELECT {columns} FROM inbox_reply ORDER BY n")
 
-    def test_results_become_replies(self):
+    def test_return_value_of_a_handler_becomes_the_reply(self):
         for payload in "ok", "silent", "empty", "headers", "nul":
             self.store(payload)
         self.store("ok", id="no topic", response_topic=None)
@@ -80,7 +80,7 @@ class Handlers:
             [row for row in self.inbox("result, reply") if row[1]],
             self.kept("payload, reply"))
 
-    def test_attributes_and_large_integers_are_exact(self):
+    def test_handler_gets_exact_attributes_and_large_integers(self):
         attributes = dict(
             source="/cloud", content_type="text/plain", key="5",
             key_version=2**63 - 1, previous_version=2**53 + 1)
@@ -94,8 +94,10 @@ class Handlers:
             headers={"a": "ü"}, response_topic="res/valve", attempt=1))
         self.assertEqual(echoed, text)
 
-    def test_failures_roll_back_and_end_as_dead(self):
-        cases = {  # attempts, status, error
+    def test_failing_handler_is_rolled_back_and_its_command_becomes_dead(self):
+        # For each payload: the expected number of attempts, the status of the
+        # reply, and a part of the stored error.
+        cases = {
             "throw": (3, "failed", "it is jammed"),
             "commit": (3, "failed", "commit"),
             "script": (3, "failed", "commit"),
@@ -125,7 +127,7 @@ class Handlers:
         return [headers and json.loads(headers)["reason"]
                 for headers, in self.kept("reply ->> 'headers'")]
 
-    def test_only_the_handlers_reject_gives_a_reason(self):
+    def test_reply_has_a_reason_only_if_the_handler_rejects_with_one(self):
         others = ("reject silently", "throw", "commit", "bad reply", "large",
                   "long header", "odd type", "rollback", "async")
         for payload in "reject", "{no json", *others:
@@ -151,7 +153,7 @@ class Handlers:
         self.once()
         self.assertEqual(self.reasons(), list(cases.values()))
 
-    def test_name_follows_cmd_or_is_the_last_level(self):
+    def test_command_name_is_the_topic_after_cmd_or_its_last_level(self):
         names = {"gw/gw1/cmd/valve/open": "valve/open", "a/b/c": "c",
                  "gw/cmd/cmd/open": "open", "gw/gw1/cmd/a/cmd/b": "a/cmd/b",
                  "gw/cmd/a/b": "b", "gw/gw1/cmd/": "", "open": "open"}
@@ -179,7 +181,7 @@ class Handlers:
         self.assertEqual(self.kept("length(payload)"), [(70000,)])
         self.assertEqual(self.inbox("state, result"), [("done", None)])
 
-    def test_async_result_commits_nothing(self):
+    def test_handler_that_is_async_commits_nothing(self):
         self.store("async")
         self.once(maxAttempts=1)
         self.assertEqual(self.effects(), [])
@@ -187,7 +189,7 @@ class Handlers:
         self.assertEqual(state, "dead")
         self.assertRegex(error, "async|coroutine")
 
-    def test_writes_after_a_rollback_are_not_repeated(self):
+    def test_handler_is_not_run_again_if_it_ended_its_own_transaction(self):
         self.store("rollback")
         self.finish()
         self.assertEqual(self.effects(), ["rollback"])
@@ -201,12 +203,12 @@ class Handlers:
         self.assertEqual(self.db.rows("SELECT payload FROM outbox"),
                          [("nested",)])
 
-    def test_crashes_are_counted_and_block_no_other_command(self):
+    def test_handler_crashes_count_as_attempts_and_block_no_other(self):
         self.store("ok", id="before")
         self.store("crash")
         self.store("ok", id="after")
-        # The first crash follows a success, so it is not counted as an
-        # attempt.
+        # Three crashes use up only two attempts. The first crash follows a
+        # successful command, and the client does not count such a crash.
         for _ in range(3):
             self.db.run("UPDATE inbox SET due_ms = NULL")
             self.once(code=-9, maxAttempts=2)
@@ -218,14 +220,14 @@ class Handlers:
         self.assertEqual((state, attempts), ("dead", 2))
         self.assertIn("the process ended", error)
 
-    def test_one_attempt_means_at_most_once(self):
+    def test_max_attempts_1_never_runs_a_crashed_handler_again(self):
         self.store("ok")
         self.store("crash")
         self.once(code=-9, maxAttempts=1, retryMs=10)
         app = self.finish(maxAttempts=1)
         self.assertEqual(app.out(), "ok 1\ncrash 1\n")
 
-    def test_retry_holds_up_only_its_key(self):
+    def test_command_waiting_for_a_retry_blocks_only_its_own_key(self):
         self.store("throw", key="a")
         self.store("ok", id="same key", key="a")
         self.store("ok", id="other key", key="b")
@@ -241,7 +243,7 @@ class Handlers:
         self.once(wallMs=0, maxAttempts=2)
         self.assertEqual(self.effects(), ["other key", "same key"])
 
-    def test_expiry_across_clock_jumps_and_reboots(self):
+    def test_commands_expire_correctly_across_clock_jumps_and_reboots(self):
         days = mono_ms() + 48 * HOUR_MS  # more than the uptime
         self.store("ok", id="late", expires_ms=1000, mono_ms=mono_ms() - 2000)
         self.store("ok", id="jump", expires_ms=HOUR_MS)
@@ -286,7 +288,7 @@ class Handlers:
                          [("due", 0, "database or disk is full")])
         self.assertEqual(self.effects(), [])
 
-    def test_lock_in_the_handler_counts_an_attempt_only_if_it_lasts(self):
+    def test_locked_database_counts_an_attempt_only_if_the_lock_persists(self):
         old_ms, locked = mono_ms() - HOUR_MS, "database is locked"
         self.store("own lock", id="new", error=locked)
         self.store("own lock", id="old", mono_ms=old_ms)
@@ -295,10 +297,12 @@ class Handlers:
         self.assertEqual(
             self.inbox("state, attempts, error"),
             [("due", 0, locked), ("due", 0, locked), ("dead", 1, locked)])
-        # Within an hour of a boot old_ms is negative, which verify refuses.
+        # If the machine booted less than an hour ago, old_ms is negative.
+        # Correct that, because the final `postbag verify` refuses a negative
+        # mono_ms.
         self.db.run("UPDATE inbox SET mono_ms = max(mono_ms, 0)")
 
-    def test_run_outlasts_a_locked_database(self):
+    def test_run_waits_for_a_locked_database_and_then_continues(self):
         self.store("ok")
         self.db.run("BEGIN IMMEDIATE")
         app = self.app(timeoutMs=10)
@@ -307,7 +311,7 @@ class Handlers:
         self.wait_done(1)
         self.assertEqual(self.inbox("attempts"), [(1,)])
 
-    def test_two_processes_share_a_consumer(self):
+    def test_two_processes_of_one_consumer_handle_each_command_once(self):
         apps = [self.app(name) for name in ("one", "two")]
         for app in apps:
             app.wait_err("unknown consumer")
@@ -339,7 +343,7 @@ class Handlers:
             self.store("silent", id=str(n), key="k")
         self.db.run("COMMIT")
 
-    def test_commands_behind_a_retry_are_not_read_again(self):
+    def test_commands_blocked_by_a_retry_are_not_read_again_and_again(self):
         def read_bytes(done):
             self.store("ok", id=f"free{done}")
             self.wait_done(done)
@@ -351,12 +355,12 @@ class Handlers:
         *_, before, after = map(read_bytes, (1, 2, 3))
         self.assertLess(after - before, 300000)
 
-    def test_commands_behind_a_retry_run_after_it(self):
+    def test_commands_blocked_by_a_retry_of_their_key_run_after_it(self):
         self.block_a_key(70, 1000)
         self.finish()
         self.assertEqual(self.effects(), ["head", *map(str, range(70))])
 
-    def test_commands_behind_a_retry_run_once_it_is_discarded(self):
+    def test_blocked_commands_run_once_the_failing_one_is_discarded(self):
         self.block_a_key(70, HOUR_MS)
         self.store("ok")
         self.app()
@@ -364,13 +368,13 @@ class Handlers:
         self.postbag("inbox", "discard", self.db_path, "--arrival=1", "--yes")
         self.wait_done(72)
 
-    def test_done_backlog_frees_its_pages(self):
+    def test_handled_commands_free_the_database_pages_of_their_payloads(self):
         for n in range(60):
             self.store("null".ljust(2100), id=str(n))
         self.once()
         self.assertGreater(self.db.value("PRAGMA freelist_count"), 40)
 
-    def test_commands_need_synced_commits(self):
+    def test_inbox_refuses_a_connection_without_synchronous_full(self):
         app = self.once(code=1, pragma="synchronous = NORMAL")
         self.assertIn("synchronous = FULL", app.err())
 
@@ -389,7 +393,7 @@ class Python(Handlers, languages.Python, languages.Case):
 
 
 class Node(Handlers, languages.Node, languages.Case):
-    def test_open_iterator_ends_run_and_counts_the_attempt(self):
+    def test_iterator_left_open_by_a_handler_stops_the_inbox_with_error(self):
         self.store("iterator")
         app = self.app(retryMs=300000)
         app.wait_err("left an iterator open")

@@ -64,19 +64,19 @@ class Install(languages.Case):
                       (modules / "postbag/package.json").read_text())
         self.assertTrue((modules / "postbag/postbag.d.ts").exists())
 
-    def test_pip_from_a_folder(self):
+    def test_pip_installs_the_client_from_a_folder(self):
         self.pip(0)
 
-    def test_pip_from_git(self):
+    def test_pip_installs_the_client_from_git(self):
         self.pip(1)
 
-    def test_npm_links_a_folder(self):
+    def test_npm_installs_the_client_as_a_link_to_a_folder(self):
         self.npm(0)
 
-    def test_npm_copies_a_folder(self):
+    def test_npm_installs_the_client_as_a_copy_of_a_folder(self):
         self.npm(0, "--install-links")
 
-    def test_npm_from_git(self):
+    def test_npm_installs_the_client_from_git(self):
         run(*self.command("node", 1), cwd=self.project)
         self.npm(2)
 

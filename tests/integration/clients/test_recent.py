@@ -38,10 +38,10 @@ class Handlers(test_handlers.Handlers, NodeSqlite, languages.Case):
 
 
 class Python(unittest.TestCase):
-    def test_transactions(self):
+    def test_transaction_tests_pass_on_a_recent_python(self):
         run(PREFIX / "bin/python3", "test_transactions.py", cwd=HERE)
 
-    def test_frameworks(self):
+    def test_framework_tests_pass_on_recent_django_and_sqlalchemy(self):
         run(PREFIX / "bin/python3", "test_frameworks.py", cwd=HERE)
 
 

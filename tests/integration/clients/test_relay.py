@@ -59,7 +59,7 @@ class WithRelay:
         self.assertEqual(self.db.rows("SELECT id FROM effect"),
                          [(id,) for id in ids])
 
-    def test_replies_to_repeated_dead_and_forbidden_commands(self):
+    def test_repeated_and_dead_commands_get_replies_on_allowed_topics(self):
         relay = self.relay(self.server, "reply_dead = 1")
         self.app()
 
@@ -87,13 +87,14 @@ class WithRelay:
         self.assertIn(" reason:no such valve ", dead.properties)
         self.assertEqual(self.count("effect"), 2)
 
-    def test_mistyped_consumer_is_named(self):
+    def test_client_reports_a_consumer_name_that_the_relay_lacks(self):
         self.relay(self.server)
         self.app(consumer="vlave").wait_err(
             "unknown consumer vlave; the relay has: valve")
 
-    def test_guide_from_start_to_end(self):
-        """The test uses the better-sqlite3 that is already compiled."""
+    def test_every_step_of_the_clients_guide_works(self):
+        """The guide's `npm install` of better-sqlite3 is replaced, so that the
+        test uses the copy that is already compiled."""
         folder = os.path.join(self.folder, "guide")
         os.mkdir(folder)
         reader = Reader(folder, rig.COMMAND, {

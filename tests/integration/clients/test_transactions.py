@@ -70,7 +70,7 @@ class Sqlite3(Case):
             self.assert_atomic(lambda: own,
                                lambda db: put(db) or db.execute(INSERT))
 
-    def test_transaction_commits_or_is_refused(self):
+    def test_transaction_is_atomic_and_refuses_autocommit_false(self):
         for mode in IMPLICIT + EXPLICIT:
             self.assert_atomic(
                 lambda: postbag.transaction(self.connect(**mode)),
@@ -94,7 +94,7 @@ class Sqlite3(Case):
                     rest(db)
         self.assert_both(0)
 
-    def test_first_put_takes_no_snapshot_before_the_lock(self):
+    def test_first_put_succeeds_if_another_writer_commits_just_before(self):
         db = self.connect()
         db.execute("BEGIN")
         other = [INSERT]
@@ -104,7 +104,7 @@ class Sqlite3(Case):
         db.commit()
         self.assert_both(1)
 
-    def test_last_insert_rowid_stays(self):
+    def test_put_does_not_change_last_insert_rowid(self):
         db = self.connect()
         for rowid in 500, 0, -2**63, 2**63 - 1:
             db.execute("INSERT INTO state VALUES (?)", (rowid,))
@@ -131,7 +131,7 @@ class Sqlite3(Case):
             put(db)
         self.assert_both(1)
 
-    def test_inbox_in_memory(self):
+    def test_inbox_works_on_an_in_memory_database(self):
         db = self.connect(":memory:")
         db.executescript(subprocess.check_output(
             [rig.COMMAND, "init", "--sql"], text=True))
@@ -152,7 +152,7 @@ class Sqlite3(Case):
         self.assertEqual(self.db.rows("SELECT boot, mono_ms FROM outbox"),
                          [(None, None)])
 
-    def test_boot_time_is_as_in_c_under_any_seccomp_filter(self):
+    def test_put_stores_the_same_boot_and_uptime_as_c_under_seccomp(self):
         os.environ["POSTBAG"] = rig.COMMAND
         import test_boot_state as boot
         in_c = [rig.COMMAND, "put", self.db_path, "t", "-m", "x"]
@@ -197,7 +197,7 @@ class Async(Case):
                 await engine.dispose()
         asyncio.run(main())
 
-    def test_only_a_plain_function_can_be_decorated(self):
+    def test_transaction_decorator_refuses_an_async_function(self):
         db = self.connect()
         decorate = postbag.transaction(db)
         self.assertRaisesRegex(TypeError, "async", decorate, asyncio.sleep)
@@ -232,7 +232,7 @@ class SqlAlchemy(Case):
         self.addCleanup(engine.dispose)
         return engine
 
-    def test_session_with_unflushed_objects(self):
+    def test_put_is_atomic_with_unflushed_objects_of_a_session(self):
         for mode in IMPLICIT + ALWAYS_OPEN:
             for target in (
                     lambda s: s, lambda s: orm.scoped_session(lambda: s),
@@ -243,7 +243,7 @@ class SqlAlchemy(Case):
                     orm.sessionmaker(self.engine(connect_args=mode)).begin,
                     lambda s: s.add(State()) or put(target(s)))
 
-    def test_put_in_a_flush_and_in_a_savepoint(self):
+    def test_put_works_during_a_flush_and_is_undone_with_its_savepoint(self):
         with orm.Session(self.engine()) as session, session.begin():
             sqlalchemy.event.listen(session, "before_flush",
                                     lambda *_: put(session))
@@ -261,7 +261,7 @@ class SqlAlchemy(Case):
             db.commit()
         self.assertEqual(self.count("outbox"), 2)
 
-    def test_autocommit_is_refused(self):
+    def test_put_is_refused_in_sqlalchemy_autocommit_mode(self):
         blocks = [self.engine(isolation_level="AUTOCOMMIT").begin]
         if sqlalchemy.__version__.startswith("1."):
             blocks += [self.engine().connect,
