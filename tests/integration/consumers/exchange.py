@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Receipt questions, structured events and invalid input, for each consumer.
+"""Tests that each example back end must pass: receipts, events and bad input.
 
-Mixed into a proof.Proof. The questions are hand-made; test_receipts.py has
-those of a real gateway.
+Exchange is a mixin for a proof.Proof test case. Its requests for receipts are
+written by hand; test_receipts.py tests those of a real gateway.
 """
 import json
 import random
@@ -35,7 +35,8 @@ class Exchange:
         self.addCleanup(self.client.close)
 
     def ask(self, ranges, **members):
-        """Sends a receipt question, and returns the ranges of its answer."""
+        """Asks the back end which sequence numbers in `ranges` it has
+        committed, as a gateway would. Returns the ranges in the answer."""
         nonce = str(self.random.random())
         self.client.publish(ASK, question(ranges, nonce=nonce, **members))
         rig.wait_for(lambda: self.client.pump(0.01) or self.answers, "answer")
@@ -60,7 +61,9 @@ class Exchange:
         self.assertEqual(self.ask([[1, 9]], stream="0" * 32, floor=9), [])
         self.assertEqual(self.ask([[6, 9]], floor=5), [[6, 7], [9, 9]])
         self.assertEqual(self.numbers("got"), [6, 7, 9, LARGEST])
-        # The floor can go down again.
+        # A request's `floor` is the number up to which the gateway needs no
+        # receipt. It was 5 above, but a replay can lower it, so number 2 must
+        # be confirmed again.
         self.client.publish("gw/7/x", event(2))
         self.assertEqual(self.ask([[2, 3]], floor=1), [[2, 2]])
         self.assertEqual(self.told(), ["duplicate id1", "duplicate id2"])
@@ -138,7 +141,8 @@ class Exchange:
             large, zlib.compress(large), array(*[event(9)] * 1001),
             zlib.compress(array(event(9)))[:-5], b"x?", array(event(9))[:-1],
             b"\xffPB\0" + raw(9)[:-1], b"\xffPB\0", b'["' + b'\\"' * 200000,
-            # only its second event is invalid
+            # Only the second event of this batch is invalid. Events 1 and 2
+            # must still be stored.
             array(event(1, data='],"\\'), event(9, id=None), event(2))]
         for payload in (*invalid, zlib.compress(array(event(3), event(4))),
                         b"\xffPB\1" + zlib.compress(raw(5) + raw(6))):
@@ -146,7 +150,7 @@ class Exchange:
         self.assertEqual(self.ask([[1, 9]]), [[1, 6]])
         self.assertEqual(len(self.told("malformed ")), len(invalid))
 
-    def test_old_rows_are_pruned(self):
+    def test_old_message_ids_and_sequence_numbers_are_deleted(self):
         self.introduce()
         self.sql("INSERT INTO seen VALUES ('/7', 'old', '2020-01-01')")
         self.sql(f"INSERT INTO got VALUES ('/7', '{STREAM}', 1, '2020-01-01')")
@@ -158,7 +162,7 @@ class Exchange:
         self.assertEqual(self.ask([[1, 2]]), [[2, 2]])
         self.assertEqual(self.sql("SELECT id FROM seen"), ["new"])
 
-    def test_worker_leaves_no_session(self):
+    def test_shared_subscriber_leaves_no_session_at_the_broker(self):
         self.start_subscribed(topics="$share/backend/gw/#").kill()
         self.server.wait_err("Client consumer closed its connection")
         self.connect_gateway()

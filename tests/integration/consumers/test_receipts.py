@@ -60,7 +60,9 @@ class Backlog(SqliteDatabase, rig.Case):
         return status["pending"] == status["unconfirmed"] == 0
 
     def assert_one_effect_each(self):
-        """Returns the number of messages sent, including re-sends."""
+        """Waits until all messages are confirmed, and asserts that the back
+        end stored each one once. Returns the number of PUBLISH packets that
+        carried them, including resends."""
         rig.wait_long(self.is_confirmed, "all is confirmed",
                       lambda: self.sql("SELECT count(*) FROM reading"),
                       seconds=120, interval=0.3)
@@ -71,19 +73,19 @@ class Backlog(SqliteDatabase, rig.Case):
         print(f"{MESSAGES} arrived, {sent} sent ... ", end="", flush=True)
         return sent
 
-    def test_slow_consumer(self):
+    def test_slow_back_end_gets_all_messages(self):
         self.consumer(program=SLOW_CONSUMER)
         self.send_backlog()
         self.assertLessEqual(self.assert_one_effect_each(), 1.1 * MESSAGES)
 
-    def test_absent_consumer(self):
+    def test_late_back_end_gets_all_messages(self):
         self.consumer().kill()
         self.send_backlog()
         self.wait_for_repeated_question()
         self.consumer()
         self.assertLessEqual(self.assert_one_effect_each(), 1.1 * MESSAGES)
 
-    def test_killed_broker(self):
+    def test_broker_kill_loses_no_message(self):
         self.consumer().kill()
         self.send_backlog()
         rig.wait_for(lambda: self.published("receipt/ask"), "a question",
@@ -93,14 +95,14 @@ class Backlog(SqliteDatabase, rig.Case):
         self.consumer()
         self.assertGreater(self.assert_one_effect_each(), MESSAGES)
 
-    def test_lost_batches(self):
+    def test_lost_batches_are_resent(self):
         self.send_backlog("batch_max=8", "compress=deflate")
         rig.wait_for(lambda: self.published("receipt/ask"), "a question",
                      interval=0.1)
         self.consumer()
         self.assertLess(self.assert_one_effect_each(), MESSAGES / 2)
 
-    def test_one_of_two_workers_away(self):
+    def test_killed_worker_loses_no_message(self):
         self.consumer("stays", "$share/backend/#")
         leaves = self.consumer("leaves", "$share/backend/#")
         leaves.pause()
@@ -122,9 +124,11 @@ def load_tests(loader, _tests, _pattern):
     if rig.FULL:
         names = ["Mqtt5", "Mqtt311"]
     else:
-        names = ["Mqtt5.test_slow_consumer", "Mqtt311.test_absent_consumer",
-                 "Mqtt311.test_killed_broker", "Mqtt311.test_lost_batches",
-                 "Mqtt5.test_one_of_two_workers_away"]
+        names = ["Mqtt5.test_slow_back_end_gets_all_messages",
+                 "Mqtt311.test_late_back_end_gets_all_messages",
+                 "Mqtt311.test_broker_kill_loses_no_message",
+                 "Mqtt311.test_lost_batches_are_resent",
+                 "Mqtt5.test_killed_worker_loses_no_message"]
     return loader.loadTestsFromNames(f"__main__.{name}" for name in names)
 
 

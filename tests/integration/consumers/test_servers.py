@@ -17,8 +17,9 @@ IDLE_PINGS = 3
 
 
 class Backlog(SqliteDatabase):
-    """A mixin. The test class must set CONSUMER and self.server, which is the
-    broker."""
+    """A mixin that sends a backlog and a command through a broker. The test
+    class must set `CONSUMER` to the path of the back-end script, and
+    `self.server` to the broker."""
 
     def start_consumer(self):
         self.keep(rig.Process(self.folder, "consumer", [
@@ -51,7 +52,9 @@ class Backlog(SqliteDatabase):
                               "type": "open", "responsetopic": "res/1"}))
 
     def check_backlog_and_command(self, restarted, *mqtt):
-        """Each of `restarted` is killed while the backlog drains."""
+        """Checks that a backlog and then a command each take effect once. Each
+        server in `restarted` is killed and restarted while the backlog
+        drains."""
         self.config()
         database = self.database()
         database.put_many(1, MESSAGES)
@@ -90,7 +93,7 @@ class Backlog(SqliteDatabase):
 class Nats(Backlog, routes.Case):
     CONSUMER = os.path.join(rig.HERE, "v3_consumer.py")
 
-    def test_backlog_and_command(self):
+    def test_backlog_and_command_take_effect_once_through_nats(self):
         self.server = self.keep(servers.Nats(self.folder))
         self.check_backlog_and_command(
             [self.server], f"uri = tcp://127.0.0.1:{self.server.port}",
@@ -113,21 +116,21 @@ class Nginx(Backlog, routes.Case):
             self.folder, self.upstream, self.ca, key, lines))
         return self.route("wss", self.nginx.port)
 
-    def test_backlog_and_command(self):
+    def test_backlog_and_command_take_effect_once_through_nginx(self):
         mqtt = self.start()
         self.check_backlog_and_command([self.server, self.nginx], *mqtt)
 
-    def test_broker_is_down(self):
+    def test_relay_reports_that_the_broker_behind_nginx_is_down(self):
         mqtt = self.start()
         self.server.kill()
         self.assert_fails("status 502; the broker behind it", *mqtt)
 
-    def test_client_certificate_is_missing(self):
+    def test_relay_reports_that_nginx_needs_a_client_certificate(self):
         mqtt = self.start("ssl_verify_client on; ssl_client_certificate"
                           f" {self.path('server.pem')};")
         self.assert_fails("400; does it need a client certificate", *mqtt)
 
-    def test_idle_link_stays_up_also_behind_haproxy(self):
+    def test_idle_connection_stays_up_behind_nginx_and_haproxy(self):
         """The links idle for two minutes. Without pings, either proxy would
         close them within one minute."""
         mqtt = self.start()
