@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Shared by the tests of the inbound session."""
+"""Test cases for the MQTT session in which a gateway receives commands."""
 import glob
 import json
 import subprocess
@@ -47,8 +47,9 @@ class Case(rig.Case):
         return json.loads(self.cli("status", "-o", "json"))["destinations"][0]
 
     def wait_live(self, key, value):
-        """Waits for this value in the live state. If the key names a problem,
-        the value is its count."""
+        """Waits until the state file of the running relay has `value` for
+        `key`. For a key that names a problem, the file holds how often the
+        problem occurred."""
         rig.wait_for(
             lambda: self.live_state().get(key, "").split(" ")[0] == str(value),
             f"the live state has {key}={value}", 10)
@@ -63,9 +64,10 @@ class Case(rig.Case):
 
 
 class Subscriptions(Case):
-    """Against mosquitto, for both versions of MQTT."""
+    """Tests of the command subscriptions on mosquitto. Subclasses run them
+    with MQTT 5 and with MQTT 3.1.1."""
 
-    def test_stale_filter_does_not_fill_the_session(self):
+    def test_filter_removed_from_the_configuration_is_unsubscribed(self):
         broker = self.broker(lines=["max_queued_messages 5"])
         self.start_subscribed(broker, "commands=cmd/#", "failing=meter/#")
         self.stop()
@@ -99,10 +101,12 @@ class Subscriptions(Case):
         return self.broker(lines=[f"plugin {plugins[0]}",
                                   f"plugin_opt_config_file {config}"])
 
-    def test_refused_filter_leaves_the_others_alone(self):
+    def test_other_filters_keep_working_when_the_broker_refuses_one(self):
         broker = self.guarded_broker("cmd/#")
         self.start(broker, "commands=cmd/#", "failing=admin/update")
-        broker.wait_err("Sending SUBACK to gateway-in", 4)  # two retries
+        # Four SUBACKs: one for each filter, and two for retries of the refused
+        # filter.
+        broker.wait_err("Sending SUBACK to gateway-in", 4)
         self.command(broker, "a")
         self.wait_effects("a")
         self.assert_connected_once()

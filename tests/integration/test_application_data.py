@@ -169,7 +169,7 @@ class Seeded(Case):
         self.assert_same(before, "salvage after the rebuild")
         self.calmly("verify DB")
 
-    def test_schema_and_rows_stay(self):
+    def test_commands_and_repairs_keep_the_applications_schema_and_rows(self):
         print("SQLite", sqlite3.sqlite_version)
         self.uri = self.broker().uri()
         for n in range(30 if rig.PROVE else 2):
@@ -180,7 +180,7 @@ class Seeded(Case):
 
 
 class Damage(Case):
-    def test_a_lost_leaf_page_loses_only_its_own_rows(self):
+    def test_salvage_loses_only_the_rows_of_the_damaged_leaf_page(self):
         for part in app.OWN:
             self.start(auto_vacuum=1)
             self.add(part)
@@ -196,7 +196,7 @@ class Damage(Case):
             self.assertEqual(len(kept), len(before["rows", "t"]) - lost, part)
             self.assert_same({**before, ("rows", "t"): kept}, part)
 
-    def test_an_index_that_we_cannot_build_is_named(self):
+    def test_salvage_names_an_index_that_it_cannot_rebuild(self):
         for part, index in (("index collation", "ti"),
                             ("column collation", "sqlite_autoindex_t_1")):
             self.start()
@@ -207,7 +207,7 @@ class Damage(Case):
             self.sql(before["index", index] or "REINDEX")
             self.assert_same(before, part)
 
-    def test_an_applications_index_on_the_outbox_is_no_damage(self):
+    def test_applications_index_on_the_outbox_is_not_reported_as_damage(self):
         self.start()
         self.sql("CREATE INDEX i ON outbox(own(seq) COLLATE backwards)")
         self.put(40)
@@ -215,7 +215,7 @@ class Damage(Case):
         self.salvage(0)
         self.assertEqual(self.value("PRAGMA integrity_check"), "ok")
 
-    def test_a_virtual_table_outlives_a_table_of_similar_name(self):
+    def test_salvage_keeps_virtual_table_t_when_table_t_old_is_damaged(self):
         self.start()
         self.add("fts5", count=9)
         self.add("no key", "t_old")
@@ -260,12 +260,13 @@ class Refusals(Case):
         self.assertEqual(pathlib.Path(self.db_path).read_bytes(), before)
         self.remove("")
 
-    def test_mock_of_an_encrypted_file(self):
+    def test_mock_of_an_encrypted_file_is_refused_and_left_unchanged(self):
         pathlib.Path(self.db_path).write_bytes(self.random.randbytes(40960))
-        # These are the exit codes of the released versions.
+        # For this file the commands return different exit codes. Released
+        # versions returned these, so they must stay.
         self.assert_refused("encrypted", (1, 2, 5, 6))
 
-    def test_mock_of_a_newer_sqlite(self):
+    def test_mock_file_of_a_newer_sqlite_is_refused_and_left_unchanged(self):
         self.start()
         with app.connect(self.db_path) as db:
             db.executescript("CREATE TABLE t(a);" + app.edit(")", ") X", "t"))

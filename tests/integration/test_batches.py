@@ -21,8 +21,9 @@ def events(sent):
 
 
 def payloads(sent):
-    """Unpacks a packet as docs/wire-format.md describes. The original payloads
-    must start with a digit."""
+    """Returns the payloads of the messages in one PUBLISH packet, which may be
+    a batch or a CloudEvent. Each original payload must start with a digit,
+    because the first byte selects the format."""
     body = sent.payload
     if body[:1] in b"[x":
         return [str(one["data"]).encode() for one in events(sent)]
@@ -42,8 +43,10 @@ def numbers(packets):
 
 
 class Judge(faultproxy.Proxy):
-    """A proxy that calls verdict(packet) for each PUBLISH. The result is None
-    to forward it, a reason code to refuse it, "hang up" or "silence"."""
+    """A proxy that calls `verdict(packet)` for each PUBLISH. If that returns
+    None, the proxy forwards the packet. A reason code makes it refuse the
+    packet, "hang up" makes it close the connection, and "silence" makes it
+    drop the packet without a PUBACK."""
 
     def __init__(self, port, verdict):
         self.verdict, self.sent, self.passed = verdict, [], []
@@ -108,15 +111,16 @@ class Batches(rig.Case):
         return self.own.rows("SELECT seq, state FROM outbox_held")
 
     def unanswered(self, *options):
-        """Returns the numbers that the relay sends while no PUBACK comes. A
-        last message without a key marks the end."""
+        """Starts a relay that gets no PUBACK, and returns the numbers in the
+        payloads that it sends anyway. Message 0 is put last and has no key, so
+        its arrival shows that the relay has sent all it can."""
         self.put([0], topic="end")
         self.start(*options, verdict=lambda sent: "silence")
         rig.wait_for(lambda: 0 in numbers(self.proxy.sent),
                      "message 0 is sent")
         return numbers(self.proxy.sent)[:-1]
 
-    def test_pipelining_stops_at_other_topics_retained_and_coalescing(self):
+    def test_key_is_not_pipelined_across_topics_retain_or_coalesce(self):
         self.put([1, 2, 3], key="a")
         self.put([4, 5, 6], key="b", topic=lambda n: "tut"[n - 4])
         self.put([7, 8, 9], key="c", retain=lambda n: int(n == 8))
@@ -137,11 +141,11 @@ class Batches(rig.Case):
         arrived.remove(10)
         self.assertEqual(arrived, [*range(1, 10), *range(11, 101)])
 
-    def test_strict_key_has_one_batch_in_flight(self):
+    def test_key_with_strict_order_has_only_one_batch_in_flight(self):
         self.put(range(1, 10), key="k")
         self.assertEqual(self.unanswered("batch_max=4"), [1, 2, 3, 4])
 
-    def test_events_keep_id_and_sequence_and_topics_stay_apart(self):
+    def test_batches_keep_ids_and_sequences_and_have_one_topic_each(self):
         self.put(range(1, 1921), topic=lambda n: f"t{n % 3}",
                  key=lambda n: f"k{n % 3}", headers='{"Unit-Id":"7"}')
         ids = dict(self.own.rows("SELECT seq, lower(hex(id)) FROM outbox"))
@@ -178,7 +182,7 @@ class Batches(rig.Case):
         self.assertEqual(numbers([batch]), [20, 21])
         self.assertIn(dict(batch.properties)[EXPIRY], range(1, 61))
 
-    def test_raw_payloads_are_framed_and_a_lookalike_is_escaped(self):
+    def test_raw_batch_is_framed_and_so_is_a_payload_that_looks_like_one(self):
         given = [b"", b"\0\xff", b"a" * 300, b"\xffPB\0"]
         self.put(range(4), payload=given.__getitem__,
                  topic=lambda n: "tu"[n // 3])
@@ -194,13 +198,13 @@ class Batches(rig.Case):
         self.assertEqual(self.sizes(passed), [2, 2, 1, 1])
         self.assertIn((USER, ("datacontenttype", "a/b")), passed[0].properties)
 
-    def test_announced_packet_limit_is_kept(self):
+    def test_batches_fit_the_packet_limit_that_the_broker_announces(self):
         self.put(range(1, 201))
         passed = self.drain("batch_max=64", lines=["max_packet_size 2000"])
         self.assertEqual(numbers(passed), list(range(1, 201)))
         self.assertIn(max(sent.size for sent in passed), range(1500, 1997))
 
-    def test_unannounced_packet_limit_is_learnt(self):
+    def test_batches_shrink_if_the_broker_disconnects_on_large_packets(self):
         self.put(range(1, 3001))
         passed = self.drain("batch_max=64", "mqtt_version=4", verdict=(
             lambda sent: "hang up" if sent.size > 6000 else None))
@@ -241,7 +245,7 @@ class Batches(rig.Case):
                 return
         self.fail("message 100 was never sent alone")
 
-    def test_wrong_options_are_named(self):
+    def test_invalid_batch_options_get_an_error_that_names_the_cause(self):
         for options, cause in (
                 ("key_order=any", "strict or pipelined"),
                 ("batch_max=2 compress=zstd", "none or deflate"),

@@ -49,7 +49,7 @@ class Case(rig.Case):
 
 
 class Binary(Case):
-    def test_expirytime_is_honoured(self):
+    def test_command_past_its_expirytime_becomes_dead(self):
         self.start()
         for name, when in (("late", in_minutes(-10, 5)),
                            ("fresh", in_minutes(10, -5)),
@@ -64,7 +64,7 @@ class Binary(Case):
         rig.wait_for(lambda: self.live_state().get(
             "commands_expired", "").startswith("1 "), "the expiry is counted")
 
-    def test_expirytime_in_other_iso_8601_spellings(self):
+    def test_expirytime_is_understood_in_other_iso_8601_spellings(self):
         relay = self.start()
         expected = []
         for minutes, hours, state in ((-10, 5, "dead"), (10, -5, "done")):
@@ -116,7 +116,7 @@ class Structured311(Case):
                          [("reply/a", "c-1", TRACE, None),
                           ("reply/b", "c-2", None, "expired")])
 
-    def test_retry_with_other_delivery_attributes_is_answered_again(self):
+    def test_repeat_with_a_new_response_topic_is_answered_again(self):
         self.start(self.version)
         self.send(event("a", data=1, responsetopic="reply/1"))
         self.wait_replies(1)
@@ -139,7 +139,7 @@ class Structured5(Structured311):
 
 
 class Ids(Case):
-    def test_id_is_found_or_the_reason_is_given(self):
+    def test_command_id_is_read_from_json_or_the_error_says_why_not(self):
         self.start()
         cases = (
             (b'\xef\xbb\xbf{"id":"42"}', "42"),
@@ -163,7 +163,7 @@ class Renumbered(Case):
     RPC = "v1/devices/me/rpc/"
     CALL = '{"method":"open","params":{"id":"r1"}}'
 
-    def test_rpc_is_handled_once_and_answered_by_its_new_number(self):
+    def test_repeated_rpc_runs_once_and_is_answered_under_its_new_number(self):
         self.start("identity=json:$.params.id", "envelope=raw",
                    "mqtt_version=4", commands=self.RPC + "request/+",
                    replies=self.RPC + "response/+")
@@ -175,7 +175,7 @@ class Renumbered(Case):
                           (self.RPC + "response/10", "r1")])
         self.wait_rows("state, seen", ("done", 2))
 
-    def test_other_numbers_in_a_topic_still_conflict(self):
+    def test_same_id_on_another_numbered_topic_is_a_conflict(self):
         self.start()
         for topic in ("cmd/valve/1", "cmd/valve/2"):
             self.publish(self.link, topic, '{"id":"a"}')

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Our own output comes back from mosquitto as commands: loops end, and
-commands that a program sends to itself on purpose are handled."""
+"""A gateway subscribes to topics on which it also publishes, so its messages
+come back as commands. Endless loops must be stopped, but commands that a
+program sends to itself on purpose must be handled."""
 import subprocess
 
 import rig
@@ -24,7 +25,9 @@ class Feedback(rig.Case):
         return self.own.value("SELECT count(*) FROM effect")
 
     def wait_quiet(self, foreign, most):
-        """Waits until every message has come back and has been handled."""
+        """Waits until the inbox has finished one command for each message that
+        the gateway put, plus `foreign` commands from other clients. Fails if
+        the handler runs more than `most` times."""
         def is_quiet():
             self.assertLessEqual(self.runs(), most)
             return self.own.value(
@@ -45,7 +48,7 @@ class Feedback(rig.Case):
              f"{self.folder}/run"], capture_output=True, text=True,
             check=False).stdout
 
-    def test_loop_ends_with_a_warning(self):
+    def test_feedback_loop_is_stopped_with_a_warning(self):
         self.start()
         self.handler_puts("'open'")
         self.loop_ends(20)
@@ -57,17 +60,17 @@ class Feedback(rig.Case):
         self.wait_quiet(2, 40)
         self.assertEqual(self.runs(), 2 * runs)
 
-    def test_loop_that_doubles_on_3_1_1(self):
+    def test_loop_with_two_puts_per_command_is_stopped_on_mqtt_311(self):
         self.start("mqtt_version=4", "inbox_loop_limit=10")
         self.handler_puts("'' || NEW.rowid", ("gw/1/a", "gw/1/b"))
         self.loop_ends(50)
 
-    def test_loop_without_an_envelope(self):
+    def test_loop_of_messages_without_an_envelope_is_stopped(self):
         self.start("envelope=raw", "no_identity=unprotected")
         self.handler_puts("'open'")
         self.loop_ends(20)
 
-    def test_loop_of_pulled_commands(self):
+    def test_loop_is_stopped_when_the_application_pulls_its_commands(self):
         self.start("envelope=minimal", consumer="pull")
         self.handler_puts("'open'")
         self.loop_ends(20)
@@ -75,7 +78,9 @@ class Feedback(rig.Case):
     def test_deliberate_commands_to_oneself_are_handled(self):
         self.start()
         self.handler_puts("'' || NEW.rowid", when="NEW.rowid < 40")
-        # This is the old record of a message that never came back.
+        # To detect loops, the gateway records its handlers' messages in
+        # outbox_meta. Add an old record of a message that never came back; the
+        # gateway must delete it.
         self.own.run("INSERT INTO outbox_meta VALUES ('echo', 16630),"
                      " ('echo:0000000000000000000000000001', x'00')")
         self.own.put("first of a chain", "gw/1/cmd")
@@ -90,7 +95,7 @@ class Feedback(rig.Case):
         self.assertEqual(self.own.rows(
             "SELECT key FROM outbox_meta WHERE key LIKE 'echo:%'"), [])
 
-    def test_flood_from_outside_the_handlers_is_warned_of(self):
+    def test_many_own_messages_coming_back_as_commands_cause_a_warning(self):
         self.start()
         self.own.run("BEGIN")
         for _ in range(256):
@@ -100,14 +105,14 @@ class Feedback(rig.Case):
         self.wait_quiet(0, 256)
         self.assertEqual(self.runs(), 256)
 
-    def test_reply_that_comes_back_is_warned_of(self):
+    def test_own_reply_coming_back_as_a_command_causes_a_warning(self):
         self.start("reply_topics=gw/#")
         self.publish(self.link, "gw/1/cmd", '{"id":"c1"}',
                      "-D", "publish", "response-topic", "gw/1/reply")
         self.relay.wait_err("gets our own output as a command", seconds=10)
         self.wait_quiet(1, 2)
 
-    def test_health_is_no_command(self):
+    def test_own_health_message_is_not_stored_as_a_command(self):
         self.start("health_topic=gw/1/health", "no_identity=hash")
         self.relay.wait_err("our own health message", seconds=10)
         self.assertEqual(self.own.rows("SELECT topic FROM inbox"), [])

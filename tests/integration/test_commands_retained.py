@@ -24,7 +24,8 @@ class Retained(rig.Case):
         self.flush()
 
     def flush(self):
-        """Commands are handled in order: wait for a marker."""
+        """Sends a marker command and waits for its effect. Commands are
+        handled in order, so all earlier commands are then finished too."""
         marker = f"marker-{self.random.random()}"
         self.publish(self.link, "cmd/a", f'{{"id":"{marker}"}}')
         rig.wait_for(lambda: self.own.rows(
@@ -35,7 +36,9 @@ class Retained(rig.Case):
                               " WHERE command NOT LIKE 'marker-%'")
 
     def forget(self):
-        """Push all commands out of the inbox with newer, finished ones."""
+        """Makes the inbox forget the ids of all commands so far. It adds more
+        finished commands than inbox_done_max_rows allows, so the oldest ones
+        are purged."""
         newest = self.own.value("SELECT max(arrival) FROM inbox")
         self.own.run(
             "INSERT INTO inbox(consumer, id, content_hash, state, topic,"
@@ -68,12 +71,13 @@ class Retained(rig.Case):
     def test_command_identified_by_its_hash_runs_once_on_3_1_1(self):
         self.once("state %d", "no_identity=hash", "mqtt_version=4")
 
-    def test_unprotected_command_runs_once(self):
+    def test_retained_command_without_an_id_runs_once(self):
         self.once("state %d", "no_identity=unprotected")
 
     def test_desired_state_that_changed_while_offline_is_handled(self):
-        """The session keeps no QoS 0 message, so the change arrives only as
-        the retained copy."""
+        """The broker does not queue a QoS 0 message for the stopped gateway.
+        So each change reaches the gateway only as the retained message, when
+        it subscribes again."""
         self.restart("no_identity=unprotected")
         self.publish(self.link, "cmd/a", "on", "-r")
         self.flush()
@@ -87,7 +91,7 @@ class Retained(rig.Case):
             self.restart("no_identity=unprotected")
             self.assertEqual(self.runs(), runs)
 
-    def test_clearing_a_retained_command_is_no_command(self):
+    def test_empty_message_that_clears_a_retained_command_is_ignored(self):
         self.publish(self.link, "cmd/b", '{"id":"r"}', "-r")
         self.restart()
         self.publish(self.link, "cmd/b", "", "-r")

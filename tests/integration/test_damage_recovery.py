@@ -27,8 +27,8 @@ class DamageRecovery(rig.Case):
         own.connection.close()
 
     def damage(self, seq=1000, offset=0, data=b"\xa5" * 4096):
-        """Overwrites the page that holds `seq`, and returns its first and last
-        seq."""
+        """Writes `data` at `offset` into the outbox page that holds message
+        `seq`. Returns the first and the last seq on that page."""
         own = self.database()
         own.run("PRAGMA wal_checkpoint(TRUNCATE)")
         (page, first, last), = own.rows(
@@ -54,16 +54,18 @@ class DamageRecovery(rig.Case):
         own.connection.close()
         return lost
 
-    def test_rows_that_vanish_without_an_error_are_damage(self):
+    def test_rows_lost_without_an_sqlite_error_are_reported_as_damage(self):
         self.fill()
-        first, last = self.damage(offset=3, data=b"\0\5")  # the cell count
+        # Bytes 3 and 4 of a page are its cell count. Setting it to 5 hides the
+        # page's other rows, and SQLite reports no error.
+        first, last = self.damage(offset=3, data=b"\0\5")
         relay = self.gateway(self.broker().uri(), "ack_delay_ms=50")
         self.assertEqual(self.wait_lost(),
                          [(last - first + 1 - 5, "damaged", 0)])
         rig.wait_for(self.finds_damage, "check is critical")
         self.end_and_vacuum(relay)
 
-    def test_lost_last_page_is_estimated_from_the_witness_file(self):
+    def test_messages_lost_with_the_last_outbox_page_are_counted(self):
         self.fill()
         relay = self.gateway(rig.nowhere(), name="first")
         rig.wait_for(lambda: os.path.exists(self.db_path + "-witness"),
@@ -74,7 +76,7 @@ class DamageRecovery(rig.Case):
         self.assertEqual(self.wait_lost(), [(last - first + 1, "damaged", 0)])
         self.end_and_vacuum(relay)
 
-    def test_every_readable_row_and_all_later_ones_arrive(self):
+    def test_all_messages_outside_a_damaged_page_are_delivered(self):
         self.fill()
         first, last = self.damage()
         mosquitto = self.broker(lines=["max_queued_messages 0"])

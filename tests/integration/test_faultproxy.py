@@ -18,7 +18,9 @@ class FaultProxy(unittest.TestCase):
                 client.connect(("127.0.0.1", proxy.port))
                 client.sendall(b"x")
                 client.shutdown(socket.SHUT_WR)
-            proxy.call(connect_and_send)  # its thread cannot accept meanwhile
+            # This runs in the proxy's thread, so the proxy cannot accept the
+            # connection before the byte is sent.
+            proxy.call(connect_and_send)
             server.settimeout(rig.WAIT_S)
             with server.accept()[0] as peer:
                 peer.settimeout(rig.WAIT_S)

@@ -69,7 +69,7 @@ class FixedFormats(rig.Case):
             capture_output=True, check=True, timeout=rig.WAIT_S)
         self.assertEqual(retained.stdout, b"state/b\n")
 
-    def test_topics_that_name_their_service_need_no_profile(self):
+    def test_known_service_topics_get_no_envelope_even_without_a_profile(self):
         self.start()
         self.assert_bare("$aws/things/gw/shadow/update", "$iothub/twin/GET/",
                          "$dps/registrations/PUT/iotdps-register/?$rid=1",
@@ -85,7 +85,7 @@ class FixedFormats(rig.Case):
                          "$aws/certificates/create/json")
         self.assert_wrapped("$aws/rules/store/gw/door", "gw/door")
 
-    def test_aws_takes_no_retain_on_reserved_topics(self):
+    def test_retained_message_on_a_reserved_aws_topic_becomes_dead(self):
         self.start("profile=aws", version=5)
         self.put("$aws/things/gw/shadow/update", retain=1)
         self.put("$aws/rules/store/gw", retain=1)
@@ -98,7 +98,7 @@ class FixedFormats(rig.Case):
         self.assert_bare("v1/devices/me/telemetry", "v1/gateway/attributes",
                          "v1/devices/me/rpc/response/3", "v2/t")
 
-    def test_iothub_twins_and_method_responses(self):
+    def test_iothub_twin_and_method_topics_get_no_envelope(self):
         self.start("profile=iothub")
         self.assert_bare("$iothub/twin/PATCH/properties/reported/?$rid=1",
                          "$iothub/methods/res/200/?$rid=2")
@@ -126,7 +126,7 @@ class FixedFormats(rig.Case):
         self.start("profile=iothub", "envelope=raw")
         self.assert_bare(EVENTS + "/")
 
-    def test_broker_without_retain_is_named_as_the_cause(self):
+    def test_error_of_a_dead_message_says_that_the_broker_lacks_retain(self):
         self.start(version=5, lines=["retain_available false"])
         self.put("state", retain=1)
         self.assertEqual(self.send("event").topic, "event")

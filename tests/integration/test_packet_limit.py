@@ -5,7 +5,9 @@ import subprocess
 import rig
 
 MIB = 1 << 20
-RECEIVE_MAXIMUM = 16  # of the inbound connection
+# The MQTT Receive Maximum that the gateway announces on its connection for
+# commands.
+RECEIVE_MAXIMUM = 16
 
 
 class PacketLimit(rig.Case):
@@ -44,8 +46,9 @@ class PacketLimit(rig.Case):
         self.assertLess(self.peak_bytes() - before, 8 * MIB)
 
     def test_many_huge_messages_lose_no_other_command(self):
-        """mosquitto 2.0.11 counts each message that it drops against Receive
-        Maximum, until the next connection."""
+        """mosquitto 2.0.11 counts each oversized message that it drops against
+        the client's Receive Maximum. It then sends nothing more until the
+        client reconnects, so the test restarts the gateway."""
         self.send("huge", 5 * MIB, repeat=RECEIVE_MAXIMUM + 1)
         self.send("small", 0)
         self.firmware.end()

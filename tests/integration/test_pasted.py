@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""The code of the README, the headers, the C guide and the examples, as it
-runs in a product: after errors, and with postbag-backend."""
+"""Builds the example code of the README, the headers and the C guide, and runs
+it and the example programs. They must recover from errors, and must answer the
+commands of postbag-backend."""
 import os
 import re
 import subprocess
@@ -50,7 +51,7 @@ class Errors(Case):
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stderr
 
-    def test_c_goes_on_after_each_error_and_names_it(self):
+    def test_c_examples_report_each_error_and_keep_working(self):
         code = pages.only_block("README.md", "## Example", "c")
         log = self.log_of(
             self.build(code + header_functions(), "errors.c", "cc"))
@@ -58,7 +59,7 @@ class Errors(Case):
             rf"cannot store: [^\n]*{cause}" for cause in
             ("topic", "has 2 columns", "locked", "outbox is full")))
 
-    def test_cxx_rolls_back_and_survives_exceptions(self):
+    def test_cxx_example_rolls_back_and_survives_exceptions(self):
         code = pages.only_block(GUIDE, "## C++", "cpp")
         log = self.log_of(self.build(code, "guard.cpp", "c++", "-std=c++11"))
         self.assertIn("consumer valve: jammed", log)
@@ -102,7 +103,7 @@ class Handlers(Case):
                                       " id = 'one-way' AND state = 'done'"),
                      "the command without a response topic is done")
 
-    def test_c_guide_with_the_production_file(self):
+    def test_c_guide_example_answers_commands_with_production_ini(self):
         ini = pages.edited(
             pages.read("port/dist/production.ini"), device="env:DEVICE",
             db=f"{self.db_path}\nrun_dir = none", uri=self.server.uri(),
@@ -140,13 +141,13 @@ class Handlers(Case):
         self.assertEqual(self.database().rows("SELECT * FROM dose"),
                          [(2.5,), (2.5,)])
 
-    def test_gateway_gives_its_reasons_on_mqtt_5(self):
+    def test_gateway_example_says_why_it_rejects_a_command_on_mqtt_5(self):
         self.check_gateway("5")
 
-    def test_gateway_gives_its_reasons_on_mqtt_311(self):
+    def test_gateway_example_says_why_it_rejects_a_command_on_mqtt_311(self):
         self.check_gateway("3.1.1", "--structured")
 
-    def test_back_end_names_the_flag_for_a_broker_without_mqtt_5(self):
+    def test_back_end_suggests_mqtt_version_flag_if_broker_lacks_mqtt_5(self):
         mock = self.keep(rig.FakeBroker(self.folder, "v3only=1"))
         worker = self.start("second", *BACKEND, "run", "--db", "second.db",
                             f"mqtt://127.0.0.1:{mock.port}")

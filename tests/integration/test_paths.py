@@ -27,9 +27,10 @@ class FastBroker(rig.Broker):
 
 
 def fast_clock():
-    """Returns a command prefix that speeds up the clock, so that the default
-    keep alive lasts 3 s. It preloads the library, because the faketime command
-    would intercept the signals."""
+    """Returns a command prefix that makes a program's clock run 20 times as
+    fast, so that the default keep alive lasts 3 s. The prefix preloads
+    libfaketime directly, because the faketime command would intercept the
+    signals that the test sends to the program."""
     library = subprocess.check_output(
         ["faketime", "-f", "+0", "printenv", "LD_PRELOAD"], text=True).strip()
     return ["env", f"LD_PRELOAD={library.replace('time.so', 'timeMT.so')}",
@@ -59,8 +60,9 @@ class Case(routes.Case):
 
     @staticmethod
     def bring_up(prefix, device, address):
-        """Brings an interface up without segmentation offload, so that a
-        filter sees single segments."""
+        """Brings a network interface up without segmentation offload. The
+        firewall rule that drops large packets then sees each TCP segment at
+        its real size."""
         run(*prefix, "ip", "address", "add", address + "/24", "dev", device)
         run(*prefix, "ip", "link", "set", device, "gso_max_segs", "1", "up")
 
@@ -90,8 +92,9 @@ class LargePackets(Case):
     OPTIONS = ("ack_timeout_ms = 2000", "connect_timeout_ms = 1500")
 
     def drop_above(self, size):
-        """Drops larger packets at the receiving end, since a sender would
-        notice its own filter."""
+        """Makes the network drop packets of more than `size` bytes, in both
+        directions. They are dropped at the receiving end, because a sender
+        would get an error from its own firewall."""
         for prefix, device in ((), self.device), (self.there, "there"):
             run(*prefix, "nft", f"""table inet {device} {{ chain in {{
                 type filter hook input priority 0
@@ -117,11 +120,11 @@ class LargePackets(Case):
             subscriber.wait_payload(payload + ".")
         self.assertEqual(relay.end(), 0)
 
-    def test_all_messages_arrive(self):
+    def test_messages_arrive_if_packets_over_1280_bytes_are_dropped(self):
         self.drop_above(1280)
         self.assert_all_arrive(self.broker(lines=[self.listener]), self.uri)
 
-    def test_all_messages_arrive_over_the_narrowest_path(self):
+    def test_messages_arrive_if_packets_over_576_bytes_are_dropped(self):
         self.drop_above(576)
         self.assert_all_arrive(self.broker(lines=[self.listener]), self.uri)
 
@@ -130,7 +133,7 @@ class LargePackets(Case):
         broker, mqtt = self.secure()
         self.assert_all_arrive(broker, *mqtt)
 
-    def test_all_commands_arrive(self):
+    def test_commands_arrive_if_packets_over_1280_bytes_are_dropped(self):
         self.drop_above(1280)
         broker = self.broker(lines=[self.listener])
         relay = self.start(self.uri, "keepalive_s = 5", *CONSUMER,
@@ -139,7 +142,7 @@ class LargePackets(Case):
         self.send_commands(broker, 40000, 4)
         self.wait_commands(40000, 4)
 
-    def test_doctor_names_the_cause(self):
+    def test_doctor_reports_that_the_network_drops_large_packets(self):
         _, mqtt = self.secure()
         self.config(*mqtt, options=self.OPTIONS)
         self.assertNotIn("MTU", self.ask("doctor"))
@@ -150,7 +153,7 @@ class LargePackets(Case):
         self.drop_above(400)
         self.assertIn("drops large packets", self.ask("doctor"))
 
-    def test_doctor_explains_the_error_of_a_running_relay(self):
+    def test_doctor_blames_dropped_large_packets_for_a_stuck_relay(self):
         self.drop_above(400)
         self.broker(lines=[self.listener])
         config = pathlib.Path(self.config(self.uri, options=self.OPTIONS))
@@ -172,7 +175,7 @@ class SlowDownloads(Case):
         run("tc", "qdisc", "add", "dev", self.device, "root", "tbf", "rate",
             rate, "burst", "1600", "limit", "30000")
 
-    def test_an_unset_keep_alive_grows(self):
+    def test_default_keep_alive_grows_until_a_slow_download_fits(self):
         self.slow_down("80kbit", 8192)
         broker = self.keep(FastBroker(self.folder, lines=[self.listener]))
         relay = self.start(self.uri, *CONSUMER, prefix=fast_clock(),
@@ -183,7 +186,8 @@ class SlowDownloads(Case):
         self.wait_commands(110000, 4)
 
     def test_check_names_a_keep_alive_that_is_too_short(self):
-        """The command arrives, but its PUBACK comes too late."""
+        """The download takes longer than the keep alive. The command still
+        arrives, but the broker has closed the connection before its PUBACK."""
         self.slow_down("40kbit", 400000)
         broker = self.broker(lines=[self.listener])
         relay = self.start(self.uri, "keepalive_s = 5", *CONSUMER)
@@ -192,7 +196,7 @@ class SlowDownloads(Case):
         rig.wait_for(lambda: "raise keepalive_s" in self.ask("check"),
                      "check names the remedy", 2 * rig.WAIT_S, 0.5)
 
-    def test_a_puback_may_wait_behind_a_download(self):
+    def test_puback_delayed_by_a_slow_download_causes_no_reconnect(self):
         self.slow_down("100kbit", 400000)
         broker = self.broker(lines=[self.listener])
         relay = self.start(self.uri, *CONSUMER, options=(

@@ -54,7 +54,7 @@ class Radio(unittest.TestCase):
 
         rig.wait_for(is_counted, f"status shows {key}", interval=1)
 
-    def test_connections_follow_the_address_and_count_their_bytes(self):
+    def test_relay_reconnects_after_an_address_change_and_counts_bytes(self):
         self.start("1000/1000/0.02/0/64000", reconnect_base_ms="5m")
         self.wait_log("subscribed")
         self.link.device.ip(
@@ -71,10 +71,12 @@ class Radio(unittest.TestCase):
         self.wait_log("subscribed", 2)
         self.deliver("second")
         self.assertLess(self.link.billed() - first, 0.6 * first)
-        # The broker's packets to the old address are billed, but never arrive.
+        # Only the sent bytes are compared with the link's count here. The link
+        # also counts the broker's packets to the old address, which the relay
+        # never receives.
         self.wait_counted("bytes_sent", self.link.up)
 
-    def test_abandoned_connection_stops_sending(self):
+    def test_connection_closed_after_a_timeout_retransmits_nothing(self):
         self.start(
             "1000/1000/0.02/0/64000", ack_timeout_ms="2s", single_connection=1
         )
@@ -90,7 +92,8 @@ class Radio(unittest.TestCase):
         self.assertEqual(closing, b"")
 
     def test_slow_handshakes_succeed_at_the_first_attempt(self):
-        """Both run at once, each on its own link."""
+        """A relay with TLS and a relay without TLS connect at the same time,
+        each over its own slow link."""
         self.start("100/100/4.5/0/64000")
         logs = {"with TLS": self.relay.log.resolve()}
         self.start(

@@ -49,7 +49,7 @@ class Restore(rig.Case):
             return done.returncode == 1 and "database_changes" in done.stdout
         rig.wait_for(warns, "check warns")
 
-    def test_older_backup(self):
+    def test_running_relay_reports_a_restore_and_sends_later_messages(self):
         self.deliver(0, 5)
         self.own.connection.backup(self.backup)
         self.deliver(100, 20)
@@ -57,11 +57,12 @@ class Restore(rig.Case):
         self.deliver(200, 30)
         self.assert_noticed()
 
-    def test_restore_is_noticed_after_the_log_has_passed_the_cursor(self):
+    def test_restore_is_noticed_even_if_new_puts_have_passed_the_cursor(self):
         self.deliver(0, 5)
         self.own.connection.backup(self.backup)
         self.deliver(100, 20)
-        # Hold the write lock, so that the relay is not paused in a write.
+        # Hold the write lock while pausing the relay. Otherwise the relay
+        # could be paused inside a write transaction, and block the restore.
         self.own.run("BEGIN IMMEDIATE")
         self.relay.pause()
         self.own.run("ROLLBACK")
@@ -79,18 +80,18 @@ class Restore(rig.Case):
         self.deliver(200, 3)
         self.assert_noticed("unsent ones among them are lost")
 
-    def test_older_backup_while_the_relay_is_stopped(self):
+    def test_restore_while_the_relay_is_stopped_is_reported_at_the_start(self):
         self.deliver(0, 5)
         self.own.connection.backup(self.backup)
         self.restore_while_stopped()
 
-    def test_backup_from_before_the_first_relay(self):
+    def test_restore_of_a_backup_that_no_relay_has_used_is_reported(self):
         subprocess.run([COMMAND, "init", os.path.join(self.folder,
                                                       "backup.db")],
                        check=True, capture_output=True)
         self.restore_while_stopped()
 
-    def test_database_of_another_device(self):
+    def test_restoring_another_devices_database_starts_a_new_stream(self):
         path = os.path.join(self.folder, "other.db")
         subprocess.run([COMMAND, "init", path], check=True,
                        capture_output=True)

@@ -12,8 +12,8 @@ from routes import BINARY, CLOSE, FINAL, UPGRADE, frame
 CONNACK = frame(FINAL | BINARY, b"\x20\x03\x00\x00\x00")
 INTERIM = (b"HTTP/1.1 100 Continue\r\n\r\n"
            b"HTTP/1.1 103 Early Hints\r\nUpgrade: websocket\r\n\r\n")
-# Tests wait for the cursor to be saved, so a short run saves it sooner. A full
-# run keeps the default.
+# The tests wait until the relay has saved its progress. A short ack_delay_ms
+# speeds that up. With POSTBAG_FULL=1, the default is tested instead.
 PACE = [] if rig.FULL else ["ack_delay_ms = 20"]
 
 
@@ -46,7 +46,7 @@ class Routes(routes.Case):
         self.assertNotIn("s3cret", done.stdout + done.stderr)
         self.assertIn(text, done.stderr)
 
-    def test_each_route_delivers_and_disconnects_cleanly(self):
+    def test_relay_delivers_and_disconnects_over_websocket_and_proxy(self):
         broker = self.listeners()
         subscriber = self.subscriber(broker)
         proxy = self.proxy()
@@ -57,7 +57,7 @@ class Routes(routes.Case):
         broker.wait_err("Received DISCONNECT from gw", len(cases))
         proxy.wait_out(f"CONNECT localhost:{self.ports['ssl']} ")
 
-    def test_wrong_name_is_refused_on_each_encrypted_route(self):
+    def test_wrong_certificate_name_is_refused_over_wss_and_proxy(self):
         broker = self.listeners()
         via = "proxy = " + self.proxy().url()
         for scheme, *more in (("wss",), ("ssl", via), ("wss", via)):
@@ -71,7 +71,7 @@ class Routes(routes.Case):
         self.assert_fails("unknown CA", self.route("wss")[0])
         self.assertNotIn(" as gw ", broker.err())
 
-    def test_environment_cannot_set_a_proxy_but_can_exempt_brokers(self):
+    def test_http_proxy_variables_are_ignored_but_no_proxy_is_obeyed(self):
         subscriber = self.subscriber(self.listeners())
         dead = f"http://127.0.0.1:{rig.refusing_port()}"
         env = {"http_proxy": dead, "https_proxy": dead,
@@ -83,7 +83,7 @@ class Routes(routes.Case):
         self.assert_delivers(subscriber, *self.route("ssl"), f"proxy = {dead}",
                              env={"no_proxy": "example.org, localhost"})
 
-    def test_fragments_and_pings_on_two_connections(self):
+    def test_both_connections_handle_websocket_fragments_and_pings(self):
         broker = self.broker()
         subscriber = self.subscriber(broker, topic="t")
         certificate, key = self.certify("front")
@@ -106,7 +106,7 @@ class Routes(routes.Case):
         self.assertEqual(set(front.names), {"localhost"})
         self.assertEqual(set(front.pongs), {b"ping"})
 
-    def test_single_connection_drains_without_acknowledging_a_command(self):
+    def test_single_connection_sends_over_wss_while_the_inbox_is_full(self):
         broker = self.listeners()
         firmware = self.gateway(
             f"wss://localhost:{self.ports['wss']}", f"ca_file={self.ca}",
@@ -123,7 +123,7 @@ class Routes(routes.Case):
         self.assertEqual(broker.err().count("PUBACK from gateway "), 1)
         self.assertEqual(broker.err().count(" as gateway "), 1)
 
-    def test_proxy_gets_the_name_the_default_port_and_the_login(self):
+    def test_proxy_gets_the_brokers_name_its_default_port_and_the_login(self):
         mock = self.keep(routes.Front(answer=b"HTTP/1.1 502 Bad\r\n\r\n"))
         for uri, target in (("wss://broker.invalid/x", "broker.invalid:443"),
                             ("ws://[::1]", "[::1]:80")):
@@ -150,7 +150,7 @@ class Routes(routes.Case):
             self.assertNotIn("s3cret", said)
             self.assertNotIn(base64.b64encode(b"gw:s3cret").decode(), said)
 
-    def test_invalid_settings_are_refused_without_credentials(self):
+    def test_invalid_proxy_setting_is_refused_without_showing_password(self):
         for text, url, mode in (
                 ("must begin with http://", "socks5://gw:s3cret@h", 0o600),
                 ("percent-encoding", "http://gw:s3cret%@h", 0o600),
@@ -159,7 +159,7 @@ class Routes(routes.Case):
             self.assert_invalid(text, f"uri = {rig.nowhere()}",
                                 f"proxy = {url}", mode=mode)
 
-    def test_invalid_uri_is_refused_without_its_query(self):
+    def test_invalid_uri_is_refused_without_showing_its_query(self):
         for text, uri in (
                 ('"wss://h:0/m...": only a port', "wss://h:0/m?t=s3cret"),
                 ("must begin with tcp://", "https://h/m?t=s3cret"),
@@ -172,7 +172,7 @@ class Routes(routes.Case):
             with self.subTest(uri):
                 self.assert_invalid(text, f"uri = {uri}")
 
-    def test_failed_upgrade_names_the_cause(self):
+    def test_failed_websocket_upgrade_is_logged_with_its_cause(self):
         for text, answer in (
                 ("status 404; is the path in uri right?", status(404)),
                 ("status 301; redirects are not followed", status(301)),
@@ -198,7 +198,7 @@ class Routes(routes.Case):
                 self.assert_fails(text, f"uri = ws://127.0.0.1:{mock.port}")
                 self.assertEqual(mock.requests[0][0], "GET /mqtt HTTP/1.1")
 
-    def test_upgrade_is_accepted_in_any_valid_form(self):
+    def test_websocket_upgrade_response_is_accepted_in_any_valid_form(self):
         answer = upgrade_with(b"Sec-WebSocket-Protocol:  mqtt ").replace(
             b": Upgrade", b": keep-alive, UPGRADE").replace(b": w", b": W")
         mock = self.keep(routes.Front(answer=INTERIM + answer, reply=CONNACK))
@@ -214,7 +214,7 @@ class Routes(routes.Case):
                 self.assert_fails(text, f"uri = {rig.nowhere()}",
                                   f"proxy = 127.0.0.1:{mock.port}")
 
-    def test_close_code_is_logged_and_answered(self):
+    def test_websocket_close_code_is_logged_and_answered(self):
         invalid = "lost: invalid WebSocket frame"
         for text, reply, answer in (
                 ("code 1008 (policy violation): token?expired,",

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""The transport contract and connection resets, over WebSocket and through
-tinyproxy.  The contract needs the scripted broker, so its WebSocket end is the
-mock routes.Front; the resets use mosquitto's own listeners."""
+"""Runs the transport's contract tests, and tests of connection resets, over
+WebSocket and through tinyproxy. The contract tests need a scripted broker,
+which lacks WebSocket, so the mock server routes.Front stands before it. The
+reset tests use mosquitto's own listeners."""
 import os
 import subprocess
 
@@ -21,26 +22,27 @@ class Contract(routes.Case):
         subprocess.run([*routes.LAUNCHER, program, prefix, ca_file, proxy],
                        env={**os.environ, **self.DIRECT}, check=True)
 
-    def test_ws(self):
+    def test_transport_passes_its_contract_tests_over_ws(self):
         front = self.keep(routes.Front())
         self.passes(f"ws://localhost:{front.port}/")
         self.assertTrue(front.pongs)
 
-    def test_wss(self):
+    def test_transport_passes_its_contract_tests_over_wss(self):
         certificate, key = self.certify("front")
         front = self.keep(routes.Front(certificate, key))
         self.passes(f"wss://localhost:{front.port}/", certificate)
         self.assertTrue(front.pongs)
 
-    def test_tls_through_tinyproxy(self):
+    def test_transport_passes_its_contract_tests_over_tls_with_a_proxy(self):
         proxy = self.keep(routes.Tinyproxy(self.folder))
         self.passes("ssl://localhost:", proxy=proxy.url())
         proxy.wait_out("CONNECT localhost:")
 
 
 class Resets(routes.Case):
-    """The test gateway does not replace writev, so only Postbag's tunnel
-    prevents Paho's double free after a reset."""
+    """Paho can free memory twice after a connection reset. The test gateway
+    does not use the workaround that replaces writev. So these tests show that
+    Postbag's own WebSocket and proxy code prevents the double free."""
 
     def survives(self, scheme, is_proxied=False):
         subscriber = self.subscriber(self.listeners())
@@ -79,13 +81,13 @@ class Resets(routes.Case):
         self.assertNotIn("Failed to remove heap item", sender.out())
         self.assertNotIn("PAHO_HIGH_PERFORMANCE", sender.err())
 
-    def test_ws(self):
+    def test_connection_resets_lose_no_message_over_ws(self):
         self.survives("ws")
 
-    def test_wss(self):
+    def test_connection_resets_lose_no_message_over_wss(self):
         self.survives("wss")
 
-    def test_tls_through_tinyproxy(self):
+    def test_connection_resets_lose_no_message_over_tls_with_a_proxy(self):
         self.survives("ssl", is_proxied=True)
 
 

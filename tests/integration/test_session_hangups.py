@@ -5,7 +5,7 @@ import session_cases
 
 
 class HangUps(session_cases.Case):
-    def test_filter_that_ends_the_connection_is_set_aside(self):
+    def test_filter_that_makes_the_broker_disconnect_is_retried_later(self):
         broker = self.fake_broker("subcut=admin/#")
         self.start(broker, "commands=cmd/#", "failing=admin/#",
                    "reconnect_cap_ms=200")
@@ -14,7 +14,7 @@ class HangUps(session_cases.Case):
         broker.tell("set subcut=")
         self.firmware.wait_err("filter admin/#: granted now")
 
-    def test_unsubscribe_that_ends_the_connection_is_given_up(self):
+    def test_unsubscribe_that_makes_the_broker_disconnect_is_given_up(self):
         broker = self.fake_broker("unsubcut=1")
         self.start_subscribed(broker, "commands=cmd/#", "failing=meter/#")
         self.stop()

@@ -6,7 +6,7 @@ import session_cases
 
 
 class Mock(session_cases.Case):
-    def test_unsolicited_message_leaves_the_outbound_link_up(self):
+    def test_unexpected_incoming_message_does_not_end_the_connection(self):
         broker = self.fake_broker()
         self.start(broker)
         self.firmware.wait_err("outbound link: connected")
@@ -17,7 +17,7 @@ class Mock(session_cases.Case):
         self.assertEqual(broker.log().count("< CONNECT"), 1)
         self.wait_live("unsolicited", 2)
 
-    def test_shortened_session_is_shown(self):
+    def test_session_expiry_shortened_by_the_broker_is_reported(self):
         self.start_subscribed(self.fake_broker("sessionexpiry=3600"),
                               "commands=cmd/#")
         self.assertIn("session for 3600 s, not for 604800 s",

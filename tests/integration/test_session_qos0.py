@@ -15,7 +15,7 @@ class Losses(session_cases.Case):
         self.start_subscribed(self.link, "commands=cmd/#", "failing=bad")
         self.own.run("BEGIN IMMEDIATE")
 
-    def test_qos0_commands_beyond_the_memory_limit_are_counted(self):
+    def test_qos0_commands_beyond_the_memory_limit_are_counted_as_lost(self):
         self.start_locked()
         for number in range(20):
             self.publish(self.link, "cmd/1",
@@ -27,11 +27,12 @@ class Losses(session_cases.Case):
         self.assertEqual(self.findings(), {"qos0_lost": "CRITICAL"})
         self.assertEqual(self.firmware.err().count("on cmd/1 is lost"), 1)
 
-    def test_qos0_command_keeps_its_properties_or_expires(self):
+    def test_waiting_qos0_command_keeps_its_properties_or_expires(self):
         self.start_locked()
         self.command(self.link, "late", "-q", "0", "-D", "publish",
                      "message-expiry-interval", "1")
-        # The handler for "bad" fails, so the row keeps all its columns.
+        # The handler for the topic "bad" fails. So the command does not become
+        # done, and its row keeps the properties that are checked below.
         self.command(self.link, "a", "-q", "0", "-D", "publish",
                      "content-type", "x/y", "-D", "publish", "user-property",
                      "n", "v", "-D", "publish", "correlation-data", "c",
@@ -44,14 +45,14 @@ class Losses(session_cases.Case):
             self.own.rows("SELECT content_type, headers, correlation_data"
                           " FROM inbox"), [("x/y", '{"n":"v"}', b"c")])
 
-    def test_qos0_commands_that_wait_at_the_end_are_logged(self):
+    def test_qos0_commands_still_unstored_at_shutdown_are_logged_as_lost(self):
         self.start_locked()
         self.command(self.link, "a", "-q", "0")
         self.wait_live("commands_blocked", 1)
         self.stop()
         self.assertIn("1 QoS 0 commands are lost", self.firmware.err())
 
-    def test_check_reports_qos1_commands_while_they_are_refused(self):
+    def test_check_reports_qos1_commands_while_they_cannot_be_stored(self):
         self.start_locked()
         self.command(self.link, "a")
         self.wait_live("commands_blocked", 1)
@@ -60,7 +61,7 @@ class Losses(session_cases.Case):
         self.wait_effects("a")
         self.wait_live("commands_blocked", 0)
 
-    def test_message_of_an_unknown_filter_is_counted(self):
+    def test_message_that_matches_no_configured_filter_is_counted(self):
         subprocess.run(
             ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.link.port),
              "-i", "gateway-in", "-c", "-q", "1", "-t", "old/#", "-E"],

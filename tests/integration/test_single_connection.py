@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Both directions on one connection to mosquitto.  A command that cannot be
-stored is not acknowledged, and messages leave meanwhile."""
+"""Messages and commands share one connection to mosquitto. A command that
+cannot be stored is not acknowledged, and messages are still sent meanwhile."""
 import os
 import subprocess
 
@@ -33,8 +33,9 @@ class Case(rig.Case):
         return self.link.err().count(f"{what} gateway ")
 
     def start_on_full_disk(self, messages, size, *words):
-        """Starts the gateway on a full disk. The filler file stays, so only
-        draining the backlog frees space."""
+        """Starts the gateway on a full disk, with a backlog of `messages` and
+        a command of `size` bytes waiting at the broker. The file that fills
+        the disk stays, so only sending the backlog frees space."""
         self.volume = volume = test_disk_full.Volume(self.folder, "tmpfs")
         self.addCleanup(volume.remove)
         self.db_path = os.path.join(volume.at, "gw.db")
@@ -42,10 +43,12 @@ class Case(rig.Case):
         words = (f"max_payload={2 * size}", "reconnect_cap_ms=300000", *words)
         self.start(*words)
         self.assertEqual(self.firmware.end(), 0)
-        # The backlog exceeds the allowance that a stopped relay leaves.
-        # Release 0.3.0 leaves none, so drop the trigger that enforces it.
+        # A stopped relay leaves a trigger that limits how much writers may
+        # add, and this backlog is larger. Drop the trigger, as if the last
+        # relay had been of release 0.3.0, which leaves none.
         self.own.run("DROP TRIGGER IF EXISTS outbox_limit_room")
-        # the WAL will have room for the command, but not the database file
+        # Put the backlog in steps, with a checkpoint after each. The WAL file
+        # then has room for the command, but the database file does not.
         for first in range(1, messages, 600):
             self.own.put_many(first, 600, 1000)
             self.own.run("PRAGMA wal_checkpoint(RESTART)")
@@ -67,7 +70,7 @@ class Modes(Case):
         super().setUp()
         self.link = self.broker()
 
-    def test_session_keeps_commands_and_state_shows_both_directions(self):
+    def test_one_connection_gets_queued_commands_and_sends_messages(self):
         self.start(*SINGLE)
         self.assertEqual(self.firmware.end(), 0)
         self.command("offline")
@@ -79,14 +82,14 @@ class Modes(Case):
                      self.live_state()["link"], "both directions are up")
         self.assertNotIn("gateway-in", self.link.err())
 
-    def test_without_consumers_there_is_no_session(self):
+    def test_gateway_without_consumers_connects_with_a_clean_session(self):
         self.gateway(self.link.uri(), "single_connection=1")
         self.link.wait_err("as gateway (p5, c1,")
         rig.wait_for(lambda: self.live_state().get("link") == "up",
                      "the link is up")
         self.assertEqual(self.live_state()["inbound"], "off")
 
-    def test_given_or_stored_profile_implies_a_single_connection(self):
+    def test_given_or_stored_iothub_profile_implies_a_single_connection(self):
         for name, words in (("given", ["profile=iothub"]), ("stored", [])):
             self.start("commands=cmd/#", "mqtt_version=4", "window=16", *words)
             self.command(name)
@@ -98,7 +101,9 @@ class Modes(Case):
 
 class InboxCase(Case):
     def listener(self, scheme):
-        """The URI of a second listener, and the firmware's options for it."""
+        """Starts mosquitto with a second listener for `scheme`. Returns the
+        listener's URI, and the options that the gateway needs to connect to
+        it."""
         port, lines, words = rig.free_port(), [], []
         if scheme in ("ws", "wss"):
             lines += ["protocol websockets", "socket_domain ipv4"]
@@ -132,15 +137,15 @@ class InboxCase(Case):
 
 
 class FullInbox(InboxCase):
-    def test_tcp(self):
+    def test_messages_are_sent_while_the_inbox_is_full_over_tcp(self):
         self.check("tcp")
 
-    def test_tls_and_mqtt_3_1_1(self):
+    def test_messages_are_sent_while_the_inbox_is_full_over_tls_mqtt_311(self):
         self.check("ssl", "mqtt_version=4")
 
 
 class Storage(Case):
-    def test_locked_database_costs_one_more_delivery(self):
+    def test_command_is_redelivered_once_after_a_locked_database(self):
         self.link = self.broker()
         self.start(*SINGLE, "reconnect_cap_ms=300000")
         self.own.run("BEGIN IMMEDIATE")
@@ -150,7 +155,7 @@ class Storage(Case):
         self.wait_effects("a")
         self.assertEqual(self.count("Sending PUBLISH to"), 2)
 
-    def test_full_disk_with_a_pending_command_drains_and_recovers(self):
+    def test_full_disk_is_freed_by_sending_and_the_command_is_handled(self):
         messages = 3000
         self.start_on_full_disk(messages, 600000, *SINGLE)
         self.firmware.wait_err(WITHHELD)

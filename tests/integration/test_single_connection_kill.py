@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""The kills of test_commands_kill on one connection, while the firmware also
-commits messages: each command takes effect once, and each message arrives."""
+"""The firmware is killed repeatedly while it handles commands and commits
+messages, all on one connection. Each command must take effect once, and each
+message must arrive."""
 import rig
 import test_commands_kill
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Commands that cannot be stored: of other sizes, on two connections, over the
-other routes, and while `postbag relay` reloads or is replaced."""
+"""More tests of commands that cannot be stored at first. They vary the size of
+the command, the number of connections and the transport. They also reload or
+replace `postbag relay` while a command waits."""
 import os
 import signal
 
@@ -23,19 +24,19 @@ class FullDisk(single.Case):
         if words is SINGLE:
             self.assertLessEqual(self.count("Sending PUBLISH to"), 3)
 
-    def test_small_command(self):
+    def test_small_command_is_handled_after_a_full_disk_drains(self):
         self.recovers(2000, SINGLE)
 
-    def test_medium_command(self):
+    def test_medium_command_is_handled_after_a_full_disk_drains(self):
         self.recovers(100000, SINGLE)
 
-    def test_large_command(self):
+    def test_large_command_is_handled_after_a_full_disk_drains(self):
         self.recovers(400000, SINGLE)
 
-    def test_medium_command_on_two_connections(self):
+    def test_medium_command_survives_a_full_disk_on_two_connections(self):
         self.recovers(100000, TWO)
 
-    def test_large_command_on_two_connections(self):
+    def test_large_command_survives_a_full_disk_on_two_connections(self):
         self.recovers(600000, TWO)
 
     def test_command_larger_than_the_wal_waits_for_free_space(self):
@@ -48,9 +49,10 @@ class FullDisk(single.Case):
 
 
 class RoomForOneCopy(single.Case):
-    """The disk has space for only one copy of the command, but counting an
-    attempt copies its row. If the database outgrew its file, no checkpoint
-    would succeed again."""
+    """The database file has room for the command only once, and the disk is
+    full. Counting an attempt rewrites the command's row, which needs room for
+    a second copy. The database must not outgrow its file then, or no
+    checkpoint would succeed again."""
 
     def start(self, *words):
         super().start(*words)
@@ -62,7 +64,8 @@ class RoomForOneCopy(single.Case):
     def check(self, words):
         self.start_on_full_disk(0, 850000, *words)
         self.wait_stored()
-        # Handling need not pause if a checkpoint comes before the handler.
+        # Either outcome is right. Command handling pauses for lack of space,
+        # unless a checkpoint happens to run before the handler.
         rig.wait_for(
             lambda: "command handling is paused" in self.firmware.err()
             or self.own.rows("SELECT 1 FROM inbox WHERE state = 'done'"),
@@ -74,10 +77,10 @@ class RoomForOneCopy(single.Case):
         self.volume.empty()
         self.wait_effects("a")
 
-    def test_one_connection(self):
+    def test_database_does_not_outgrow_a_full_disk_on_one_connection(self):
         self.check(SINGLE)
 
-    def test_two_connections(self):
+    def test_database_does_not_outgrow_a_full_disk_on_two_connections(self):
         self.check(TWO)
 
 
@@ -90,27 +93,28 @@ class Routes(single.InboxCase):
     def gateway(self, *words):
         return super().gateway(*words, env=routes.Case.DIRECT)
 
-    def test_tls(self):
+    def test_full_inbox_does_not_stop_sending_over_tls(self):
         self.check("ssl")
 
-    def test_ws(self):
+    def test_full_inbox_does_not_stop_sending_over_ws(self):
         self.check("ws")
 
-    def test_wss(self):
+    def test_full_inbox_does_not_stop_sending_over_wss(self):
         self.check("wss")
 
-    def test_tcp_through_proxy(self):
+    def test_full_inbox_does_not_stop_sending_over_tcp_with_a_proxy(self):
         self.through_proxy("tcp")
 
-    def test_tls_through_proxy(self):
+    def test_full_inbox_does_not_stop_sending_over_tls_with_a_proxy(self):
         self.through_proxy("ssl")
 
-    def test_wss_through_proxy(self):
+    def test_full_inbox_does_not_stop_sending_over_wss_with_a_proxy(self):
         self.through_proxy("wss")
 
 
 class Relay(routes.Case, single.Case):
-    """Each test starts with the command "a" withheld by a full inbox."""
+    """Each test starts with a full inbox. The relay has received the command
+    "a", but cannot store it and has not acknowledged it."""
 
     def start_relay(self):
         return self.relay(*self.route("tcp"), options=(
@@ -137,12 +141,12 @@ class Relay(routes.Case, single.Case):
             == [("stored",), ("a",)], "the command is stored")
         self.assertNotIn("gw-commands", self.link.err())
 
-    def test_reload(self):
+    def test_unacknowledged_command_is_stored_after_a_relay_reload(self):
         self.first.signal(signal.SIGHUP)
         self.first.wait_err(CONNECTED, 2)
         self.goes_on()
 
-    def test_takeover(self):
+    def test_unacknowledged_command_is_stored_after_a_standby_takes_over(self):
         second = self.start_relay()
         second.wait_err("relaying")
         self.first.kill()

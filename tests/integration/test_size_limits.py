@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Size limits act before the memory is allocated."""
+"""Oversized data is refused before Postbag allocates memory for it."""
 import os
 import re
 import subprocess
@@ -7,7 +7,8 @@ import subprocess
 import rig
 
 MIB = 1 << 20
-# A sanitizer's own memory hides the program's.
+# Memory use is checked only without a sanitizer, whose own memory would hide
+# the growth of the program's.
 MEASURES = not os.environ.get("POSTBAG_SANITIZE")
 
 
@@ -30,13 +31,14 @@ class SizeLimits(rig.Case):
         if MEASURES:
             self.assertLess(peak_mib(self.relay.pid) - self.before, mib)
 
-    def test_huge_column_is_never_loaded(self):
+    def test_message_with_a_huge_column_becomes_dead_without_being_read(self):
         self.start()
         columns = {"headers": '{"a":"%s"}', "type": "%s"}
         trigger = self.db.value(
             "SELECT sql FROM sqlite_schema WHERE name = 'outbox_check'")
         self.db.run("BEGIN IMMEDIATE")
-        # The trigger would accept these rows, but slowly.
+        # The trigger outbox_check would accept these huge rows, but slowly.
+        # Drop it during the inserts to save time.
         self.db.run("DROP TRIGGER outbox_check")
         for column, form in columns.items():
             self.db.run(f"INSERT INTO outbox(topic, payload, key, {column})"
@@ -65,7 +67,9 @@ class SizeLimits(rig.Case):
     def test_event_too_large_for_the_profile_is_not_built(self):
         self.gateway(rig.nowhere(), f"max_payload={2 * MIB}").end()
         self.db = self.database()
-        self.db.put("\x01" * 2 * MIB)  # six bytes each in JSON
+        # A JSON envelope escapes each of these bytes as six bytes, so the
+        # event would take 12 MiB.
+        self.db.put("\x01" * 2 * MIB)
         self.relay = self.gateway(rig.nowhere(), name="idle")
         self.before = peak_mib(self.relay.pid)
         self.relay.end()
@@ -89,7 +93,7 @@ class SizeLimits(rig.Case):
                       put.err())
         self.assertEqual(self.database().counts()["put"], 0)
 
-    def test_put_does_not_keep_more_than_max_payload(self):
+    def test_put_holds_no_more_than_max_payload_in_memory(self):
         put = self.start_put("-f", "-")
         put.popen.stdin.write(b"x" * MIB)
         self.relay, self.before = put, peak_mib(put.pid)

@@ -32,9 +32,10 @@ class Events(rig.Case):
         self.db = self.database()
 
     def put(self, headers):
-        """Inserts a message with these headers. SQLite before 3.42 refuses
-        JSON5, so there the trigger is dropped meanwhile, to store the row as a
-        newer writer would."""
+        """Inserts a message with these headers, which may be JSON5. Before
+        SQLite 3.42, the trigger outbox_check refuses JSON5. On such a version
+        the trigger is dropped for the insert, to get the row that a writer
+        with a newer SQLite would store."""
         trigger = self.db.value(
             "SELECT sql FROM sqlite_schema WHERE name = 'outbox_check'")
         is_old = sqlite3.sqlite_version_info < (3, 42)
@@ -80,7 +81,7 @@ class Events(rig.Case):
             {"xid": "a", "xdata": "b", "xexpirytime": "2020-01-01T00:00:00Z",
              "responsetopic": "re"})
 
-    def test_many_names_that_collide(self):
+    def test_5000_headers_whose_names_collide_all_keep_their_values(self):
         self.start()
         event = self.event({chr(0x4e00 + i): i for i in range(5000)})
         self.assertEqual(sorted(event[k] for k in event.keys() - OURS),
@@ -95,7 +96,7 @@ class Events(rig.Case):
                     (2**63 - 1, "9223372036854775807"), (True, True)):
                 self.assert_attributes({name: number}, {"a": expected})
 
-    def test_subject_and_dataschema(self):
+    def test_invalid_subject_or_dataschema_is_converted_or_renamed(self):
         self.start()
         self.assert_attributes({"subject": 7, "dataschema": "urn:a:b"},
                                {"subject": "7", "dataschema": "urn:a:b"})
@@ -121,7 +122,7 @@ class Events(rig.Case):
         for headers, expected in JSON5:
             self.assert_attributes(headers, expected)
 
-    def test_json5_on_mqtt_5(self):
+    def test_json5_headers_become_user_properties_on_mqtt_5(self):
         self.start(version=5)
         message = self.send("{unit:'C', n:0x10,}")
         self.assertEqual((message.property("unit"), message.property("n")),

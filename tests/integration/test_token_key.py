@@ -28,7 +28,8 @@ def der(tag, value):
 
 class Case(routes.Case):
     def write(self, name, text):
-        """Replaces the file in one step."""
+        """Replaces the file `name` atomically, so that a running relay never
+        reads half of it. Returns its path."""
         with open(self.path("new"), "w", encoding="utf-8") as file:
             file.write(text)
         os.chmod(self.path("new"), 0o600)
@@ -56,9 +57,12 @@ class Case(routes.Case):
             *lines, "")))}
 
     def wait_for_retries(self, relay, text):
-        """Waits until three more attempts have failed with this text."""
+        """Waits until the relay logs the error `text`, and then until three
+        more connection attempts have failed with it."""
         relay.wait_err(text)
-        for _ in range(3):  # each attempt reads cert_file
+        # Each connection attempt reads cert_file. While that file is hidden,
+        # the relay logs another error, so the next `text` proves a retry.
+        for _ in range(3):
             os.rename(self.path("device.pem"), self.path("away.pem"))
             relay.wait_err("cert_file", relay.err().count("cert_file") + 1)
             seen = relay.err().count(text)
@@ -108,7 +112,7 @@ class TokenKey(Case):
         self.assertGreaterEqual(self.calls("C_Sign"), 2)
         self.assert_fails("wants a client certificate", *self.route("ssl"))
 
-    def test_rsa_key_in_a_token_that_comes_late_and_reconnects(self):
+    def test_relay_connects_once_the_token_with_its_rsa_key_appears(self):
         broker = self.make_token("rsa:2048")
         os.rename(self.path("tokens"), self.path("away"))
         os.mkdir(self.path("tokens"))
@@ -121,7 +125,7 @@ class TokenKey(Case):
         broker.wait_err(" as gw ", 2)
         self.assertEqual(relay.end(), 0)
 
-    def test_wrong_pin_is_presented_once(self):
+    def test_wrong_pin_is_tried_only_once(self):
         broker = self.make_token()
         self.write_pin("bad-4712")
         relay = self.relay(
@@ -135,7 +139,7 @@ class TokenKey(Case):
         self.assertEqual(relay.end(), 0)
         self.assertNotIn("4712", relay.err())
 
-    def test_wrong_pin_is_presented_once_with_a_uri_in_a_pem_file(self):
+    def test_wrong_pin_is_tried_only_once_with_a_uri_in_a_pem_file(self):
         broker = self.make_token()
         relay = self.relay(
             *self.route("ssl"), self.cert, f"key_file = {self.uri_file(KEY)}",
@@ -189,7 +193,7 @@ class TokenKey(Case):
             self.assertNotIn("b4711", said)
             self.assertNotIn(PIN, said)
 
-    def test_engine_serves_where_the_provider_finds_no_token(self):
+    def test_openssl_engine_is_used_if_the_provider_finds_no_token(self):
         subscriber = self.subscriber(self.make_token())
         self.assert_delivers(
             subscriber, *self.route("ssl"), self.cert, f"key_file = {KEY}",
@@ -199,11 +203,12 @@ class TokenKey(Case):
 
 
 class RealProvider(TokenKey):
-    """Repeats the tests with a real provider and no engine. A provider lists
-    the tokens only once, so it cannot find one that comes late."""
+    """Repeats the tests of TokenKey with a real OpenSSL PKCS#11 provider and
+    no OpenSSL engine. A provider lists the tokens only once, so the test of a
+    token that appears late is switched off."""
 
-    test_rsa_key_in_a_token_that_comes_late_and_reconnects = None
-    test_engine_serves_where_the_provider_finds_no_token = None
+    test_relay_connects_once_the_token_with_its_rsa_key_appears = None
+    test_openssl_engine_is_used_if_the_provider_finds_no_token = None
 
     def make_token(self, key_type="EC:prime256v1"):
         broker = super().make_token(key_type)
@@ -213,7 +218,7 @@ class RealProvider(TokenKey):
             PKCS11_PROVIDER_MODULE=self.env["PKCS11_MODULE_PATH"])
         return broker
 
-    def test_rsa_key_reconnects(self):
+    def test_relay_with_an_rsa_key_reconnects_after_a_broker_restart(self):
         broker = self.make_token("rsa:2048")
         relay = self.relay(*self.route("ssl"), self.cert, f"key_file = {KEY}",
                            f"key_password = {PIN}", env=self.env)
@@ -224,7 +229,7 @@ class RealProvider(TokenKey):
 
 
 class MockProvider(Case):
-    def test_key_comes_late_and_a_wrong_pin_is_presented_once(self):
+    def test_relay_waits_for_a_missing_key_and_tries_a_wrong_pin_once(self):
         self.certify("device")
         broker = self.listeners_for_device()
         self.write_pin("bad-4712")
@@ -244,7 +249,8 @@ class MockProvider(Case):
 
 
 class TpmKey(Case):
-    """A TPM checks the password only when the key signs."""
+    """Tests a key in a TPM. A TPM checks the key's password only when the key
+    signs, not when it is loaded."""
 
     def tpm(self, line):
         return self.tool(*line.split(), env=self.env)
@@ -270,7 +276,7 @@ class TpmKey(Case):
             ["tpm2_getcap", "algorithms"], env={**os.environ, **self.env},
             capture_output=True, check=False).returncode == 0, "the TPM")
 
-    def test_wrong_password_is_presented_once(self):
+    def test_wrong_tpm_key_password_is_tried_only_once(self):
         self.start_tpm()
         self.tpm("tpm2_dictionarylockout -s -n 32 -t 7200 -l 7200")
         self.tpm("tpm2_createprimary -G ecc -c parent")

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Runs the C guide's handler until standard input has a character or is closed. */
+/*
+ * Runs the command handler from docs/guides/c.md, which the test copies into
+ * pasted.inc. The program ends when standard input has a character or is closed.
+ */
 #include <stdio.h>
 
 #include "pasted.inc"
