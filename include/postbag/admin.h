@@ -49,17 +49,17 @@ struct postbag_admin_config {
     /** Like the engine's option sector_padding: 1 pads synced commits to a full
         sector. */
     uint32_t sector_padding;
-    /** For postbag_admin_init(): the page size, a power of two in 512..65536.
-        An existing database with another size gives EINVAL.  0: any size, and
-        SQLite's default for a new database. */
+    /** For postbag_admin_init(): the page size, a power of two in 512..65536.  An
+        existing database with another size gives EINVAL.  With 0, an existing
+        database may have any size, and a new one gets SQLite's default. */
     size_t page_bytes;
     /** postbag_admin_init() calls this to report tables that another program
         has dropped.  May be NULL. */
     void (*log)(void *ctx, const struct postbag_log_line *line);
     void *log_ctx; /**< passed to the `log` callback */
     /** For postbag_admin_init(): 1 chooses incremental auto-vacuum, so that the
-        file shrinks after a drain.  A database with tables but without
-        auto-vacuum gives EINVAL. */
+        file shrinks after a drain.  The call then returns EINVAL if the database
+        already has tables and does not use auto-vacuum. */
     size_t auto_vacuum;
 };
 
@@ -119,10 +119,12 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_init_sql(uint32_t max_payload,
  * does.  It skips that if the relay has repaired damage since the last vacuum.
  * A table outbox_filler may then remain; the next call removes it.
  *
- * The file stays within db_bytes if the backlog that option max_bytes allows
- * fits into it, along with your own tables.  SQLite deletes the WAL and -shm
- * files if the last connection to close is yours, so close it before
- * postbag_close() or set SQLITE_FCNTL_PERSIST_WAL on it.
+ * The file stays within db_bytes if that is enough for your own tables and for a
+ * backlog of max_bytes.
+ *
+ * If one of your own connections is the last to close, SQLite deletes the
+ * preallocated WAL and the -shm file.  So close your connections before
+ * postbag_close(), or set SQLITE_FCNTL_PERSIST_WAL on them.
  * @param db_bytes   file size including free pages; at least the contents plus
  *                   wal_bytes, since the WAL is grown by writing these pages
  * @param wal_bytes  WAL size; 0: 4 MiB (4 x checkpoint_frames x 4 KiB)
@@ -148,7 +150,7 @@ struct postbag_database {
     int64_t free_bytes; /**< part of db_bytes that is free for new rows */
     int64_t wal_bytes;  /**< size of the -wal file */
     /** The number of commands in the state "due".  The next three fields count
-        the commands in the states that they name. */
+        the deferred, done and dead commands. */
     int64_t inbox_due;
     int64_t inbox_deferred;
     int64_t inbox_done;
@@ -158,11 +160,11 @@ struct postbag_database {
     int64_t inbox_claimed;
     /** The part of inbox_dead that expired before it was handled. */
     int64_t inbox_expired;
-    /** The most messages that wait for any one destination.  max_rows limits
-        this number. */
+    /** The number of messages in the longest backlog of any destination.
+        max_rows limits this number. */
     int64_t waiting_rows;
-    /** The most bytes that wait for any one destination.  max_bytes limits this
-        number. */
+    /** The number of bytes in the largest backlog of any destination.  max_bytes
+        limits this number. */
     int64_t waiting_bytes;
     /** The name of the destination that waiting_rows refers to. */
     char rows_dest[65];
@@ -200,9 +202,9 @@ struct postbag_database {
     /** The name of a table, index or trigger that is missing, or "" if none is.
         postbag_admin_init() recreates it. */
     char missing[32];
-    /** Describes the loss if dropped tables, indexes or triggers were recreated
-        in the last 24 hours, or if a salvage lost messages in that time.
-        Otherwise it is "". */
+    /** A text that describes a loss in the last 24 hours, or "" if there was
+        none.  A loss means that dropped tables, indexes or triggers had to be
+        recreated, or that a salvage lost messages. */
     char recreated[200];
     /** How full the database is, in per mille of what fits on the disk.  From
         1000 on, puts are refused. */
@@ -224,8 +226,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_database(
 enum postbag_lease {
     POSTBAG_LEASE_NONE = 0,  /**< no relay has ever held the lease */
     POSTBAG_LEASE_VALID = 1, /**< renewed recently */
-    /** The lease has run out.  This is also normal, because an idle relay does
-        not renew it. */
+    /** The lease has run out.  This can be normal, because an idle relay does not
+        renew its lease. */
     POSTBAG_LEASE_EXPIRED = 2,
     POSTBAG_LEASE_OLD_BOOT = 3 /**< the owner ran in an earlier boot */
 };
@@ -246,8 +248,8 @@ struct postbag_status {
     int64_t passed;    /**< addressed to another destination */
     int64_t replayed;  /**< queued again by postbag_admin_replay() */
     /** The imbalance of the ledger: put + replayed, minus the sum of delivered,
-        pending, held, dead, dropped and passed.  A value other than 0 means a
-        bug or damage; load never causes it. */
+        pending, held, dead, dropped and passed.  It is 0 even under heavy load,
+        so any other value means a bug or damage. */
     int64_t ledger_gap;
     int64_t put_bytes;
     int64_t pending_bytes;
@@ -420,8 +422,8 @@ struct postbag_row {
     const char *error; /**< why it is held or dead, else NULL */
     int64_t attempts;
     int64_t created_ms;
-    /** When it was delivered.  0 if it is not delivered, or if the time was not
-        recorded; it is recorded with option keep_s. */
+    /** When it was delivered.  This time is recorded only with option keep_s.  0
+        if the message is not delivered, or if no time was recorded. */
     int64_t published_ms;
     int64_t dead_ms; /**< when it became dead; 0 if it is not dead */
     size_t payload_len;
@@ -544,9 +546,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_requeue(struct postbag_admin *a,
 
 /**
  * Drop a held or dead message for good, with an fsync.  You can also drop a
- * suspect, which may never become dead by itself if no other key has traffic.
- * outbox_lost records the reason "discarded", and later messages of its key
- * continue in order.  If it is in flight, it may still arrive.
+ * suspect.  That can be necessary, because a suspect dies by itself only if
+ * other messages get through.
+ *
+ * outbox_lost records the reason "discarded".  Later messages with the same key
+ * continue in order.  If the dropped message is in flight, it may still arrive.
  * @param id  NULL: select by seq
  * @return POSTBAG_OK, ENOTFOUND (unknown destination, or not held), EAGAIN (an
  *         older message of its lane is not settled, or the relay has not saved
@@ -582,7 +586,7 @@ struct postbag_replay {
     const char *dest;
     int64_t from_seq;
     int64_t to_seq;
-    /** The bounds for the time of the put (created_ms) are from_ms and to_ms. */
+    /** from_ms and to_ms are bounds on the time of the put (created_ms). */
     int64_t from_ms;
     int64_t to_ms;
     /** The most messages to replay in one call, up to 10000; 0 means 1000. */
@@ -637,12 +641,13 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_archive(struct postbag_admin *a,
     int64_t *gone_out);
 
 /**
- * Delete messages that all destinations have settled, ignoring keep_s and
- * keep_rows, in transactions of at most 256 rows.  Held and dead messages stay.
- * So do a few of the newest rows, because they mark the end of the log and are
- * needed to count its bytes.  The file does not shrink; the space is reused.
+ * Delete messages that all destinations have settled, even if keep_s or
+ * keep_rows would keep them.  Each transaction deletes at most 256 rows.  Held
+ * and dead messages stay.  A few of the newest rows stay too, because they mark
+ * the end of the log and are needed to count its bytes.  The file does not
+ * shrink; the space is reused.
  * @param max_rows   0: all
- * @param count_out  optional; rows deleted, which can be some even on error
+ * @param count_out  optional; rows deleted; may be above 0 even after an error
  * @return POSTBAG_OK, ESTATE (read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_purge(
@@ -737,8 +742,8 @@ struct postbag_inbox_choice {
  * not undone.
  * - A command that waits for a retry also becomes due if you select it by
  *   arrival or ID.  It keeps its attempts.
- * - An expired command is dead again when its turn comes.  One whose payload
- *   was too large to store stays dead.
+ * - An expired command dies again as soon as a worker picks it up.
+ * - A command whose payload was too large to store stays dead.
  * - A command may be dead because the `version_*` options refused its version.
  *   If that version is above the last accepted one, it now counts as accepted.
  *   So the versions that follow it are no longer refused as a gap.
@@ -755,9 +760,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_requeue(
  * Discard dead commands, or a due one selected by arrival or ID, with an fsync.
  * The payload is deleted.  The command stays in the inbox as done, with the
  * error "discarded", so a redelivery is recognized as a duplicate.  Later
- * commands of its key continue.  If its version was refused or deferred, they
- * do not see that version as missing.  If the command's handler is running, the
- * call waits and then finds the command done.
+ * commands of its key continue.  If the command was refused or deferred because
+ * of its version, that version no longer counts as missing.  If the command's
+ * handler is running, the call waits and then finds the command done.
  * @param which      NULL: all dead commands
  * @param count_out  optional; number discarded
  * @return POSTBAG_OK, ENOTFOUND (selected by arrival or ID, but missing or
@@ -796,8 +801,8 @@ struct postbag_verify {
  *
  * It reads one snapshot and changes nothing, so it works beside a relay or on a
  * copy.  Unreadable data is a finding, and the check continues.  If
- * postbag_admin_open() already returns ECORRUPT, that is the finding (`file` in
- * the command's output).
+ * the file is so damaged that postbag_admin_open() returns ECORRUPT, treat that
+ * as the finding.  `postbag verify` reports it under the name `file`.
  * @return POSTBAG_OK (the check ran, with or without findings), EVERSION
  * @note Reads everything, and prevents a WAL reset meanwhile.  100,000 messages
  *       of 100 bytes take 0.35 s of CPU (x86-64, SQLite 3.40).  Indexes take
@@ -855,13 +860,12 @@ struct postbag_salvage {
         error, or NULL. */
     int (*table)(void *ctx, const char *name, int64_t rows, int64_t damaged,
         int64_t holes, const char *why);
-    /** Called when the rows with rowids `lo` to `hi` are unreadable.  In the
-        log, rowids are seqs.  Some of these rows may never have existed.  `hi`
-        is INT64_MAX if the table's end is unknown.  Both are 0 if the range is
-        unknown.  That happens if the table has no rowids, or if its rows are
-        out of order, so that some may be missing.  sqlite_schema,
-        sqlite_sequence and outbox_meta are reported only if they are
-        damaged. */
+    /** Called when the rows with rowids `lo` to `hi` are unreadable.  In the log,
+        rowids are seqs.  Some of these rows may never have existed.  `hi` is
+        INT64_MAX if the table's end is unknown.  Both are 0 if rows may be
+        missing but their range is unknown.  That happens if the table has no
+        rowids, or if its rows are out of order.  sqlite_schema, sqlite_sequence
+        and outbox_meta are reported only if they are damaged. */
     int (*lost)(void *ctx, const char *table, int64_t lo, int64_t hi);
     /** Called for an object that was not recreated in the new database.  `kind`
         is "table", "index", "trigger" or "view", or "schema" for any other

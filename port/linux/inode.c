@@ -28,8 +28,8 @@ _Static_assert(sizeof(struct inode) == 256, "the size of struct statx");
 enum { INODE_NUMBER = 0x100, INODE_SIZE = 0x200 };
 
 /* Reads the `wanted` field with statx, and falls back to stat on any failure.  An
- * old kernel or a seccomp filter may refuse statx with any error, so only stat can
- * tell whether the file is missing. */
+ * error from statx does not prove that the file is missing, because an old kernel
+ * or a seccomp filter may refuse statx with any error code. */
 static int read_inode(const char *path, unsigned wanted, struct inode *out)
 {
     struct stat info;

@@ -119,7 +119,7 @@ void postbag__linux_prepare_shm(void *ctx, const char *path, int is_unused);
 int postbag__linux_reserve_pages(void *ctx, volatile void *at, size_t len);
 
 /* Maps the errno of a file operation to a Postbag error.  It also sets errno to
- * errnum, for the error's text. */
+ * errnum, so that the caller can build the error's text from errno. */
 static inline int postbag__linux_error(int errnum)
 {
     errno = errnum;

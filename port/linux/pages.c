@@ -18,7 +18,8 @@
 #define SYS_futex SYS_futex_time64
 #endif
 
-/* Has the kernel write to `word` without changing it.  Returns 0 or an errno. */
+/* Makes the kernel write to `word`, without changing its value.  Returns 0 or an
+ * errno. */
 static int touch(volatile char *word)
 {
     uint32_t nobody = 0;

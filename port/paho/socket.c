@@ -22,9 +22,9 @@ static int remote_of(const struct paho *t, int fd)
     return t->tunnel != NULL ? postbag__paho_tunnel_socket(t->tunnel) : fd;
 }
 
-/* Turns on TCP's keepalive and user timeout.  Paho sets neither, so a dead peer
- * would be noticed late.  Errors are ignored, because the connection works without
- * them. */
+/* Turns on TCP's keepalive and user timeout.  Paho sets neither, and without them a
+ * dead peer is noticed late.  Errors are ignored, because the connection also works
+ * without these options. */
 static void set_options(int fd)
 {
     int on = 1;
@@ -92,8 +92,9 @@ static int state_of(struct paho *t, int fd)
     if (p.revents & (POLLHUP | POLLRDHUP | POLLNVAL))
         return POSTBAG_ELINK;
     if ((p.revents & POLLERR) && !postbag__paho_socket_is_alive(p.fd)) {
-        /* The check has cleared the socket's error, so Paho would not see it.  Shut
-         * the socket down to make Paho notice. */
+        /* postbag__paho_socket_is_alive has read and thereby cleared the socket's
+         * error, so Paho would not see it.  Shut the socket down to make Paho
+         * notice. */
         postbag__paho_socket_shut(t);
         return POSTBAG_ELINK;
     }

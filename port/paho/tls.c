@@ -3,10 +3,11 @@
  * The TLS handshake of a connection attempt: apply the name to check, the trust
  * store, the client certificate, ALPN and PSK, and record the result.
  *
- * Paho is only told to verify the chain, and is given no trust store, not even
- * the system's.  The hook (workarounds/tls_hook.c) lets us configure the SSL
- * object, and the trust store is set last.  So if the hook does not run, or a
- * setting fails, the handshake fails before CONNECT and its password are sent.
+ * Paho is told to verify the certificate chain, but gets no trust store, not even
+ * the system's.  We configure the SSL object ourselves, when
+ * workarounds/tls_hook.c calls us, and we set the trust store last.  If that call
+ * never comes or a setting fails, there is no trust store.  The handshake then
+ * fails, so CONNECT and its password are never sent.
  */
 #include <openssl/err.h>
 #include <stdlib.h>
@@ -89,8 +90,9 @@ static unsigned on_psk(SSL *ssl, const char *hint, char *identity,
 }
 #endif
 
-/* Sets the name or IP address that the broker's certificate must have.  Only a name
- * is also sent as SNI, which forbids addresses (RFC 6066, 3). */
+/* Sets the name or IP address that the broker's certificate must have.  A name is
+ * also sent as SNI.  An address is not, because RFC 6066, section 3, forbids
+ * that. */
 static unsigned set_name(SSL *ssl, struct tls *s)
 {
     X509_VERIFY_PARAM *param = SSL_get0_param(ssl);
@@ -118,9 +120,9 @@ static unsigned set_alpn(SSL *ssl, const struct tls *s)
            SSL_set_alpn_protos(ssl, s->alpn, s->alpn_len) == 0;
 }
 
-/* Sets up the pre-shared key, if there is one.  Only PSK cipher suites are allowed,
- * or the broker could authenticate with a certificate instead.  TLS is limited to
- * 1.2, because not every broker supports a PSK with 1.3. */
+/* Sets up the pre-shared key (PSK), if there is one.  Only PSK cipher suites are
+ * allowed, so that the broker cannot authenticate with a certificate instead.  TLS
+ * is limited to 1.2, because not every broker supports a PSK with 1.3. */
 static unsigned set_psk(SSL *ssl, const struct tls *s)
 {
     if (s->psk_len == 0)
@@ -240,8 +242,9 @@ unsigned postbag__paho_tls_is_begun(const struct paho *t)
     return is_begun;
 }
 
-/* Returns a question to append to OpenSSL's handshake error `reason`, which
- * suggests the likely cause.  Returns "" if there is no suggestion. */
+/* Returns a hint at the likely cause of OpenSSL's handshake error `reason`, or ""
+ * if there is none.  The hint is worded as a question, and is appended to the error
+ * text. */
 static const char *hint(const struct paho *t, const char *reason)
 {
     static const char *const no_tls[] = {

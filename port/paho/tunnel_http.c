@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The HTTP of a tunnel: CONNECT (RFC 9110, 9.3.6) and the WebSocket handshake
- * (RFC 6455, 4.1).  Errors show only the status code of a response, since its
- * text could repeat our credentials.
+ * The HTTP exchanges that open a tunnel: CONNECT (RFC 9110, 9.3.6) and the
+ * WebSocket handshake (RFC 6455, 4.1).  Our error texts show only a response's
+ * status code, because the response's own text could contain our credentials.
  */
 #include <openssl/evp.h>
 #include <openssl/rand.h>
@@ -28,15 +28,15 @@
 /* read_status returns these when there is no HTTP status code. */
 enum { CLOSED = -1, NOT_HTTP = 0 };
 
-/* What the WebSocket handshake needs of a response's headers. */
+/* The facts from a response's headers that the WebSocket handshake checks. */
 struct headers {
     char accept[LINE_BYTES];
     unsigned has_upgrade, has_connection;
     unsigned has_other_protocol, has_extension;
 };
 
-/* Formats the text in n->out and sends it.  The options' length limits ensure
-   that it fits. */
+/* Formats the text into n->out and sends it.  The text always fits, because the
+ * options that it contains are limited in length. */
 __attribute__((format(printf, 3, 4))) static unsigned send_text(
     struct tunnel *n, struct stream *s, const char *format, ...)
 {
@@ -162,9 +162,9 @@ static int read_response(struct tunnel *n, struct headers *out)
     return status;
 }
 
-/* Answers the HTTP CONNECT request that Paho sends when it takes the tunnel for its
- * proxy.  If no_proxy lists the loopback address, Paho starts with MQTT instead,
- * and needs no answer. */
+/* Paho treats our tunnel as its HTTP proxy, and sends it a CONNECT request.  This
+ * function answers that request.  If no_proxy lists the loopback address, Paho
+ * sends MQTT at once instead, and needs no answer. */
 unsigned postbag__paho_http_answer_paho(struct tunnel *n)
 {
     struct headers ignored;
@@ -223,7 +223,8 @@ unsigned postbag__paho_http_connect(struct tunnel *n)
 
 /* ---- WebSocket ----------------------------------------------------------- */
 
-/* A new Sec-WebSocket-Key, and the Sec-WebSocket-Accept that answers it. */
+/* Generates a new Sec-WebSocket-Key, and computes the Sec-WebSocket-Accept that the
+ * server must answer with. */
 static unsigned make_key(char *key, char *accept)
 {
     unsigned char nonce[NONCE_BYTES];
@@ -276,7 +277,8 @@ static const char *wrong_header(const struct headers *h, const char *accept)
 static unsigned refuse_upgrade(struct tunnel *n, int status)
 {
     char text[TLS_TEXT_BYTES];
-    /* With TLS 1.3, a refusal of our certificate arrives only now. */
+    /* With TLS 1.3, the server refuses our certificate only after the TLS handshake
+     * has ended.  So a closed connection here may be a TLS error. */
     if (status == CLOSED && postbag__paho_tls_why(n->owner, text, sizeof(text)))
         return 0;
     if (status == CLOSED || status == NOT_HTTP)

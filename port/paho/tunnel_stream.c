@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Non-blocking I/O on the thread of a tunnel, which blocks SIGPIPE. */
+/* Non-blocking I/O for a tunnel.  It runs on the tunnel's thread, where the signal
+ * SIGPIPE is blocked. */
 #include <errno.h>
 #include <openssl/err.h>
 #include <poll.h>

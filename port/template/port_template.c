@@ -136,7 +136,8 @@ static void gate_leave(void *ctx, struct postbag_gate *g)
 {
     (void)ctx;
     (void)g;
-    /* FILL: hand the gate to the first waiter, even if that is still asleep. */
+    /* FILL: make the first waiting thread the gate's holder, even before that
+     * thread has woken up. */
 }
 
 /* ---- Files ---- */

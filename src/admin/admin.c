@@ -254,7 +254,8 @@ int postbag_admin_show(struct postbag_admin *a, const char *dest, int64_t seq,
     err = postbag__show_row(
         &a->db, postbag__admin_dest(dest), seq, id, each, ctx);
     postbag__rollback(&a->db);
-    return err == 1 ? POSTBAG_OK : err; /* 1 from `each` means only "stop". */
+    /* `each` may return 1 to stop, which is not an error. */
+    return err == 1 ? POSTBAG_OK : err;
 }
 
 int postbag_admin_inbox_list(struct postbag_admin *a,
@@ -300,11 +301,11 @@ int postbag_admin_set_profile(
 }
 
 /*
- * Checkpoints the WAL if it has at least most_frames frames, since it would
- * keep growing if no relay runs.  We hold the write lock meanwhile, so no
- * commit can reset the WAL and trigger SQLite's WAL-reset bug.  The checkpoint
- * runs on `second`, because a connection in a write transaction cannot
- * checkpoint.  EBUSY is ignored, since it means that another checkpoint is
+ * Checkpoints the WAL if it has at least most_frames frames.  Without a running
+ * relay, the WAL would otherwise keep growing.  We hold the write lock during the
+ * checkpoint, so that no commit can trigger SQLite's WAL-reset bug.  The checkpoint
+ * runs on the connection `second`, because the connection that holds the write lock
+ * cannot checkpoint.  EBUSY is ignored, since it means that another checkpoint is
  * running.
  */
 static int bound_wal(
@@ -368,9 +369,9 @@ static int bound_wal_for_put(struct postbag_admin *a)
     return err == POSTBAG_EBUSY ? err : POSTBAG_OK;
 }
 
-/* Puts the message, unless its id is already stored.  In that case it succeeds
- * without a new row, but syncs the WAL, because the stored row may come from a
- * COMMIT whose sync failed. */
+/* Puts the message, unless its id is already stored.  In that case the call adds no
+ * row, and only syncs the WAL.  The stored row may not be on disk yet, because the
+ * sync of its COMMIT may have failed. */
 static int put_once(struct postbag_writer *w, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
@@ -385,7 +386,7 @@ static int put_once(struct postbag_writer *w, const struct postbag_message *m,
             return err;
     }
     if (!is_stored)
-        /* postbag_put also rejects an invalid `m`. */
+        /* If `m` is invalid, postbag_put reports the error. */
         return postbag_put(w, m, id_out);
     if (id_out != NULL)
         *id_out = *mine.id;

@@ -246,7 +246,8 @@ static int vacuum(struct db *db, const struct postbag_port *port,
     }
     if (err == POSTBAG_OK)
         err = postbag__vacuum(db);
-    /* The WAL has used up the free space, so try to release that again. */
+    /* The failed vacuum has filled the disk with its WAL.  Try to free that
+     * space. */
     if (err == POSTBAG_ENOSPC) {
         struct postbag_fault first = db->fault;
 

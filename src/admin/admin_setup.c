@@ -126,7 +126,7 @@ int postbag_admin_init(const struct postbag_admin_config *config,
  * overflow pages, and ROWS_A_PAGE of them share a leaf page.  FRAME_HEADER is
  * the size of a WAL frame's header in bytes. */
 enum { OVERFLOW_PAGES = 15, ROWS_A_PAGE = 8, FRAME_HEADER = 24 };
-/* Extra pages to allow for besides those of the filler rows, such as the filler
+/* A margin for the pages that are not part of a filler row, such as the filler
  * table's root page. */
 enum { MORE_PAGES = 32 };
 enum { MIB = 1024 * 1024 };
@@ -137,7 +137,8 @@ struct layout {
      * full batch. */
     int64_t page_size, batch;
     int64_t rows; /* rows in the next batch */
-    /* The number of pages that the file still lacks, and of its free pages. */
+    /* `missing` is the number of pages that the file still needs.  `spare` is the
+     * number of free pages in the file. */
     int64_t missing, spare;
     int64_t needed_mib; /* free space needed at the start */
     int64_t repairs;    /* repairs of damage since the last vacuum */
@@ -205,10 +206,10 @@ static int pages_needed(struct layout *l, int64_t *out)
     return err;
 }
 
-/* Returns ENOSPC if the rest of the preallocation does not fit on the disk.  It
- * runs before each batch, because another program may use up the space, and the
- * WAL could then not be checkpointed.  If the port cannot report free space,
- * this check passes, and a later write fails instead. */
+/* Returns ENOSPC if the rest of the preallocation does not fit on the disk.  This
+ * runs before each batch, because another program may use up space meanwhile.  On a
+ * full disk, the WAL could not be checkpointed.  If the port cannot report free
+ * space, this check passes, and a later write fails instead. */
 static int check_free_space(
     struct layout *l, const struct postbag_admin_config *c)
 {
@@ -306,9 +307,10 @@ static int lay_out(struct layout *l, const struct postbag_admin_config *c,
 }
 
 /*
- * Releases the preallocated space with a vacuum after the disk has run full,
- * and returns ENOSPC.  If damage was repaired since the last vacuum, a vacuum
- * could destroy unrecovered rows, so it is left to the operator.
+ * Call this if the disk ran full during the preallocation.  It releases the
+ * preallocated space with a vacuum, and returns ENOSPC.  The vacuum is skipped if
+ * damage was repaired since the last one, because it could destroy rows that the
+ * repair did not recover.
  */
 static int undo_layout(const struct postbag_admin_config *c, struct layout *l)
 {
@@ -386,9 +388,9 @@ int postbag_admin_schema(struct postbag_admin *a, struct postbag_schema *out)
     return postbag__admin_hand_out(a, out, &full, sizeof(full));
 }
 
-/* This call should remove what only older schema versions need.  No version so
- * far has anything to remove, so it only checks the version and that the
- * database is not in use. */
+/* The purpose of this call is to remove what only older schema versions need.  No
+ * version so far has anything to remove.  So the call only checks that the version
+ * is right and that nobody else has the database open. */
 int postbag_admin_contract(
     const struct postbag_admin_config *config, struct postbag_fault *why)
 {

@@ -89,8 +89,8 @@ int direct_send(struct direct *d, struct postbag_transport *t, unsigned window)
         lock_take(&d->lock);
         if (err != POSTBAG_OK)
             direct_settled(d, DIRECT_TOKEN + i);
-        /* A retained message here only reports the link's state, so dropping it is
-         * not reported as a loss. */
+        /* The only retained messages in this queue are reports of the link's state.
+         * Dropping one does not count as a loss. */
         if (err == POSTBAG_EINVAL && f->retain)
             err = POSTBAG_OK;
         if (err == POSTBAG_OK || err == POSTBAG_EINVAL)

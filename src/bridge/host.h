@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Gives forwarding access to the engine and the log.  Forwarding outlives a
- * restart of the engine, so it reaches the engine only through these functions.
- * Any thread may call them.  host.lock comes last in the order of locks. */
+/* Gives the forwarding code access to the engine and to logging.  Forwarding goes
+ * on while the engine restarts, so it must reach the engine only through these
+ * functions.  Any thread may call them.  Take host.lock after any other lock. */
 #ifndef POSTBAG_SRC_BRIDGE_HOST_H
 #define POSTBAG_SRC_BRIDGE_HOST_H
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Stores messages from the remote broker in the inbox, as commands of the consumer
- * forward/NAME.  A row's headers are postbag.retain, postbag.text, and the user
- * properties as "N:name", where N is the position. */
+ * forward/NAME.  A row has the headers postbag.retain and postbag.text.  It also
+ * has a header "N:name" for each user property, where N is the property's position
+ * in the message. */
 #include "bridge/incoming.h"
 
 #include <string.h>
@@ -26,10 +27,10 @@ static char *make_headers(
     return postbag__jsonobject_end(&json);
 }
 
-/* Adds the message to the inbox.  is_replay says that it is a retained value which
- * the broker repeated after a SUBSCRIBE.  Such a value may be our own, and must
- * remain forwardable to the remote broker, so our loop-detection property is
- * removed. */
+/* Adds the message to the inbox.  is_replay is set for a retained value that the
+ * broker repeated after a SUBSCRIBE.  We may have forwarded that value ourselves,
+ * and it then has the property by which we detect loops.  That property is removed,
+ * so that the value can be forwarded to the remote broker again. */
 static int add_row(
     struct store *s, const struct crossing *c, int is_replay, int retain)
 {
@@ -82,8 +83,9 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
         *actions |= 1u << action;
     if (err != POSTBAG_OK || action != RETAINED_CROSS)
         return err;
-    /* Waking the thread that publishes the row is safe before the commit: it needs
-     * the database's mutex, which we hold until then. */
+    /* Wake the thread that publishes the row.  It cannot look for the row too
+     * early, because it needs the database's mutex, which we hold until the
+     * commit. */
     c->route->local.has_new_rows = 1;
     wake_link(ctx, c->route);
     return retain ? records_note_stored(ctx, c) : POSTBAG_OK;
@@ -303,9 +305,9 @@ int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
 
 /* ---- finishing --------------------------------------------------------- */
 
-/* Unlike a command, a forwarded message has no id that must be remembered, so its
- * row is deleted.  Only the inbox's newest row is marked as done instead, or its
- * arrival number would be used again. */
+/* Deletes the row, because a forwarded message has no id that must be remembered.
+ * The exception is the inbox's newest row, which is only marked as done.  If it
+ * were deleted, its arrival number would be used again. */
 int incoming_finish(struct bridge_context *ctx, const struct route *r,
     int64_t arrival, int64_t *kept)
 {

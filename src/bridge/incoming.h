@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Stores messages from the remote broker as rows of the inbox, and loads them
- * again.  A message gets one row for each [forward] section whose rules match it,
- * under its topic at the local broker.  Callers hold the lock of ctx->store. */
+ * again.  A message gets one row for each [forward] section whose rules match it.
+ * The row's topic is the one to publish at the local broker.  Callers hold the lock
+ * of ctx->store. */
 #ifndef POSTBAG_SRC_BRIDGE_INCOMING_H
 #define POSTBAG_SRC_BRIDGE_INCOMING_H
 
@@ -9,7 +10,7 @@
 #include "bridge/intake.h"
 
 /* Stores a message from the remote broker in the inbox, in the open transaction.
- * Returns an enum stored, or an error, as every intake_sink does. */
+ * Like every intake_sink, it returns a value of `enum stored`, or an error. */
 int incoming_store(struct bridge_context *ctx, const struct arrival *a);
 
 /* An inbox row, loaded to be published at the local broker. */

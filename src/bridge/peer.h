@@ -4,7 +4,7 @@
  * the bridge read it, and set its flags to make requests of the code that connects
  * to that broker.
  *
- * A replay is the retained values that a broker sends after a SUBSCRIBE.
+ * After a SUBSCRIBE, a broker sends its retained values.  We call this a *replay*.
  */
 #ifndef POSTBAG_SRC_BRIDGE_PEER_H
 #define POSTBAG_SRC_BRIDGE_PEER_H
@@ -32,23 +32,24 @@ struct peer {
 
     /* The fields below are guarded by the database's mutex (store_lock). */
     struct replay replay;
-    /* The outbox's cursors at the time of our last SUBSCRIBE.  Only set for the
-     * remote broker. */
+    /* The outbox's cursors at the time of our last SUBSCRIBE to this broker.  They
+     * are set only if this is the remote broker. */
     int64_t delivered[LANES];
-    /* The oldest seq that was held at that SUBSCRIBE. */
+    /* The seq of the oldest held message at the time of our last SUBSCRIBE. */
     int64_t first_held;
-    /* Set once we have stored the session's backlog and the retained values that
-     * this broker sent after our SUBSCRIBE. */
+    /* Set once we have stored what this broker sent first: the messages that it had
+     * queued for our session, and its retained values. */
     int is_read;
     /* `is_read` was set on this or an earlier connection. */
     int was_read;
-    /* Set if a retained value of this broker could not be compared yet.  We
-     * subscribe again once the other broker's values are known. */
+    /* Set if a retained value from this broker could not be compared with the other
+     * broker's value, which was still unknown.  Once that is known, we subscribe
+     * here again, so that this broker resends its value. */
     int awaits_target;
     /* When to delete the obsolete records of this broker's retained values. */
     int64_t sweep_us;
-    /* Set if a subscription may lack No Local, so that our own messages can come
-     * back. */
+    /* Set if a subscription may lack the MQTT option No Local.  The broker can then
+     * send our own messages back to us. */
     int may_echo;
 };
 

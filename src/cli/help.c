@@ -79,7 +79,8 @@ static void put_command(FILE *to, const struct command *command, int width)
         (int)strcspn(command->help, "\n"), command->help);
 }
 
-/* Print one line for a group, with the second words of its commands. */
+/* Print one line for a group of commands: the first word that they share, and then
+ * the second word of each. */
 static void put_group(FILE *to, const struct group *group)
 {
     char left[80];

@@ -22,8 +22,8 @@ struct ssl_st;
 
 REPLACEMENT int SSL_read(struct ssl_st *ssl, void *bytes, int size);
 
-/* A static link takes OpenSSL's own SSL_read instead of our weak one.  The
- * linker option --wrap then sends Paho's calls to __wrap_SSL_read. */
+/* In a static link, OpenSSL's own SSL_read wins over our weak one.  So we also
+ * link with --wrap, which sends Paho's calls to __wrap_SSL_read. */
 int __real_SSL_read(struct ssl_st *ssl, void *bytes, int size);
 int __wrap_SSL_read(struct ssl_st *ssl, void *bytes, int size);
 

@@ -9,8 +9,9 @@
 
 enum { MAX_FUNCTIONS = 1000 };
 
-/* A collation under which every new text sorts after the stored text, which SQLite
- * passes as `a`. */
+/* A collation for appending to a B-tree: every new text (b) is placed after the
+ * stored text (a), unless the two are equal.  For a descending index the result is
+ * reversed, so that the new text still comes last. */
 static int compare(
     void *is_descending, int a_len, const void *a, int b_len, const void *b)
 {
@@ -37,9 +38,9 @@ static void return_null(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     sqlite3_result_null(ctx);
 }
 
-/* Defines the SQL function that the last error names as unknown, as a dummy that
- * returns NULL.  Returns 1 on success.  The error text must be parsed, because
- * SQLite has no callback for a missing function. */
+/* If the last error says that an SQL function is unknown, defines that function as
+ * a dummy that returns NULL.  Returns 1 on success.  The name must be taken from
+ * the error text, because SQLite has no callback for a missing function. */
 static int add_missing_function(struct db *reader)
 {
     static const char prefix[] = "unknown function: ";
@@ -94,7 +95,8 @@ int postbag__define_imposter(struct db *db, int64_t root, const char *create)
 
     (void)sqlite3_test_control(
         SQLITE_TESTCTRL_IMPOSTER, db->handle, "main", 1, (int)root);
-    /* Compiling is enough to define the table. */
+    /* SQLite defines the table when it compiles this CREATE statement, so the
+     * statement need not run. */
     err = postbag__check_compiles(db, create);
     (void)sqlite3_test_control(
         SQLITE_TESTCTRL_IMPOSTER, db->handle, "main", 0, 0);

@@ -2,10 +2,10 @@
 /*
  * Finds out whether puts can be written, without wearing idle storage.
  *
- * A write that fails, as by a quota, a file size limit or a failed sync, leaves
- * a frame after the WAL's last commit.  So does a large rollback.  Only a
- * commit can tell them apart, so a test commit is made only if there is such a
- * frame.
+ * A write can fail because of a quota, a file size limit or a failed sync.  It
+ * then leaves a frame after the WAL's last commit.  But a large rollback leaves
+ * such a frame too.  So when such a frame appears, a test commit finds out whether
+ * writes really fail.  Without such a frame, nothing is written.
  */
 #ifndef POSTBAG_SRC_DB_WRITE_TEST_H
 #define POSTBAG_SRC_DB_WRITE_TEST_H
@@ -23,8 +23,9 @@ POSTBAG_CHECK int postbag__test_access(
 uint32_t postbag__uncommitted_frame(struct db *db);
 
 /*
- * Makes a small durable commit as a test. Unless is_retry is set, it skips the
- * test if no uncommitted frame remains once it has the write lock.
+ * Makes a small durable commit as a test.  If is_retry is 0, it first checks under
+ * the write lock that the WAL still has an uncommitted frame, and skips the test if
+ * not.
  */
 POSTBAG_CHECK int postbag__test_commit(
     struct db *db, struct shared *shared, int is_retry);

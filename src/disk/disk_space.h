@@ -10,13 +10,16 @@
  *     ahead_bytes + spare_share + free_page_bytes
  *         >= disk_free_bytes + wal_bytes
  *
- * These are fields of struct room.  This is a target, not a guarantee.  The file
- * gets less if it would exceed growth_bytes or, beyond a minimum, cause puts to
- * be refused sooner.  On a copy-on-write file system nothing is preallocated.
- * Writes and other programs' checkpoints upset the division until the
- * housekeeper's next step, and a long reader keeps the WAL from being cut.
- * Other programs' files are noticed by the first step after 4 s, or within 1 s
- * at SPACE_LOW and SPACE_FULL.
+ * These are fields of struct room.  The inequality does not always hold:
+ * - The file is never preallocated beyond growth_bytes.
+ * - Apart from a minimum, no space is preallocated if puts would then be refused
+ *   sooner.
+ * - On a copy-on-write file system nothing is preallocated.
+ * - Writes and other programs' checkpoints change the sizes, until the
+ *   housekeeper's next step corrects them.
+ * - A long read transaction keeps the WAL from being truncated.
+ * - Space that other programs use up is noticed late: at the first step after 4 s,
+ *   or within 1 s at the levels SPACE_LOW and SPACE_FULL.
  *
  * Tests: unit_test_small_disk, unit_test_disk_space, unit_test_disk_budget.
  */

@@ -96,9 +96,9 @@ int postbag__connection_drop(
 }
 
 /* Passes an incoming message to the listener, the subscriber or the receiver of
- * commands.  Some cloud services reply on a connection that only publishes.  Such a
- * reply is dropped and not taken for a command, because that connection may lead to
- * another broker than the one that sends commands. */
+ * commands.  Some cloud services send replies even on a connection that only
+ * publishes.  Such a reply is dropped.  It must not be handled as a command,
+ * because the commands may come from a different broker. */
 static int on_arrived(
     void *arg, uint32_t generation, const struct postbag_frame *f)
 {
@@ -204,8 +204,8 @@ static void log_refusal(const struct connection *c, const char *why)
 }
 
 /* Sends the listener's SUBSCRIBE.  A broker may refuse the topic filter by
- * disconnecting.  So after UNANSWERED_MAX unanswered attempts the SUBSCRIBE is
- * skipped, and messages can still be sent. */
+ * disconnecting, and then no connection would last long enough to publish.  So
+ * after UNANSWERED_MAX unanswered attempts, we connect without subscribing. */
 static void request(struct connection *c, int64_t now_us)
 {
     struct listener *l = &c->listener;

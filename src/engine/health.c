@@ -18,9 +18,9 @@ enum { INBOUND_GRACE_MS = 10000 };
 
 /* ---- the payload ---- */
 
-/* Refreshes the findings, writes the payload to h->text and returns its length.
- * If the database cannot be read, the payload has the error in place of the
- * counts.  None of the values needs JSON escaping. */
+/* Refreshes h->findings, writes the payload to h->text and returns its length.  If
+ * the database cannot be read, the payload has the error in place of the counts.
+ * None of the values needs JSON escaping. */
 static size_t describe(
     struct health *h, int64_t now_us, struct postbag_stats *stats)
 {
@@ -100,8 +100,9 @@ static void publish(struct health *h, int64_t now_us, size_t len)
     h->due_us = now_us + (int64_t)h->ctx->config->health_interval_s * 1000000;
 }
 
-/* The pause before the next health message starts at this result, not at the send.
- * So a slow link has time for outbox messages too. */
+/* Handles the result of sending a health message.  The pause before the next one is
+ * counted from now, and not from the send.  On a slow link, this leaves time for
+ * outbox messages between two health messages. */
 void postbag__health_settle(
     struct health *h, const struct settled *result, int64_t now_us)
 {
@@ -112,9 +113,10 @@ void postbag__health_settle(
         h->is_refused = result->err == POSTBAG_EREFUSED;
     if (result->err == POSTBAG_OK)
         h->accepted = h->link->generation;
-    /* Blame the health message for the lost connection, with one exception.  If
-     * this connection has accepted a health message before, outbox messages that
-     * were in flight ahead of this one are the likelier cause. */
+    /* If the connection was lost, blame the health message.  The exception is a
+     * connection that has accepted an earlier health message and had outbox
+     * messages in flight ahead of this one.  Those messages are then the likelier
+     * cause. */
     if (result->err == POSTBAG_ELINK &&
         (h->behind == 0 || h->accepted != h->link->generation))
         h->cut = h->link->generation;
@@ -191,7 +193,7 @@ void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
     postbag__findings_set(&h->findings, FINDING_unconfirmed,
         asked_us == 0 ? 0 : (now_us - asked_us) / 1000000);
     if (now_us >= h->read_us && now_us < next_us(h))
-        (void)describe(h, now_us, &stats); /* to refresh the findings */
+        (void)describe(h, now_us, &stats); /* to refresh h->findings */
     if (memcmp(&h->findings, &h->sent, sizeof(h->sent)) != 0)
         h->due_us = 0;
     if (now_us >= next_us(h) && postbag__flow_has_room_aside(&h->sender->flow))
@@ -213,8 +215,8 @@ const char *postbag__health_gives_up(struct health *h, int64_t now_us)
     return "no PUBACK in time for the health message";
 }
 
-/* While the window is full, no deadline is needed, because the next PUBACK wakes
- * the engine. */
+/* While the send window is full, a due health message needs no deadline.  The next
+ * PUBACK frees a slot and wakes the engine. */
 int64_t postbag__health_deadline(const struct health *h)
 {
     if (h->answer_us != 0)

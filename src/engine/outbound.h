@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The outbound direction: steps the publishing connection, and passes its state
- * changes and send results to the sender and the health message.  Engine
- * thread.
+ * The outbound direction of the engine.  It drives the connection that publishes.
+ * It passes that connection's state changes and send results to the sender and to
+ * the code for health messages.  It runs on the engine's thread.
  */
 #ifndef POSTBAG_SRC_OUTBOUND_H
 #define POSTBAG_SRC_OUTBOUND_H
@@ -23,7 +23,7 @@ struct outbound {
     /* `result` is not yet recorded in the database */
     int is_result_pending;
     int is_up;            /* the link state last passed to the sender */
-    int is_login_refused; /* the broker refused the last finished login */
+    int is_login_refused; /* the last login result was a refusal */
 };
 
 /* *o must be all zeros.  Call postbag__outbound_close even if this fails. */
@@ -34,9 +34,9 @@ void postbag__outbound_close(struct outbound *o);
 
 /* The lease was acquired: connect. */
 void postbag__outbound_start(struct outbound *o, int64_t now_us);
-/* Disconnects, and records the remaining send results.  Pass 0 for allows_will if a
- * relay will go on serving the destination, so that the broker does not publish the
- * will "offline". */
+/* Disconnects, and records the remaining send results.  Pass 0 for allows_will if
+ * this or another relay will go on serving the destination.  The broker then does
+ * not publish the MQTT will, which says "offline". */
 POSTBAG_CHECK int postbag__outbound_stop(
     struct outbound *o, int64_t now_us, int allows_will);
 /* Record the results of sends, check timeouts and step the link. */

@@ -20,8 +20,9 @@
 
 enum { WEEK_S = 7 * 86400 };
 
-/* The default may be very long.  That is safe, because inbox_done_max_rows still
- * limits the space that done commands take. */
+/* Returns inbox_keep_s or its default.  The default may be a very long time.  That
+ * is safe, because inbox_done_max_rows still limits the space that done commands
+ * take. */
 uint32_t postbag__settings_inbox_keep_s(const struct postbag_config *c)
 {
     if (c->inbox_keep_s != 0)
@@ -43,9 +44,10 @@ static int check_dest(const struct engine_context *ctx)
     return postbag__dest_check_name(c->dest, &ctx->db->fault);
 }
 
-/* Checks the inbox options.  An inbox_keep_s below session_expiry_s only gets a
- * warning, because such a late redelivery is rare, and the disk may have no space
- * for more rows. */
+/* Checks the inbox options.  If inbox_keep_s is below session_expiry_s, the broker
+ * can redeliver a command after the inbox has forgotten it.  That gets only a
+ * warning, because it is rare, and the disk may be too small to keep commands
+ * longer. */
 static int check_inbox(
     const struct engine_context *ctx, struct order_rules *order)
 {
@@ -101,7 +103,8 @@ static int check_transport(const struct engine_context *ctx,
 }
 
 /* Fails if both connections have the same client id.  That easily happens when a
- * configuration is copied, and no broker reports it. */
+ * configuration is copied.  The check is needed because brokers do not report this
+ * mistake. */
 static int check_client_ids(const struct engine_context *ctx)
 {
     const struct postbag_transport *out = ctx->config->transport;
@@ -296,9 +299,9 @@ static void warn_if_too_large(const struct engine_context *ctx, int64_t space,
             (unsigned long)(has_bytes ? bytes : rows), (long long)space);
 }
 
-/* Warns if the database is in RAM, or if a size limit may not fit on the disk.  A
- * database in RAM is no error: it spares the flash, and survives a crash of the
- * process. */
+/* Warns if the database is in RAM, or if a size limit allows more data than may fit
+ * on the disk.  A database in RAM is allowed, because it avoids flash wear and
+ * still survives a crash of the process. */
 static void warn_of_disk(
     const struct engine_context *ctx, const struct limits *l)
 {
@@ -357,8 +360,8 @@ static int store_limits(const struct engine_context *ctx)
 }
 
 /* Adds the destination to the database if it is new and dest_from is set.  Without
- * dest_from, an unknown name is refused as a typo, because messages would wait for
- * that destination forever. */
+ * dest_from, an unknown name is refused, because it may be a typo.  If a misspelt
+ * destination were added, messages would wait for it forever. */
 static int store_dest(const struct engine_context *ctx)
 {
     const char *dest = ctx->config->dest;

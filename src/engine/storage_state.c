@@ -41,9 +41,9 @@ static int write_error(const struct storage_state *s)
     return s->access_error != POSTBAG_OK ? s->access_error : s->commit_error;
 }
 
-/* Makes a test commit if the WAL shows that a commit has failed, or if the last
- * test failed.  Returns 1 if the test fails.  Even a failed commit can wear the
- * flash, so the pause between tests doubles. */
+/* Makes a test commit if the WAL suggests that a commit has failed, or if the last
+ * test failed.  Returns 1 if the test fails.  The pause before the next test
+ * doubles after each failure, because even a failed commit can wear the flash. */
 static int test_commit(struct storage_state *s, int64_t now_us)
 {
     struct db *db = s->ctx->db;
@@ -76,8 +76,9 @@ int postbag__storage_test_writes(struct storage_state *s, int64_t now_us,
     int was_failing = write_error(s) != POSTBAG_OK;
     int has_failed = 0;
 
-    /* Another commit has succeeded, but perhaps without an fsync.  So repeat the
-     * test commit soon, instead of clearing the error. */
+    /* If the database has changed, some commit has succeeded.  That commit may have
+     * had no fsync, so it does not prove that the error is gone.  Instead of
+     * clearing the error, repeat the test commit soon. */
     if (has_changed)
         s->commit_test_us = 0;
     if (now_us < s->write_test_us)
@@ -157,8 +158,9 @@ void postbag__storage_note_rebuild(struct storage_state *s)
     s->damage_us = 0;
 }
 
-/* Corruption counts as gone if it was not seen for LOG_DAMAGE_US.  Failed reads are
- * retried, so lasting corruption would have shown again. */
+/* Returns 1 if corruption was seen in the last LOG_DAMAGE_US.  Older corruption
+ * counts as gone: failed reads are retried, so it would have been seen again if it
+ * were still there. */
 int postbag__storage_is_damaged(const struct storage_state *s, int64_t now_us)
 {
     return s->damage_us != 0 && now_us - s->damage_us < LOG_DAMAGE_US;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_writer_open.  It is here because it connects a writer to an engine;
- * the rest of the writer (outbox/writer.c) knows only struct shared. */
+/* Implements postbag_writer_open.  This function belongs to the engine's code
+ * because it connects a writer to an engine.  The rest of the writer
+ * (outbox/writer.c) does not depend on the engine, only on struct shared. */
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/topicfilter.h"

@@ -37,9 +37,9 @@ int postbag__inbox_accept(
 }
 
 /* Call this if a command's id is known but its content hash differs.  It sets
- * *is_same if this is still the same command.  That is so if an earlier release
- * computed the stored hash, or if only the request number in the topic
- * differs. */
+ * *is_same if this is still the same command.  The same command can have another
+ * hash for two reasons: an earlier release computed the stored hash in another way,
+ * or the request number in the topic has changed. */
 static int compare_with_stored(struct db *db, const struct inbox_arrival *a,
     const struct identifier *identifier, int *is_same)
 {
@@ -63,9 +63,9 @@ static int compare_with_stored(struct db *db, const struct inbox_arrival *a,
     return err;
 }
 
-/* Counts a duplicate in the stored row.  If the duplicate came on another topic,
- * an unfinished command takes its response topic and correlation data, so that
- * the reply answers the latest request. */
+/* Counts a duplicate in the stored row.  If the command is not done and the
+ * duplicate came on another topic, the row gets the duplicate's response topic and
+ * correlation data.  The reply then answers the latest request. */
 static int count_duplicate(struct db *db, const struct inbox_arrival *a)
 {
     return SQL_RUN(db,
@@ -80,9 +80,10 @@ static int count_duplicate(struct db *db, const struct inbox_arrival *a)
             a->correlation_len > 0, a->correlation, a->correlation_len));
 }
 
-/* Stores a command that reuses an id with other content, as dead and under a
- * derived id.  Its error names the original id if that is text.  Otherwise an
- * operator can find the original by the correlation data. */
+/* Stores a command that has a known id but different content.  It is stored as a
+ * dead command, under a new id that is derived from the original one.  If the
+ * original id is text, the row's error names it.  Otherwise an operator can find
+ * the original command by the correlation data. */
 static int store_conflict(struct db *db, struct inbox_arrival a,
     const struct identity *identity, enum inbox_accepted *out)
 {

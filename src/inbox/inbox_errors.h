@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The texts in the column `error` of the inbox that code matches.
+ * The texts in the inbox's column `error` that have a meaning for the code.
  *
  *   The command                        state  error
  *   had an impossible value            dead   INBOX_DAMAGED...
@@ -20,8 +20,8 @@
 #define INBOX_DAMAGED "damaged in the database:"
 #define INBOX_IS_UNDAMAGED "ifnull(error, '') NOT GLOB '" INBOX_DAMAGED "*'"
 
-/* The error of an expired message that was to be forwarded between brokers is
- * only this word.  An expired command's error adds the reason. */
+/* If a message expires while it waits to be forwarded between brokers, its error is
+ * just INBOX_EXPIRED.  An expired command gets the longer INBOX_COMMAND_EXPIRED. */
 #define INBOX_EXPIRED "expired"
 #define INBOX_COMMAND_EXPIRED \
     INBOX_EXPIRED ": it was valid for a shorter time than it waited"

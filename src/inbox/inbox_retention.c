@@ -26,17 +26,18 @@ struct range {
     int64_t to;
 };
 
-/* The arguments of the fragments below: ?1 the boot id, ?2 CLOCK_BOOTTIME, ?3
- * the wall clock or 0 if it is not set, ?4 the earliest time of a clock that is
- * set, ?5 and ?6 the range. */
+/* Binds the parameters of the SQL fragments below.  ?1 is the boot id, and ?2 is
+ * CLOCK_BOOTTIME.  ?3 is the wall clock, or 0 if it is not set.  A wall-clock time
+ * below ?4 means that the clock was not set.  ?5 and ?6 are the range of
+ * arrivals. */
 #define RANGE_ARGS(r, now) \
     SQL_BLOB((now).boot, sizeof((now).boot)), SQL_INT((now).mono_ms), \
         SQL_INT((now).wall_ms < POSTBAG_CLOCK_IS_SET_MS ? 0 : (now).wall_ms), \
         SQL_INT(POSTBAG_CLOCK_IS_SET_MS), SQL_INT((r)->from), SQL_INT((r)->to)
 #define DONE_IN_RANGE "arrival > ?5 AND arrival <= ?6 AND state = 'done'"
 #define DONE_MS "coalesce(processed_ms, received_ms)"
-/* A lower bound on the time since a row was done: postbag__moment_age_ms in
- * SQL. */
+/* A lower bound on the time since a row was done.  This is the SQL version of
+ * postbag__moment_age_ms. */
 #define AGE \
     "iif(boot IS ?1, ?2 - mono_ms, max(iif(boot IS NULL, 0, ?2)," \
     " iif(" DONE_MS " >= ?4 AND ?3 > 0, ?3 - " DONE_MS ", 0)))"
@@ -219,11 +220,11 @@ int postbag__inbox_cap_dead(
     return err;
 }
 
-/* The number of commands that are dead or deleted: all arrivals minus the open
- * and the done ones.  inbox_sum has no counter for dead commands, and counting
- * them is slow.  This number grows by at least one for each command that dies.
- * So the dead are counted only when its growth could have taken them over the
- * limit. */
+/* The number of commands that are dead or deleted: all arrivals minus the open and
+ * the done ones.  It serves to avoid counting the dead commands, which is slow
+ * because inbox_sum has no counter for them.  Their number cannot grow by more than
+ * ENDED does.  So they are counted again only when ENDED has grown enough that they
+ * could exceed their limit. */
 #define ENDED \
     "(SELECT max(arrival) FROM main.inbox) - total(open_rows + done_rows)" \
     " FROM main.inbox_sum"
@@ -248,8 +249,8 @@ static int cap_dead_if_needed(struct inbox_retention *r,
 
 /* ---- scheduling and logging -------------------------------------------- */
 
-/* Warns that done commands are deleted early.  It warns only once, because the
- * condition lasts as long as commands arrive at the same rate. */
+/* Warns that done commands are deleted early.  It warns only once, because under a
+ * steady load every later batch would repeat the warning. */
 static void log_forgotten(struct inbox_retention *r)
 {
     int64_t excess = r->sweep.excess + r->sweep.forgotten;
@@ -278,9 +279,9 @@ static void log_discarded(struct inbox_retention *r, int64_t now_us)
     r->discarded = 0;
 }
 
-/* Plans the next batch.  While a row limit is exceeded, batches follow each other
- * without waiting for a write.  Rows that are merely old wait for the next change
- * of the database. */
+/* Plans the next batch.  While a row limit is exceeded, the batches run even if the
+ * database is idle.  Otherwise the next batch waits until something else changes
+ * the database. */
 static void schedule(
     struct inbox_retention *r, int64_t now_us, int more, int64_t discarded)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Replies outside the outbox.  Each is a payload, and the rest of the message as
- * JSON in a column `reply`.
+ * Stores replies outside the outbox.  A reply takes two columns: one for its
+ * payload, and `reply` for its other fields as JSON.  There are two kinds:
  *
  * - The stored reply, in the command's row, answers repeats of the command.
  * - A kept reply, in table inbox_reply, waits for room in the outbox.  Its row
@@ -20,8 +20,9 @@
 #include "outbox/writer.h"
 
 /* Stores a reply in its command's row, to answer repeats of the command.  It
- * replaces an earlier reply.  A reply larger than POSTBAG_RESULT_MAX is not
- * stored, but still removes the earlier one, which would be the wrong answer. */
+ * replaces an earlier reply.  A reply larger than POSTBAG_RESULT_MAX is not stored.
+ * The earlier reply is deleted even then, so that a repeat does not get an outdated
+ * answer. */
 POSTBAG_CHECK int postbag__reply_store(struct db *db, int64_t arrival,
     const struct postbag_message *m, const struct postbag_id *id);
 
@@ -33,8 +34,8 @@ struct reply_row {
     /* The fields below are set only for a reply from table inbox_reply. */
     int64_t n;
     struct postbag_command command;
-    /* The header `status` for a dead command that the application had fetched
-       itself.  Otherwise NULL. */
+    /* The value for the reply's header `status`.  It is set only by
+     * postbag__kept_add_dead, and is otherwise NULL. */
     const char *status;
     /* Its topic has already been checked against reply_topics. */
     int is_allowed;
@@ -58,9 +59,9 @@ POSTBAG_CHECK int postbag__kept_exists(struct db *db);
  * payload exceeds max_payload. */
 POSTBAG_CHECK int postbag__kept_add(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m);
-/* Adds the reply to a dead command to table inbox_reply, if the command has a
- * response topic.  The engine that later moves it to the outbox applies the
- * options reply_dead and reply_topics. */
+/* Adds a dead command's reply to table inbox_reply, if the command has a response
+ * topic.  The options reply_dead and reply_topics are applied later, when the
+ * engine moves the reply to the outbox. */
 POSTBAG_CHECK int postbag__kept_add_dead(struct postbag_writer *w,
     int64_t arrival, const char *status, const char *reason);
 POSTBAG_CHECK int postbag__kept_delete(struct db *db, int64_t n);

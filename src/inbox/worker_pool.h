@@ -16,7 +16,8 @@ struct worker_pool;
 /* c->consumers must not be empty. */
 POSTBAG_CHECK int postbag__worker_pool_open(struct worker_pool **out,
     const struct inbox_config *c, struct postbag_fault *why);
-/* Start a thread for each worker.  Call stop after an error, too. */
+/* Starts a thread for each worker.  Call postbag__worker_pool_stop later, even if
+ * this fails. */
 POSTBAG_CHECK int postbag__worker_pool_start(struct worker_pool *pool);
 /* Stops the threads, and waits for the commands that are running.  Accepts NULL,
  * and a pool that was never started. */
@@ -49,7 +50,8 @@ POSTBAG_CHECK int postbag__worker_run_one(
     struct worker *w, int *did_out, int64_t *next_us_out);
 /* The thread function: run due commands and sleep, until stopped. */
 void postbag__worker_loop(void *worker);
-/* Make the loop return after the running handler.  Any thread. */
+/* Makes postbag__worker_loop return once the running handler has finished.  Any
+ * thread may call this. */
 void postbag__worker_stop(struct worker *w);
 /* Returns the error of the last failed postbag__worker_run_one.  Only the
  * worker's thread may call this. */

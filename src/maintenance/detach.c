@@ -14,8 +14,8 @@
 enum {
     GRACE_US = 60 * 1000 * 1000,
     CHECK_US = 10 * 1000 * 1000,
-    /* How often to check whether a slow destination fills the outbox.  It is
-       short, since puts may soon be refused. */
+    /* How often to check whether a slow destination fills the outbox.  The interval
+     * is short, so that its rows are dropped before puts are refused. */
     LAG_CHECK_US = 200 * 1000,
     BATCH_ROWS = 1024
 };
@@ -38,8 +38,9 @@ static int64_t at_most_after(const struct detach *d, int64_t wait_us)
     return after_us != 0 && after_us < wait_us ? after_us : wait_us;
 }
 
-/* Saves the detach options in the database.  A failure is only noted for a retry,
- * because a detach must still be able to free a full disk. */
+/* Saves the detach options in the database.  If that fails, it is retried later and
+ * no error is returned.  On a full disk, an error here would prevent the detach
+ * that frees space. */
 static void store_options(struct detach *d)
 {
     d->are_options_stored =
@@ -85,12 +86,11 @@ static int find_over_bytes(struct detach *d)
     return take_other(d, &s, found);
 }
 
-/* Finds a destination that has not settled a row older than detach_after_s which
- * we have settled.  For each of its cursors t that is behind our cursor m, the
- * query checks the oldest row between the two.  The row's own destination does
- * not matter, since it stays in the log either way.  An age that the clocks
- * cannot determine counts as 0.  The literal "priority > 0" makes SQLite use the
- * index of urgent rows. */
+/* Finds a destination that lags behind ours by a row older than detach_after_s.  In
+ * each lane, the query checks the oldest row between that destination's cursor (t)
+ * and ours (m).  Even a row for a third destination counts, because the lagging
+ * cursor keeps it in the log.  An unknown age counts as 0.  The literal "priority >
+ * 0" makes SQLite use the index of urgent rows. */
 static int find_over_age(struct detach *d, int64_t now_us)
 {
     const struct lease *l = d->lease;
@@ -133,9 +133,9 @@ static int read_ours(struct detach *d)
     return found;
 }
 
-/* Finds a destination whose backlog nearly fills the outbox, with overflow =
- * drop_oldest.  Only its bulk lane is moved, because that policy never drops
- * urgent messages. */
+/* With overflow = drop_oldest, finds a destination whose backlog nearly fills the
+ * outbox.  Only the cursor of its bulk lane will be moved, because drop_oldest
+ * never drops urgent messages. */
 static int find_lag(struct detach *d)
 {
     int found = postbag__limit_find_lag(d->db, d->lease->dest, &d->lag);
@@ -254,9 +254,10 @@ static int pass_rows(struct jump *j, int lane)
     return err < 0 ? err : record(j);
 }
 
-/* Moves one lane's cursor of the other destination.  Its unconfirmed messages
- * would block the purge, so they become dead first.  The move is also noted in
- * outbox_acks, from which the purge learns the rows' age for keep_s. */
+/* Moves the other destination's cursor in one lane.  That lane's unconfirmed
+ * messages would block the purge, so they are made dead letters first.  The move is
+ * also recorded in outbox_acks, which tells the purge when keep_s has passed for
+ * these rows. */
 static int jump_lane(struct jump *j, int lane)
 {
     struct lane *l = &j->lanes[lane];
@@ -356,8 +357,8 @@ static int detach_some(struct detach *d, int is_partial, int64_t now_us)
 }
 
 /* With overflow = drop_oldest, drops the oldest bulk rows of a destination that
- * lags far behind ours.  That lag grows only when a step saves our cursors, so an
- * idle relay needs no timer for this check. */
+ * lags far behind ours.  The lag grows only when our own cursors advance.  They do
+ * not advance while this relay is idle, so the check needs no timer. */
 static int follow_limits(struct detach *d, int64_t now_us)
 {
     d->is_lag_due = d->lag.can_occur;

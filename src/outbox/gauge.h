@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Measures how full the outbox is: the size and age of the backlog, and the free
- * space on the file system.  This is apart from limit_store.c, so that a program
- * that only puts does not link the texts of the triggers.  Any thread, on its
- * own connection.
+ * space on the file system.  This code is kept out of limit_store.c, so that a
+ * program that only puts does not link that file's SQL for the triggers.  Any
+ * thread may use it, on a connection of its own.
  */
 #ifndef POSTBAG_SRC_GAUGE_H
 #define POSTBAG_SRC_GAUGE_H
@@ -24,15 +24,16 @@
     "(SELECT min(n) FROM (SELECT sum(" column ") AS n FROM " in \
     "outbox_cursor GROUP BY dest))"
 
-/* The number of rows ever put.  Seqs have no gaps, and the newest row is never
- * deleted. */
+/* The number of rows ever put.  It equals the highest seq in the log, because seqs
+ * have no gaps and the newest row is never deleted. */
 #define ROWS_PUT(in) "ifnull((SELECT max(seq) FROM " in "outbox), 0)"
 
 #define ROWS_WAIT(in) ROWS_PUT(in) " - " SETTLED(in, "settled_rows")
 #define BYTES_WAIT(in) POSTBAG__BYTES_PUT(in) " - " SETTLED(in, "settled_bytes")
 
-/* The part of a limit that bulk messages may use.  An eighth is reserved for
- * urgent messages, and at least 1 if the limit is above 1. */
+/* Returns the part of a limit that bulk messages may use.  The rest is reserved for
+ * urgent messages.  That reserve is an eighth of the limit, but at least 1 unless
+ * the limit itself is 1. */
 int64_t postbag__bulk_part(int64_t limit);
 
 /* Sets the backlog's rows and bytes in *out, with the limit of each and how much

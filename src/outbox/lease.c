@@ -12,8 +12,9 @@
 enum {
     CHECK_US = 1000 * 1000,
     BUSY_US = 20 * 1000,
-    /* How soon an owner that holds no lock file tries to lock one again.  It must
-     * succeed before a standby's next check, or the standby takes it for dead. */
+    /* If the lease's owner could not lock a lock file, it tries again after this
+     * time.  It must succeed before a standby's next check, or the standby takes
+     * the owner for dead. */
     UNLOCKED_US = 50 * 1000
 };
 
@@ -122,9 +123,9 @@ static int read_row(struct lease *l, struct lease_row *out)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* Returns how long messages have waited without a cursor moving.  The counters of
- * settled rows would not show the owner's progress, because writers also raise
- * them when they drop rows. */
+/* Returns how long messages have waited while no cursor has moved.  The cursors are
+ * the measure of the owner's progress.  The counters of settled rows would mislead,
+ * because they also grow when a writer drops rows. */
 static int64_t stalled_for_ms(
     struct lease_watch *w, const struct lease_row *row, int64_t now_ms)
 {
@@ -134,9 +135,10 @@ static int64_t stalled_for_ms(
     return now_ms - w->stalled_ms;
 }
 
-/* May this relay take the lease now?  A new owner may not have locked its lock
- * file yet, so it keeps the lease at least until our next check.  A deadline that
- * is more than lease_ms ahead comes from a wrong clock, and counts as expired. */
+/* May this relay take the lease now?  If the owner has just changed, the answer is
+ * no until our next check.  The new owner may not have locked its lock file yet,
+ * and would wrongly look dead.  A lease that ends more than lease_ms from now comes
+ * from a wrong clock, and counts as expired. */
 static int may_acquire(
     struct lease *l, const struct lease_row *row, int64_t now_ms)
 {
@@ -173,8 +175,8 @@ static int acquire(struct lease *l, const struct lease_row *row, int64_t now_ms)
     if (err == POSTBAG_OK && postbag__changes(l->db) != 1)
         err = postbag__fail(&l->db->fault, POSTBAG_EBUSY,
             "another relay took or renewed the lease first");
-    /* An owner that is still recorded has crashed, unless it is this relay, whose
-     * earlier start failed. */
+    /* If the row still names another owner, that relay has crashed.  If it names
+     * this relay, then our own earlier start has failed, which is no crash. */
     if (!row->is_ours)
         l->follows_crash = row->has_owner != 0;
     if (err == POSTBAG_OK && l->on_acquire != NULL)
@@ -193,8 +195,9 @@ static int acquire(struct lease *l, const struct lease_row *row, int64_t now_ms)
     return POSTBAG_OK;
 }
 
-/* Locks one of the two lock files that show a live owner.  A competing relay may
- * hold both files for a moment.  In that case the next attempt follows soon. */
+/* Locks one of the two lock files, to show other relays that the owner is alive.  A
+ * competing relay may hold both files for a moment.  In that case we try again
+ * soon. */
 static void lock_as_owner(struct lease *l, int64_t now_us)
 {
     struct postbag_lock *const *held = l->locks.held;
@@ -211,7 +214,8 @@ static int contend(struct lease *l, int64_t now_us)
     struct lease_row row = {0};
     int err = read_row(l, &row);
 
-    /* Between calls, only the lease's owner holds these two lock files. */
+    /* Only the lease's owner keeps these two lock files locked between calls.  We
+     * are not the owner, so we hold neither. */
     assert(l->locks.held[LEASE_FIRST] == NULL);
     assert(l->locks.held[LEASE_SECOND] == NULL);
     l->check_us = now_us + CHECK_US;

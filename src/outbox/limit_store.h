@@ -9,8 +9,9 @@
 #include "db/db.h"
 
 /* The name of a third trigger for drop_oldest, which only speeds up the search for
- * rows to drop.  It stays in the database after a downgrade.  Its name does not
- * begin with outbox_, or `postbag verify` of release 0.3.0 would report it. */
+ * rows to drop.  The trigger stays in the database after a downgrade to release
+ * 0.3.0.  There, `postbag verify` reports unknown triggers whose names begin with
+ * outbox_, so this name has another prefix. */
 #define POSTBAG__SKIP_TRIGGER "postbag_skip_urgent"
 
 struct limits {
@@ -19,8 +20,8 @@ struct limits {
     int drop_oldest;    /* when full, drop bulk rows if possible, else refuse */
 };
 
-/* The value of the options max_rows and max_bytes that means "no limit".  An
- * option of 0 keeps the stored limit. */
+/* This value of the options max_rows and max_bytes means "no limit".  They cannot
+ * use 0 for that, because 0 means "keep the stored limit". */
 #define POSTBAG__NO_LIMIT 4000000000u
 
 /* Parses the option overflow.  "" leaves *l unchanged.  Returns EINVAL for an

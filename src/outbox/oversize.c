@@ -5,8 +5,8 @@
 #include "base/error.h"
 #include "db/db_size.h"
 
-/* A larger column counts as oversized.  This is twice the size of 64 MQTT user
- * properties of the largest size. */
+/* A column with more bytes than this counts as oversized.  The limit is twice what
+ * 64 MQTT user properties of the largest size would take. */
 enum { COLUMN_MAX = 8 * 1024 * 1024 };
 
 /* The columns that can be oversized.  Bit i of a mask stands for columns[i]. */
@@ -37,9 +37,10 @@ int postbag__oversize_limit(struct db *db)
     return before;
 }
 
-/* Measuring the columns is slow, so they are measured only after the read has
- * failed with ETOOBIG.  If none is oversized, the cause was a large payload that
- * max_payload allowed, and the row is read again without the lowered limit. */
+/* Measuring the columns is slow.  So the row is first read with a lowered limit on
+ * the length of a value, and is measured only if that gives ETOOBIG.  If no column
+ * is oversized, the cause was a large payload that max_payload allows.  The row is
+ * then read again with the normal limit. */
 int postbag__fetch_unless_oversize(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out)
 {

@@ -15,17 +15,17 @@ struct receipt_options {
 
 enum {
     RECEIPT_OPTIONS_NONE,
-    /* The stored options may be out of date.  A relay that does not store its
-     * options has run since, or the destination's backlog was dropped by
-     * detach_after_*. */
+    /* The stored options may be out of date.  Since they were stored, either a
+     * relay has run without updating them, or detach_after_* has dropped the
+     * destination's backlog. */
     RECEIPT_OPTIONS_STALE,
     RECEIPT_OPTIONS_CURRENT
 };
 
 /* Selects the option `source` from the stored receipt options of destination ?1.
  * It yields a row only if ?3 is true and release 0.3.0 stored the options.  That
- * release does not update the list in sources.h, so its source is found only
- * here. */
+ * release does not update the history of sources (see sources.h), so only these
+ * options tell which source it used. */
 #define RECEIPT_OPTIONS_OLD_SOURCE \
     "SELECT json_extract(value, '$.source') FROM outbox_meta" \
     " WHERE ?3 AND key = '" META_RECEIPTS "' || ?1" \
@@ -36,8 +36,9 @@ enum {
 POSTBAG_CHECK int postbag__receipt_options_read(struct db *db, const char *dest,
     struct arena *texts, struct receipt_options *out);
 /* Stores the options.  Call it after postbag__receipt_on, in a transaction from
- * postbag__lease_begin.  If is_current is 0, they are read back as
- * RECEIPT_OPTIONS_STALE, and are useful only to a relay that inherits them. */
+ * postbag__lease_begin.  If is_current is 0, a later read returns
+ * RECEIPT_OPTIONS_STALE.  Such options are useful only to a relay that takes its
+ * receipt settings from the database (receipt_inherit). */
 POSTBAG_CHECK int postbag__receipt_options_write(struct db *db,
     const char *dest, const struct receipt_options *o, int is_current);
 

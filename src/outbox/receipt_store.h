@@ -9,9 +9,10 @@
  * need a receipt.
  *
  * A trigger copies a held row to outbox_owed when it is delivered.  An unconfirmed
- * log row is also copied there once most later rows are settled, so that old log
- * rows can still be deleted.  If a newer row replaces an owed row by coalescing,
- * the owed row is flagged before the newer row can be deleted.
+ * log row is also copied there once most later rows are settled, so that it does
+ * not block the deletion of old log rows.  Coalescing can replace an owed row by a
+ * newer row.  The owed row is then flagged as replaced, so that this fact is still
+ * known after the newer row is deleted.
  *
  * Functions that write need a transaction from postbag__lease_begin.
  */
@@ -33,7 +34,8 @@ POSTBAG_CHECK int postbag__receipt_on(
     const struct dest *d, int64_t confirmed[POSTBAG__LANES]);
 /* Does the destination use receipts?  1, 0 or an error. */
 POSTBAG_CHECK int postbag__receipt_is_used(const struct dest *d);
-/* Is there anything for postbag__receipt_off to do?  1, 0 or an error. */
+/* Returns 1 if postbag__receipt_off has something to turn off, 0 if not, or an
+ * error. */
 POSTBAG_CHECK int postbag__receipt_is_on(const struct dest *d);
 
 /* A transaction stops copying unconfirmed rows after this many bytes, so that it
@@ -50,7 +52,7 @@ struct receipt_change {
      * rules. */
     int64_t owed_after;
     int64_t requeued;
-    int has_copied; /* the last step has copied rows */
+    int has_copied; /* the last call has copied at least one row */
     int is_done;
 };
 
@@ -73,9 +75,10 @@ POSTBAG_CHECK int postbag__receipt_load(
  * first. */
 POSTBAG_CHECK int postbag__receipt_save(
     const struct dest *d, int lane, int64_t confirmed);
-/* Gives up waiting for the receipts of a batch of the lane's unconfirmed rows.
- * The rows become dead letters, and the cursor `confirmed` moves past them.
- * Returns 1 if it must be called again, 0 when no row is left, or an error. */
+/* Takes a batch of the lane's unconfirmed rows, and stops waiting for their
+ * receipts.  The rows become dead letters, and the cursor `confirmed` moves past
+ * them.  Returns 1 if it must be called again, 0 when no row is left, or an
+ * error. */
 POSTBAG_CHECK int postbag__receipt_abandon(
     const struct dest *d, int lane, int64_t wall_ms);
 
@@ -90,14 +93,14 @@ struct lane_range {
     int64_t after, upto;
 };
 
-/* The callback of a listing of unconfirmed rows.  Only the row's seq, topic,
- * headers, priority, retain, lengths and times are set, and only during the call.
- * A result other than 0 ends the listing, which returns that result. */
+/* Called for each unconfirmed row that is listed.  Only the row's seq, topic,
+ * headers, priority, retain, lengths and times are set.  They are valid only during
+ * the call.  A result other than 0 ends the listing, which returns that result. */
 typedef int unconfirmed_fn(void *ctx, const struct row *row);
 
 /* Calls `each`, in order, for the rows in the range that were delivered and need a
- * receipt.  The range of a real lane must not go beyond that lane's saved cursor,
- * and omits rows that were copied to outbox_owed. */
+ * receipt.  If range.lane is not RECEIPT_OWED, the range must end at or before that
+ * lane's saved cursor, and rows that were copied to outbox_owed are skipped. */
 POSTBAG_CHECK int postbag__receipt_list(const struct dest *d,
     struct lane_range range, unconfirmed_fn *each, void *ctx);
 /* Calls `each` for all unconfirmed rows with a seq in (after, upto], according to

@@ -24,7 +24,8 @@ struct row {
     const void *payload;
     size_t topic_len, payload_len;
     int64_t key_version, ttl_ms, created_ms, mono_ms;
-    /* The start of the boot id at the put; all zeros after a put by plain SQL. */
+    /* The first bytes of the id of the boot in which the row was put.  All zeros if
+     * it was put by plain SQL. */
     uint8_t boot[BOOT_MARK];
     int is_unsynced; /* the wall clock was not synchronized at the put */
     int priority, retain, is_text;
@@ -50,11 +51,11 @@ int64_t postbag__row_put_ms(const struct row *r, const struct moment *now);
 int64_t postbag__row_waited_ms(const struct row *r, const struct moment *now);
 
 /*
- * The rest of the row's TTL in ms: 0 if it has expired, INT64_MAX if the row has
- * no TTL.  The age comes from CLOCK_BOOTTIME in the boot of the put, and
- * otherwise from the wall clock.  An unknown age counts as 0, so that no row
- * expires on a guess.  The age is unknown after a put by plain SQL before the
- * clock was set, or if the clock went back.
+ * Returns the rest of the row's TTL in ms: 0 if it has expired, INT64_MAX if the
+ * row has no TTL.  If the row was put in this boot, its age comes from
+ * CLOCK_BOOTTIME, and otherwise from the wall clock.  An unknown age counts as 0,
+ * so that no row expires on a guess.  The age is unknown if plain SQL put the row
+ * before the clock was set, or if the clock went back.
  */
 int64_t postbag__row_ttl_left_ms(const struct row *r, const struct moment *now);
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The `source` of each message.  A consumer detects duplicates by source and id,
- * so a message that may have been sent keeps its source when the option changes.
+ * Records which `source` each message is sent with.  A consumer detects duplicates
+ * by source and id.  So when the option `source` changes, a message that may
+ * already have been sent must keep the old value.
  */
 #ifndef POSTBAG_SRC_OUTBOX_SOURCES_H
 #define POSTBAG_SRC_OUTBOX_SOURCES_H

@@ -118,8 +118,8 @@ static int read_lost(
     "(length(CAST(h.topic AS BLOB)) + length(CAST(h.payload AS BLOB)))"
 
 /* Reads the counts and bytes of held and dead messages, from the totals in
- * outbox_cursor.  It subtracts the rows that their lane's cursor has not passed
- * yet, because those still count as pending. */
+ * outbox_cursor.  A held row that is still ahead of its lane's cursor counts as
+ * pending, so such rows are subtracted. */
 static int read_held(
     struct db *db, const char *dest, struct postbag_status *out)
 {
@@ -139,9 +139,9 @@ static int read_held(
         SQL_TO(&out->dead_bytes));
 }
 
-/* Counts the messages that are suspected of crashing the relay (deaths > 0).  A
- * lane's cursor names such a message in `tried`, which no longer counts once the
- * cursor has passed that message. */
+/* Counts the messages that are suspected of crashing the relay (deaths > 0).  Such
+ * a message is either held, or its seq is in the column `tried` of its lane's
+ * cursor.  `tried` is ignored once the cursor has passed that seq. */
 static int read_trial(
     struct db *db, const char *dest, struct postbag_status *out)
 {
@@ -153,9 +153,9 @@ static int read_trial(
         SQL_TEXT(dest), SQL_TO(&out->on_trial));
 }
 
-/* Per lane: the oldest row above the cursor, and how many rows the relay has
- * reserved.  SQLite uses the partial index of urgent rows only if the query has
- * the literal "priority > 0". */
+/* Queries for one lane.  OLDEST selects the oldest row above the cursor, and
+ * RESERVED counts the rows that the relay has reserved.  SQLite uses the partial
+ * index of urgent rows only if the query has the literal "priority > 0". */
 #define BULK " AND priority = ?2"
 #define URGENT " AND priority = ?2 AND priority > 0"
 #define CURSOR(column) \
@@ -169,8 +169,8 @@ static int read_trial(
     "SELECT count(*) FROM outbox WHERE seq > " CURSOR( \
         acked) " AND seq <= " CURSOR(sent_hi) lane " AND" OURS
 
-/* Takes the row that `s` has found, if any, as the oldest unless an older one is
- * known.  Finishes the statement. */
+/* If `s` has found a row that is older than the oldest one in *out, stores that
+ * row's time and age in *out.  Finishes the statement. */
 static int take_oldest(struct stmt *s, int found, const struct moment *now,
     struct postbag_status *out)
 {
@@ -186,9 +186,9 @@ static int take_oldest(struct stmt *s, int found, const struct moment *now,
 
 /* Finds the oldest pending or held row, and counts the reserved rows.
  *
- * Bulk rows have no index, so the search for the oldest stops at bulk_end.  Each
- * urgent lane lowers that bound, since bulk rows far after a pending urgent row
- * are newer than it. */
+ * Bulk rows have no index, so the search for the oldest one scans the log.  The
+ * scan stops at bulk_end, shortly after the first pending urgent row.  A bulk row
+ * beyond that point is newer than the urgent row, and so cannot be the oldest. */
 static int read_waiting_rows(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out)
 {
@@ -214,8 +214,9 @@ static int read_waiting_rows(struct db *db, const char *dest,
     }
     if (out->held <= 0)
         return POSTBAG_OK;
-    /* Skip the copies that an operator queued to be sent again (`replay`), because
-     * they have not been waiting since their put. */
+    /* Skip the copies that an operator queued to be sent again (`replay`).  Their
+     * age counts from the original put, and so overstates how long they have
+     * waited. */
     found = SQL_SELECT(db, &s,
         "SELECT created_ms, boot, mono_ms FROM outbox_held WHERE dest = ?1"
         " AND state <> 'dead' AND NOT replay ORDER BY seq LIMIT 1",
@@ -234,9 +235,10 @@ static int64_t per_1000_s(int64_t rows, int64_t ms)
 }
 
 /* Estimates the rate of puts, per 1000 s.  Seqs have no gaps, so a row's seq and
- * age give the rate since that row.  This steps back 1, 2, 4...  rows until a row
- * is RATE_WINDOW_MS old.  The younger rows give a lower bound, so that a long
- * silence does not hide a burst after it. */
+ * age give the average rate since that row.  The loop steps back 1, 2, 4... rows
+ * until it finds one that is at least RATE_WINDOW_MS old.  If a long silence
+ * followed that row, the average would hide a recent burst.  So the result is at
+ * least the rate of the rows that were seen within RATE_WINDOW_MS. */
 static int read_rate(
     struct db *db, const struct moment *now, int64_t put, int64_t *rate)
 {

@@ -19,7 +19,7 @@ struct bucket {
     int64_t since_us; /* when level was computed */
 };
 
-/* The bucket starts empty, so repeated restarts gain no burst. */
+/* The bucket starts empty, so that a restart does not allow an extra burst. */
 void postbag__bucket_init(struct bucket *b, uint32_t rate, int64_t now_us);
 /* Returns the time from which this many tokens may be taken.  A request above the
  * capacity is allowed once the bucket is full, and leaves a debt. */

@@ -16,7 +16,8 @@ enum { TOPIC_US = 1000000, REFUSAL_US = 60 * 1000000 };
 
 /* ---- reading the row, which is held or in the log ---- */
 
-/* What the log line of an attempt says about its row.  A missing text is "-". */
+/* The facts about a row that are logged for each attempt to send it.  A text that
+ * is missing is logged as "-". */
 struct trace {
     char id[37];
     char parent[56]; /* header traceparent, if it is valid */
@@ -33,9 +34,9 @@ static int is_id(const char *text, size_t digits)
     return is_hex(text, digits, '-') && strspn(text, "0") < digits;
 }
 
-/* Is the text a traceparent of version 00 (W3C Trace Context, 3.2.2)?  Any other
- * text is not logged.  It is untrusted, since a reply inherits this header from
- * its command. */
+/* Is the text a traceparent of version 00 (W3C Trace Context, 3.2.2)?  Only such a
+ * text is logged.  The header must be checked because it can come from outside: a
+ * reply inherits it from its command. */
 static int is_traceparent(const char *text)
 {
     return strncmp(text, "00-", 3) == 0 && is_id(text + 3, 32) &&
@@ -235,7 +236,8 @@ void postbag__delivery_log_flush(
         d->dead_limit.next_us = d->expired_limit.next_us = 0;
     if (has_dead(d) && postbag__log_allow(&d->dead_limit, now_us, SUMMARY_US))
         log_dead(d);
-    /* This is a notice and not a warning, because the application set the TTL. */
+    /* Expiry is logged as a notice and not as a warning, because the application
+     * asked for it by setting a TTL. */
     if (d->unlogged[LOSS_EXPIRED] != 0 &&
         postbag__log_allow(&d->expired_limit, now_us, SUMMARY_US))
         log_dropped(d, LOSS_EXPIRED, POSTBAG_LOG_NOTICE,

@@ -19,8 +19,9 @@ enum {
     TIMEOUT_TRIPS = 24,
     HANDSHAKE_BYTES = 2048,
     CORK_US = 1000,
-    /* The PUBACK rate from which the transport collects outgoing packets.  A
-     * window of 64 messages reaches it with a round trip of 16 ms. */
+    /* At this PUBACK rate or above, the transport collects outgoing packets and
+     * writes them together.  For example, a window of 64 messages and a round trip
+     * of 16 ms give this rate. */
     CORK_PUBACKS_PER_MS = 4
 };
 
@@ -101,17 +102,18 @@ void postbag__flow_note_more(struct flow *f)
     f->has_more = 1;
 }
 
-/* Must this send leave one slot and an eighth of the bytes free for urgent
- * lanes?  Bulk must, except on a turn that it gets through lane_share (is_owed).
- * Urgent lanes wait for such a turn, so keeping room free would only make them
- * wait longer. */
+/* Returns 1 if this send must leave one slot and an eighth of the bytes free for
+ * urgent lanes.  That applies to bulk, except on a turn that lane_share gives to
+ * bulk (is_owed).  Urgent lanes wait until that turn is over.  A lower limit would
+ * delay the turn, and so delay them too. */
 static int leaves_room(const struct turn *t)
 {
     return t->lane == 0 && !t->is_owed;
 }
 
-/* Are `bytes` in flight within the limit?  With nothing in flight, any size
- * fits, so that a message larger than the limit can still be sent. */
+/* Returns 1 if a total of `bytes` in flight is within the limit.  If nothing is in
+ * flight yet, any size fits, so that a message larger than the limit can still be
+ * sent. */
 static int fits(
     const struct flow *f, const struct turn *t, uint64_t bytes, uint64_t limit)
 {
@@ -126,8 +128,9 @@ int postbag__flow_has_bytes(
     return fits(f, t, f->window.bytes + bytes, f->ctx->config->window_bytes);
 }
 
-/* Records that a message waits because those in flight leave no room.  While the
- * broker throttles, the messages in flight are not blamed for that. */
+/* Records that a message waits because the messages in flight leave no room for it.
+ * If the broker throttles, the throttling is the cause, so the messages in flight
+ * do not count as blocking. */
 static void note_no_room(struct flow *f)
 {
     f->is_blocking = !postbag__flow_is_throttled(f);
@@ -171,15 +174,16 @@ int postbag__flow_admit(
     return ATTEMPT_END_STEP;
 }
 
-/* The broker's limit on bytes in flight counts encoded packets.  So it is
- * checked here, and not in postbag__flow_admit, which runs before the encoding. */
+/* Takes a slot for the message.  The broker's limit on bytes in flight is checked
+ * here, because it applies to encoded packets.  postbag__flow_admit cannot check
+ * it, since it runs before the encoding. */
 int postbag__flow_take(struct flow *f, const struct turn *t,
     const struct slot *message, uint32_t *token_out)
 {
     uint32_t limit = f->ctx->profile->max_inflight_bytes;
     struct slot *slot;
 
-    /* The caller has passed postbag__flow_admit. */
+    /* postbag__flow_admit has already admitted this message. */
     assert(f->window.used + f->aside < f->allowed);
     assert(!f->is_alone || f->window.used == 0);
     if (limit != 0 && !fits(f, t, f->window.packets + message->packet, limit))
@@ -293,9 +297,10 @@ void postbag__flow_note_puback(struct flow *f, int64_t now_us)
         f->allowed++;
 }
 
-/* Throttling may shrink the send window to one slot.  Paho may then send each
- * message a second late, which is why option `window` has a higher minimum.
- * That is accepted here, because a throttled link is slow anyway. */
+/* Throttling may shrink the send window to one slot.  With so small a window, Paho
+ * may send each message a second late.  Option `window` has a higher minimum for
+ * that reason.  Here the delay is acceptable, because a throttled link is slow
+ * anyway. */
 void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us)
 {
     if (postbag__verdict(reason) != VERDICT_THROTTLE) {
@@ -343,10 +348,11 @@ void postbag__flow_cork(struct flow *f, int64_t now_us)
 
 /* ---- timeouts ---- */
 
-/* Returns how long to wait for a PUBACK.  The default grows with the round trip,
- * since TCP's retransmissions wait in the modem's queue.  It also covers sending
- * all bytes in flight at the speed of the handshake, because a proxy may hide
- * how far those bytes have got. */
+/* Returns how long to wait for a PUBACK.  The default grows with the round-trip
+ * time, because TCP's retransmissions are slow when the modem's queue is long.  The
+ * default is also long enough to send all bytes in flight at the speed that the
+ * handshake had.  That is needed behind a proxy, where we may not see how many
+ * bytes have reached the broker. */
 int64_t postbag__flow_ack_timeout_us(const struct flow *f)
 {
     const struct link *l = f->ctx->link;
@@ -380,8 +386,9 @@ const char *postbag__flow_gives_up(struct flow *f, int64_t now_us)
         postbag__transfer_update(&f->transfer, f->ctx->link, now_us);
     if (f->has_id_conflict)
         return "the broker reports our packet id in use (0x91)";
-    /* Give up only if the last rejection is recent.  An old one proves nothing,
-     * since no send is tried while no row waits. */
+    /* Give up only if the transport's last rejection of a send is recent.  After an
+     * old rejection, the transport may work again, and we may just have had no row
+     * to send since. */
     if (f->rejected_us != 0 && f->window.used == 0 &&
         now_us < f->retry_us + RECENT_US && now_us - f->rejected_us >= wait_us)
         return "the transport rejects every send but reports no disconnect";

@@ -8,9 +8,9 @@
 #include "sender/lane_scheduler.h"
 #include "sender/retry/retry.h"
 
-/* Each part points to the parts that it uses, all of them earlier in this list,
- * and changes them only through functions.  The exception is a row's own
- * `struct entry` or `struct slot`, which the part that handles the row updates.
+/* The parts of the sender.  A part uses only parts that come earlier in this list,
+ * and changes them only through their functions.  As an exception, the part that
+ * handles a row changes that row's `struct entry` or `struct slot` directly.
  * dispatch.c, attempt.c and puback.c use nearly all parts, so they take the whole
  * struct. */
 struct sender {

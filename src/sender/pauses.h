@@ -16,9 +16,9 @@ struct pauses {
 };
 
 POSTBAG_CHECK int postbag__pauses_refresh(struct pauses *p);
-/* Updates bulk_waits.  Returns 1 if a period in which bulk may be sent has begun
- * or ended.  No timer is set for that: this is called every poll_ms anyway, so
- * it also follows a jump of the wall clock. */
+/* Updates bulk_waits.  Returns 1 if a period in which bulk may be sent has begun or
+ * ended.  This is called every poll_ms, so those changes need no timer, and a jump
+ * of the wall clock is noticed too. */
 int postbag__pauses_follow_schedule(struct pauses *p, int64_t now_us);
 
 #endif

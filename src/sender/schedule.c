@@ -8,7 +8,8 @@
 #include "postbag/port.h"
 
 enum { DAY = 24 * 60, YEAR_S = 365 * 86400 };
-/* Minutes after boot by which a time server, if any, has set the clock. */
+/* We assume that a time server, if there is one, sets the clock within this many
+ * minutes after boot. */
 enum { CLOCK_WAIT = 5 };
 /* schedule.word has these flags in its low WORD_BITS, and the duration in seconds
  * above them. */

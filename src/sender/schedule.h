@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Decides whether bulk may be sent now.  A call of postbag_allow_bulk decides
- * for as long as it lasts; otherwise the times of day in option bulk_hours do.
- * This module does no I/O.  Engine thread only, except for
- * postbag__schedule_overrule.
+ * Decides whether bulk may be sent now.  Normally the times of day in option
+ * bulk_hours decide.  A call of postbag_allow_bulk overrules them for the duration
+ * that it names.  This module does no I/O.  It runs on the engine's thread, except
+ * for postbag__schedule_overrule.
  */
 #ifndef POSTBAG_SRC_SCHEDULE_H
 #define POSTBAG_SRC_SCHEDULE_H

@@ -7,11 +7,11 @@
 
 /* How a connection ended. */
 enum suspicion_end {
-    SUSPICION_HANG_UP, /* it broke, with no reason that concerns messages */
+    SUSPICION_HANG_UP, /* it broke; a message may be the cause */
     SUSPICION_BLAME,   /* the broker named a message as the reason */
     SUSPICION_QUOTA,   /* the broker named a quota */
     SUSPICION_SILENCE, /* a PUBACK did not come in time */
-    SUSPICION_NO_ROWS  /* a known cause other than messages */
+    SUSPICION_NO_ROWS  /* the cause is not an outbox message */
 };
 
 /* A snapshot of the sender's state. */
@@ -19,7 +19,7 @@ struct sender_status {
     uint32_t in_flight; /* messages that wait for their PUBACK */
     uint32_t delivered; /* PUBACKs since the start */
     uint64_t sends;     /* number of sends on this connection */
-    /* How often the unanswered request for receipts has been sent. */
+    /* How many times the unanswered request for receipts has been sent. */
     uint32_t questions;
     int64_t newest;         /* highest seq of the log at the last refresh */
     int64_t last_puback_ms; /* wall-clock time of the last PUBACK */
@@ -39,18 +39,19 @@ struct sender_status {
 struct sender_waits {
     const char *refusal; /* topic and reason of the latest refusal; borrowed */
     int64_t refusal_us;
-    int has_refused; /* refused rows are still stored as pending */
-    /* When the request for receipts that is being repeated was first made. */
+    int has_refused; /* some refused rows still count as pending */
+    /* If a request for receipts is being repeated, the time when it was first
+     * sent. */
     int64_t unanswered_us;
-    /* Since when the consumer has failed to confirm a row that it was asked
-       about.  Negative for a time before this boot. */
+    /* The earliest time at which we asked the back end for a receipt that is still
+     * missing.  Negative for a time before this boot. */
     int64_t asked_us;
     /* State of the last request for receipts: "none", "open" or "answered". */
     const char *question;
     int needs_receipts; /* a lane's receipt window is full */
     /* Number of delivered rows that the database still shows as pending. */
     int64_t unsaved;
-    int64_t save_us; /* when the cursors will be saved at the latest */
+    int64_t save_us; /* the deadline for saving the cursors */
 };
 
 #endif

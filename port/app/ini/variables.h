@@ -31,8 +31,8 @@ int variables_define(struct variables *v, struct span name, struct span source);
 int variables_expand(struct variables *v, const char *key, struct span *value,
     char *out, size_t size);
 
-/* Like variables_define, but an unreadable variable fails only when it is
- * used. */
+/* Like variables_define, but if the value cannot be read, the error is reported
+ * only when the variable is used. */
 void variables_try(struct variables *v, struct span name, struct span source);
 
 #endif

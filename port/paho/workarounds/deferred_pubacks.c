@@ -4,8 +4,9 @@
  * 1.3.12 to 1.3.16 writes each PUBACK as soon as its callback returns, so each
  * message would need its own fsync.
  *
- * Over plain TCP, Paho writes with writev.  If the program has replaced writev (see
- * write_guard.c), each PUBACK is kept here and reported to Paho as written.
+ * Over plain TCP, Paho writes with writev.  The program can redirect writev to
+ * Postbag (see write_guard.c).  Each PUBACK is then kept here, and reported to Paho
+ * as written.
  * postbag__paho_acknowledge later sends the oldest ones, between Paho's packets.
  */
 #include <errno.h>
@@ -20,8 +21,9 @@
 enum { PUBACK = 0x40, PUBACK_BYTES = 4, PING_AFTER_S = 2 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-/* The connections that hold PUBACKs back, newest first.  A search by descriptor
- * thus finds the live one, even if a closed connection had the same number. */
+/* The connections that hold PUBACKs back, newest first.  A closed connection may
+ * have had the same descriptor as a live one.  Because of the order, a search by
+ * descriptor finds the live one first. */
 static struct paho *connections;
 
 static int64_t now_s(void)
@@ -31,17 +33,18 @@ static int64_t now_s(void)
     return now.tv_sec;
 }
 
-/* Makes TCP acknowledge incoming data at once.  After a write, Linux delays its
- * ACKs in the hope of another write.  A broker that uses Nagle's algorithm would
- * pause for those ACKs, and fewer messages would then share the next commit. */
+/* Makes TCP acknowledge incoming data at once.  After we write, Linux delays its
+ * TCP ACKs, hoping to send them with our next write.  A broker that uses Nagle's
+ * algorithm waits for those ACKs before it sends more.  Fewer messages would then
+ * share the next commit. */
 static void acknowledge_segments_at_once(int fd)
 {
     int on = 1;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on));
 }
 
-/* Sends the held PUBACKs that the engine has allowed.  Returns EAGAIN if some of
- * them could not be sent yet. */
+/* Sends those deferred PUBACKs that the engine has released.  Returns EAGAIN if
+ * some of them could not be sent yet. */
 static int flush(struct paho *t)
 {
     struct deferred_pubacks *d = &t->deferred;
@@ -55,7 +58,8 @@ static int flush(struct paho *t)
         send(t->fd, d->bytes + d->start, due, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (sent < 0 && (errno == EAGAIN || errno == EINTR))
         return POSTBAG_EAGAIN;
-    /* After a single PUBACK, a quick TCP ACK is not worth its extra packet. */
+    /* Ask for quick TCP ACKs only after several PUBACKs were sent.  After just one,
+     * the gain is not worth the extra packet. */
     if (sent > PUBACK_BYTES)
         acknowledge_segments_at_once(t->fd);
     /* Any other error means that the connection is over, which Paho will notice.

@@ -2,17 +2,18 @@
 /*
  * Workaround for Paho 1.3.12 to 1.3.16: a double free after a failed write.
  *
- * When writing a PUBLISH fails, Paho frees its topic and payload with the
- * command and again with the session.  A PAHO_HIGH_PERFORMANCE build aborts.
- * An ordinary build notices, unless the address has been allocated again.
+ * When writing a PUBLISH fails, Paho frees its topic and payload twice: with its
+ * own record of the send, and again with the session.  A PAHO_HIGH_PERFORMANCE
+ * build then aborts.  An ordinary build detects the second free, unless the
+ * address has been allocated again.
  *
  * So Paho must never see a write fail: we shut the socket down, report the
  * bytes as written, and Paho's next read finds the connection closed.  Nothing
  * is lost, because only a PUBACK settles a message.
  *
- * With TLS, OpenSSL has a callback for this (tls_write_guard.c).  Over plain
- * TCP, Paho calls writev directly.  A library must not replace that in its
- * host's process, so the program decides: see postbag_paho_writev in paho.h.
+ * With TLS, an OpenSSL callback hides the failure (tls_write_guard.c).  Over plain
+ * TCP, Paho calls writev directly, so writev must be replaced.  A library must not
+ * do that unasked, so it is left to the program: see postbag_paho_writev in paho.h.
  * A write to a tunnel cannot fail, since the tunnel never closes first.
  */
 #include <errno.h>
@@ -25,10 +26,10 @@
 
 #include "workarounds.h"
 
-/* We recognize our sockets by their I/O signal, which is set with F_SETSIG.  Nobody
- * else would choose these signals, and without O_ASYNC they are never raised.
- * Unlike a table of descriptors, such a mark needs no lock and ends with the
- * socket. */
+/* We mark our sockets by setting their I/O signal (F_SETSIG) to one of these
+ * values.  No other code would choose these signals.  They are never raised,
+ * because the sockets do not use O_ASYNC.  Unlike a table of descriptors, such a
+ * mark needs no lock and disappears when the socket is closed. */
 #define MARK SIGPIPE
 #define DIVERTED_MARK SIGTTOU
 
@@ -36,8 +37,8 @@
  * NULL, writes skip the system call that reads the mark. */
 static writev_function *_Atomic diversion;
 
-/* postbag_paho_writev returns 0 for this address.  So passing it to writev shows
- * whether the program has replaced writev with that function. */
+/* A special argument, for which postbag_paho_writev returns 0.  We pass it to
+ * writev to find out whether the program's writev calls postbag_paho_writev. */
 static const struct iovec probe;
 
 void postbag__paho_write_guard_mark(int fd)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands that requeue or discard dead messages and inbox commands. */
+/* The subcommands that requeue or discard dead outbox messages and inbox
+ * commands. */
 #include <stdio.h>
 #include <string.h>
 
@@ -200,7 +201,7 @@ int cli_dead_discard(const struct args *args)
         "check with postbag show");
 }
 
-/* Discards or requeues the commands that the flags select. */
+/* Discards or requeues the inbox commands that the flags select. */
 static int repair_commands(const struct args *args, int discards)
 {
     const struct postbag_inbox_choice which = {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* The relay's log, on standard error.  Each line starts with its level: <N> for
- * journald and our init scripts, or a word on a terminal.  Warnings and notices
- * are rate-limited, since the log may be on flash.  Errors are not limited
- * because they are rare, and debug lines because the user asked for them.  All
- * lines pass through the queue of stderr_queue.h.  If that queue drops lines,
- * their number is logged later. */
+ * journald and our init scripts, or a word on a terminal.  Warnings and notices are
+ * rate-limited, since the log may be on flash.  Errors are rare, so they have no
+ * limit.  Debug lines have none either, because the user asked for them.  All lines
+ * pass through the queue of stderr_queue.h.  If that queue drops lines, their
+ * number is logged later. */
 #ifndef POSTBAG_CLI_JOURNAL_H
 #define POSTBAG_CLI_JOURNAL_H
 
@@ -14,8 +14,8 @@ void journal_write(int level, const char *name, const char *text);
 /* Print "name: text", with no level and no rate limit.  Any thread may call
  * this. */
 void journal_plain(const char *name, const char *text);
-/* Log how many lines were dropped or suppressed by the rate limit, and start a
- * new period of that limit. */
+/* Log how many lines the queue has dropped or the rate limit has suppressed.  Then
+ * start a new period of the rate limit. */
 void journal_flush(void);
 
 #endif

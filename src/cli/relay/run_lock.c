@@ -65,9 +65,9 @@ static int write_run(int fd, const struct run *run)
     return len == sizeof(*run) ? 0 : ENOSPC;
 }
 
-/* Read the record of the last program run from the lock file.  A new file is
- * filled with an empty record now.  A full disk is then noticed before the
- * program starts, and does not use up one of the command's attempts. */
+/* Reads the record of the program's last run from the lock file.  If the file is
+ * new, an empty record is written at once.  On a full disk, that write fails before
+ * the program starts, so the command does not lose one of its attempts. */
 static int read_run(int fd, struct run *out)
 {
     if (pread(fd, out, sizeof(*out), 0) == sizeof(*out))
@@ -106,7 +106,7 @@ struct survivors {
 struct search {
     const struct run *run;
     int signal;
-    /* Some process in the session certainly stems from the run. */
+    /* Set if at least one process in the session is proven to come from the run. */
     int is_confirmed;
     /* The run's session id now belongs to a newer, unrelated session. */
     int is_reused;
@@ -169,10 +169,10 @@ static int has_variable(int pid, const struct run *run)
     return found;
 }
 
-/* Record in `s` whether process `p` remains from the run.  A matching session id
- * is no proof, since the id can be reused after the whole session has ended.
- * The session is confirmed as the run's only if one of its processes has the
- * run's RUN_VARIABLE, or started before the run's timeout. */
+/* Record in `s` whether process `p` remains from the run.  A matching session id is
+ * no proof, since the id can be reused after the whole session has ended.  There
+ * are two proofs that the session belongs to the run: one of its processes has the
+ * run's RUN_VARIABLE, or one started before the run's timeout ended. */
 static void examine(struct search *s, const struct process *p)
 {
     const struct run *run = s->run;
@@ -194,8 +194,8 @@ static void signal_member(struct search *s, const struct process *p)
         (void)kill(p->pid, s->signal);
 }
 
-/* Calls `visit` for each living process, except this one, that did not start
- * before s->run.  Returns 0 or an errno. */
+/* Calls `visit` for each other living process that started with s->run or later.
+ * Returns 0 or an errno. */
 static int walk(
     struct search *s, void (*visit)(struct search *, const struct process *))
 {
@@ -232,10 +232,10 @@ static int find_survivors(
 
     if (s.is_reused || !s.is_confirmed)
         s.found.member = 0;
-    /* This relay is itself in the run's session, so the interrupted program has
-     * started it, and perhaps its supervisor too.  Signalling the session could
-     * kill that supervisor.  So treat its processes as detached, which get no
-     * signal. */
+    /* If this relay is itself in the run's session, then the interrupted program
+     * has started the relay, and perhaps the relay's supervisor too.  Signalling
+     * the session could kill that supervisor.  So treat the session's processes as
+     * detached, because detached processes get no signal. */
     if (s.found.member != 0 && getsid(0) == run->session)
         s.found = (struct survivors){.detached = s.found.member};
     *out = s.found;
@@ -243,8 +243,8 @@ static int find_survivors(
                                                        : err;
 }
 
-/* Identify the current boot and PID namespace.  Returns 1, or 0 if /proc does
- * not belong to this process's namespace or the boot id is unknown. */
+/* Identifies the current boot and PID namespace.  Returns 1 on success.  Returns 0
+ * if /proc belongs to another PID namespace, or if the boot id is unknown. */
 static int read_pid_space(struct pid_space *out)
 {
     const struct postbag_port *port = postbag_linux_port();

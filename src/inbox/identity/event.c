@@ -39,8 +39,8 @@ const char *postbag__frame_property(
     return NULL;
 }
 
-/* The length of the byte order mark, blank or control character at the start of
- * the text, or 0. */
+/* If the text starts with a byte order mark, a blank or a control character,
+ * returns the length of that character.  Otherwise returns 0. */
 static size_t padding(const char *text, size_t len)
 {
     if (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
@@ -120,9 +120,9 @@ static int copy_members(
 
     if (err != 1)
         return err;
-    /* SQLite would cut a text at an escaped NUL.  So the query turns it into
-     * another control character, and the loop below then skips that member.  An
-     * id that SQLite would round is skipped too. */
+    /* SQLite would cut a text at an escaped NUL.  So the query replaces each NUL by
+     * \u0001, and the loop below skips any member with such a control character.
+     * The query also omits a numeric id that SQLite would round. */
     err = SQL_SELECT(e->db, &s,
         "SELECT key, iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
         " FROM json_each("
@@ -204,8 +204,9 @@ static void read_response_topic(struct postbag_frame *f)
         f->response_topic = topic;
 }
 
-/* Could the payload be a structured CloudEvent?  The property specversion means
- * binary mode, where the payload is only data, even if it looks like an event. */
+/* Could the payload be a structured CloudEvent?  A frame with the user property
+ * specversion is normally in binary mode.  Its payload is then only data, even if
+ * it looks like an event. */
 static int may_be_structured(const struct postbag_frame *f)
 {
     return postbag__frame_is_structured(f) ||

@@ -28,9 +28,9 @@ struct identifier {
     const char *own_identity, *own_no_identity;
 
     struct event event; /* the frame last identified */
-    /* The frame's response topic if its id is the correlation data, else NULL.
-       It is then part of the content hash, since two requesters may use the same
-       id. */
+    /* If the frame's id is its correlation data, this is the frame's response
+     * topic.  Otherwise it is NULL.  The topic goes into the content hash, to tell
+     * apart two requesters that use the same correlation data. */
     const char *requester;
 };
 
@@ -162,8 +162,8 @@ static int search_query(struct identifier *i, const struct postbag_frame *f,
 
 static const char no_source[] = INBOX_NO_ID ": the event has no source";
 
-/* Does the payload begin with a UTF-16 byte order mark or brace, in either byte
- * order? */
+/* Does the payload look like UTF-16?  It does if it begins with a byte order mark
+ * or a 16-bit "{", in either byte order. */
 static int is_utf16(const struct postbag_frame *f)
 {
     static const char starts[][2] = {
@@ -185,8 +185,9 @@ static int is_quoted_json(const struct postbag_frame *f)
 }
 
 /* An SQL test that the JSON string at `path` contains no NUL.  SQLite cuts a text
- * at a NUL, so two different ids might become equal.  Extracting the path twice
- * yields a JSON array, in which a \u0000 escape is still visible. */
+ * at a NUL, so two different ids might become equal.  Given the same path twice,
+ * json_extract returns the string inside a JSON array, where a NUL is still visible
+ * as \u0000. */
 #define HAS_NO_NUL(path) \
     "instr(replace(json_extract(?1, " path ", " path "), '\\\\', '')," \
     " '\\u0000') = 0"
@@ -194,13 +195,15 @@ static int is_quoted_json(const struct postbag_frame *f)
 #define ID_HAS_NO_NUL HAS_NO_NUL("?2")
 #define SOURCE_HAS_NO_NUL HAS_NO_NUL("'$.source'")
 
-/* ID_DIGITS is the exact text of an integer id.  SQLite rounds an integer beyond
- * 64 bits, but not inside the JSON array that extracting a path twice yields. */
+/* ID_DIGITS is the exact text of an integer id.  A plain json_extract would round
+ * an integer beyond 64 bits.  Given the same path twice, it returns a JSON array
+ * "[id,id]" with all digits intact.  ID_DIGITS cuts the first id out of that
+ * array. */
 #define ID_TWICE "json_extract(?1, ?2, ?2)"
 #define ID_DIGITS "substr(" ID_TWICE ", 2, instr(" ID_TWICE ", ',') - 2)"
 
-/* Selects the id at `path`, the source, and the id's JSON type.  1, 0 if the
- * text is not JSON, or an error. */
+/* Selects the id at `path`, the source, and the id's JSON type.  Returns 1, or 0 if
+ * the text is not JSON, or an error. */
 static int select_member(struct db *db, struct stmt *s, const char *json,
     size_t len, const char *path, size_t path_len)
 {
@@ -352,7 +355,8 @@ static void add_text(struct sha256 *h, const char *text)
     postbag__sha256_field(h, text, length(text));
 }
 
-/* Hash the frame last identified.  `stable`, if set, replaces its payload. */
+/* Hashes the frame that was last identified.  If `stable` is not NULL, it is hashed
+ * in place of the payload. */
 static void hash_content(const struct identifier *i, const char *topic,
     const char *stable, uint8_t out[SHA256_BYTES])
 {
@@ -494,8 +498,9 @@ int postbag__identify(
     i->requester = NULL;
     if (err == POSTBAG_OK)
         err = search_all(i, f, out);
-    /* Search again, with the event's attributes as user properties.  If that
-       finds no id either, the source stays that of the original frame. */
+    /* If a structured CloudEvent gave no id, search again with its attributes as
+     * user properties.  Unless that search finds an id, keep the source that the
+     * first search found. */
     if (err == POSTBAG_OK && !out->found && i->event.stable != NULL) {
         struct identity other = *out;
 

@@ -28,7 +28,7 @@ struct db;
 struct inbox_arrival;
 struct inbox_now;
 
-/* Parse the values of version_gap, version_repeat and version_back.  OK, or
+/* Parse the values of version_gap, version_repeat and version_back.  Returns OK, or
  * EINVAL with the option's name in *why. */
 POSTBAG_CHECK int postbag__order_rules_read(struct order_rules *out,
     const char *gap, const char *repeat, const char *back,
@@ -43,9 +43,9 @@ enum postbag_order postbag__order_of(
  * that is dead or lacks a key or version gets POSTBAG_ORDER_NONE. */
 POSTBAG_CHECK int postbag__versions_check(
     struct db *db, const struct consumer *who, struct inbox_arrival *a);
-/* Call this directly after inserting a new, due command.  If an earlier version
- * is missing, it may defer the command.  Otherwise it records the version, and
- * makes the commands due that waited for it. */
+/* Call this directly after inserting a new, due command.  If an earlier version is
+ * missing, this function may defer the command.  Otherwise it records the command's
+ * version, and the commands that waited for that version become due. */
 POSTBAG_CHECK int postbag__versions_note_stored(
     struct db *db, const struct consumer *who, const struct inbox_arrival *a);
 

@@ -3,13 +3,16 @@
  * Option batch_wait_ms: new bulk rows wait for a fuller batch, and are then
  * released together.
  *
- * The wait ends early at batch_max rows, at a quarter of window_bytes, at two
- * fifths of a size limit, at half of a TTL or of any relay's detach_after_*
- * limit, and five minutes before a row expires.  A request, a reply, a retained
- * or forwarded row, the end of bulk_hours, a connect and a drain also end it.
+ * The wait ends early when:
+ * - batch_max rows or a quarter of window_bytes are waiting;
+ * - the backlog reaches two fifths of a size limit, or half of any relay's
+ *   detach_after_* limit;
+ * - a row has used half of its TTL, or will expire in five minutes;
+ * - a request, a reply, a retained row or a forwarded row is put;
+ * - bulk_hours end, the relay connects, or a drain is requested.
  *
- * Only rows that are put while the link is up wait.  So the state needs neither
- * storage nor the wall clock, and a restart cannot extend a wait.
+ * A row waits only if it was put during the current connection.  So a restart ends
+ * every wait, and the wait needs neither stored state nor the wall clock.
  */
 #include "sender/batch/batch.h"
 
@@ -45,10 +48,10 @@ void postbag__batch_end_wait(struct batch *b)
     b->wait.rows = b->wait.bytes = 0;
 }
 
-/* Returns how long the row may wait for a fuller batch.  The wait leaves half of
- * the row's TTL, and at least DELIVERY_MS, for the delivery.  It also takes at
- * most half of detach_after_s, so that another relay does not detach this
- * destination. */
+/* Returns how long the row may wait for a fuller batch.  Half of the row's
+ * remaining TTL, and at least DELIVERY_MS, is kept for the delivery.  The wait is
+ * also limited to half of detach_after_s, so that another relay does not detach
+ * this destination. */
 static int64_t longest_wait_ms(
     const struct batch *b, const struct row *row, int64_t now_us)
 {
@@ -133,9 +136,9 @@ static int read_detach_limits(struct batch *b)
            (b->wait.rows != 0 && b->wait.detach.after_s != before_s);
 }
 
-/* Does this destination lag by half of detach_after_bytes?  The lag includes
- * later rows for other destinations, because the cursor cannot pass the waiting
- * rows. */
+/* Does this destination lag by at least half of detach_after_bytes?  The lag also
+ * includes later rows that are for other destinations.  Our cursor has not passed
+ * those, because it stops at the rows that wait for a fuller batch. */
 static int nears_detach_bytes(const struct batch *b)
 {
     /* clang-format off */
@@ -174,9 +177,9 @@ void postbag__batch_step(struct batch *b, int64_t now_us)
         postbag__batch_end_wait(b);
 }
 
-/* Stores the log's newest seq, up to which the active relay must stop waiting
- * for a fuller batch.  Repeated calls are cheap: SQLite writes no page for an
- * equal value. */
+/* Tells the active relay to send the waiting rows without waiting for a fuller
+ * batch.  It does so by storing the log's newest seq in outbox_meta.  Repeated
+ * calls are cheap, because SQLite writes no page if the value is unchanged. */
 int postbag__batch_end_owners_wait(struct sender_context *ctx)
 {
     int err = postbag__turn_begin(ctx->db, ctx->shared, DB_NORMAL, 0);

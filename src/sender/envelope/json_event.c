@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See json_event.h.  Headers become attributes of the event.  An attribute's
- * name has only a-z and 0-9, and a few names demand a type of value.  A header
- * that breaks these rules keeps its value and gets a new name.  The new name
- * consists of the old name's letters and digits, in lower case.  If that is
+ * See json_event.h.  Headers become attributes of the event.  An attribute's name
+ * has only a-z and 0-9, and a few attributes must have a value of a certain type.
+ * A header that breaks these rules keeps its value and gets a new name.  The new
+ * name consists of the old name's letters and digits, in lower case.  If that is
  * taken or invalid, an "x" is put in front.  If that fails too, a number is
  * appended.
  */
@@ -25,8 +25,8 @@
 #define DIGITS "0123456789"
 
 /* An SQL expression that gives a header's value as JSON, for a row of json_each.
- * A number becomes a string unless it is a 32-bit integer, as CloudEvents
- * requires. */
+ * The only numbers that CloudEvents allows are 32-bit integers, so any other number
+ * becomes a string. */
 #define HEADER_AS_JSON \
     "iif(type IN ('true', 'false')" \
     " OR type = 'integer' AND value BETWEEN -2147483648 AND 2147483647," \
@@ -69,7 +69,8 @@ static int keeps_name(struct stmt *header)
     if (strcmp(name, "response_topic") == 0 ||
         strcmp(name, "correlation_data") == 0 ||
         strcmp(name, "correlation_data_hex") == 0)
-        /* postbag__json_event_build gives these three their attribute names. */
+        /* These three names are allowed, because postbag__json_event_build turns
+         * them into valid attribute names. */
         return 1;
     return name[0] != '\0' && name[strspn(name, LOWER DIGITS)] == '\0' &&
            postbag__col_i64(header, COL_IS_RESERVED) == 0 &&
@@ -321,8 +322,9 @@ static int find_form(struct db *db, const struct row *row)
         SQL_TEXT_N(row->payload, row->payload_len));
     if (valid != 0)
         return valid < 0 ? valid : DATA_JSON;
-    /* The payload is not valid JSON.  If its content type says JSON, only base64
-     * gets it to the consumer unchanged. */
+    /* The payload is not valid JSON.  If its content type says JSON, use base64.
+     * As text, the payload would be taken for a JSON string, and so would not reach
+     * the consumer unchanged. */
     return row->content_type == NULL ? DATA_TEXT : DATA_BASE64;
 }
 
@@ -338,8 +340,8 @@ static const char *content_type_of(const struct row *row, int form)
     return form == DATA_BASE64 ? "application/octet-stream" : NULL;
 }
 
-/* Returns a lower bound on the payload's size in the event.  That is 0 for a
- * JSON payload, which shrinks when its whitespace is removed. */
+/* Returns a lower bound on the payload's size in the event.  For a JSON payload the
+ * bound is 0, because removing its whitespace can shrink it by any amount. */
 static size_t least_size(const struct row *row, int form)
 {
     const unsigned char *text = row->payload;
@@ -394,9 +396,9 @@ static int encode_data(
 
 /* ---- the event ---- */
 
-/* Returns the attribute `expirytime`, or NULL.  MQTT 3.1.1 needs it because it
- * has no expiry property.  It is NULL if the time of the put is unknown because
- * the clock was not set. */
+/* Returns the value of the attribute `expirytime`, or NULL to omit it.  The
+ * attribute exists for MQTT 3.1.1, which has no expiry property.  It is omitted if
+ * the clock was not set, so that the time of the put is unknown. */
 static const char *expiry_of(
     const struct row *row, const struct moment *now, char out[RFC3339_SIZE])
 {
@@ -434,8 +436,9 @@ static int take_event(
 /* Builds the event with one SQL statement.  json_patch('{}', ...) removes the
  * members that are null.  Headers such as response_topic lose their underscores,
  * since attribute names have only letters and digits.  Headers are read with
- * json_each and not by JSON path.  A path finds only the first member of a name,
- * and no member whose name contains an escape. */
+ * json_each, because a JSON path would miss some.  It finds only the first of
+ * several members with the same name, and it cannot find a name that contains an
+ * escape. */
 int postbag__json_event_build(const struct json_event *j, const struct row *row,
     const struct attributes *a, const struct moment *now,
     struct postbag_frame *out)

@@ -31,10 +31,10 @@ static int64_t age_of(
     return i < s->count ? since_ms(&s->list[i].at, now) : 0;
 }
 
-/* Returns the cost of removing first-seen mark i: by how many thousandths the
- * age of its rows could then be underestimated.  The worst case is a row that
- * was put right after mark i - 1.  Mark 0 has no earlier mark to limit that
- * error, so it gets the highest cost. */
+/* Returns the cost of removing mark i.  Without that mark, its rows would seem
+ * younger than they are, and the cost is the largest such error, in thousandths of
+ * the true age.  The error is largest for a row that was put right after mark i -
+ * 1.  The rows of mark 0 can be of any age, so mark 0 gets the highest cost. */
 static int64_t loss_of(
     const struct first_seen *s, int i, const struct moment *now)
 {
@@ -84,8 +84,8 @@ static int is_of_use(
         return 1;
     if (live->first_held == 0 || mark->seq < live->first_held)
         return 0;
-    /* Only held rows could need this mark.  They do not if an earlier mark of
-     * the same boot includes them all. */
+    /* The mark's rows are all settled, so only held rows could still need it.  It
+     * is useless if an earlier mark of the same boot covers all held rows. */
     for (int j = 0; j < i; j++)
         if (s->list[j].seq >= live->last_held &&
             is_of_boot(&s->list[j].at, &mark->at))

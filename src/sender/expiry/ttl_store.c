@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See ttl_store.h.  Every query uses an index, and scans no table.  The index
- * outbox_held_ttl has the held rows that can expire.  outbox_unstamped and
- * outbox_held_unstamped have the rows with a TTL whose timestamps may not give
- * their age.
+ * See ttl_store.h.  Every query uses an index, so none scans a table.  The index
+ * outbox_held_ttl lists the held rows that can expire.  The indexes
+ * outbox_unstamped and outbox_held_unstamped list the rows that have a TTL but may
+ * lack a usable timestamp.
  */
 #include "sender/expiry/ttl_store.h"
 
@@ -62,9 +62,9 @@ int postbag__ttl_held(const struct dest *d, int64_t after, struct ageing *out)
 
 /* ---- first-seen times ---- */
 
-/* Extends *live by the rows that await a receipt, since they may be resent.
- * Those in the log count as not settled.  Those that were copied to outbox_owed
- * count as held. */
+/* Adds the rows that await a receipt to *live, since they may be resent.  If such a
+ * row is in the log, it is treated as not settled.  If it was copied to
+ * outbox_owed, it is treated as held. */
 static int add_unconfirmed(const struct dest *d, struct live_rows *live)
 {
     int err = SQL_FIND(d->db,

@@ -60,9 +60,11 @@ void postbag__suspicion_forget(struct suspicion *s, int64_t seq)
 
 /* ---- isolating and setting aside ---- */
 
-/* Counts a disconnect, and decides whether to send messages one at a time.  A
- * bad message that always follows an accepted one never adds to s->disconnects.
- * It is caught by its shared_failures instead. */
+/* Counts a disconnect, and decides whether to send messages one at a time.
+ * s->disconnects counts only connections on which no message was acknowledged.
+ * That would miss a bad message that always follows an accepted one.  So
+ * shared_failures also counts the disconnects at which the same message was the
+ * oldest of several in flight. */
 static void count_disconnect(
     struct suspicion *s, uint32_t lost, enum suspicion_end end)
 {
@@ -74,15 +76,15 @@ static void count_disconnect(
         s->disconnects = SUSPICION_DISCONNECTS;
     if (s->disconnects >= SUSPICION_DISCONNECTS && s->to_isolate < lost)
         s->to_isolate = lost;
-    /* Sending one at a time has not found this message, because rows of other
-     * lanes used up the single sends.  So allow more single sends. */
+    /* This message has failed among others again, although single sends were tried.
+     * Rows of other lanes have used up those sends, so allow more of them. */
     if (shared > SUSPICION_FAILURES)
         s->to_isolate = lost + OTHER_LANES_ROWS;
 }
 
-/* Counts a failure of the oldest message in flight, and sets it aside after
- * several.  The count is not reset then, so the verdict is repeated if it could
- * not be stored. */
+/* Counts a failure of the oldest message in flight.  After SUSPICION_FAILURES
+ * failures, the verdict is to set the message aside.  The count is not reset.  So
+ * if the caller cannot store that verdict, the next failure gives it again. */
 static enum suspicion_verdict count_failure(struct suspicion *s)
 {
     if (++record_of(s, s->oldest)->failures < SUSPICION_FAILURES)
@@ -92,11 +94,11 @@ static enum suspicion_verdict count_failure(struct suspicion *s)
     return SUSPICION_SET_ASIDE;
 }
 
-/* Handles a PUBACK timeout.  It counts against the oldest message if the broker
- * has skipped that message.  It also counts if the message was alone in flight,
- * and was being tested or kept others waiting.  If several messages in flight
- * kept others waiting, it counts as a disconnect, so that they are later tried
- * one at a time. */
+/* Handles a PUBACK timeout.  It counts as a failure of the oldest message if the
+ * broker has acknowledged a later one.  It also counts as a failure if that message
+ * was alone in flight, and either we send one at a time or other messages wait for
+ * it.  If several were in flight and others wait for them, the timeout counts as a
+ * disconnect.  Enough disconnects make us send one at a time. */
 static enum suspicion_verdict count_timeout(
     struct suspicion *s, uint32_t lost, int blocks_others)
 {
@@ -113,10 +115,10 @@ static enum suspicion_verdict count_timeout(
 
 /* ---- dead-lettering ---- */
 
-/* Could an outage explain this disconnect?  A broker that objects to a packet
- * hangs up right after its header or its last byte, so a cut elsewhere points to
- * an outage.  A long silence may be an outage too, if the link has had one
- * recently. */
+/* Could an outage explain this disconnect?  A broker that objects to a packet hangs
+ * up right after the packet's header or its last byte.  So a connection that breaks
+ * elsewhere in the packet points to an outage.  A long silence may be an outage
+ * too, if the link has recently had an outage. */
 static int may_be_outage(const struct suspicion *s, enum suspicion_end end,
     const struct disconnect *d)
 {
@@ -128,14 +130,15 @@ static int may_be_outage(const struct suspicion *s, enum suspicion_end end,
            d->now_us < s->unreliable_until_us;
 }
 
-/* Decides what becomes of a suspect that was alone in flight at a disconnect.
- * An exceeded quota only counts one attempt, because other messages may have
- * used up the quota. */
+/* Decides what becomes of a suspect that was alone in flight at a disconnect.  If
+ * the broker reports an exceeded quota, the suspect only uses one attempt and does
+ * not die at once.  Other messages may have used up the quota. */
 static enum suspicion_verdict judge_suspect(
     struct suspicion *s, enum suspicion_end end, const struct disconnect *d)
 {
-    /* A timeout of a slow transfer is doubtful, because a proxy accepts all
-     * bytes at once, and so hides an outage behind it. */
+    /* If a slow transfer times out, the message may not be to blame.  A proxy
+     * accepts all bytes at once, so we would not see an outage between the proxy
+     * and the broker. */
     int is_doubtful =
         d->has_met_outage || (end == SUSPICION_SILENCE && d->is_slow);
 
@@ -148,9 +151,10 @@ static enum suspicion_verdict judge_suspect(
         return SUSPICION_COUNT;
     if (end == SUSPICION_BLAME || !is_doubtful)
         return SUSPICION_DEAD;
-    /* A failed reconnect normally shows an outage, and withdraws this count.  It
-     * does not if the last byte had just arrived, since the message may have
-     * crashed the broker. */
+    /* Count the attempt provisionally: if the reconnect fails, there was an outage,
+     * and the count is withdrawn.  But the count is final if the broker had just
+     * received the message's last byte.  The message may then have crashed the
+     * broker, which also makes the reconnect fail. */
     s->is_provisional = d->transfer != TRANSFER_JUST_DONE;
     return SUSPICION_COUNT;
 }
