@@ -36,7 +36,8 @@ static int is_on_ram_mount(const struct statfs *fs, const struct mntent *m)
     if (!(is_ram_disk || (is_tmpfs && is_overlay(fs))) ||
         statfs(m->mnt_dir, &other) != 0 || other.f_blocks != fs->f_blocks)
         return 0;
-    /* Check the type too, because a later mount may hide this tmpfs. */
+    /* A later mount may hide this tmpfs, so also check the type that statfs has
+     * reported. */
     if (is_tmpfs)
         return (uint32_t)other.f_type == TMPFS && other.f_files == fs->f_files;
     /* A disk partition can have the same size as this RAM disk, so also compare the
@@ -55,7 +56,8 @@ static int has_ram_mount(const struct statfs *fs)
 
     if (mounts == NULL)
         return 0;
-    /* Do not stop at NULL, which musl also returns for a line that is too long. */
+    /* Loop until the end of the file, not until getmntent_r returns NULL.  With
+     * musl, it also returns NULL for a line that is too long. */
     while (!is_found && !feof(mounts) && !ferror(mounts))
         is_found = getmntent_r(mounts, &m, line, sizeof(line)) != NULL &&
                    is_on_ram_mount(fs, &m);
@@ -70,10 +72,10 @@ int64_t postbag__linux_ram_bytes(void)
     return sysinfo(&info) == 0 ? (int64_t)info.totalram * info.mem_unit : 0;
 }
 
-/* Guesses from its sizes whether an overlay's upper layer is in RAM.  This process
- * cannot see that layer's mount if an initramfs or a container's host has made it.
- * A ramfs reports no blocks.  A tmpfs reserves no blocks, and by default has one
- * inode for every two pages of RAM. */
+/* Guesses from an overlay's sizes whether its upper layer is in RAM.  A guess is
+ * needed if an initramfs or a container's host has mounted that layer, because this
+ * process then cannot see the mount.  A ramfs reports no blocks.  A tmpfs reserves
+ * no blocks, and by default has one inode for every two pages of RAM. */
 static int has_figures_of_ram(const struct statfs *fs)
 {
     int64_t ram = postbag__linux_ram_bytes();

@@ -37,10 +37,10 @@ static void set_state(struct paho *t, enum link_state state)
 
 /* ---- connect ------------------------------------------------------------- */
 
-/* Creates the Paho client for this attempt, without persistence and without an
- * offline queue.  Paho's persistence crashes, leaks, restores out of order (Paho
- * issues 998, 1373, 1374, 1388) and does not delay a PUBACK.  Its offline queue
- * drops messages without a callback (issue 1542). */
+/* Creates the Paho client for this attempt, with two Paho features turned off:
+ * - Persistence.  It crashes, leaks memory, and restores messages out of order
+ *   (Paho issues 998, 1373, 1374, 1388).  It also does not delay a PUBACK.
+ * - The offline queue.  It drops messages without a callback (Paho issue 1542). */
 static int create_handle(struct paho *t)
 {
     MQTTAsync_createOptions o = MQTTAsync_createOptions_initializer;
@@ -198,9 +198,9 @@ static void end_connection(struct paho *t)
     t->up = NULL;
 }
 
-/* Runs at process exit, and ends a connection that could use OpenSSL after its
- * cleanup.  An established connection may go on until that cleanup begins.  The
- * engine sees an ordinary loss of the connection. */
+/* Runs at process exit.  It ends the connection, which could otherwise use OpenSSL
+ * after OpenSSL has been cleaned up.  An established connection is left alone until
+ * that cleanup begins.  The engine sees an ordinary loss of the connection. */
 static void *leave_openssl(void *transport)
 {
     struct paho *t = transport;
@@ -249,9 +249,9 @@ static void disconnect_link(struct postbag_transport *base, unsigned abort)
     postbag__paho_resolver_lock(t->resolver);
     enum ending ending = postbag__paho_path_ending(t);
     unsigned was_started = t->up != NULL;
-    /* An abort shuts the socket down first, so that Paho cannot send DISCONNECT,
-     * which would cancel the will.  Otherwise the socket stays open, so that a
-     * message that is just arriving can still be acknowledged. */
+    /* On an abort, shut the socket down first.  That keeps Paho from sending
+     * DISCONNECT, which would cancel the last will.  On a normal disconnect the
+     * socket stays open, so that an arriving message can still be acknowledged. */
     if (abort)
         postbag__paho_socket_shut(t);
     end_connection(t);

@@ -28,8 +28,8 @@
 
 #include "postbag/paho.h"
 
-/* The most messages that can be in flight.  It is far below the 65535 packet IDs,
- * because Paho's sends fail when those run out (Paho issue 53). */
+/* The most messages that can be in flight.  It is far below the 65535 packet IDs of
+ * MQTT, because Paho's sends fail once all IDs are in use (Paho issue 53). */
 #define SLOT_COUNT 1024
 /* The shortest TCP_USER_TIMEOUT that we set.  TCP ends the connection if the peer
  * acknowledges no data for that long. */
@@ -85,16 +85,18 @@ struct servers {
     struct server *list;
     size_t count; /* at least 1 */
     unsigned is_tls;
-    /* Whether any server is reached through a tunnel, and whether any is not. */
+    /* has_tunnel: at least one server is reached through a tunnel.  has_direct: at
+     * least one is reached without a tunnel. */
     unsigned has_tunnel, has_direct;
     struct server proxy; /* its port is 0 if there is no proxy */
     /* The proxy's "user:password", or NULL. */
     char *proxy_login;
 };
 
-/* A slot identifies one message in flight to Paho's callbacks.  Paho's own token
- * cannot do that: it is the packet ID, which is reused, and the PUBACK can arrive
- * before MQTTAsync_send has returned the token (Paho issue 24). */
+/* Paho's callbacks use a slot to identify a message in flight.  Paho's own token is
+ * unsuitable for two reasons.  It is the packet ID, which is reused.  And the
+ * PUBACK can arrive before MQTTAsync_send has returned the token (Paho issue
+ * 24). */
 struct slot {
     struct paho *owner;
     uint32_t token;
@@ -119,9 +121,9 @@ struct deferred_pubacks {
     unsigned is_listed;
     unsigned char *bytes; /* PUBACKs that Paho believes it has written */
     size_t start, end, capacity;
-    /* How many bytes of PUBACKs the engine has allowed to be sent.  The engine may
-     * allow a PUBACK before Paho writes it, so this can exceed the bytes that are
-     * held. */
+    /* How many bytes of PUBACKs the engine has released for sending.  The engine
+     * may release a PUBACK before Paho has written it, so this number can exceed
+     * what `bytes` contains. */
     size_t allowed;
     /* Paho has written only part of a packet, so no PUBACK may be sent now. */
     unsigned is_paho_midway;
@@ -139,12 +141,12 @@ struct at_exit {
     unsigned has_thread;
 };
 
-/* Tracks the incoming message that Paho has read only in part.  Paho does not show
- * it, so path.c infers it from TCP's byte counts. */
+/* Tracks an incoming message that Paho has read only in part.  Paho does not report
+ * such a message, so path.c infers its progress from TCP's byte counts. */
 struct download {
     /* The socket's bytes received minus its bytes sent, when the message began. */
     int64_t base;
-    uint32_t since_ms; /* the earliest time at which it can have begun */
+    uint32_t since_ms; /* the earliest possible start of the message */
     /* An earlier message took longer to arrive than the keep alive allows. */
     unsigned was_late;
     uint32_t late_ms; /* when that late message had arrived */
@@ -162,10 +164,10 @@ enum ending {
 
 enum link_state {
     LINK_NONE, /* not connecting, and there is no Paho handle */
-    /* The engine has got neither the event `up` nor the event `lost` yet. */
+    /* The engine has not yet received an `up` or `lost` event. */
     LINK_CONNECTING,
     LINK_UP,
-    LINK_LOST, /* the engine has got the event `lost` */
+    LINK_LOST, /* the engine has received the `lost` event */
 };
 
 struct paho {
@@ -176,8 +178,8 @@ struct paho {
     /* The engine is sending a burst, so messages are queued in `cork`.  Only the
      * engine's thread uses this flag. */
     unsigned is_corked;
-    /* This transport holds a reference to the unconnected handle that keeps Paho's
-     * threads running. */
+    /* Set if this transport holds a reference to the idle handle.  That is a Paho
+     * handle which never connects, and only keeps Paho's threads running. */
     unsigned has_idle_handle;
     unsigned defers_pubacks;
     struct at_exit at_exit;
@@ -187,8 +189,8 @@ struct paho {
     /* The traffic of all connections that have ended. */
     uint64_t bytes_sent, bytes_received;
     /* Protects `handle`, which another thread destroys when the process exits.
-     * Code that uses the handle takes the read lock with tryrdlock, because it may
-     * run in a Paho callback and must not wait there. */
+     * Code that uses the handle takes the read lock.  It uses tryrdlock, because it
+     * may run in a Paho callback, which must not wait. */
     pthread_rwlock_t handle_in_use;
 
     /* The current connection. */
@@ -208,7 +210,7 @@ struct paho {
     struct postbag_connect request;
     const struct postbag_transport_events *up;
     uint32_t generation;
-    /* How often all of the host's addresses have been tried without success. */
+    /* The number of passes through all of the host's addresses that have failed. */
     uint32_t address_round;
     uint32_t keepalive_s; /* the keep alive that the CONNECT announced */
     /* The connection ended because its keep alive was too short for a transfer. */
@@ -216,7 +218,7 @@ struct paho {
     /* TCP's round-trip time, measured when CONNECT is sent and again at the
      * CONNACK. */
     _Atomic uint32_t first_trip_ms;
-    /* The time at which first_trip_ms was measured.  Until then, the time at which
+    /* When first_trip_ms was measured.  Before the first measurement, it is when
      * the DNS lookup or the TCP connect began. */
     _Atomic uint32_t answered_ms;
     _Atomic int tls_fd; /* our copy of the socket in the TLS handshake */
@@ -227,14 +229,15 @@ struct paho {
     struct paho *next_traced;
     uint32_t max_packet; /* the broker's Maximum Packet Size, or 0 */
     unsigned is_retain_refused;
-    /* A round is one call that subscribes to filters whose topics are forwarded in
-     * both directions.  These are the latest round's number, and whether the broker
-     * has answered it.  `lock` guards both. */
+    /* Each call that subscribes to two-way filters starts a new round.  (Two-way
+     * filters match topics that are forwarded in both directions.)  `round` is the
+     * latest round's number, and round_state says whether the broker has answered
+     * it.  `lock` guards both fields. */
     unsigned round;
     enum { ROUND_NONE, ROUND_SENT, ROUND_ANSWERED } round_state;
-    /* Set if a broker's CONNACK said "no session", but we dropped the connection
-     * before the engine learned that.  It is that broker's index plus 1, or else
-     * 0. */
+    /* Usually 0.  If a broker's CONNACK said "no session", and we dropped the
+     * connection before the engine learned that, this is the broker's index plus
+     * 1. */
     unsigned sessionless_server;
     /* The broker supports Subscription Identifiers. */
     unsigned has_filter_ids;
@@ -254,8 +257,9 @@ struct paho {
      * login. */
     unsigned has_padded_password;
     struct tls *tls; /* this attempt's TLS state, or NULL */
-    /* The broker's IP address in a spelling that is unique to this attempt.  Paho
-     * sends it as SNI, by which tls_hook.c recognizes our handshake. */
+    /* The broker's IP address, spelled in a way that is unique to this attempt.
+     * Paho uses it as the TLS server name (SNI), which lets tls_hook.c recognize
+     * our handshake. */
     char tls_alias[ALIAS_BYTES];
     /* The next transport that expects a TLS handshake. */
     struct paho *next_tls;
@@ -298,8 +302,8 @@ unsigned postbag__paho_has_tls(void);
  * this transport, for example because they lack TLS. */
 int postbag__paho_libraries_check(
     const struct paho *t, struct postbag_fault *why);
-/* Returns a warning if two Paho libraries replace each other's functions, or
- * NULL. */
+/* Returns a warning text if two Paho libraries are loaded and one overrides
+ * functions of the other.  Otherwise returns NULL. */
 const char *postbag__paho_mixture_warning(void);
 int postbag__paho_check_receiving(
     struct postbag_transport *base, struct postbag_fault *why);
@@ -315,12 +319,14 @@ void postbag__paho_engine_runs(struct postbag_transport *base, unsigned is_on);
 /* Calls MQTTAsync_connect on a helper thread, so that Paho's threads do not inherit
  * the caller's priority and signal mask.  Returns its result. */
 int postbag__paho_launch(MQTTAsync handle, const MQTTAsync_connectOptions *o);
-/* Was this process forked while an engine ran?  Paho's threads are then gone. */
+/* Returns 1 if this process was forked while an engine was running.  Such a child
+ * process lacks Paho's threads. */
 int postbag__paho_is_forked(void);
 
-/* tls_exit.c, or tls_none.c.  Process exit has two phases: it has begun, and then
- * OpenSSL is being cleaned up.  At the start of each phase, leave(t) runs on a new
- * thread for each watched transport `t` that has ever tried to connect. */
+/* tls_exit.c, or tls_none.c.  Process exit has two phases.  In EXIT_BEGUN, the exit
+ * has begun.  In EXIT_NO_OPENSSL, OpenSSL is being cleaned up.  At the start of
+ * each phase, leave(t) runs on a new thread for each watched transport `t` that has
+ * ever tried to connect. */
 enum exit_phase { EXIT_NONE, EXIT_BEGUN, EXIT_NO_OPENSSL };
 enum exit_phase postbag__paho_exit_phase(void);
 void postbag__paho_exit_watch(struct paho *t, void *(*leave)(void *transport));
@@ -388,9 +394,9 @@ void postbag__paho_tunnel_free(struct tunnel *n);
  * ELINK. */
 int postbag__paho_refuse_file(
     struct postbag_fault *why, const char *option, const char *path);
-/* The contents of a file, followed by a NUL.  file_read reads a whole file, and
- * secret_read reads a file's single line.  If they fail, with ELINK or ENOMEM,
- * there is nothing to free. */
+/* The contents of a file, followed by a NUL.  file_read reads a whole file.
+ * secret_read reads a file that has a single line.  Both can fail with ELINK or
+ * ENOMEM, and then leave nothing to free. */
 struct bytes {
     unsigned char *data;
     size_t len;
@@ -406,12 +412,12 @@ void postbag__paho_bytes_free(struct bytes *b);
 int postbag__paho_credentials_take(struct paho *t, struct postbag_fault *why);
 void postbag__paho_credentials_wipe(struct paho *t);
 
-/* tls.c, or tls_none.c.  Without TLS these do nothing.  prepare reads the
-   certificates and keys for one attempt, and end releases them. */
+/* tls.c, or tls_none.c.  Without TLS, these functions do nothing.  tls_prepare
+ * reads the certificates and keys for one attempt, and tls_end releases them. */
 int postbag__paho_tls_prepare(struct paho *t, struct postbag_fault *why);
 void postbag__paho_tls_end(struct paho *t);
 void postbag__paho_tls_options(struct paho *t, MQTTAsync_SSLOptions *out);
-/* Stores in *link when our certificate and the broker's expire. */
+/* Stores in *link the expiry times of our certificate and of the broker's. */
 void postbag__paho_tls_report(const struct paho *t, struct postbag_link *link);
 /* Returns 1 if the TLS handshake of this connection attempt has started. */
 unsigned postbag__paho_tls_is_begun(const struct paho *t);
@@ -419,8 +425,8 @@ unsigned postbag__paho_tls_is_begun(const struct paho *t);
 unsigned postbag__paho_tls_why(const struct paho *t, char *out, size_t size);
 
 /* tls_session.c, or tls_none.c.  Call session_failed after a failed attempt.  It
- * returns 1 if the attempt tried to resume a TLS session, which may be the
- * cause. */
+ * returns 1 if the attempt tried to resume a TLS session, because resuming may have
+ * caused the failure. */
 unsigned postbag__paho_session_failed(const struct paho *t);
 void postbag__paho_session_free(struct tls_session *kept);
 

@@ -23,11 +23,11 @@ static unsigned is_loopback(const char *address)
     return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
 }
 
-/* Chooses the next connection's TCP segment size from how this one ended.  An
- * outage or a hung broker can look like a network that drops large packets.
- * STEP_SMALL adds under 1 % of traffic, so later connections keep it.
- * STEP_SMALLEST adds 6 %, so it needs a clear stall and lasts for only one
- * connection. */
+/* Chooses the next connection's TCP segment size from how this connection ended.
+ * The choice can be wrong, because an outage or a hung broker can look like a
+ * network that drops large packets.  STEP_SMALL adds under 1 % of traffic, so later
+ * connections keep it.  STEP_SMALLEST adds 6 %, so it is chosen only after a clear
+ * stall, and only for one connection. */
 void postbag__paho_segments_plan(struct paho *t, enum ending ending)
 {
     struct server *s = t->hop;

@@ -2,13 +2,15 @@
 /*
  * Starts threads, both ours and Paho's.
  *
- * MQTTAsync_connect starts Paho's two threads.  They inherit the caller's priority
- * and signal mask, and they also serve the application's own Paho clients.  So a
- * helper thread, the launcher, makes that call.
+ * MQTTAsync_connect starts Paho's two threads, which inherit the caller's priority
+ * and signal mask.  They should not inherit those of the engine, because they also
+ * serve the application's own Paho clients.  So a helper thread, the launcher,
+ * calls MQTTAsync_connect.
  *
- * The engine's thread has a low priority, and raising a priority needs privileges.
- * So the thread that calls postbag_start creates the launcher, which stays while
- * any engine runs.  If no engine runs, each connect starts its own launcher.
+ * The engine's thread cannot create the launcher: it has a low priority, and
+ * raising a priority needs privileges.  So the thread that calls postbag_start
+ * creates the launcher, which stays while any engine runs.  If no engine runs, each
+ * connect starts its own launcher.
  */
 #include <errno.h>
 #include <semaphore.h>

@@ -15,13 +15,14 @@ struct record {
     /* A hash of the PIN and of the key's file contents or URI. */
     unsigned char digest[SHA256_DIGEST_LENGTH];
     unsigned has_worked;
-    /* The error with which the key rejected this PIN.  Its code is 0 if it has
-     * not. */
+    /* The error with which the key rejected this PIN.  Its code is 0 if there was
+     * no rejection. */
     struct postbag_fault rejection;
     struct record *next;
 };
 
-/* Held during a load, so that two connections do not both try a wrong PIN. */
+/* Held while a key is loaded, so that two connections cannot both try a wrong
+ * PIN. */
 static pthread_mutex_t guard_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct record *records;
 
@@ -42,9 +43,9 @@ static unsigned digest_of(const struct key_attempt *a, unsigned char *out)
     return is_done;
 }
 
-/* Find or create the record for this key and PIN.  It is created before the
-   load, so that a rejection can always be recorded.  Returns NULL if out of
-   memory. */
+/* Finds or creates the record for this key and PIN.  Returns NULL if memory runs
+ * out.  The record is created before the key is loaded, so that recording a
+ * rejection needs no memory. */
 static struct record *record_of(const struct key_attempt *a)
 {
     struct record fresh = {.next = records};

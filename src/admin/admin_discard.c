@@ -42,9 +42,10 @@ static int store_requests(struct job *j)
     return err;
 }
 
-/* Drops the held row whose seq is j->after, if it is dead or a stored discard
- * request covers it.  A row that a request covers is already included in
- * j->count.  If such a row cannot be dropped yet, the relay drops it later. */
+/* Drops the held row whose seq is j->after, if the row is dead or a stored discard
+ * request covers it.  A covered row is not counted here, because j->count already
+ * includes it.  If a covered row cannot be dropped yet, the relay drops it
+ * later. */
 static int drop_row(struct job *j, int is_dead, int64_t wall_ms)
 {
     int is_requested = postbag__discard_is_requested(&j->dest, j->after);

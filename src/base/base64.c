@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Three bytes become four characters. */
+/* Base64, which encodes every three bytes as four characters. */
 #include "base/base64.h"
 
 #include <stdint.h>

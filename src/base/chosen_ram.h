@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A database in RAM is reported as a problem only if its path looks like
- * persistent storage. */
+/* Decides whether the user has put a database in RAM on purpose.  If so, the
+ * database is not reported as a problem. */
 #ifndef POSTBAG_SRC_CHOSEN_RAM_H
 #define POSTBAG_SRC_CHOSEN_RAM_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Passes log lines to the application's callback.  Any thread. */
+/* Passes log lines to the application's callback.  Any thread may call this. */
 #include "base/log.h"
 
 #include <stdarg.h>

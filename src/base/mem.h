@@ -10,7 +10,7 @@ void *postbag__alloc(size_t size);
 /* Like realloc: after a failure the old block stays valid. */
 void *postbag__resize(void *ptr, size_t size);
 void postbag__free(void *ptr);
-/* A copy of text; NULL for NULL or when there is no memory. */
+/* Returns a copy of `text`.  Returns NULL if `text` is NULL or memory runs out. */
 char *postbag__copy(const char *text);
 
 #endif

@@ -49,8 +49,9 @@ struct meter_problem *postbag__meter_problem(
     return (void *)((char *)m + offsets[id]);
 }
 
-/* Reads the high word first, so that a concurrent carry cannot make the sum too
- * large. */
+/* Reads the sum's high word before its low word.  In the other order, the result
+ * would be too large if another thread carried into the high word between the two
+ * reads. */
 static void read_histogram(
     const struct meter_histogram *h, struct postbag_histogram *out)
 {

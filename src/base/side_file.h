@@ -26,21 +26,21 @@ POSTBAG_CHECK int postbag__side_read(const struct postbag_port *port,
     const char *path, void *buf, size_t size, size_t *len_out,
     struct postbag_fault *why);
 
-/* Returns only the system's reason for a fault that a function above has
- * filled. */
+/* Takes a fault from one of the functions above, and returns the part of its text
+ * that is the operating system's reason. */
 const char *postbag__side_reason(const struct postbag_fault *fault);
 
 /* Give a file the owner and mode of the database, as far as the port can. */
 void postbag__side_inherit(
     const struct postbag_port *port, const char *db_path, const char *path);
 
-/* Fails if the database is on a network file system, or is mounted without its
- * folder. */
+/* Fails if the database is on a network file system.  Also fails if the database
+ * file is mounted alone, without its folder. */
 POSTBAG_CHECK int postbag__storage_check(const struct postbag_port *port,
     const char *db_path, struct postbag_fault *why);
-/* Fails if the database file is mounted without its folder.  Unlike
- * postbag__storage_check it allows a network file system, where tools may open a
- * copy. */
+/* Fails if the database file is mounted alone, without its folder.  Unlike
+ * postbag__storage_check, this allows a network file system, because tools may open
+ * a copy of the database there. */
 POSTBAG_CHECK int postbag__mount_check(const struct postbag_port *port,
     const char *db_path, struct postbag_fault *why);
 

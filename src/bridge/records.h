@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Terms in this file: a replay is the retained values that a broker sends after a
- * SUBSCRIBE.  A value crosses when it is forwarded to the other broker.  The way
- * in leads from the remote broker to a local one.  A clear is an empty retained
- * message.  An order record has the position of a topic's newest forwarded row
- * with RETAIN.  A section is a [forward] section of the configuration.
+ * Keeps records of retained values in outbox_meta.  retained.h uses them to decide
+ * whether a value that a broker replays must be forwarded.  schema/meta_keys.h
+ * lists their keys.
  *
- * Keeps the records of retained values in outbox_meta, from which retained.h
- * decides whether a value that a broker replays must cross.
- * schema/meta_keys.h lists their keys.  These invariants hold:
+ * Terms in this file:
+ * - A *replay* is the retained values that a broker sends after a SUBSCRIBE.
+ * - A value *crosses* when it is forwarded to the other broker.
+ * - The *way in* leads from the remote broker to a local one.
+ * - A *clear* is an empty retained message.
+ * - An *order record* has the position of a topic's newest forwarded row with
+ *   RETAIN.
+ * - A *section* is a [forward] section of the configuration.
+ *
+ * These invariants hold:
  *
  * 1. A broker's record of a topic has a hash of the value that the broker is
  *    last known to have, or will have once the record's carrier (a row of the
@@ -18,25 +23,30 @@
  * 2. A forwarded row with RETAIN commits together with its records, or not at
  *    all.  The exception is the remote broker's record on the way in: it stays
  *    unchanged if any section must wait or rejects the message for good.
- * 3. A replay is compared with what was delivered before its subscription, not
- *    since; records_prepare notes that.  A value that ours was still to replace
- *    does not cross, or the two brokers would swap their values.
+ * 3. A replay is compared only with the values that were delivered before its
+ *    SUBSCRIBE; records_prepare notes which those are.  If our own value for
+ *    the topic was then still on its way, the replayed value does not cross.
+ *    Otherwise the two brokers would swap their values.
  * 4. For each forwarded row with RETAIN that may still be sent, its topic has
  *    an order record with position >= the row's seq or arrival.  A row below
  *    that position loses RETAIN if it could arrive after the newer value.
  *
- * A missing record of a value costs a resend.  A wrong one hides a change or
- * lets an old value replace a newer one.  It is wrong from the time a broker
- * changes or loses a value unseen until a replay shows that; docs/forwarding.md
- * lists what no replay shows.
+ * If the record of a value is missing, the value is only sent again.  A wrong
+ * record hides a change, or lets an old value replace a newer one.  A record
+ * becomes wrong when a broker changes or loses a value without our seeing it.  It
+ * stays wrong until a replay shows the change.  docs/forwarding.md lists the
+ * changes that no replay shows.
  *
- * A value that we restored at the local broker counts as one that came in, so a
- * new rule does not send it to another topic.  A local value that no rule
- * retains remotely, as with retain = no, stays until the remote one changes.
+ * A value that we restored at the local broker is treated as if it had come from
+ * the remote broker.  So a new rule does not send it to another topic.  If no rule
+ * retains a local value at the remote broker, as with retain = no, the local value
+ * stays until the remote one changes.
  *
- * Beyond 100,000 records of one broker, or order records of one direction, all
- * of those are deleted, which breaks invariant 4 for the rows that wait.  Calls
- * need the store's lock, except records_exist.
+ * If one broker has more than 100,000 records, all of them are deleted.  The same
+ * goes for the order records of one direction, and that breaks invariant 4 for the
+ * rows that are waiting.
+ *
+ * All functions except records_exist need the store's lock.
  *
  * Tests: sim_bridge, sim_bridge_failures, cli_forward_retained.
  */
@@ -54,27 +64,28 @@ struct crossing {
     const struct postbag_frame *frame;
 };
 
-/* Decides what to do with a message that may be a retained value which the broker
- * only repeats.  The caller sets facts->origin and facts->is_own, and this fills
- * in the rest.  A message that is dropped in doubt is counted in forward_guesses.
- * Returns an enum retained_action, or an error. */
+/* Decides what to do with a message that may be an old retained value which the
+ * broker repeats.  The caller sets facts->origin and facts->is_own, and this
+ * function sets the other fields.  If it drops a message on a guess, it counts that
+ * in forward_guesses.  Returns an enum retained_action, or an error. */
 int records_decide(struct bridge_context *ctx, const struct crossing *c,
     struct retained_facts *facts);
 /* Returns 1 if a retained value that we forward to this broker is still waiting in
  * the outbox or the inbox, 0 if none is, or an error. */
 int records_are_awaited(struct bridge_context *ctx, const struct route *broker);
 /* Call this when a new session subscribes.  It finds the topics whose first
- * retained value is still on its way from us to this broker.  The broker cannot
- * repeat a value for them, so they are passed to replay_rule_out. */
+ * retained value is still on its way from us to this broker.  The broker has no
+ * value yet that it could replay on those topics, so this function calls
+ * replay_rule_out for each. */
 void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker);
 /* Records that a retained value is being forwarded.  Call it in the transaction
  * that stored the message, directly after the row was added.  For a message from
  * the remote broker, also call records_note_seen once all [forward] sections have
  * handled it. */
 int records_note_stored(struct bridge_context *ctx, const struct crossing *c);
-/* Records that the broker has this retained value.  If keeps_row is set and the
- * payload is unchanged, the record still names the outbox or inbox row that
- * forwarded the value. */
+/* Records that the broker has this retained value.  The old record may name the
+ * outbox or inbox row that forwarded the value.  The new record keeps that
+ * reference only if keeps_row is set and the payload is unchanged. */
 int records_note_seen(struct bridge_context *ctx, struct route *broker,
     const struct postbag_frame *f, int keeps_row);
 /* Returns 1 if the inbox row `arrival` must lose RETAIN, because a newer value of
@@ -95,9 +106,9 @@ int records_forget_crossings(
  * forward to this broker have already arrived there. */
 int records_prepare(struct bridge_context *ctx, struct route *broker);
 /* Call this after the broker has sent its retained values for a SUBSCRIBE.  It
- * deletes the records of values that the broker no longer has.  It sets *has_more
- * if it must be called again, because our deletion of a value has not yet been
- * delivered. */
+ * deletes the records of values that the broker no longer has.  If we have
+ * forwarded a clear that is not yet delivered, it sets *has_more, and must be
+ * called again later. */
 int records_sweep(
     struct bridge_context *ctx, struct route *broker, int *has_more);
 /* Deletes the records of retained values that belong to removed [forward]

@@ -4,14 +4,16 @@
  * module follows the replay on one connection: which messages belong to it, when
  * it is over, and which topics it had.  It does no I/O.
  *
- * MQTT marks neither a replay nor its end.  The transport marks replayed messages
- * by a Subscription Identifier, but some brokers omit or replace that.  With every
- * broker, a replay comes soon after the SUBACK, once per topic and filter.
+ * MQTT marks neither a replay nor its end.  The transport uses a Subscription
+ * Identifier to mark replayed messages, but some brokers omit or replace that
+ * identifier.  What holds for every broker is that a replay comes soon after the
+ * SUBACK, and has one message per topic and filter.
  *
- * Two cases stay ambiguous.  A late or redelivered part of a replay can be
- * mistaken for a new message.  And the transport sends two SUBSCRIBE packets, so a
- * new message that the broker takes between them is marked too.  We notice that
- * only if its topic was in the replay.
+ * Two cases stay ambiguous:
+ * - A late or redelivered part of a replay can be mistaken for a new message.
+ * - The transport sends two SUBSCRIBE packets.  A new message that reaches the
+ *   broker between them is marked as replayed.  We notice that mistake only if the
+ *   replay has already had a message on that topic.
  *
  * An MQTT 5 broker without Subscription Identifiers replays only to a new
  * subscription, and may send one copy for each overlapping filter.
@@ -32,7 +34,7 @@ struct replay {
      * again. */
     int was_cut;
     /* Set if the last replay was cut short because the outbox or inbox was full.
-     * Forwarding the same values again would only fill it once more. */
+     * Forwarding the same values again would only fill that table again. */
     int has_overflowed;
     /* `has_ids`: the broker has put a Subscription Identifier on some message.
      * `omits_ids`: it leaves the identifier off the retained values that it
@@ -44,8 +46,8 @@ struct replay {
     /* Set if the session was resumed, so the broker should still have its retained
      * values. */
     int has_session;
-    /* Set if a topic that is missing from `topics` has no retained value at the
-     * broker. */
+    /* Set if `topics` is complete: the broker has retained values only on the
+     * topics in that table. */
     int is_complete;
     int64_t asked_us, round_trip_us;
     /* When the SUBACK or the latest replayed message came; INT64_MAX before the
@@ -64,8 +66,8 @@ void replay_reset(struct replay *r, int is_over, int is_full);
 /* Call replay_asked before each SUBSCRIBE, and replay_answered after its SUBACK. */
 void replay_asked(struct replay *r, int64_t now_us);
 void replay_answered(struct replay *r, int64_t now_us, int has_filters);
-/* Returns the time at which the broker counts as having sent all its retained
- * values, unless more arrive before then. */
+/* Returns the time at which the replay will count as finished, unless more retained
+ * values arrive before then. */
 int64_t replay_end_us(const struct replay *r);
 
 /* Decides whether a message is newly published, or a retained value that the
@@ -74,10 +76,10 @@ int64_t replay_end_us(const struct replay *r);
 enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int64_t at_us);
 
-/* In both functions, `topic` is the hash_text of a topic.  replay_rule_out notes
- * that the broker should have no retained value to repeat on that topic.
- * replay_lacks returns 1 if the broker has sent all its retained values, and none
- * on that topic. */
+/* In both functions, `topic` is the result of hash_text for a topic.
+ * replay_rule_out notes that we expect no replayed value on that topic.
+ * replay_lacks returns 1 if the replay is finished and had no value on that
+ * topic. */
 void replay_rule_out(struct replay *r, uint64_t topic);
 int replay_lacks(const struct replay *r, uint64_t topic);
 /* Frees the table of topics.  replay_lacks then returns 0 for every topic. */

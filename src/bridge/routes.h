@@ -18,9 +18,9 @@ struct route_options {
     char *state_topic[2];
     /* Set if the first rule comes from the options `filter` and `prefix`. */
     int has_prefix;
-    /* Keep a session at the remote broker even if no rule subscribes there.  A
-     * lost session shows that the broker has probably lost its retained values
-     * too. */
+    /* Keep a session at the remote broker even if no rule subscribes there.  The
+     * session serves as a test: if the broker loses it, the broker has probably
+     * lost its retained values too. */
     int keeps_session;
     uint32_t priority, ttl_ms, topic_as_key, retain, coalesce, drop_qos0;
     uint32_t mark_incoming;
@@ -45,15 +45,16 @@ struct routes {
 void route_options_free(struct route_options *o);
 
 /* Finds out whether the route `r` forwards `topic` from the side `from`, and to
- * which topic.  Unlike rules_map, it excludes the state_topic of every route. */
+ * which topic.  Unlike rules_map, it never forwards a topic that is the state_topic
+ * of any route. */
 enum match routes_map(const struct routes *all, const struct route *r,
     enum side from, const char *topic, struct mapping *out);
 int routes_take(const struct routes *all, const struct route *r, enum side from,
     const char *topic);
 
-/* routes_count counts the rules that forward from the side `from` and pass one of
- * these tests.  It checks the rules of the route `r`, or of all routes if `r` is
- * NULL. */
+/* The tests for routes_count.  That function counts the rules that forward from the
+ * side `from` and pass the given test.  It checks the rules of the route `r`, or of
+ * all routes if `r` is NULL. */
 enum rule_test {
     RULE_ANY,
     RULE_DROPS, /* the rule has QoS 0, and drop_qos0 is set */

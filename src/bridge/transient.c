@@ -13,8 +13,9 @@ static int applies(const struct bridge_context *ctx, const struct route *r,
            routes_count(&ctx->routes, r, from, RULE_STORES, topic) == 0;
 }
 
-/* Did the broker queue this message for our session while we were away?  It does
- * that through a QoS 1 filter.  drop_qos0 must not forward such a late message. */
+/* Returns 1 if the broker queued this message for our session while we were
+ * disconnected.  A broker does that if the message matches a QoS 1 subscription.
+ * With drop_qos0, such a late message must not be forwarded. */
 static int is_late(const struct peer *source, const struct arrival *a)
 {
     return a->qos > 0 && !source->is_read &&
@@ -22,9 +23,9 @@ static int is_late(const struct peer *source, const struct arrival *a)
                POSTBAG_HINT_ANSWERED;
 }
 
-/* pass_out and pass_in queue a message for the remote and the local broker.  They
- * return 1 if it was queued, 0 if it is our own message that came back, or an
- * error. */
+/* pass_out queues a message for the remote broker, and pass_in for the local one.
+ * Both return 1 if the message was queued, 0 if it is our own message that came
+ * back, or an error. */
 static int pass_out(struct bridge_context *ctx, const struct route *r,
     const struct postbag_frame *f, const struct postbag_frame *renamed)
 {
@@ -107,10 +108,10 @@ int transient_pass(
            routes_count(&ctx->routes, broker, from, RULE_STORES, f->topic) > 0;
 }
 
-/* With drop_qos0, a retained value is not stored while the other broker is down,
- * provided that a later SUBSCRIBE will fetch it again.  That does not work for an
- * empty value, which deletes the retained one, or with a broker that does not
- * repeat its values. */
+/* With drop_qos0, storing a retained value is skipped while the other broker is
+ * down, because a later SUBSCRIBE will fetch the value again.  In two cases a
+ * SUBSCRIBE would not, so the value is stored: the value is empty (it deletes the
+ * retained one), or the broker does not replay its values. */
 int transient_skips(struct bridge_context *ctx, struct route *r, enum side from,
     const struct arrival *a)
 {

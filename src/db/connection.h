@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Opens connections that are set up for flash, and checks borrowed ones. */
+/* Opens SQLite connections with settings that suit flash storage.  Also checks
+ * connections that are borrowed from the application. */
 #ifndef POSTBAG_SRC_DB_CONNECTION_H
 #define POSTBAG_SRC_DB_CONNECTION_H
 
@@ -44,11 +45,12 @@ POSTBAG_CHECK int postbag__db_open_backed(struct db *db,
  */
 POSTBAG_CHECK int postbag__db_open_damaged(
     struct db *db, const char *path, unsigned traits, int is_frozen);
-/* Opens a copy of a database on read-only media.  Call it after opening with
- * DB_READ, or with postbag__db_open_damaged (set is_damaged), has failed with EIO.
- * A copy that lacks its -shm or -wal file cannot be in use.  So this reads it
- * without locks, including its WAL if there is one.  For any other file it returns
- * EIO again. */
+/* Opens a copy of a database that is on read-only media.  Call it if a normal open
+ * has failed with EIO.  The normal open is postbag__db_open with DB_READ, or
+ * postbag__db_open_damaged; set is_damaged for the latter.
+ * A database that lacks its -shm or -wal file cannot be in use.  So this function
+ * reads it without locks, including its WAL if there is one.  For any other
+ * database it returns EIO again. */
 POSTBAG_CHECK int postbag__db_open_copy(
     struct db *db, const char *path, int is_damaged);
 void postbag__db_close(struct db *db);
@@ -56,24 +58,26 @@ void postbag__db_close(struct db *db);
  * shadow tables.  It is on after open. */
 void postbag__db_defend(struct db *db, int is_on);
 /*
- * Switches to a larger page cache, or back. Use it for a transaction that
- * changes many pages repeatedly, which SQLite would otherwise write again and
- * again.
+ * Switches to a larger page cache, or back.  Use it for a transaction that changes
+ * many pages repeatedly.  With the small cache, SQLite would write those pages
+ * again and again.
  */
 void postbag__db_enlarge_cache(struct db *db, int is_on);
 /* Enables or disables triggers, which are on after open.  A change makes all
  * statements compile again. */
 void postbag__db_run_triggers(struct db *db, int is_on);
-/* Fails if SQLite has opened the -wal or -shm file read-only.  It does that if
- * it cannot write to the file, and never reopens it.  This waits for no lock. */
+/* Fails if SQLite has opened the -wal or -shm file read-only.  SQLite does that if
+ * it cannot write to the file, and the file then stays read-only for this
+ * connection.  This check waits for no lock. */
 POSTBAG_CHECK int postbag__db_check_writable(struct db *db);
 
-/* Wraps the application's connection.  It must belong to this SQLite library
- * and use UTF-8, and WAL unless it is in memory. */
+/* Wraps the application's connection.  The connection must belong to this SQLite
+ * library, and must use UTF-8.  It must use WAL mode, unless the database is in
+ * memory. */
 POSTBAG_CHECK int postbag__db_borrow(struct db *db, struct sqlite3 *handle);
 /* Frees what Postbag has attached to the application's connection, and leaves the
- * connection open.  Unlike postbag__db_close, it does not link the code that closes
- * a file.  Do not call it after a fork. */
+ * connection open.  A program that calls this instead of postbag__db_close does not
+ * link the code that closes files.  Do not call it after a fork. */
 void postbag__db_give_back(struct db *db);
 
 /* Checks that SQLite is new enough and was built with threads and JSON. */

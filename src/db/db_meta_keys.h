@@ -12,7 +12,8 @@
 #define META_PADDING "padding"
 /* The WAL size that was passed to postbag_prepare. See db/wal.c. */
 #define META_WAL_PREPARED_BYTES "wal_prepared_bytes"
-/* Counts the commits that only shrink the WAL or test the storage. See db/wal.c. */
+/* A counter that is raised when a commit is needed only to shrink the WAL or to
+ * test the storage.  See db/wal.c. */
 #define META_WAL_CUTS "wal_cuts"
 
 #endif

@@ -6,7 +6,8 @@
 
 #include "db/handle.h"
 
-/* Returns the error for `rc`; POSTBAG_OK for SQLITE_OK, _ROW and _DONE. */
+/* Returns the Postbag error for SQLite's result code `rc`.  SQLITE_OK, SQLITE_ROW
+ * and SQLITE_DONE give POSTBAG_OK. */
 int postbag__db_fault(struct db *db, int rc);
 /* Like postbag__db_fault, for use while opening, when SQLite cannot report the
  * database's path yet. */
@@ -15,8 +16,9 @@ int postbag__db_fault_at(struct db *db, int rc, const char *path);
  * connection, even if the application made that call. */
 int postbag__db_last(struct db *db);
 /*
- * Adds the affected file and the system's reason to db->fault, whose cause must
- * be SQLite's extended code. `errnum` is errno as SQLite left it.
+ * Adds the affected file's name and the operating system's reason to db->fault.
+ * The fault's `cause` must already be SQLite's extended result code.  `errnum` is
+ * errno as SQLite left it.
  */
 void postbag__db_name_file(struct db *db, const char *path, int errnum);
 /* Returns POSTBAG_EIO if the file permissions would not let a new connection

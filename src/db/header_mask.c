@@ -14,9 +14,9 @@ struct mask {
     int drops_freelist;
 };
 
-/* An xRead that zeroes the auto-vacuum fields, and optionally the freelist fields,
- * in page 1.  It recognizes page 1 by its magic string, because that page has no
- * fixed offset in the WAL. */
+/* Replaces SQLite's xRead method.  In the data read from page 1, it zeroes the
+ * auto-vacuum fields, and optionally the freelist fields.  It recognizes page 1 by
+ * its magic string, because that page has no fixed offset in the WAL. */
 static int read_masked(sqlite3_file *file, void *to, int len, sqlite3_int64 at)
 {
     static const char magic[] = FORMAT_MAGIC;
@@ -52,8 +52,8 @@ int postbag__with_masked_header(
     err = transact(ctx);
     for (struct mask *m = masks; m < masks + 2 && m->file != NULL; m++)
         m->file->pMethods = m->real;
-    /* Empty the page cache again.  After a rollback, the altered page 1 must not be
-     * used by another transaction. */
+    /* Empty the page cache again.  After a rollback it could still contain the
+     * masked page 1, which no other transaction may use. */
     (void)sqlite3_db_release_memory(db->handle);
     return err;
 }

@@ -22,7 +22,7 @@ struct scan {
     uint32_t next_trunk;
     uint32_t used_free_page;
     unsigned char *free_leaves; /* one bit per page */
-    int result;                 /* the result of check->finding */
+    int result;                 /* what the callback check->finding returned */
 };
 
 /* ---- observing reads ---- */
@@ -91,9 +91,9 @@ static void report(struct scan *s, const char *text, int is_about_freelist)
 }
 
 /* Returns 1 if the output of quick_check means that the freelist may be damaged.
- * Output that was cut off at MAX_FINDINGS lines may hide such damage, so it counts
- * too.  The exception is output that reaches the "never used" pages, which are
- * listed last. */
+ * That includes output that was cut off at MAX_FINDINGS lines, because the missing
+ * lines may be about the freelist.  But SQLite lists "never used" pages last.  So
+ * if the output has such a line, the cut has hidden nothing about the freelist. */
 static int casts_doubt_on_freelist(const char *text)
 {
     int lines = 1;
@@ -106,9 +106,9 @@ static int casts_doubt_on_freelist(const char *text)
 }
 
 /* Runs a quick_check pragma and reports its first result row, which has all
- * findings about pages.  SQLite checks the table rows afterwards.  So an ESCHEMA
- * from the step comes from an expression in the application's schema, and is
- * ignored. */
+ * findings about pages.  After the pages, SQLite checks the table rows, and
+ * evaluates expressions from the application's schema.  Such an expression can fail
+ * with ESCHEMA.  That error says nothing about the pages, so it is ignored. */
 static int quick_check(struct scan *s, const char *pragma)
 {
     struct stmt x;
@@ -179,9 +179,9 @@ static int run_tapped(struct scan *s)
 }
 
 /*
- * Deletes the views and virtual tables from the schema, and then checks.
- * Closing the connection rolls that back. With cache_spill off, no page reaches
- * the WAL.
+ * Deletes the views and virtual tables from the schema, and then runs quick_check.
+ * The deletion is never committed: closing the connection rolls it back.
+ * cache_spill is turned off, so that no changed page is written to the WAL.
  */
 static int run_without_views(struct scan *s)
 {

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Begins and ends transactions, and keeps a command handler from doing so. */
+/* Begins and ends transactions.  Also prevents a command handler from beginning or
+ * ending one. */
 #ifndef POSTBAG_SRC_DB_TRANSACTION_H
 #define POSTBAG_SRC_DB_TRANSACTION_H
 
 #include "db/handle.h"
 
-/* Transactions are always IMMEDIATE.  A failed commit has rolled back, except
- * that after EIO the outcome is unknown.  Either way the transaction is
- * over. */
+/* Transactions are always IMMEDIATE.  After a failed commit, no transaction is
+ * open.  It was rolled back, unless the error is EIO: then it may or may not have
+ * committed. */
 POSTBAG_CHECK int postbag__begin(struct db *db, enum db_sync sync);
 POSTBAG_CHECK int postbag__commit(struct db *db);
 void postbag__rollback(struct db *db);
@@ -21,9 +22,9 @@ POSTBAG_CHECK int postbag__db_end(struct db *db, int err);
 POSTBAG_CHECK int postbag__rollback_prepare(struct db *db);
 int postbag__in_transaction(const struct db *db);
 
-/* While *denied is not 0, refuses BEGIN, COMMIT, ROLLBACK, SAVEPOINT, ATTACH
- * and lasting PRAGMAs, and lets nothing commit.  `denied` is borrowed until
- * close. */
+/* While *denied is nonzero, the connection refuses every commit.  It also refuses
+ * the statements BEGIN, COMMIT, ROLLBACK, SAVEPOINT and ATTACH, and PRAGMAs with a
+ * lasting effect.  `denied` must stay valid until the connection is closed. */
 void postbag__deny_transactions(struct db *db, const int *denied);
 
 #endif

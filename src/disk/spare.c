@@ -17,39 +17,43 @@ enum {
     LONGEST_PAUSE_US = 1800 * 1000 * 1000
 };
 
-/* Returns the space that is enough to checkpoint a WAL of SQLite's default length
- * (1000 pages) into the database file. */
+/* Returns how much space a checkpoint needs to copy a WAL of SQLite's default
+ * length (1000 pages) into the database file. */
 static int64_t share_bytes(const struct room *r)
 {
     return db_scale((int64_t)5 * 1024 * 1024, r->page_size);
 }
 
-/* Returns the spare file's size while the disk is not full.  The file has two
- * parts.  `last` is kept for a DELETE on a full disk.  The other part is kept for
- * a checkpoint, and is the smaller of `half` and `most`.  `unused` limits both
- * parts, so that the file does not get puts refused sooner. */
+/* Returns the size that the spare file should have while the disk is not full.  The
+ * file has two parts:
+ * - `last` bytes, which are kept for a DELETE on a full disk;
+ * - the smaller of `half` and `most`, which is kept for a checkpoint.
+ * `unused` limits the total, because a larger spare file would take space that puts
+ * need. */
 static int64_t usual_size(const struct spare *s, const struct room *r)
 {
     int64_t last = postbag__room_last_spare(r);
     /* The space that would be free if the spare file held only `last`. */
     int64_t left = r->disk_free_bytes + r->spare_bytes - last;
-    /* Enough for a WAL of default length.  A large disk gives a sixteenth of its
-       free space instead, unless the disk is in RAM. */
+    /* An upper limit for the checkpoint's part: enough for a WAL of default length,
+     * or a sixteenth of the free space if that is more.  A disk in RAM never gets
+     * the sixteenth. */
     int64_t most =
         greater(share_bytes(r), r->is_in_ram ? 0 : left / 16) / r->databases;
-    /* A checkpoint needs as much space as the WAL can take, so half of the total
-       is set aside.  The part that the database file preallocates is
-       subtracted. */
+    /* A checkpoint can need as much space as the WAL has taken, so it gets half of
+     * the available space.  The space that is preallocated in the database file
+     * serves the same purpose, so it is subtracted. */
     int64_t half = (left + r->wal_bytes + r->ahead_bytes) / 2 / r->databases -
                    greater(r->ahead_bytes, SPARE_AHEAD_BYTES(r));
-    /* The most that leaves the free space a margin above the level at which bulk
-       puts are refused.  It is negative if not even `last` fits. */
+    /* How many bytes the spare file may have in addition to `last`.  With more, the
+     * free space would come too close to bulk_floor, below which bulk puts are
+     * refused.  It is negative if even `last` is too much. */
     int64_t unused = left - r->bulk_floor - 2 * SPARE_AHEAD_BYTES(r);
     int64_t size =
         last +
         lesser(greater(lesser(half, s->has_no_share ? 0 : most), 0), unused);
 
-    /* What the file already holds of `last` is not given up here. */
+    /* Never shrink the file below `last` here. */
     size = greater(size, lesser(last, r->spare_bytes));
     /* The spare file never grows so far that puts would be refused. */
     assert(size <= r->spare_bytes ||
@@ -75,10 +79,10 @@ static int is_exhausted(const struct room *r)
                (int64_t)2 * DB_AHEAD_BYTES;
 }
 
-/* Returns the spare file's size once the database has filled the disk.  An
- * application that keeps inserting would at once use up whatever is freed.  So
- * the file is freed in parts, at growing intervals.  Half of `last` stays, so
- * that `postbag purge` can still run. */
+/* Returns the size that the spare file should have once the database has filled the
+ * disk.  The file shrinks in steps, at growing intervals, because an application
+ * that keeps inserting would use up all freed space at once.  The file keeps half
+ * of `last`, so that `postbag purge` can still run. */
 static int64_t size_when_exhausted(
     struct spare *s, const struct room *r, int64_t now_us)
 {
@@ -89,7 +93,7 @@ static int64_t size_when_exhausted(
     s->pause_us =
         lesser(greater(4 * s->pause_us, FIRST_PAUSE_US), LONGEST_PAUSE_US);
     s->release_us = now_us + s->pause_us;
-    /* The first call only starts the wait. */
+    /* The first call frees nothing.  It only starts the first pause. */
     if (s->pause_us == FIRST_PAUSE_US)
         return r->spare_bytes;
     return greater(
@@ -109,14 +113,15 @@ static int64_t wanted_size(
         return s->releases_all ? 0 : size_when_exhausted(s, r, now_us);
     if (lack > 0)
         return greater(r->spare_bytes - lack - STEP_BYTES / 4, 0);
-    /* The database file has free pages, as after a DELETE, but the WAL has almost
-       no space.  Give the WAL some, since the checkpoint can use those pages. */
+    /* The WAL has almost no space, so free some of the spare file for it.  That is
+     * safe here: the database file has free pages, as after a DELETE, which the
+     * next checkpoint can fill. */
     if (r->free_page_bytes >= SPARE_AHEAD_BYTES(r) &&
         r->disk_free_bytes + r->wal_bytes < DB_AHEAD_BYTES)
         return greater(r->spare_bytes - STEP_BYTES, 0);
-    /* Keep the size while the database file has yet to grow, or the WAL is very
-       long.  Free space is then low only until a checkpoint lets the WAL
-       shrink. */
+    /* Keep the current size while the database file must still grow, or while the
+     * WAL is very long.  In both cases free space is low only for a while, until a
+     * checkpoint lets the WAL shrink. */
     if (r->spare_bytes > 0 &&
         (r->ahead_bytes < 0 || r->wal_bytes > r->disk_free_bytes +
                                                   r->spare_bytes +
@@ -125,13 +130,14 @@ static int64_t wanted_size(
     return usual_size(s, r);
 }
 
-/* Shrinks the spare file to `size`, and grows the database file into the freed
- * space, so that it can hold all committed pages.  The write lock keeps the WAL
- * from taking that space first. */
+/* Shrinks the spare file to `size`.  Then grows the database file into the freed
+ * space, to make room for the committed pages.  The write lock is held meanwhile,
+ * so that the WAL cannot take that space first. */
 static int lend(const struct room *r, struct shared *shared, int64_t size)
 {
-    /* What the database file will still lack after the spare file has shrunk.
-       The file grows to its pages minus this amount, in whole pages. */
+    /* The bytes that the database file will still lack after the spare file has
+     * shrunk.  Below, the database file grows to the size of all its pages minus
+     * `lack`, rounded down to whole pages. */
     int64_t lack = size - r->spare_bytes - r->disk_free_bytes - r->ahead_bytes;
     int err = postbag__turn_begin(
         r->db, shared, DB_NORMAL, shared == NULL ? 0 : TURN_POLL_MS);
@@ -172,10 +178,11 @@ int postbag__spare_step(struct spare *s, const struct room *r,
     return 0;
 }
 
-/* Of the `open` space, the WAL may take up to its default length.  If the spare
- * file is smaller than that, the database can grow only by the spare file plus
- * what the WAL leaves.  ahead_bytes counts as open to the WAL, because another
- * program's checkpoint truncates the database file. */
+/* `open` is the space that the WAL could take, and `wal` is the part that a WAL of
+ * default length takes.  If the spare file is smaller than `wal`, the database can
+ * grow only by the spare file plus the rest of `open`.
+ * `open` includes the space that is preallocated in the database file
+ * (ahead_bytes), because a checkpoint by another program would free that space. */
 int64_t postbag__spare_growth_limit(const struct room *r)
 {
     int64_t open = r->disk_free_bytes + r->wal_bytes + r->ahead_bytes;

@@ -20,8 +20,9 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
     struct postbag_transport *t = r->connection->link.transport;
 
     if (err == POSTBAG_OK) {
-        /* The disk was full before this command.  The command may have filled the
-         * WAL again, so ask for space: its handler must write next. */
+        /* This command was stored after the disk had been full, so it may have used
+         * up the WAL's space again.  Its handler must write next, so ask for a
+         * checkpoint. */
         if (r->failures > 0 && r->err == POSTBAG_ENOSPC)
             postbag__note_full(ctx->shared);
         r->failures = 0;
@@ -77,10 +78,11 @@ static int reaches(int64_t amount, int64_t limit)
     return limit > 0 && amount >= limit;
 }
 
-/* Returns whether to reconnect now, so that the broker redelivers the commands.  A
- * full disk or a locked database only delays the reconnect, because those tests can
- * be wrong.  An inbox that is more than half full also delays it, because few of
- * the waiting commands might fit. */
+/* Returns whether to reconnect now, so that the broker redelivers the commands.  If
+ * the disk seems full or the database seems locked, the reconnect is delayed.  That
+ * delay is limited, because both checks can be wrong.  The reconnect is also
+ * delayed if the inbox is more than half full, because it might have room for only
+ * a few of the waiting commands. */
 static int is_worth_trying(const struct redelivery *r, int64_t waited_ms)
 {
     const struct engine_context *ctx = r->connection->ctx;
@@ -116,8 +118,9 @@ void postbag__redelivery_step(struct redelivery *r, int64_t now_us)
     if (!is_waiting(r))
         return;
     if (r->planned != l->generation) {
-        /* Use the longest backoff, not a random one.  Each reconnect uses up one of
-         * the limited deliveries that a cloud service allows for a command. */
+        /* Use the longest backoff, not a random one, to make reconnects rare.  A
+         * cloud service delivers a command only a limited number of times, and each
+         * reconnect uses up one delivery. */
         uint32_t delay_ms =
             postbag__backoff_ms(r->failures, l->options.reconnect_base_ms,
                 l->options.reconnect_cap_ms, UINT32_MAX);
@@ -134,8 +137,8 @@ void postbag__redelivery_step(struct redelivery *r, int64_t now_us)
     r->check_us = now_us + CHECK_US;
     if (!is_worth_trying(r, (now_us - r->since_us) / 1000))
         return;
-    /* Have the WAL emptied, because the redelivered command may need all of its
-     * space. */
+    /* Ask for a checkpoint, because the redelivered command may need all of the
+     * WAL's space. */
     if (r->err == POSTBAG_ENOSPC) {
         postbag__note_full(ctx->shared);
         r->has_arrived = 0;

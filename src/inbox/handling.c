@@ -8,10 +8,10 @@
  *                an attempt that met a full outbox does not count
  *        REJECT  ROLLBACK, then dead
  *
- * The row is selected under the write lock, so no other worker can have taken
- * it or an earlier one of its key.  While the handler runs, SQLite refuses to
- * end the transaction.  If a storage error ends it anyway, nothing that the
- * handler writes afterwards can commit.
+ * The row is selected under the write lock.  So no other worker can be handling
+ * this row, or an earlier row with the same key.  While the handler runs, SQLite
+ * refuses statements that would end the transaction.  If a storage error ends the
+ * transaction anyway, nothing that the handler writes afterwards can commit.
  */
 #include "inbox/handling.h"
 
@@ -99,9 +99,9 @@ static int abandon(struct handling *h, int err)
     return err;
 }
 
-/* Commit, unless err is an error or the commit would leave too little disk
- * space to drain the outbox.  Even a small update needs space for a second copy
- * of the whole row. */
+/* Commits, unless err is an error or the commit would leave too little disk space
+ * to drain the outbox.  Even a small update needs this check, because it writes a
+ * second copy of the whole row. */
 static int end(struct handling *h, int err)
 {
     if (err == POSTBAG_OK && !h->may_use_reserve)
@@ -193,9 +193,9 @@ static const char *status_of(const struct outcome *o)
     return o->is == POSTBAG_REJECT ? "rejected" : "failed";
 }
 
-/* Puts the reply to a dead command.  If that fails, for example because the topic
- * is not allowed, the command still becomes dead.  Otherwise it would run again
- * just for a reply. */
+/* Puts the reply to a dead command.  That can fail, for example if the topic is not
+ * allowed.  The command then becomes dead without a reply, because it should not
+ * run again just to get one. */
 static int reply_dead(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
@@ -208,8 +208,8 @@ static int reply_dead(
         "cannot queue the reply to a dead command", &h->writer->db.fault);
     if (postbag__in_transaction(&h->db))
         return POSTBAG_OK;
-    /* SQLite has rolled back the whole transaction, so mark the command as dead
-       again. */
+    /* The failure made SQLite roll back the whole transaction, including the state
+     * `dead`.  So set that state again. */
     err = postbag__begin(&h->db, DB_FULL);
     return err == POSTBAG_OK ? mark_failed(h, row, o) : err;
 }
@@ -303,9 +303,9 @@ static int record_done(
 
 /* ---- call the handler -------------------------------------------------- */
 
-/* Find the handler's error.  A storage error or a limit can come from a call on
- * the writer, or from the handler's own last statement, for example through a
- * trigger that puts a message. */
+/* Returns the error that the handler has met.  A storage error or an exceeded limit
+ * can have two origins.  One is a call on the writer.  The other is the handler's
+ * own last SQL statement, which may have fired a trigger that puts a message. */
 static const struct postbag_fault *handler_fault(struct handling *h)
 {
     const struct postbag_fault *of_writer = &h->writer->db.fault;
@@ -378,8 +378,9 @@ static int handle(struct handling *h, const struct consumer *consumer,
         postbag__log(&h->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the handler of consumer %s left a statement open: reset",
             row->command.consumer);
-    /* The effect outside the database has happened.  Return the error, so that
-       the caller keeps that result and repeats only the handler. */
+    /* The `slow` function has already had its effect outside the database, and must
+     * not run again.  Return the error, so that the caller keeps that function's
+     * result and repeats only the handler. */
     if (o.is_uncounted && row->has_acted)
         return abandon(h, postbag__pass(&h->db.fault, &o.why));
     if (o.is == POSTBAG_DONE) {
@@ -464,8 +465,8 @@ static int handle_slow(
     copy.reason = o.reason;
     leave_gate(h);
     assert(!postbag__in_transaction(&h->db));
-    /* An attempt with an effect outside the database is always counted on disk
-       before it runs. */
+    /* If `slow` has an effect outside the database, the attempt was counted on disk
+     * before this call. */
     assert(row->is_counted || !consumer->has_outside_effect);
     set_in_handler(h, 1);
     o.is = consumer->slow(consumer->ctx, &copy);
@@ -483,17 +484,20 @@ static int handle_slow(
 /* ---- commands that crash the process ----------------------------------- */
 
 /*
- * Counts the attempt on disk before the handler runs, since a crash would leave
- * no record of it.  The commit looks like a failed attempt.  So after a restart,
- * other commands go first, and max_attempts limits the crashes.  The row is then
- * read again in a new transaction.  Returns 1 if the handler may run, 0 if
- * another process has finished the row meanwhile, or an error.
+ * Counts the attempt on disk before the handler runs, because a crash would
+ * otherwise leave no record of it.  The attempt is stored as if it had failed.  So
+ * after a crash, other commands go first, and max_attempts limits the number of
+ * crashes.  After that commit, the row is read again in a new transaction.  Returns
+ * 1 if the handler may run, 0 if another process has finished the row meanwhile, or
+ * an error.
  *
- * Counting costs a sync.  So a command's first attempt skips it if is_proven is
- * set, which means that the handler has already returned from a first attempt in
- * this process.  A command that crashed the previous process is still counted in
- * the end, because it is, or will soon be, the oldest untried one.  is_proven is
- * never set for a consumer with outside effects or its own max_attempts.
+ * Counting costs a sync, so it is skipped for a command's first attempt if
+ * is_proven is set.  is_proven means that, in this process, the handler has already
+ * returned from the first attempt of some command.  If an uncounted attempt
+ * crashes, the next process starts with is_proven clear.  It counts the attempt on
+ * the oldest untried command, which sooner or later is the one that crashed.
+ * is_proven is never set for a consumer that has outside effects or its own
+ * max_attempts.
  */
 static int count_attempt_first(
     struct handling *h, struct inbox_row *row, int is_proven)
@@ -524,8 +528,8 @@ static int count_attempt_first(
                              : err;
 }
 
-/* Takes back an attempt that was counted in advance, if a storage error has left
- * it without a result. */
+/* Takes back an attempt that was counted in advance, if a storage error has
+ * prevented its result from being recorded. */
 static int undo_open_attempt(struct handling *h)
 {
     struct inbox_now at;
@@ -549,7 +553,8 @@ static int undo_open_attempt(struct handling *h)
 
 /* ---- select the next command ------------------------------------------- */
 
-/* Is the row to be dead-lettered without calling its handler?  *o says why. */
+/* Returns 1 if the command must become dead without a call of its handler.  *o then
+ * says why. */
 static int is_refused(const struct handling *h, const struct inbox_row *row,
     const struct inbox_now *at, struct outcome *o)
 {
@@ -574,8 +579,9 @@ static int is_refused(const struct handling *h, const struct inbox_row *row,
     return 1;
 }
 
-/* Finds out whether this command is a message that one of our handlers put, and
- * sets h->echo.  It warns only once, because such commands may be intended. */
+/* Finds out whether this command is an echo, that is, a message that one of our own
+ * handlers has put.  Sets h->echo.  Echoes may be intended, so the warning is
+ * logged only once. */
 static int trace_echo(struct handling *h, const struct inbox_row *row)
 {
     char topic[128];
@@ -664,8 +670,8 @@ int postbag__handling_run(struct handling *h, const struct consumer *consumer,
 
     if (err != POSTBAG_OK)
         return err;
-    /* The caller must first commit any waiting result of an effect outside the
-       database. */
+    /* If the result of an effect outside the database is still uncommitted, the
+     * caller must commit it before calling this function. */
     assert(h->unrecorded.consumer == NULL);
     h->max_attempts = consumer->max_attempts != 0 ? consumer->max_attempts
                                                   : h->config.max_attempts;

@@ -7,8 +7,8 @@
 #include "mqtt/service.h"
 
 /* An AWS job that the service no longer lists is marked with expires_ms = 1, so
- * that it expires at once.  Real lifetimes are whole seconds, so the mark is
- * unambiguous. */
+ * that it expires at once.  A real lifetime is a whole number of seconds, so it
+ * cannot be mistaken for this mark. */
 #define DUE_JOBS \
     " WHERE consumer = ?1 AND state IN ('due', 'deferred') AND topic = ?4"
 #define IS_NEXT "(?5 AND source = ?2 AND id = ?3)"
@@ -16,8 +16,8 @@
 int postbag__jobs_withdraw_others(
     struct db *db, const struct inbox_arrival *a, int has_id)
 {
-    /* If this job was marked as no longer listed, remove the mark.  The message
-       that caused the mark may have been an old one, delivered again. */
+    /* If this job was marked as no longer listed, remove the mark.  The mark can be
+     * wrong, because an old message that was delivered again may have caused it. */
     int err = SQL_RUN(db,
         "UPDATE main.inbox SET expires_ms = NULL" DUE_JOBS " AND " IS_NEXT
         " AND expires_ms = 1",
@@ -43,9 +43,9 @@ int postbag__job_name_execution(struct db *db, struct stmt *s,
         m->payload == NULL)
         return POSTBAG_OK;
     job = postbag__topic_segment(m->topic, rule->job_level, &len);
-    /* The query returns no row unless the command's id has the form JOB/NUMBER or
-       JOB/NUMBER/...  The option `identity` can give it another form, and the
-       message then stays as it is. */
+    /* The query returns a row only if the command's id has the form JOB/NUMBER or
+     * JOB/NUMBER/...  The option `identity` can give the id another form.  The
+     * message then stays unchanged. */
     err = SQL_SELECT(db, s,
         "SELECT json_insert(?1, '$.executionNumber', n)"
         " FROM (SELECT CAST(substr(?2, length(?3) + 2) AS INTEGER) AS n)"

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Asks a cloud service (AWS IoT jobs) for its next command: after each connect,
- * and whenever the service announces a change.  The request starts the job,
- * which protects it from an ordinary cancel.  So the answer is stored as the
- * command, and the announcement is not.  A request that is not accepted is
- * repeated with backoff.  Nothing is saved, since the connect after a crash asks
- * again.  Runs on the engine's thread, except for postbag__polling_take.
+ * Asks a cloud service (AWS IoT jobs) for its next command.  It asks after each
+ * connect, and whenever the service announces a change.
+ *
+ * The request makes the service start the job, and a started job is safe from an
+ * ordinary cancel.  That is why the answer is stored as the command, instead of the
+ * announcement.
+ *
+ * A request is repeated with backoff until the service accepts it.  No state is
+ * saved, because after a crash the next connect asks again.  All functions except
+ * postbag__polling_take run on the engine's thread.
  */
 #ifndef POSTBAG_SRC_POLLING_H
 #define POSTBAG_SRC_POLLING_H
@@ -16,13 +20,15 @@
 #include "mqtt/link.h"
 #include "outbox/lease.h"
 
-/* Set the first four fields, all borrowed, and zero the rest. */
+/* The caller sets the first four fields, and zeroes the rest.  The four pointers
+ * are borrowed. */
 struct polling {
     struct link *link;
     struct lease *lease;
     const struct consumers *consumers;
-    /* The option reply_topics, which must allow a request's topic.  NULL turns
-       requests off, because the answer would come on another connection. */
+    /* The option reply_topics, which must allow a request's topic.  If it is NULL,
+     * no requests are sent.  That is used when the answer would arrive on another
+     * connection. */
     const char *topics;
     int has_put; /* a request was queued; the caller resets it */
 

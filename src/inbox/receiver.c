@@ -53,9 +53,9 @@ struct tally {
     struct inbox_fill before; /* the size of the inbox before this frame */
 };
 
-/* The oldest command that was not acknowledged.  MQTT has the broker resend it
- * first on the next connection, but some brokers resend on a timer and deliver
- * newer commands meanwhile. */
+/* The oldest command that we did not acknowledge.  MQTT requires the broker to
+ * resend it first on the next connection.  But some brokers resend it on a timer,
+ * and deliver newer commands meanwhile. */
 struct refusal {
     int is_expected; /* 0 if no refused command is outstanding */
     uint8_t hash[SHA256_BYTES];
@@ -80,8 +80,8 @@ struct receiver {
     atomic_uint accepted;
     atomic_uint duplicates;
     atomic_uint conflicts;
-    /* Where the id was found in the last command that reused an id with other
-       content. */
+    /* Describes the last command that reused an id with different content: the
+     * place in the message where its id was found. */
     _Atomic(const char *) conflict_place;
     atomic_uint dead;
     atomic_uint nacks;
@@ -163,17 +163,17 @@ void postbag__receiver_close(struct receiver *r)
 
 /* ---- one transaction --------------------------------------------------- */
 
-/* Answers a duplicate command with the stored reply.  If that reply cannot be
- * put, as when its topic is not allowed, the failure is only logged, since the
- * sender may ask again.  It is an error only if SQLite has rolled back the
- * transaction. */
+/* Answers a duplicate command with the stored reply.  Putting the reply can fail,
+ * for example if its topic is not allowed.  Such a failure is only logged, since
+ * the sender can ask again.  An error is returned only if SQLite has rolled back
+ * the transaction. */
 static int answer_again(struct receiver *r, const struct inbox_arrival *a)
 {
     int err;
 
-    /* Send no reply to a retained copy of the command, since nobody waits for it.
-       Send none to the command's own topic either, since it might come back as
-       the next duplicate. */
+    /* A retained copy of the command gets no reply, since nobody waits for one.  A
+     * reply to the command's own topic is skipped too, since it could come back as
+     * another duplicate. */
     if (a->is_retained || a->response_topic == NULL ||
         strcmp(a->response_topic, a->topic) == 0)
         return POSTBAG_OK;
@@ -343,8 +343,8 @@ static int end(struct receiver *r, int err)
     return err;
 }
 
-/* Stores the frame in one transaction.  It is decoded for its first consumer
- * beforehand, so that the write lock is held for less time. */
+/* Stores the frame in one transaction.  The frame is decoded for its first consumer
+ * before that transaction begins, so that the write lock is held for less time. */
 static int store(struct receiver *r, const struct postbag_frame *f,
     const struct consumer *first, uint32_t wait_ms, struct tally *t)
 {
@@ -388,9 +388,9 @@ static void log_warnings(
             "a command's expirytime \"%s\" is ignored: it is not a time such as"
             " 2030-01-31T12:00:00Z",
             r->decoder.bad_expiry);
-    /* Warn once if a command was taken for a duplicate because of an id in its
-       payload.  Without the DUP flag, the sender itself has repeated that id, and
-       may have meant a new command. */
+    /* Warn once if a command was treated as a duplicate because of an id in its
+     * payload.  If the DUP flag is clear, this is no redelivery by the broker.  The
+     * sender has then used the id twice, and may have meant a new command. */
     if (t->json_repeats > 0 && !f->dup && !f->retain &&
         !r->has_warned_of_repeat &&
         postbag__identifier_is_default(r->decoder.identifier)) {
@@ -445,9 +445,10 @@ static void note_refusal(struct refusal *r, const struct postbag_frame *f)
     postbag__printable(r->topic, sizeof(r->topic), f->topic);
 }
 
-/* Call this after storing a QoS 1 command.  Returns 1 if it is the first new
- * command to arrive ahead of one that we did not acknowledge.  Duplicates do not
- * count: they rightly come first if their PUBACKs were lost. */
+/* Call this after storing a QoS 1 command.  Returns 1 if the command has overtaken
+ * an older one that we did not acknowledge.  Only the first such command is
+ * reported.  Duplicates are ignored, because the broker rightly resends them first
+ * if their PUBACKs were lost. */
 static int overtakes_refusal(
     struct refusal *r, const struct postbag_frame *f, int is_new)
 {

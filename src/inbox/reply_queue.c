@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* A nearly full outbox refuses priority 0 but still takes urgent messages.  So
- * when the oldest waiting reply does not fit, the urgent ones behind it are still
- * tried.  That search reads each row only once. */
+/* Moves waiting replies to the outbox.  A nearly full outbox refuses bulk messages,
+ * but still takes urgent ones.  So if the oldest waiting reply does not fit, this
+ * code searches for urgent replies behind it.  That search reads each row only
+ * once. */
 #include "inbox/reply_queue.h"
 
 #include "base/error.h"
@@ -23,13 +24,14 @@ struct batch {
     /* The new value of reply_queue.bulk_upto after the commit. */
     int64_t bulk_upto;
     int is_bulk_full;
-    int is_over; /* nothing more can move now */
+    int is_over; /* no further reply can be moved to the outbox now */
     int deleted, put, invalid;
 };
 
-/* Puts a reply that has waited for room in the outbox.  Such replies can fill the
- * disk themselves, and then only sending them frees space.  So if the outbox is
- * empty, one reply is put despite min_free_bytes. */
+/* Puts a reply that has waited for room in the outbox.  The waiting replies may
+ * themselves have filled the disk, and then only sending them frees space.  So if
+ * the outbox is empty, one reply is put even if less than min_free_bytes is
+ * free. */
 static int release(struct postbag_writer *w, const struct reply_row *r)
 {
     struct postbag_pressure backlog = {.struct_size = sizeof(backlog)};
@@ -71,8 +73,8 @@ static int offer(struct reply_queue *q, struct batch *b, struct reply_row *r)
     return 1;
 }
 
-/* Tries to move one waiting reply to the outbox.  Once a bulk reply has not
- * fitted, it skips further bulk replies.  Returns 1 if the row is to be deleted,
+/* Tries to move one waiting reply to the outbox.  After one bulk reply has failed
+ * to fit, further bulk replies are skipped.  Returns 1 if the row is to be deleted,
  * 0 if it stays, or an error. */
 static int visit(struct reply_queue *q, struct batch *b, struct reply_row *r)
 {
@@ -86,7 +88,8 @@ static int visit(struct reply_queue *q, struct batch *b, struct reply_row *r)
     }
     result = offer(q, b, r);
     if (result == 1 && !b->is_bulk_full && r->n >= b->bulk_upto)
-        /* The table may become empty, and SQLite then reuses its row numbers. */
+        /* Reset the position, because this may have been the last row.  SQLite
+         * reuses the row numbers of an empty table. */
         b->bulk_upto = 0;
     if (result != 0)
         return result;

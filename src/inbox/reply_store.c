@@ -27,8 +27,8 @@
     " 'headers', ?6, 'key', ?7, 'key_version', ?8, 'dest', ?9, 'coalesce'," \
     " ?10, 'ttl_ms', ?11, 'priority', ?12, 'retain', ?13))"
 
-/* Selects a field from the JSON column `reply`.  FIELDS lists those that
- * read_message expects in columns 1 to 11. */
+/* FIELD selects one member of the JSON in the column `reply`.  FIELDS selects the
+ * members that read_message expects in result columns 1 to 11. */
 #define FIELD(name) \
     ", iif(json_valid(reply), json_extract(reply, '$." name "'), NULL)"
 /* clang-format off */
@@ -107,8 +107,9 @@ int postbag__kept_add(struct postbag_writer *w,
         SQL_BLOB(now.boot, sizeof(now.boot)), SQL_INT(now.mono_ms));
 }
 
-/* The member `headers` must be a string that contains JSON.  Concatenating ''
- * makes it plain text, or json_object would nest it as an object. */
+/* The member `headers` must be a string that contains JSON.  The query appends ''
+ * to turn the JSON into plain text.  Otherwise json_object would nest it as an
+ * object. */
 int postbag__kept_add_dead(struct postbag_writer *w, int64_t arrival,
     const char *status, const char *reason)
 {

@@ -114,8 +114,8 @@ int postbag__retained_note_purged(struct stmt *row)
         SQL_INT(first - RETAINED_PURGED_MAX));
 }
 
-/* Did this command arrive after `since`, and was it then purged?  Returns 1, 0
- * or an error. */
+/* Returns 1 if this command arrived after the arrival number `since` and has been
+ * purged, 0 if not, or an error. */
 static int was_purged(struct db *db, const char *consumer,
     const struct identity *identity, int64_t since)
 {
@@ -150,9 +150,9 @@ static int was_purged(struct db *db, const char *consumer,
     return err;
 }
 
-/* Create an index on the content hash.  It costs a page write per command, so
- * it is created only for a long search, and only if the disk has ample
- * space. */
+/* Creates an index on the content hash.  The index costs one page write for each
+ * new command.  So it is created only if the search would be long and the disk has
+ * ample space. */
 static int index_contents(
     struct db *db, const struct postbag_port *port, int64_t since)
 {
@@ -201,9 +201,9 @@ struct topic {
     int64_t arrival;
 };
 
-/* Hash everything that the publisher chose, so that none of our options changes
- * the hash.  The Message Expiry Interval is left out, because the broker counts
- * it down. */
+/* Hashes everything that the publisher has set in the message.  The hash is
+ * independent of Postbag's options.  The Message Expiry Interval is left out,
+ * because the broker counts it down. */
 static void hash_message(
     const struct postbag_frame *f, uint8_t out[SHA256_BYTES])
 {
@@ -263,9 +263,9 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     err = read_topic(db, &t);
     if (err != POSTBAG_OK)
         return err;
-    /* If the retained message differs from the topic's last one, it was published
-       since then.  So only commands that arrived after t.arrival are searched.
-       An older command with the same content is a different command. */
+    /* A retained message that differs from the topic's previous one must have been
+     * published after it.  So search only the commands that arrived after
+     * t.arrival.  An older command with the same content is a different command. */
     found = t.is_same ? 1 : was_purged(db, consumer, identity, t.arrival);
     if (found == 0 && identity->is_random)
         found = index_contents(db, port, t.arrival);
@@ -285,8 +285,9 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
             SQL_INT(RETAINED_TOPICS_MAX));
     if (err != POSTBAG_OK)
         return err;
-    /* The random part makes every write a change, so that the commit syncs
-       before the PUBACK even if an earlier sync failed. */
+    /* The random part makes the value differ on every write.  So the commit always
+     * has something to sync before the PUBACK is sent.  That matters if an earlier
+     * write of the same value failed to sync. */
     return SQL_RUN(db,
         "REPLACE INTO main.outbox_meta SELECT " TOPIC_KEY ","
         " printf('%016d', ifnull(max(arrival), 0)) || " MESSAGE_HASH

@@ -32,7 +32,8 @@ struct purger {
     int64_t due_us;
     /* Rows per step.  It is lowered while the WAL has no space. */
     uint32_t most_rows;
-    /* The time since which even a step of one row fails with ENOSPC, or 0. */
+    /* The time at which even deleting a single row began to fail with ENOSPC, or 0
+     * if it does not fail. */
     int64_t stuck_us;
     int64_t tried_us;
     struct log_limit log_limit;

@@ -65,21 +65,25 @@ static const struct postbag_profile profiles[] = {
         .max_packet = 64 * 1024,
         /* The most messages that the server queues while a device logs in. */
         .max_inflight = 100,
-        /* The server limits this with max_concurrent_sessions_per_device. */
+        /* The server's option max_concurrent_sessions_per_device limits a device's
+         * connections. */
         .one_connection = 1,
     },
 };
 
-/* The first matching rule applies.  Rules whose profile is NULL apply in every
- * profile, so they also work when a local broker bridges to the cloud service. */
+/* The first matching rule applies.  A rule whose profile is NULL applies in every
+ * profile.  So it also works if we publish to a local broker that bridges to the
+ * cloud service. */
 static const struct topic_rule rules[] = {
     /* AWS Basic Ingest accepts any payload format, unlike the other $aws topics. */
     {"aws", "$aws/rules/#", .no_retain = 1},
     {NULL, "$aws/rules/#", .is_fixed_format = 0},
-    /* shadows, jobs, commands, provisioning, streams, Device Defender */
+    /* AWS topics for shadows, jobs, commands, provisioning, streams and Device
+     * Defender. */
     {"aws", "$aws/#", .is_fixed_format = 1, .no_retain = 1},
     {NULL, "$aws/#", .is_fixed_format = 1},
-    /* Azure: twins and method responses; device provisioning */
+    /* Azure topics for device twins and method responses, and for device
+     * provisioning. */
     {NULL, "$iothub/#", .is_fixed_format = 1},
     {NULL, "$dps/#", .is_fixed_format = 1},
     {"iothub", "devices/+/messages/events/#", .id_parameter = "$.mid",

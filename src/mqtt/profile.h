@@ -17,8 +17,8 @@ struct profile_subject {
 
 /* What a service demands of the messages on some of its topics. */
 struct topic_rule {
-    /* NULL if the rule holds in all profiles, because only one service uses such
-     * topics. */
+    /* The profile in which the rule applies.  NULL means all profiles, which is
+     * safe for topics that only one service uses. */
     const char *profile;
     const char *filter;
     unsigned is_fixed_format; /* the payload must not be wrapped */
@@ -35,8 +35,8 @@ struct topic_rule {
 const struct topic_rule *postbag__profile_rule(
     const struct postbag_profile *p, const char *topic);
 
-/* Returns 0 if the service parses every payload, or takes a message id from the
- * topic. */
+/* Returns 1 if messages can be sent in batches.  They cannot if the service parses
+ * every payload, or if it takes a message id from the topic. */
 int postbag__profile_takes_batches(const struct postbag_profile *p);
 
 /* Checks a message against the profile.  Returns OK, or EINVAL with a text in

@@ -6,15 +6,16 @@
 
 #include "postbag/transport.h"
 
-/* Returns how long a connection attempt may go without a packet from the peer.
- * `other_ms` is the round trip of another connection over the same network, or
- * 0. */
+/* Returns how long a connection attempt may wait for a packet from the peer.
+ * `other_ms` is the round-trip time of another connection over the same network, or
+ * 0 if none is known. */
 uint32_t postbag__quiet_limit_ms(
     const struct postbag_path *p, uint32_t other_ms);
 
-/* A new network route allows a few connection attempts before the backoff is
- * over.  One is not enough, since DNS or the modem may need a moment more.  A
- * token bucket limits these attempts if the route keeps coming and going. */
+/* When a new network route appears, a few early connection attempts are made
+ * without waiting for the backoff.  One attempt is not enough, since DNS or the
+ * modem may not be ready yet.  A token bucket limits these attempts if the route
+ * keeps coming and going. */
 struct early_tries {
     unsigned left;
     int64_t next_us;

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Classifies and names the broker's reason codes.  A PUBACK's code decides
- * about the message, and a CONNACK's or DISCONNECT's about the link.
+ * Classifies and names the broker's reason codes.  The code in a PUBACK decides
+ * what happens to the message.  The code in a CONNACK or DISCONNECT decides what
+ * happens to the link.
  *
- * An unknown PUBACK code is retryable, because brokers send unlisted ones.
+ * After an unknown PUBACK code the message is retried, because brokers also send
+ * codes that the standard does not list.
  */
 #ifndef POSTBAG_SRC_VERDICT_H
 #define POSTBAG_SRC_VERDICT_H
@@ -21,7 +23,7 @@ enum link_verdict {
     LINK_OTHER_SERVER, /* try the next server at once */
     LINK_TAKEN_OVER,   /* another client uses our client id */
     LINK_BLAMES_ROWS,  /* a message in flight may be the reason */
-    LINK_QUOTA         /* as LINK_SLOW, but a message may be the reason */
+    LINK_QUOTA         /* like LINK_SLOW, but a message may be the cause */
 };
 
 /* Classifies a PUBACK code of 0x80 or more (MQTT 5, 2.4). */

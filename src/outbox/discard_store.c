@@ -13,9 +13,10 @@
 /* SQL condition: a discard request covers the held row h. */
 #define IS_REQUESTED \
     "EXISTS (SELECT 1" REQUESTS " AND r.topic = h.topic AND upto >= h.seq)"
-/* Selects the topics at or below ?2 that have a held row which was refused or is a
- * suspect.  Dead rows do not count.  Neither does a refused row that was requeued:
- * it keeps its error text, but has no attempts and no due time. */
+/* Selects the topics, at or below the topic ?2, that have a refused or suspect held
+ * row.  Dead rows are ignored.  So are refused rows that were requeued.  Those keep
+ * their error text, so they are recognized by having no attempts and no due
+ * time. */
 #define REFUSED_TOPICS \
     "SELECT DISTINCT topic FROM outbox_held WHERE dest = ?1" \
     " AND state <> 'dead' AND " TOPIC_IS_WITHIN( \
@@ -105,9 +106,10 @@ int postbag__discard_next_held(
         SQL_TO(lane));
 }
 
-/* Looks for rows above each cursor instead of comparing the cursors with `upto`,
- * because the cursor of a lane without rows is not saved.  SQLite uses the partial
- * index of urgent rows only if the query has the literal "priority > 0". */
+/* Comparing the cursors with `upto` would not work, because a lane that has no rows
+ * does not save its cursor.  So the query looks for rows above each cursor.  It
+ * contains the literal "priority > 0", which SQLite needs in order to use the
+ * partial index of urgent rows. */
 int postbag__discard_is_passed(const struct dest *d, int64_t upto)
 {
     return SQL_FIND(d->db,

@@ -25,7 +25,7 @@ const struct due postbag__parked = {.boot = no_boot};
 
 int postbag__held_stats(const struct dest *d, struct held_stats *out)
 {
-    /* the table is usually empty, and this is quicker than the sums */
+    /* The table is usually empty, and checking that is quicker than the sums. */
     int found = SQL_FIND(d->db, "SELECT 1 FROM outbox_held");
 
     if (found == 0)
@@ -109,8 +109,8 @@ int postbag__held_hold(
     const struct dest *d, int64_t seq, const struct hold *hold, int64_t wall_ms)
 {
     char text[HELD_ERROR_MAX + 1];
-    /* Only a dead row is copied without its oversized columns.  A row that may
-     * still be sent needs all of its columns. */
+    /* A dead row is copied without its oversized columns.  Any other row may still
+     * be sent, so it keeps all of its columns. */
     int omitted = strcmp(hold->state, "dead") == 0
                       ? postbag__oversize_mask(d->db, seq)
                       : 0;
@@ -193,10 +193,11 @@ int postbag__held_dead_letter(const struct dest *d, int64_t seq,
     return err;
 }
 
-/* Records in outbox_late when a held row was delivered.  No query could use that
- * time in three cases, so nothing is recorded then: the row is no longer in the
- * log, outbox_acks has no entry that covers it, or it had been delivered
- * before. */
+/* Records in outbox_late the time at which a held row was delivered.  Nothing is
+ * recorded in three cases, because no query could use that time:
+ * - the row is no longer in the log;
+ * - no entry of outbox_acks covers the row;
+ * - the row had already been delivered once. */
 static int note_late(const struct dest *d, int64_t seq, int64_t wall_ms)
 {
     return SQL_RUN(d->db,
@@ -259,9 +260,10 @@ int postbag__held_trim_dead(const struct dest *d, uint32_t max_rows,
 {
     for (int dropped = 0; dropped < MOST_DROPS; dropped++) {
         int64_t seq = 0;
-        /* Drop only a row at or below the saved cursor.  A row above it would be
-         * sent after the next start, and counted twice.  The LIMIT becomes 0,
-         * which ends the loop, once the dead rows fit their limits. */
+        /* Drop only a row at or below the saved cursor.  If a row above it were
+         * dropped, the relay would send it after the next start, and it would be
+         * counted twice.  Once the dead rows fit their limits, the LIMIT becomes 0,
+         * which ends the loop. */
         int err = SQL_FIND(d->db,
             "SELECT h.seq FROM outbox_held h JOIN outbox_cursor c"
             " ON c.dest = h.dest AND c.lane = h.priority AND c.acked >= h.seq"

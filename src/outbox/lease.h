@@ -13,12 +13,12 @@
  * - if the owner is alive but hung: its deadline has passed, and messages have
  *   waited for a whole lease without a cursor moving.
  *
- * To spare the flash, the owner renews its deadline only while messages wait
- * and a standby exists.  Engine thread.
+ * To spare the flash, the owner renews its deadline only while messages wait and a
+ * standby exists.  These functions run on the engine's thread.
  *
- * The lock is taken before the epoch is raised, or two starting relays could
- * both send.  The comparison of epochs cannot stop a PUBLISH, so an owner that
- * was suspended and replaced can still send duplicates.
+ * A relay takes the lock file before it raises the epoch.  Otherwise two starting
+ * relays could both send.  Comparing epochs stops only database writes, not a
+ * PUBLISH.  So an owner that was suspended and replaced can still send duplicates.
  */
 #ifndef POSTBAG_SRC_LEASE_H
 #define POSTBAG_SRC_LEASE_H
@@ -33,8 +33,8 @@ struct lease_watch {
     /* The lease's epoch at the last check; -1 before the first check. */
     int64_t epoch;
     int64_t acked; /* the sum of the cursors at the last check */
-    /* Since when messages have waited without a cursor moving; 0 if that is not
-     * known. */
+    /* The time since which messages have waited while no cursor has moved, or 0 if
+     * it is unknown. */
     int64_t stalled_ms;
 };
 
@@ -46,8 +46,8 @@ struct lease {
     uint8_t owner[16], boot[16];
     uint32_t lease_ms;
     /* An optional callback that runs in the transaction which acquires the lease.
-     * It writes there because a busy writer may leave no gap for a second
-     * transaction. */
+     * It lets the new owner write without a second transaction, for which a busy
+     * application might never release the write lock. */
     int (*on_acquire)(void *arg);
     void *arg;
 
@@ -70,7 +70,7 @@ struct lease {
 POSTBAG_CHECK int postbag__lease_open(struct lease *l, struct db *db,
     struct shared *shared, const struct log *log, const char *dest,
     uint32_t lease_ms);
-/* Frees the lock files, so a standby takes over at once. */
+/* Releases the lock files, so that a standby can take over at once. */
 void postbag__lease_close(struct lease *l);
 
 /* Acquires the lease if that is allowed, or renews it.  Set has_work if messages
@@ -82,14 +82,15 @@ int64_t postbag__lease_deadline(const struct lease *l, int has_work);
 /* Call this before sending.  If our lease may have expired, it checks in the
  * database that no other relay has taken over.  Returns EFENCED if one has. */
 POSTBAG_CHECK int postbag__lease_verify(struct lease *l, int64_t now_us);
-/* Stops being the owner, and tries again in a second. */
+/* Gives up ownership of the lease.  The next attempt to acquire it comes a second
+ * later. */
 void postbag__lease_lose(struct lease *l, int64_t now_us);
 /* Like postbag__lease_lose, for a relay that acquired the lease but then could not
  * load its state. */
 void postbag__lease_note_failed_start(struct lease *l, int64_t now_us);
-/* Call this at a clean stop.  If a failed start has left this relay recorded as
- * the owner, it clears the owner, so that the next owner does not assume a
- * crash. */
+/* Call this at a clean stop.  After a failed start, outbox_dest may still name this
+ * relay as the owner.  This function then clears the owner, so that the next relay
+ * does not assume a crash. */
 POSTBAG_CHECK int postbag__lease_give_back(struct lease *l);
 /* These two give up the lease at a clean stop.  Call postbag__lease_free in a
  * transaction from postbag__lease_begin, and postbag__lease_freed after the

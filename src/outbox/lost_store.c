@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * outbox_lost is keyed by the last seq of each range, so one index seek finds the
- * range to extend, or the range that has a given row.  The sum of the column n
- * must equal the ledger's count of dropped rows, so recording a range twice adds
- * to its n.  Triggers limit the table's size, because any writer's put can add
- * entries under drop_oldest.  Any thread may call these functions, on its own
- * connection.
+ * outbox_lost is keyed by the last seq of each range.  So one index seek finds the
+ * range to extend, or the range that contains a given row.
+ *
+ * The sum of the column n must equal the ledger's count of dropped rows.  So if a
+ * range is recorded twice, its n grows both times.
+ *
+ * With drop_oldest, any writer's put can add entries.  So the table's size is
+ * limited by triggers, which run for every writer.
+ *
+ * Any thread may call these functions, on its own connection.
  */
 #include "outbox/lost_store.h"
 
@@ -24,10 +28,10 @@
 #define IS_EXPENDABLE "reason IN ('limit', 'coalesced')"
 #define KEY "dest, hi, lo, reason, exact"
 
-/* When outbox_lost is full, a trigger merges its oldest entry into a summary that
- * lists no seqs.  Returns 1 if the next insert would do that to an entry whose
- * rows are still in the log.  Those dropped rows would then be shown as
- * published. */
+/* When outbox_lost is full, each insert makes a trigger merge the oldest entry into
+ * a summary, which lists no seqs.  Returns 1 if the next insert would merge an
+ * entry whose rows are still in the log.  That entry is still needed: without it,
+ * its dropped rows would be shown as published. */
 static int is_needed_entry_next(const struct dest *d)
 {
     return SQL_FIND(d->db,
@@ -87,9 +91,9 @@ static int join_oldest(const struct dest *d)
         SQL_TEXT(d->name), SQL_INT(older));
 }
 
-/* Frees an entry of a full outbox_lost, if the trigger would otherwise merge away
- * an entry that is still needed.  A corrupt log is ignored here, because it must
- * not keep a drop from being recorded. */
+/* Makes room in a full outbox_lost if the next insert would merge a needed entry
+ * into a summary.  ECORRUPT from that check is ignored, because a damaged log must
+ * not prevent a drop from being recorded. */
 static int make_room(const struct dest *d)
 {
     int err = is_needed_entry_next(d);
@@ -173,8 +177,8 @@ int postbag__lost_cover(const struct dest *d, const char *reason, int64_t n)
 
     if (err != POSTBAG_OK || cover.lo <= 0 || n <= 0)
         return err;
-    /* The entry must count fewer rows than its range has.  Otherwise it would
-     * claim that exactly those rows were dropped. */
+    /* Keep cover.n below the number of seqs in the range.  If the two were equal,
+     * the entry would claim that every row in the range was dropped. */
     if (cover.lo == cover.hi && cover.lo > 1)
         cover.lo--;
     cover.n = lesser(n, greater(cover.hi - cover.lo, 1));

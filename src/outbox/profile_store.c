@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The rules of a broker profile become a trigger that has the limits as literals,
- * because looking them up for every put would cost more than the check.  Each
- * destination has its own trigger, so a row is checked only against the rules of
- * the destinations that it goes to.
+ * Turns the rules of a broker profile into a trigger.  The limits are literals in
+ * the trigger's SQL, because looking them up for every put would cost more than the
+ * check itself.  Each destination has its own trigger, so a row is checked only
+ * against the rules of the destinations that it goes to.
  */
 #include "outbox/profile_store.h"
 
@@ -39,8 +39,9 @@ add(struct sql *s, const char *format, ...)
         s->len += (size_t)len < room ? (size_t)len : room - 1;
 }
 
-/* Trigger names ignore case, but destination names do not.  The name is written
- * in hex so that two destinations never share a trigger name. */
+/* Trigger names ignore case, but destination names do not.  So a trigger's name
+ * contains the destination name in hex.  Otherwise two destinations could share a
+ * trigger name. */
 #define TRIGGER_PREFIX "outbox_profile_"
 
 static void add_name(struct sql *s, const char *dest)
@@ -186,8 +187,9 @@ int postbag__profile_read(
 
 /* ---- setting a profile ---- */
 
-/* Returns 1 if this profile name and trigger are already stored.  The trigger
- * differs if it was written by a library with other limits. */
+/* Returns 1 if the database already has this profile name and this trigger.  Even
+ * with the same name, the stored trigger can differ if a library version with other
+ * limits wrote it. */
 static int is_set(struct db *db, const char *dest, const char *name,
     const struct sql *trigger)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Stores the all-time count of each kind of loss in POSTBAG_LOSS_MAP.  The counts
- * are in the table outbox_meta, under the key losses/<dest>. */
+/* Stores the all-time count of each kind of loss that POSTBAG_LOSS_MAP lists.  The
+ * counts are in the table outbox_meta, under the key losses/<dest>. */
 #ifndef POSTBAG_SRC_LOSS_STORE_H
 #define POSTBAG_SRC_LOSS_STORE_H
 
@@ -15,9 +15,10 @@ enum { POSTBAG_LOSS_MAP(LOSS_INDEX) LOSS_TOTALS };
 /* The enum postbag_problem_id of each total. */
 extern const uint8_t postbag__loss_ids[LOSS_TOTALS];
 
-/* Reads the stored loss counts, with their times converted to seconds since this
- * boot.  Messages that a size limit dropped are counted from outbox_lost, because
- * any writer's trigger can drop them. */
+/* Reads the stored loss counts, and converts their times to seconds since this
+ * boot.  The count of messages that a size limit has dropped comes from outbox_lost
+ * instead.  A trigger drops those in any writer's transaction, where the relay
+ * cannot count them. */
 POSTBAG_CHECK int postbag__losses_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_problem out[LOSS_TOTALS]);
 POSTBAG_CHECK int postbag__losses_write(struct db *db, const char *dest,

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Salvages a damaged database into a new one.  Postbag's tables are copied
- * first, into fresh tables whose triggers are dropped meanwhile.  The
- * application's tables follow, and then its indexes, triggers and views.  The
- * copy is one transaction, so the new database has either everything or an
- * empty outbox.
+ * Salvages a damaged database into a new one.  Postbag's tables are copied first,
+ * into fresh tables whose triggers are removed during the copy.  Then the
+ * application's tables are copied, and then its indexes, triggers and views.  The
+ * whole copy is one transaction.  So if it is interrupted, the new database has
+ * only an empty outbox.
  */
 #include "recovery/salvage.h"
 
@@ -38,8 +38,8 @@ static int step_aside(struct salvage *s)
 }
 
 /*
- * Runs the text in each row as a script, and finishes the statement. `err` is
- * the result of SQL_SELECT.
+ * Runs the text of each result row of `scripts` as an SQL script, and then finishes
+ * `scripts`.  `err` is the result of the SQL_SELECT that opened `scripts`.
  */
 static int run_each(struct db *to, struct stmt *scripts, int err)
 {
@@ -143,8 +143,8 @@ static int copy_receipts(struct salvage *s)
 }
 
 /* Drops the receipt tables from the new database.  This must run after the
- * application's tables are copied.  That step takes every old table that the
- * new database lacks for a table of the application. */
+ * application's tables are copied.  That step copies every old table that the new
+ * database lacks, so it would copy the receipt tables again. */
 static int remove_receipts(struct salvage *s)
 {
     return postbag__has_receipts(s->to) ? postbag__receipt_schema_remove(s->to)
@@ -160,8 +160,8 @@ static int scan_options(struct salvage *s)
     return postbag__salvage_aside(s, "outbox_meta", "options");
 }
 
-/* Copies the option max_payload.  If it is unreadable or invalid, the default
- * stays, until a relay sets its own options when it starts. */
+/* Copies the option max_payload.  If the old value is unreadable or invalid, the
+ * new database keeps the default.  A relay stores its own value when it starts. */
 static int set_max_payload(struct salvage *s)
 {
     int64_t max_payload = 0;
@@ -206,8 +206,9 @@ static int set_profiles(struct salvage *s)
     return err;
 }
 
-/* Keeps the old stream id only if the log and the cursors are complete.  A log
- * that lost its end reuses seqs, so it must become a new stream. */
+/* Keeps the old stream id only if the log and the cursors are complete.  A log that
+ * has lost its last rows will use their seqs again.  Within a stream a seq must
+ * name only one message, so that log needs a new stream id. */
 static int keep_stream(struct salvage *s)
 {
     struct stmt old;
@@ -260,9 +261,10 @@ static int sweep(struct salvage *s)
 }
 
 /*
- * Keeps new rows from counting as overtaken by a retained message that was lost
- * with the end of the log.  The table outbox_overtaken is copied along with the
- * application's tables, so this step must run after that copy.
+ * If the log has lost its last rows, new rows reuse their seqs.  This step keeps
+ * those new rows from counting as overtaken by a lost retained message.  It must
+ * run after the application's tables are copied, because outbox_overtaken is copied
+ * with them.
  */
 static int limit_overtaken(struct salvage *s)
 {
@@ -286,10 +288,10 @@ static int copy_all(struct salvage *s)
     return err;
 }
 
-/* Restores limits and profiles, and removes the new database's "unfinished"
- * mark.  It checkpoints before and after removing the mark.  So the database
- * file is valid by itself, in case it is moved to the relay's path without its
- * WAL. */
+/* Restores limits and profiles, and removes the new database's "unfinished" mark.
+ * It checkpoints before and after removing the mark.  The checkpoints make the
+ * database file complete by itself, because someone may move it to the relay's path
+ * without its WAL. */
 static int finish(struct salvage *s)
 {
     static const char settle[] = "PRAGMA main.wal_checkpoint(TRUNCATE)";

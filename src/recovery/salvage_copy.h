@@ -34,8 +34,9 @@ struct salvage {
  */
 POSTBAG_CHECK int postbag__salvage_copy(
     struct salvage *s, const char *name, int *whole_out);
-/* Adds a table that the caller has copied to the totals, and reports it to the
- * `table` callback.  Clears *whole_out, if given, when rows were lost. */
+/* Call this for a table that the caller has copied itself.  It adds the table to
+ * the totals, and reports it to the `table` callback.  If rows were lost, it clears
+ * *whole_out, unless that pointer is NULL. */
 POSTBAG_CHECK int postbag__salvage_count(
     struct salvage *s, const struct salvage_table *t, int *whole_out);
 /*

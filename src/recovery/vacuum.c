@@ -85,10 +85,10 @@ int postbag__vacuum_check(struct db *reader)
     return err;
 }
 
-/* Returns ESCHEMA if an index is not in the order of SQLite's own collations.
- * That happens if the application has replaced a built-in collation, as ICU
- * does.  VACUUM sorts every index that is not BINARY again, and would break
- * that one. */
+/* Returns ESCHEMA if an index is not in the order of SQLite's own collations.  That
+ * happens if the application has replaced a built-in collation, as ICU does.
+ * VACUUM sorts every non-BINARY index again with SQLite's own collations, which
+ * would break such an index for the application. */
 static int check_collations(struct db *db)
 {
     struct stmt s;
@@ -129,8 +129,9 @@ static int rewrite(struct db *db)
         err = check_collations(db);
     if (err == POSTBAG_OK)
         err = run_generated(db, add_indexes);
-    /* Checkpoint the new indexes now.  The VACUUM may fill the disk with its
-     * WAL, and the database file could then not grow to hold them. */
+    /* Checkpoint the new indexes now.  Later, the VACUUM may have filled the disk
+     * with its WAL, and the database file could then not grow to hold those
+     * indexes. */
     if (err == POSTBAG_OK)
         err = postbag__wal_truncate(db);
     if (err == POSTBAG_OK)

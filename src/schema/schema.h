@@ -10,12 +10,12 @@
 #include "schema/version.h"
 
 /* Creates the tables in one transaction, unless they exist.  The application's
- * tables are not touched.  max_payload 0 keeps the stored value. */
+ * tables are not touched.  If max_payload is 0, the stored limit is kept. */
 POSTBAG_CHECK int postbag__schema_ensure(struct db *db, uint32_t max_payload);
 
-/* postbag__schema_begin creates the tables in the empty target database of a
- * salvage, and marks it as unfinished.  Opening it fails with ESCHEMA until
- * postbag__schema_finish removes the mark. */
+/* postbag__schema_begin creates the tables in the empty database that a salvage
+ * will fill, and marks that database as unfinished.  Opening the database fails
+ * with ESCHEMA until postbag__schema_finish removes the mark. */
 POSTBAG_CHECK int postbag__schema_begin(struct db *db);
 POSTBAG_CHECK int postbag__schema_finish(struct db *db);
 

@@ -3,10 +3,10 @@
  * Counts crashes against the message that was in flight, to find a message that
  * kills the process.
  *
- * A crashed process can record nothing.  So a *crash mark* is committed before
- * the send.  It names the row, and counts one crash in advance.  An answer from
- * the broker or a disconnect undoes that count.  A reboot counts as a crash, or
- * else a watchdog that reboots the device would hide the bad message.
+ * A crashed process can record nothing.  So a *crash mark* is committed before the
+ * send.  It names the row, and counts one crash in advance.  An answer from the
+ * broker or a disconnect undoes that count.  A reboot also counts as a crash.
+ * Otherwise a watchdog that reboots the device would hide the bad message.
  *
  * - After a clean stop, no row is marked.
  * - After one crash, the first row of each lane and the first held row are
@@ -16,9 +16,9 @@
  *   most one window of rows.
  * - After five crashes, the row is a suspect (retry/poison.c).
  *
- * When in doubt, no crash is counted: a power cut must never cost a message.  A
- * lane's mark is stored beside its cursor, and a held row's mark in that row, so
- * no mark needs deleting.
+ * When in doubt, no crash is counted, because a power cut must never cost a
+ * message.  A lane's mark is stored beside its cursor, and a held row's mark is
+ * stored in that row.  So marks have no rows of their own that would need deleting.
  */
 #ifndef POSTBAG_SRC_SENDER_CRASH_MARKS_H
 #define POSTBAG_SRC_SENDER_CRASH_MARKS_H
@@ -32,22 +32,23 @@ enum { MARK_HELD = POSTBAG__LANES, MARKS };
 enum { CRASHES_ISOLATE = 2, CRASHES_SUSPECT = 5 };
 
 struct crash_mark {
-    /* Rows up to this seq may have been in flight at the last crash; 0 if none
-     * was. */
+    /* Rows up to this seq may have been in flight at the last crash.  It is 0 if no
+     * row was in flight. */
     int64_t upto;
     int64_t seq; /* the row that a crash is blamed on; 0 if there is none */
-    int crashes; /* that row's crash count, if the process dies now */
+    /* The crash count that this row will have if the process dies now. */
+    int crashes;
     /* 1 if `crashes` includes one crash that is counted in advance. */
     int is_flying;
     int is_unsaved; /* the mark must be committed before the next send */
-    /* The broker has answered no row of this lane since the process started. */
+    /* Set until the broker has answered a row of this lane in this process. */
     int is_open;
 };
 
 struct crash_marks {
     struct crash_mark marks[MARKS];
     uint32_t left; /* rows still to be sent one at a time */
-    /* The crashes of a held row are why rows are sent one at a time. */
+    /* Set if rows are sent one at a time because a held row has caused crashes. */
     int is_for_held;
     int did_isolate; /* this process began by sending rows one at a time */
     /* Rows are still sent one at a time, so the cursor is synced after each
@@ -67,9 +68,9 @@ int postbag__marks_crashes(const struct crash_marks *m, int which, int64_t seq);
  * the row, or 0 if a crash would prove nothing. */
 void postbag__marks_note_send(
     struct crash_marks *m, int which, int64_t seq, int crashes, int counts);
-/* Call when this row will be the only one in flight.  Undoes the crash that was
- * counted in advance against any other row, since that row was not sent after
- * all. */
+/* Call when this row will be the only one in flight.  If a crash was counted in
+ * advance against another row, this takes it back, because that row was not sent
+ * after all. */
 void postbag__marks_note_alone(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_answer(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_disconnect(struct crash_marks *m);
@@ -87,8 +88,8 @@ POSTBAG_CHECK int postbag__marks_load(struct crash_marks *m,
 POSTBAG_CHECK int postbag__marks_write(
     const struct crash_marks *m, const struct dest *d, const struct due *retry);
 /* Call at a clean stop, in the transaction that saves the cursors.  Clears the
- * crash counts, except those of suspects.  Also ends the reservation of rows
- * that were not sent. */
+ * crash counts of all rows except suspects.  Rows that were reserved but never sent
+ * stop being reserved. */
 POSTBAG_CHECK int postbag__marks_clear(
     const struct dest *d, const struct lane lanes[POSTBAG__LANES]);
 

@@ -14,12 +14,14 @@
  *
  * The *reservation* (sent_hi) is the seq up to which a lane's rows are reserved.
  * It is raised and committed before any row above it is sent, dropped or passed.
- * SQL triggers drop and count only rows above it, so no row is settled twice.  A
- * probe with a row beyond the look-ahead (retry/pass.c) settles nothing, so it
- * needs no reservation.  The reservation is lowered while the link is down, so
- * that the triggers can drop more rows.  With receipts it is synced before bulk
- * is sent.  Otherwise, after a power cut, drop_oldest could drop an unconfirmed
- * row.
+ * SQL triggers drop and count only the rows above it.  So the relay and a trigger
+ * never settle the same row.
+ * - A probe may send a row beyond the look-ahead (retry/pass.c).  It settles
+ *   nothing, so it needs no reservation.
+ * - While the link is down, the reservation is lowered, so that the triggers can
+ *   drop more rows.
+ * - With receipts, the reservation is synced before bulk is sent.  Otherwise a
+ *   power cut could undo it, and drop_oldest could then drop an unconfirmed row.
  */
 #ifndef POSTBAG_SRC_SENDER_CURSOR_H
 #define POSTBAG_SRC_SENDER_CURSOR_H
@@ -40,7 +42,7 @@ struct cursor {
     int64_t newest; /* highest seq of the log at the last refresh */
     /* When a cursor first moved after the last save; 0 if none has. */
     int64_t unsaved_us;
-    /* Bulk rows up to this seq are reserved, and that is synced. */
+    /* The highest bulk seq whose reservation is known to be synced to disk. */
     int64_t synced_hi;
     /* A save is due when this many settled rows or bytes are unsaved. */
     int64_t save_rows, save_bytes;
@@ -49,14 +51,14 @@ struct cursor {
     int is_stalled[POSTBAG__LANES]; /* the lane waits for receipts */
     struct lane lanes[POSTBAG__LANES];
     struct crash_marks marks;
-    /* The highest seq in outbox_overtaken, which records the retained messages
-     * that have overtaken older ones on their topic.  A later row needs no
-     * look-up there. */
+    /* The highest seq in outbox_overtaken.  That table lists the retained messages
+     * that have overtaken older ones on their topic.  A row with a higher seq need
+     * not be looked up there. */
     int64_t overtaken_to;
 };
 
 POSTBAG_CHECK int postbag__cursor_init(struct cursor *c);
-/* To continue at the saved cursors, call these three functions in this order. */
+/* To resume from the saved cursors, call the next three functions in order. */
 POSTBAG_CHECK int postbag__cursor_load(struct cursor *c);
 POSTBAG_CHECK int postbag__cursor_refresh(struct cursor *c);
 POSTBAG_CHECK int postbag__cursor_begin(struct cursor *c);
@@ -73,10 +75,10 @@ int64_t postbag__cursor_passed(const struct cursor *c, int only_saved);
  * `newest_held` is the highest seq in outbox_held. */
 POSTBAG_CHECK int postbag__cursor_scan(
     struct cursor *c, int lane, int64_t newest_held);
-/* Call before a reserved row is sent.  Syncs the WAL if necessary, so that a
- * power cut cannot undo the transaction that put the row.  With receipts the
- * reservation must be on disk too, because drop_oldest may drop an unconfirmed
- * row that is not reserved. */
+/* Call before a reserved row is sent.  Syncs the WAL if necessary, so that a power
+ * cut cannot undo the transaction that put the row.  With receipts, the row's
+ * reservation is synced too.  If a power cut undid the reservation, drop_oldest
+ * could drop the row while it is still unconfirmed. */
 POSTBAG_CHECK int postbag__cursor_sync(struct cursor *c, int lane, int64_t seq);
 /* Reserves the lane's rows up to seq for sending.  Commits only if seq is not
  * reserved yet. */
@@ -85,9 +87,9 @@ POSTBAG_CHECK int postbag__cursor_reserve(
 /* Settles a row, and moves the cursor on to just before the first unsettled row. */
 void postbag__cursor_settle(
     struct cursor *c, int lane, struct entry *e, enum outcome outcome);
-/* Settles a row as expired, damaged or discarded.  If an older row of its lane
- * is unsettled, the row only gets the flag awaits_drop, and is not sent
- * meanwhile. */
+/* Settles a row as expired, damaged or discarded.  If an older row of its lane is
+ * still unsettled, the drop is postponed.  The row then gets the flag awaits_drop,
+ * which keeps it from being sent. */
 POSTBAG_CHECK int postbag__cursor_drop(
     struct cursor *c, int lane, struct entry *e, enum outcome why);
 POSTBAG_CHECK int postbag__cursor_save(

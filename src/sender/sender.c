@@ -83,9 +83,10 @@ static void connect_parts(struct sender *s)
     s->scheduler.share = ctx->config->lane_share;
 }
 
-/* Checks that the relay's writes compile.  If a table is missing, or a trigger
- * of the application cannot run here, the relay then fails at its start, and not
- * later when the broker first refuses a message. */
+/* Checks that SQLite can compile the relay's write statements.  It cannot if a
+ * table is missing, or if one of the application's triggers cannot run on this
+ * connection.  Without this check, the relay would fail only later, when the broker
+ * first refuses a message. */
 static int check_tables(struct db *db)
 {
     static const char *const writes[] = {
@@ -106,7 +107,8 @@ static int check_tables(struct db *db)
     return err;
 }
 
-/* Chooses between this relay's receipt options and those of the last relay. */
+/* Chooses the receipt options to use: this relay's own, or those that the previous
+ * relay has stored in the database. */
 static int choose_config(struct sender *s)
 {
     int err = postbag__receipts_choose_config(&s->receipts);
@@ -163,9 +165,9 @@ void postbag__sender_close(struct sender *s)
 
 /* ---- the lease and the database ---- */
 
-/* An error is ignored as long as the transaction survives it.
- * postbag__sender_load repeats these calls, and reports the error if it happens
- * again. */
+/* Returns an error only if that error has ended the transaction.  Other errors can
+ * be ignored here, because postbag__sender_load repeats these calls and reports any
+ * error then. */
 int postbag__sender_store_source(void *sender)
 {
     struct sender *s = sender;
@@ -213,7 +215,8 @@ void postbag__sender_abandon(struct sender *s)
     postbag__receipts_abandon(&s->receipts);
 }
 
-/* The lease is freed even if some rows could not be held; they are sent again. */
+/* The lease is freed even if storing the held rows fails.  Rows that were not
+ * stored are sent again later. */
 int postbag__sender_release(struct sender *s)
 {
     int held = postbag__held_queue_save(&s->held, 0, 1);
@@ -294,7 +297,8 @@ void postbag__sender_link_down(struct sender *s)
 
 void postbag__sender_follow_schedule(struct sender *s, int64_t now_us)
 {
-    /* When bulk is allowed or stopped, different held rows become due. */
+    /* When the schedule starts or stops bulk sending, the set of due held rows
+     * changes, so the queue must be read again. */
     if (postbag__pauses_follow_schedule(&s->pauses, now_us))
         postbag__held_queue_invalidate(&s->held);
 }
@@ -355,7 +359,8 @@ int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
 
 /* ---- status ---- */
 
-/* Does a refused row wait in the log, or is it held ahead of the saved cursor? */
+/* Returns 1 if the lane has a refused row above its saved cursor.  That row may
+ * still wait in the log, or may already be held. */
 static int has_refused(const struct sender *s, int lane)
 {
     const struct lane *l = &s->cursor.lanes[lane];

@@ -61,7 +61,8 @@ enum text_result text_file_next(struct text_file *f)
             f->objection = "is too large";
     } while (f->objection != NULL ||
              (result == TEXT_LINE && text_blanks(f->line, f->len) == f->len));
-    /* Skip a byte order mark on any line, because files get concatenated. */
+    /* Skip a byte order mark at the start of any line, because the file may consist
+     * of several files that were concatenated. */
     size_t bom = text_bom(f->line, f->len);
     f->len -= bom;
     memmove(f->line, f->line + bom, f->len + 1);

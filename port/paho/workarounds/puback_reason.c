@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.12 to 1.3.16: it passes the reason code of a PUBACK
- * on only if it is an error, so "no matching subscribers" would go unnoticed.
+ * Workaround for Paho 1.3.12 to 1.3.16.  They report the reason code of a PUBACK
+ * only if it is an error.  So "no matching subscribers" would go unnoticed.
  *
- * It reads a packet's body with one call and then, on the same thread, runs the
- * callback.  So the last read starts with the packet id and the reason code, if
- * the program shows us its reads: see postbag_paho_note_read.  A PUBACK that
- * arrives in pieces counts as a plain success.
+ * Paho reads a packet's body with one call, and then runs the callback on the same
+ * thread.  So that thread's last read starts with the packet id and the reason
+ * code.  We see that read only if the program passes it to postbag_paho_note_read.
+ * A PUBACK that arrives in pieces counts as a plain success.
  */
 #include <string.h>
 

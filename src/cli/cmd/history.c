@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands on delivered messages and the space they take: archive, replay,
- * purge and vacuum. */
+/* The subcommands archive, replay, purge and vacuum.  They deal with delivered
+ * messages and the space that those take. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -168,9 +168,9 @@ static int check_seq(struct postbag_admin *a, const struct args *args,
         .dest = args->dest,
         .after_seq = (seq - SLACK) / 2};
 
-    /* Accept the number unless it is more than about twice the count of puts.
-     * Sequence numbers can have gaps, so also accept it if a stored row has at
-     * least about half that number. */
+    /* Accept the number if it is at most about twice the count of puts.  Sequence
+     * numbers can have gaps, so also accept it if it is at most about twice the seq
+     * of some stored row. */
     if (seq <= SLACK || postbag_admin_status(a, args->dest, &s) != POSTBAG_OK ||
         later.after_seq <= s.put ||
         postbag_admin_list(a, &later, stop_at_row, NULL) != POSTBAG_OK)
@@ -262,10 +262,10 @@ int cli_purge(const struct args *args)
 
 /* ---- vacuum ------------------------------------------------------------ */
 
-/* Warn if the database was once repaired after damage, because a vacuum destroys
- * the messages that the repair could not reach.  Ask for confirmation only on a
- * terminal, since scripts run vacuum without --yes.  A locked database fails
- * here; other errors are left for the vacuum to report. */
+/* Warns if the database was once repaired after damage, because a vacuum destroys
+ * the messages that the repair could not reach.  It asks for confirmation only on a
+ * terminal, since scripts run vacuum without --yes.  If the database is locked,
+ * this function fails.  It ignores other errors, which the vacuum will report. */
 static int warn_of_repairs(const struct args *args)
 {
     const struct postbag_admin_config config = cli_config(args, 0);

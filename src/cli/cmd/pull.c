@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The commands inbox next, inbox done and inbox fail.  A script uses them to
- * fetch an inbox command and to report its result.  They call the functions of
- * postbag/inbox.h on a struct postbag_writer. */
+/* The subcommands `inbox next`, `inbox done` and `inbox fail`.  A script uses them
+ * to fetch a command from the inbox and to report its result.  They call the
+ * functions of postbag/inbox.h on a struct postbag_writer. */
 #include <poll.h>
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -219,9 +219,9 @@ struct completion {
     int err;
 };
 
-/* Queue `m` as the reply to the command `d`.  A forbidden response topic only
- * causes a warning.  It is the mistake of the command's sender, and must not
- * make the script repeat its work. */
+/* Queue `m` as the reply to the command `d`.  A forbidden response topic causes
+ * only a warning.  The command's sender chose that topic, and an error would make
+ * the script repeat work that it has done. */
 static int queue_reply(struct postbag_writer *w,
     const struct postbag_inbox_detail *d, const struct postbag_message *m)
 {

@@ -19,11 +19,11 @@ void progress_rename(const char *what);
 void progress_set(int64_t done, int64_t total);
 /* Erase the bar briefly, so that a line can be printed. */
 void progress_hide(void);
-/* Erase and stop the bar, if there is one.  Call this before printing
- * anything. */
+/* Erase and stop the bar, if there is one.  Call this before the program prints
+ * other output. */
 void progress_end(void);
-/* End the bar.  On a terminal, also print a summary such as "12 archived in 3.0
- * s", where `done` is the word "archived". */
+/* End the bar.  On a terminal, also print a summary.  For example, if `done` is
+ * "archived", the summary can be "12 archived in 3.0 s". */
 void progress_total(int64_t count, const char *done);
 
 #endif

@@ -20,10 +20,10 @@ void stderr_queue_stop(void);
 /* Queue whole lines.  Returns false, and drops them, if the queue is full.  Any
  * thread may call this. */
 bool stderr_queue_add(const char *text, size_t len);
-/* Wait briefly until the queued lines are written, so that a crash right
- * afterwards does not lose them.  The waits total at most one second per minute.
- * After a timeout, calls do not wait until the queue has become empty.  Only one
- * thread may call this at a time. */
+/* Wait briefly until the queued lines are written, so that a crash right afterwards
+ * does not lose them.  All calls together wait at most one second per minute.
+ * After a timeout, further calls return at once; they wait again only after the
+ * queue has become empty.  Only one thread may call this at a time. */
 void stderr_queue_sync(void);
 
 #endif

@@ -66,9 +66,10 @@ static int least_width(const struct table *t, int i)
     return (int)greater(least, (int)strlen(c->name));
 }
 
-/* Return the rank of column i.  A narrow terminal omits the highest ranks first.
- * A column whose cells are all empty or zero gets LAST_RANK, unless it is a
- * number column with a rank below RANK_EXTRA. */
+/* Return the rank of column i.  On a narrow terminal, the columns with the highest
+ * ranks are omitted first.  A column whose cells are all empty or zero gets
+ * LAST_RANK.  However, a number column with a rank below RANK_EXTRA always keeps
+ * its rank. */
 static int rank_of(const struct table *t, int i)
 {
     const struct column *c = &t->columns[i];
@@ -154,7 +155,8 @@ static int last_shown(const struct table *t)
     return last;
 }
 
-/* Print the time of day for today, and otherwise the date.  Returns the width. */
+/* Print only the time of day if the time is today, and otherwise only the date.
+ * Returns the printed width. */
 static int put_short_time(const struct cell *v)
 {
     const char *day_end = strchr(v->text, 'T');
@@ -215,10 +217,9 @@ static void put_headings(const struct table *t)
     }
 }
 
-/* Copy the column widths of `l` into the table.  Returns whether a heading
- * moves, so that the headings must be printed again.  Resizing the last column
- * moves no heading, unless that column holds numbers, which are
- * right-aligned. */
+/* Copy the column widths of `l` into the table.  Returns 1 if a heading has moved,
+ * in which case the headings must be printed again.  Resizing the last column moves
+ * its heading only if the column has numbers, because those are right-aligned. */
 static int take_layout(struct table *t, const struct layout *l)
 {
     int last = last_shown(t);

@@ -118,10 +118,10 @@ static int spares_remote(struct placed out, const char *filter)
     return rules_exclude(&out.in->rules, local);
 }
 
-/* Find a broker that would send the messages that one of the two rules forwards
- * back to the other rule.  Returns "local", "remote", or NULL if there is none.
- * This happens only with MQTT 3.1.1, which lacks the No Local subscription
- * option. */
+/* Find a broker that would echo messages: one of the two rules forwards a message
+ * to it, and it sends that message back for the other rule to forward.  Returns
+ * "local", "remote", or NULL if there is no such broker.  Echoes happen only with
+ * MQTT 3.1.1, which lacks the No Local subscription option. */
 static const char *echoing_broker(
     const struct config *c, struct placed out, struct placed in)
 {
@@ -199,8 +199,8 @@ static void warn(const struct config *c, struct placed p, const char *text)
         describe(p.rule, rule), text);
 }
 
-/* Whether appending one and the same text to the local and the remote prefix of
- * rule `a` gives the prefixes of rule `b`. */
+/* Whether rule `b` has the local and remote prefixes of rule `a`, with the same
+ * text appended to both. */
 static int extends(const struct rule *a, const struct rule *b)
 {
     size_t local = strlen(a->prefix[LOCAL]);
@@ -211,10 +211,11 @@ static int extends(const struct rule *a, const struct rule *b)
            strcmp(b->prefix[LOCAL] + local, b->prefix[REMOTE] + remote) == 0;
 }
 
-/* Whether the rule `sender` publishes messages at the broker `at` that the rule
- * `taker` would forward onward, to another broker or topic than they came from.
- * Such a chain does not work, because the relay ignores messages that it has
- * published itself. */
+/* Whether two rules form a chain.  In a chain, the rule `sender` publishes a
+ * message at the broker `at`, and the rule `taker` would forward it further.
+ * (Forwarding it back to its original broker and topic is not a chain.)  A chain
+ * does not work, because the relay ignores messages that it has published
+ * itself. */
 static int is_chained(struct placed sender, enum side at, struct placed taker)
 {
     int is_one_site = is_among(sender.in->mqtt->uri, taker.in->mqtt->uri);
@@ -318,10 +319,9 @@ static int check_pair(
     return code;
 }
 
-/* Whether commands and forwarded messages share one connection, and a rule that
- * forwards from the remote broker overlaps a consumer's filter.  That cannot
- * work: a message has one PUBACK, which cannot be sent for only the rule or only
- * the consumer. */
+/* Whether a forwarding rule and a consumer would receive the same message from the
+ * remote broker on one connection.  That cannot work: the message has only one
+ * PUBACK, so the rule and the consumer cannot acknowledge it separately. */
 static int shares_commands(const struct config *c, const struct rules *r)
 {
     for (int i = 0; i < c->section_count && config_has_single_connection(c);

@@ -35,9 +35,9 @@ static struct topic_count *find(
     return &t->topics[t->count++];
 }
 
-/* Count one message for its topic.  A message counts as refused if its stored
- * error is a refusal.  A requeued dead message keeps its old error, so a topic
- * can be marked as refused although the broker accepts it now. */
+/* Count one message for its topic.  A message counts as refused if its stored error
+ * is a refusal.  A dead message keeps its old error when it is requeued.  So a
+ * topic can be marked as refused even though the broker now accepts it. */
 static int add_row(void *ctx, const struct postbag_row *row)
 {
     struct topic_counts *t = ctx;
@@ -61,8 +61,9 @@ static int add_row(void *ctx, const struct postbag_row *row)
 int topic_counts_read(
     struct topic_counts *out, struct postbag_admin *a, const struct args *args)
 {
-    /* Only a dead or refused message adds a topic to the list.  Read those
-     * states first, so that the topic's other messages are counted too. */
+    /* Only a dead or refused message adds its topic to the list, and other messages
+     * are counted only for listed topics.  So the dead and refused states are read
+     * first. */
     static const int states[] = {POSTBAG_ROW_DEAD, POSTBAG_ROW_SUSPECT,
         POSTBAG_ROW_RETRY, POSTBAG_ROW_BEHIND, POSTBAG_ROW_SENDING,
         POSTBAG_ROW_PENDING};

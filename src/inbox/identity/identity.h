@@ -15,15 +15,18 @@
  *   topic:N      the N-th level of the topic
  *   query:NAME   a parameter of the URL query that ends the topic
  *   {...}/{...}  several of these, as a template (inbox/template.h)
- * An empty value is no id.  The source is the payload's member `source` if the
- * id is in the payload too, else user property `source`, else "".  If no
- * location has an id, all are tried again with the attributes of a structured
- * event as user properties (event.h).  That comes last, so that a command keeps
- * the id under which an earlier release stored it.  Trace ids and
- * `correlationid` span many commands and are never used.
+ * An empty value does not count as an id.  If the payload has both the id and a
+ * member `source`, that member is the source.  Otherwise the source is the user
+ * property `source`, or "" if there is none.
  *
- * A consumer's own list replaces the option.  Otherwise the location that a
- * service's rule names comes before the default list, or after any other.
+ * If no location has an id, the search is repeated with the attributes of a
+ * structured event added as user properties (event.h).  This search comes last, so
+ * that a command keeps the id under which an earlier release stored it.  Trace ids
+ * and `correlationid` are never used, because many commands share them.
+ *
+ * A consumer's own list replaces the option `identity`.  Without such a list, a
+ * cloud service's rule can add one location.  That location is searched first if
+ * the option has its default value, and otherwise last.
  *
  * For a command without an id, option no_identity decides:
  *   dead         found is 0; the id is a hash of topic and payload, so that a
@@ -31,14 +34,16 @@
  *   hash         the same id, but found is 1
  *   unprotected  16 random bytes
  *
- * The content hash covers topic, payload and content type.  If the id is the
- * correlation data it also covers the response topic, because two requesters
- * may use the same number.  The inbox stores the stable hash.  It differs only
- * for a structured event with an id, where it omits the attributes that change
- * between deliveries, and where a service's rule leaves parts out.  Rows of
- * release 0.1.0 hold the content hash.
+ * The *content hash* covers topic, payload and content type.  If the id is the
+ * correlation data, it also covers the response topic, because two requesters may
+ * use the same number.
  *
- * One thread at a time.
+ * The inbox stores the *stable hash*, which equals the content hash except in two
+ * cases.  For a structured event with an id, it omits the attributes that change
+ * between deliveries.  And a cloud service's rule can leave parts out.  Rows that
+ * release 0.1.0 stored have the content hash.
+ *
+ * Only one thread at a time may use an identifier.
  */
 #ifndef POSTBAG_SRC_INBOX_IDENTITY_H
 #define POSTBAG_SRC_INBOX_IDENTITY_H
@@ -64,19 +69,19 @@ POSTBAG_CHECK int postbag__reply_topic_check(
 
 struct identifier;
 
-/* The arguments are borrowed until close.  Events of more than max_payload
- * bytes (0: no limit) are not parsed.  OK, EINVAL or ENOMEM, described in
- * db->fault. */
+/* The arguments must stay valid until the identifier is closed.  Events larger than
+ * max_payload bytes are not parsed; 0 means no limit.  Returns OK, EINVAL or
+ * ENOMEM.  db->fault describes an error. */
 POSTBAG_CHECK int postbag__identifier_open(struct identifier **out,
     struct db *db, const struct postbag_port *port, const char *identity,
     const char *no_identity, uint32_t max_payload);
 /* Accepts NULL. */
 void postbag__identifier_close(struct identifier *i);
-/* Does option identity have its default value? */
+/* Returns 1 if the option `identity` has its default value. */
 int postbag__identifier_is_default(const struct identifier *i);
-/* Sets the rules for identifying the following frames.  `rule` is that of the
- * broker's cloud service.  `identity` and `no_identity` are a consumer's own
- * options, and must be valid.  Each of the three may be NULL. */
+/* Sets the rules for identifying the following frames.  `rule` is the request rule
+ * of the broker's cloud service.  `identity` and `no_identity` are a consumer's own
+ * options, and must be valid.  Each of these three arguments may be NULL. */
 void postbag__identifier_set_rules(struct identifier *i,
     const struct request_rule *rule, const char *identity,
     const char *no_identity);
@@ -87,15 +92,15 @@ POSTBAG_CHECK int postbag__identify(
 
 /* ---- the frame last identified ---- */
 
-/* The frame, with the attributes of a structured event added as user
- * properties. */
+/* Returns the frame that was last identified.  If it is a structured CloudEvent,
+ * the event's attributes are added as user properties. */
 const struct postbag_frame *postbag__identified_frame(
     const struct identifier *i);
 /* Expand a template (template.h) with values from the frame. */
 POSTBAG_CHECK int postbag__identifier_expand(
     struct identifier *i, const char *text, char out[TEMPLATE_RESULT_SIZE]);
-/* Would the frame last identified have this content hash if it had arrived on
- * `topic`? */
+/* Returns 1 if the last identified frame, with its topic replaced by `topic`, has
+ * the content hash `hash`. */
 int postbag__identity_matches(const struct identifier *i, const char *topic,
     const uint8_t hash[SHA256_BYTES]);
 
@@ -104,12 +109,14 @@ int postbag__identity_matches(const struct identifier *i, const char *topic,
 /* The value of the first user property of that name; NULL if there is none. */
 const char *postbag__frame_property(
     const struct postbag_frame *f, const char *name);
-/* Set the id, or its hash if it is too long.  It is text if is_text is set and
- * it is UTF-8 without NUL; otherwise a blob. */
+/* Sets the id to `bytes`, or to their hash if they are too long.  The id is stored
+ * as text if is_text is set and the id is UTF-8 without a NUL.  Otherwise it is
+ * stored as a blob. */
 void postbag__identity_set_id(
     struct identity *to, const void *bytes, size_t len, int is_text);
-/* Writes a text for the user that says where an id was found (`place` of struct
- * identity), and which option changes that. */
+/* Writes a text for the user that says where an id was found, and which option
+ * selects another location.  `place` is the field of that name in struct
+ * identity. */
 void postbag__identity_origin(
     char out[IDENTITY_ORIGIN_SIZE], const char *place);
 /* Derives the id under which a command is stored if it reuses a known id with

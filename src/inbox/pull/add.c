@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Implements postbag_inbox_add.  It stores a command for a consumer that fetches
- * its commands itself, on the caller's connection and in the caller's
- * transaction. */
+/* Implements postbag_inbox_add, which stores a command for a consumer that fetches
+ * its commands itself.  The command is stored on the caller's connection, in the
+ * caller's transaction. */
 #include "inbox/pull/pull.h"
 
 #include <string.h>

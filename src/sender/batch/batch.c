@@ -19,8 +19,8 @@ enum {
     /* Each split cuts a failed batch to a quarter of its rows.  After this many
      * splits, the rows are sent singly. */
     SPLITS_MAX = 3,
-    /* A batch may always have this many KiB, since smaller packets waste bytes
-     * on overhead. */
+    /* The size limit of a batch never falls below this many KiB, because smaller
+     * packets waste bytes on overhead. */
     MIN_KIB = 4,
     BACKOFF_MIN = 16,
     BACKOFF_MAX = 65536
@@ -88,9 +88,10 @@ static uint32_t max_rows(const struct batch *b, unsigned splits)
     return splits == SPLITS_MAX ? 1 : b->ctx->config->batch_max >> 2 * splits;
 }
 
-/* A bulk row waits until the window has room for a whole batch.  If it took each
- * byte as it became free, batches would get ever smaller.  Urgent rows do not
- * wait. */
+/* For a bulk row, this returns the size of a whole batch, so that the row waits
+ * until the window has that much room.  If rows were sent as soon as a few bytes
+ * were free, batches would get ever smaller.  For an urgent row, it returns only
+ * that row's size. */
 uint32_t postbag__batch_bytes(
     const struct batch *b, int lane, const struct entry *e)
 {
@@ -107,9 +108,10 @@ uint32_t postbag__batch_bytes(
 
 /* Returns how many bytes of rows the next batch may hold.  A bulk batch gets a
  * quarter of the limit on bulk bytes in flight, so that several batches fit on a
- * slow link.  A key in strict order gets the full size if no bulk is in flight.
- * It sends only one batch per round trip, so small batches would leave the link
- * idle. */
+ * slow link.
+ * A key in strict order is the exception, because it sends only one batch per round
+ * trip, and small batches would leave the link idle.  Its batch gets the full size
+ * if no other bulk is in flight. */
 static uint32_t room_for(const struct batch *b, int lane, const struct entry *e)
 {
     const struct bulk_limit *limit = &b->flow->bulk;
@@ -132,8 +134,9 @@ static int fetch(struct batch *b, struct entry *e, struct row *row)
     return err;
 }
 
-/* May this row join the batch that is being gathered?  A row that cannot be read
- * may not; the error is handled when that row is tried alone. */
+/* Returns 1 if this row may join the batch that is being gathered.  For an
+ * unreadable row it returns 0.  The read error is handled later, when that row is
+ * tried alone. */
 static int may_join(struct batch *b, struct lane *l, struct entry *e)
 {
     const struct entry *first = b->members[0];
@@ -156,9 +159,9 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
     const struct moment *now)
 {
     struct slot grown = b->message;
-    /* With compression, the second row may exceed b->room.  Otherwise large rows
-     * would never form a batch, and b->room would never learn how well they
-     * compress. */
+    /* With compression, the second row may take the batch beyond b->room.
+     * Otherwise large rows would never form a batch, and the sender would never
+     * measure how well they compress. */
     int may_exceed = b->message.more == 0 && deflates(b->ctx->config);
     struct row row;
     int err;
@@ -170,8 +173,8 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
         !postbag__receipts_admit_batch(b->receipts, t->lane, &b->message))
         return 0;
     err = postbag__cursor_reserve(b->cursor, t->lane, e->seq);
-    /* Read the row only after reserving it, when no SQL trigger can drop it any
-     * more. */
+    /* Reserve the row before reading it, because an SQL trigger could drop a row
+     * that is not reserved. */
     if (err == POSTBAG_OK)
         err = fetch(b, e, &row);
     if (err != POSTBAG_OK)
@@ -185,7 +188,8 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
     return 1;
 }
 
-/* Finds the rows that may leave with `first`.  Returns how many, or EFENCED. */
+/* Gathers the rows that can go into one batch with `first`.  Returns their number,
+ * or EFENCED. */
 static int gather(struct batch *b, const struct turn *t, struct entry *first,
     const struct row *row)
 {
@@ -211,7 +215,7 @@ static int gather(struct batch *b, const struct turn *t, struct entry *first,
 
         if (e->seq <= first->seq || !may_join(b, l, e))
             continue;
-        /* the first row is encoded only once a second one is found */
+        /* Encode the batch's first row only now that a second row is found. */
         if (b->message.more == 0 &&
             !postbag__envelope_pack_add(envelope, row, &now))
             break;
@@ -287,9 +291,9 @@ int postbag__batch_send(struct batch *b, const struct turn *t,
 
 /* ---- results ---- */
 
-/* Returns the batch's next row that is still in flight, or NULL.  The search
- * starts at index *at of the lane.  Fills *alone as if the row had been sent by
- * itself. */
+/* Returns the batch's next row that is still in flight, or NULL.  The search starts
+ * at index *at of the lane's list.  *alone is set to the slot that the row would
+ * have if it had been sent without a batch. */
 static struct entry *next_row(const struct batch *b, const struct slot *slot,
     uint32_t *at, struct slot *alone)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Encodes a row as one JSON object (CloudEvents structured mode).  This header
- * also has the definitions that binary mode, in envelope.c, shares with it. */
+/* Encodes a row as one JSON object (CloudEvents structured mode).  This header also
+ * has some definitions that envelope.c uses for CloudEvents binary mode. */
 #ifndef POSTBAG_SRC_SENDER_JSON_EVENT_H
 #define POSTBAG_SRC_SENDER_JSON_EVENT_H
 
@@ -11,8 +11,9 @@
 #include "outbox/row.h"
 #include "postbag/transport.h"
 
-/* SQL expressions for a header, given as a row of json_each.  The first says
- * whether the header is sent, and the second gives its value as text. */
+/* SQL expressions on a row of json_each that describes one message header.
+ * HEADER_IS_SENT says whether the header is sent.  HEADER_AS_TEXT gives its value
+ * as text. */
 #define HEADER_IS_SENT "type NOT IN ('null', 'object', 'array')"
 #define HEADER_AS_TEXT \
     "iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"

@@ -16,15 +16,14 @@
  *     cursor is a prefix, so other rows of the log expire when their turn comes;
  *   - when room runs out (eviction.c), and to limit a wait (batch/wait.c).
  *
- * Only before a send is the row complete.  The other callers fill in seq, ttl_ms
- * and the timestamps, and leave the rest zero, so row->topic is NULL there.  A
- * rule that needs more must add its columns to the queries in ttl_store.c,
- * eviction.c and batch/wait.c.
+ * The row is complete only before a send.  The other callers fill in just seq,
+ * ttl_ms and the timestamps, so row->topic is NULL there.  A rule that needs more
+ * columns must add them to the queries in ttl_store.c, eviction.c and batch/wait.c.
  *
- * A rule for rows without a ttl_ms needs more again: the queries for held rows
- * and eviction skip them, and so do the first-seen times (POSTBAG__UNSTAMPED).
- * Their partial indexes are part of the stored schema and cannot change.  It is
- * simpler to give such rows a ttl_ms when they are put.
+ * A rule for rows without a ttl_ms is harder to add.  The queries for held rows,
+ * for eviction and for first-seen times (POSTBAG__UNSTAMPED) all skip such rows.
+ * Those queries use partial indexes, which are part of the stored schema and cannot
+ * change.  It is simpler to give such rows a ttl_ms when they are put.
  *
  * The expiry that the broker and the consumer see is separate: envelope/
  * computes it from ttl_ms.
@@ -49,15 +48,14 @@ struct expiry {
 
     /* When to look for expired rows again; INT64_MAX for never. */
     int64_t due_us;
-    /* The sum of the counters of cursor saves and held queue refreshes, as
-     * postbag__expiry_plan last saw it. */
+    /* The number of cursor saves plus the number of refreshes of the held queue, at
+     * the last call of postbag__expiry_plan. */
     uint32_t changes;
     /* The search for expired held rows continues after this seq. */
     int64_t held_after;
-    /* The search for expired bulk rows continues after the seq bulk_after.  The
-     * rows between the bulk cursor and that seq are urgent or for other
-     * destinations.  bulk_others counts the bulk rows for other destinations
-     * among them. */
+    /* The search for expired bulk rows continues after the seq bulk_after.  Every
+     * row between the bulk cursor and that seq is either urgent or for another
+     * destination.  bulk_others is the number of bulk rows in that range. */
     int64_t bulk_after;
     int bulk_others;
     struct first_seen seen;
@@ -72,7 +70,7 @@ struct expiry {
 int64_t postbag__expiry_left_ms(
     const struct expiry *x, const struct row *row, int64_t now_us);
 
-/* Has an operator discarded this row?  1, 0 or an error. */
+/* Returns 1 if an operator has discarded this row, 0 if not, or an error. */
 static inline int expiry_is_discarded(const struct expiry *x, int64_t seq)
 {
     return seq > x->discards.requests.upto

@@ -32,13 +32,14 @@ struct question {
     /* The stream id of all rows that the question asks about. */
     char stream[33];
     const char *source; /* the `source` of all those rows */
-    /* Repeats of the question may list fewer rows.  All of them have listed the
-     * asked rows up to this seq. */
+    /* Each repeat of the question may list fewer rows than the one before.  The
+     * asked rows up to this seq were listed every time. */
     int64_t upto;
-    /* The most bytes that the rows last listed can take in an answer. */
+    /* The most bytes that an answer can need for the rows that the question listed
+     * when it was last sent. */
     size_t cost;
-    /* The limit on `cost`, which is lowered when a question gets no answer; 0
-     * for no limit. */
+    /* The upper limit for `cost`, or 0 for no limit.  It is lowered when a question
+     * gets no answer. */
     size_t max_cost;
     /* When the question was opened and its rows were chosen. */
     int64_t opened_us;
@@ -59,13 +60,14 @@ struct question {
 POSTBAG_CHECK int postbag__question_open(struct question *q, int64_t now_us);
 /* Sends or repeats the open question.  No transaction may be open. */
 void postbag__question_send(struct question *q, int64_t floor, int64_t now_us);
-/* Forget the question and free what has arrived. */
+/* Forgets the question, and frees the payloads in `arrivals`. */
 void postbag__question_close(struct question *q);
 void postbag__question_link_up(struct question *q);
-/* Takes the send result of a frame that is not a row, which may be the question. */
+/* Call this with the send result of each frame that is not an outbox row.  That
+ * frame may be the question. */
 void postbag__question_settle(struct question *q, const struct settled *result);
-/* Returns when the question's PUBACK is overdue, or INT64_MAX if none is
- * awaited. */
+/* Returns the time at which the question's PUBACK becomes overdue, or INT64_MAX if
+ * no PUBACK is awaited. */
 int64_t postbag__question_timeout(const struct question *q);
 
 /* Queues a message that has arrived on the answer topic.  Any thread may call

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The messages that the broker has accepted and the consumer has not confirmed,
- * in the order of seq.  Pure.
+ * Lists the messages that the broker has accepted but the back end has not yet
+ * confirmed, in the order of seq.  This module does no I/O.  A row's states:
  *
  *     PUBACK --> SENT --> MISSING --> LOST --> RESENDING --> SENT
  *                  |         |         |
@@ -15,21 +15,21 @@
 
 #include "outbox/lane.h"
 
-/* A worker of the consumer may answer that a message is missing while that
- * message is still queued at another worker.  So the relay waits at least this
- * long, and asks again, before it resends the row. */
+/* The back end may have several workers.  One can report a message as missing while
+ * another still has it in its queue.  So before the relay resends the row, it waits
+ * at least this long and asks again. */
 enum { RECEIPT_GRACE_US = 1000 * 1000 };
 
 enum receipt_state {
     RECEIPT_SENT,
     RECEIPT_MISSING, /* one answer did not confirm it */
-    RECEIPT_LOST,    /* a second answer lacked it too, so it must be resent */
+    RECEIPT_LOST,    /* a second answer did not confirm it, so resend it */
     RECEIPT_RESENDING,
     /* Needs no receipt any more.  It stays in the list only until its copy in
      * outbox_owed is deleted. */
     RECEIPT_DONE,
-    /* The row was given up for one of these reasons.  It stays in the list until
-     * its loss is recorded in outbox_lost. */
+    /* The next three states are the reasons for giving up on a row.  Such a row
+     * stays in the list until its loss is recorded in outbox_lost. */
     RECEIPT_EXPIRED,
     RECEIPT_REPLACED,
     RECEIPT_DAMAGED
@@ -37,9 +37,11 @@ enum receipt_state {
 
 struct receipt {
     int64_t seq;
-    /* In states SENT and MISSING: when to ask for the receipt at the latest. */
+    /* In the states SENT and MISSING: the latest time to ask for this row's
+     * receipt. */
     int64_t due_us;
-    /* When the consumer was first asked about it; 0 if not yet. */
+    /* When the back end was first asked about this row, or 0 if it was never
+     * asked. */
     int64_t asked_us;
     uint32_t weight; /* how many rows it counts as in the receipt window */
     uint16_t resends;
@@ -56,13 +58,13 @@ struct lane_receipts {
      * rows. */
     uint32_t all;
     uint32_t lost;
-    /* Rows that are still missing after a resend.  They wait longer for the next
-     * one. */
+    /* Rows that are still missing after a resend, and so wait longer for their next
+     * resend. */
     uint32_t resting;
     /* Rows in state RECEIPT_SENT that are not being asked about. */
     uint32_t unasked;
-    /* The unconfirmed rows without a copy in outbox_owed keep the log from being
-     * purged.  These are their number and their lowest seq. */
+    /* `in_log` counts the unconfirmed rows that have no copy in outbox_owed.  Such
+     * rows cannot be purged from the log.  `oldest` is their lowest seq. */
     uint32_t in_log;
     int64_t oldest; /* INT64_MAX if there is no such row */
 };
@@ -88,7 +90,8 @@ POSTBAG_CHECK int postbag__unconfirmed_reserve(struct unconfirmed_list *u);
 /* Inserts the row in the order of seq, or replaces the row with the same seq. */
 void postbag__unconfirmed_add(
     struct unconfirmed_list *u, const struct receipt *row);
-/* The index of the first row at or above seq; count if there is none. */
+/* Returns the index of the first row whose seq is at least `seq`, or u->count if
+ * there is none. */
 size_t postbag__unconfirmed_seek(const struct unconfirmed_list *u, int64_t seq);
 
 #endif
