@@ -233,11 +233,12 @@ POSTBAG_API void postbag_rollback(struct postbag_writer *w);
  * This call sends nothing new; to send the backlog, call postbag_drain() first.
  *
  * Unacknowledged messages are resent with the same ID after the next start;
- * acknowledged ones are not.  An acknowledged message may have overtaken older
- * ones, such as those that wait for their key.  The older ones become held, so
- * that the cursor can pass them.  That fails if they exceed the `held_max_*`
- * limits, or if one key has more than 4 x `window` of them.  Then up to 4 x
- * `window` acknowledged messages are resent.
+ * acknowledged ones are not.  There is one exception.  An acknowledged message
+ * may have overtaken older ones, such as those that wait for their key.  This
+ * call sets the older ones aside as held, so that the cursor can pass them.  It
+ * cannot do so if they exceed the `held_max_*` limits, or if one key has more
+ * than 4 x `window` of them.  In that case, up to 4 x `window` acknowledged
+ * messages are resent.
  * @param grace_ms  longest wait for PUBACKs
  * @return POSTBAG_OK, EAGAIN (messages were still in flight)
  * @note The thread that opened the engine.  Blocks for a little over grace_ms,
@@ -264,7 +265,8 @@ struct postbag_message {
     /** 1..65535 bytes of UTF-8 without `+` or `#` (MQTT 5, 4.7.1) */
     const char *topic;
     const void *payload; /**< sent unchanged; may be NULL if the length is 0 */
-    /** The payload's length, which text needs too: 0 sends an empty payload. */
+    /** The payload's length.  Set it even for text: 0 sends an empty
+        payload. */
     size_t payload_len;
     const struct postbag_id *id; /**< from postbag_id_new(); NULL: a new ID */
     const char *key; /**< messages with one key are sent in commit order */
@@ -290,12 +292,12 @@ struct postbag_message {
     /** The time to live, counted from the put; 0 means unlimited.  The
         remaining time, at least 1 s, is sent as the MQTT 5 Message Expiry
         Interval.  An expired message is dropped and recorded in outbox_lost
-        when its turn comes.  While the relay is offline, it is dropped once all
-        older messages of its lane are settled.  Until then it counts against
-        max_rows and max_bytes.  So during an outage, expiry frees no space
-        behind a message without a TTL.  The age is measured by the time since
-        boot.  Across a reboot the wall clock is used, if it was set at the put
-        and is set now. */
+        when it would be sent.  While the relay is offline, the message is
+        dropped once all older messages of its lane are settled.  Until then it
+        counts against max_rows and max_bytes.  So during an outage, one older
+        message without a TTL keeps later messages of its lane from being
+        dropped.  The age is measured by the time since boot.  Across a reboot
+        the wall clock is used, if it was set at the put and is set now. */
     int64_t ttl_ms;
     /** 0: bulk; 1..3: urgent.  The highest goes first, but lower lanes get a
         share (option lane_share). */
@@ -321,8 +323,9 @@ struct postbag_writer_config {
     /** How long postbag_begin() waits for its turn behind the engine and its
         other writers; 0 means 5000. */
     uint32_t begin_timeout_ms;
-    /** Nonzero: accept a connection without a busy timeout.  The relay also
-        writes, so your own BEGIN will sometimes fail with SQLITE_BUSY. */
+    /** Nonzero: accept a connection without a busy timeout.  On such a
+        connection, your own BEGIN sometimes fails with SQLITE_BUSY, because the
+        relay writes too. */
     unsigned allow_no_busy_timeout;
     /** The topic filters that replies may go to, like option reply_topics, for
         commands that you pull (inbox.h).  NULL allows no replies.  Borrowed
@@ -378,9 +381,9 @@ struct postbag_config {
 #define POSTBAG_FIELD_STR(name) const char *name;
 #define POSTBAG_FIELD(kind, name, def, min, max, unit, help) \
     POSTBAG_FIELD_##kind(name)
-/* In release 0.3.0 the struct ended before batch_wait_ms, with padding that old
- * programs may leave unset.  This macro puts an unused field in that
- * padding. */
+/* In release 0.3.0 the struct ended just before batch_wait_ms, with padding
+ * bytes that old programs may leave unset.  This macro puts an unused field
+ * into that padding, so that batch_wait_ms is not read from those bytes. */
 /** @cond */
 #define batch_wait_ms \
     reserved_1; \
@@ -448,8 +451,9 @@ POSTBAG_API const char *postbag_error_name(int code);
 
 /**
  * How a command's version compares with the last one accepted for its key and
- * consumer.  A handler can use it to reconcile missed commands or to reject.
- * A duplicate delivery is not a repeat: it never reaches a handler.
+ * consumer.  A handler can use it to make up for missed commands, or to reject
+ * the command.  POSTBAG_ORDER_REPEAT never means a duplicate delivery, because
+ * a duplicate does not reach a handler.
  */
 enum postbag_order {
     POSTBAG_ORDER_NONE = 0,   /**< the command has no key or no version */

@@ -40,8 +40,9 @@ static _Thread_local struct {
     sigset_t mask;
 } worker;
 
-/* Sets this thread's signal mask, but leaves the signals of faults unblocked.  If
- * they were blocked, a crash would bypass the application's signal handler. */
+/* Sets this thread's signal mask, but leaves SIGSEGV and the other crash
+ * signals unblocked.  If they were blocked, a crash would bypass the
+ * application's signal handler. */
 static void set_mask(sigset_t mask, sigset_t *before)
 {
     static const int faults[] = {
@@ -189,9 +190,10 @@ void postbag__linux_worker_signals(pid_t starter, const sigset_t *inherited)
     worker.starter = starter;
     worker.reserved = *inherited;
     (void)sigfillset(&worker.mask);
-    /* A command from an earlier run may be handled at once.  So first wait until
-     * the thread that started us sleeps, presumably in its main loop.  It may block
-     * more signals before it gets there. */
+    /* A command that an earlier run has stored may be handled at once, while
+     * the application is still starting.  The thread that started us may yet
+     * block more signals.  So first wait until that thread sleeps, presumably
+     * in its main loop. */
     for (int ms = 0; ms < START_WAIT_MS; ms++) {
         enum thread_state state = add_blocked(starter, &worker.mask);
 

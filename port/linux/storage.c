@@ -39,7 +39,7 @@ static const uint32_t copy_on_write_magic[] = {
     0xCA451A4E, /* bcachefs */
 };
 
-/* Calls statfs, again after EINTR.  Returns 0 or an errno. */
+/* Calls statfs, and retries after EINTR.  Returns 0 or an errno. */
 static int stat_fs(const char *path, struct statfs *fs)
 {
     while (statfs(path, fs) != 0)
@@ -68,8 +68,9 @@ static int stat_folder_fs(const char *path, struct statfs *fs)
     return get_folder(path, folder) ? stat_fs(folder, fs) : ENAMETOOLONG;
 }
 
-/* The id of the mount that path is on; 0 if unknown, as without /proc.  Closing
-   an O_PATH descriptor does not drop SQLite's locks. */
+/* Returns the id of the mount that `path` is on, or 0 if it is unknown, as
+   without /proc.  The file is opened with O_PATH, because closing an ordinary
+   descriptor would drop SQLite's locks on the file. */
 static long mount_id(const char *path)
 {
     char name[48];
@@ -188,9 +189,10 @@ int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out)
     return POSTBAG_OK;
 }
 
-/* Returns 1 if the file system never overwrites data in place.  An overlay hides
- * the type of its upper layer.  But it reports that layer's inode count, which is 0
- * for JFFS2, UBIFS and btrfs. */
+/* Returns 1 if the file system never overwrites data in place.  An overlay file
+ * system hides the type of its upper layer, but reports that layer's inode
+ * count.  A count of 0 is taken as copy-on-write, because JFFS2, UBIFS and
+ * btrfs report 0. */
 int postbag__linux_is_copy_on_write(void *ctx, const char *path)
 {
     struct statfs fs;

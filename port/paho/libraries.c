@@ -90,8 +90,10 @@ int postbag__paho_libraries_check(
             "uri: ssl:// needs libpaho-mqtt3as, but Paho's functions come from "
             "%s, which has no TLS; link libpaho-mqtt3as instead, or first",
             async_library());
-    /* Refuse a mix of two Paho libraries if only the asynchronous one tracks its
-     * heap.  The other library would pass the tracked blocks to plain free(). */
+    /* Refuse two different Paho libraries in one process if only the
+     * asynchronous one has Paho's heap tracking.  The other library would free
+     * the tracked blocks with plain free(), which is the wrong allocator for
+     * them. */
     if (postbag__paho_is_v5(t) && postbag__paho_mixture_warning() != NULL &&
         Heap_get_info != NULL &&
         strcmp(name_of((uintptr_t)Heap_get_info), async_library()) == 0)

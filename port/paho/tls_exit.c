@@ -2,9 +2,10 @@
 /*
  * Keeps connections from using OpenSSL after its cleanup at process exit.
  *
- * OpenSSL 3 frees its state in an exit handler.  Threads may still use it then, and
- * the destructors of C++ globals, which may stop the engine, have not yet run.  The
- * first user of OpenSSL can turn that handler off, so we do.
+ * OpenSSL 3 frees its state in an exit handler.  Our threads may still be using
+ * OpenSSL then, for example if a C++ global stops the engine only later, in its
+ * destructor.  Only the first user of OpenSSL in a process can turn that
+ * handler off.  If we are the first, we turn it off.
  *
  * If the application used OpenSSL first, we stop using it in two steps:
  * - Our own exit handler, which runs earlier, ends TLS attempts and allows no more.
@@ -26,8 +27,8 @@
 #define WAIT_S 5
 
 static _Atomic enum exit_phase phase;
-/* The process that last tried to connect.  When a forked child exits, it must not
- * end that process's connections. */
+/* The process that last tried to connect.  A forked child compares this with
+ * its own pid, so that its exit does not end the parent's connections. */
 static _Atomic pid_t process;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;

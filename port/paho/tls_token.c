@@ -16,8 +16,8 @@
 
 #include "tls_state.h"
 
-/* PKCS#11's error codes for a PIN range from CKR_PIN_INCORRECT to
- * CKR_PIN_LOCKED. */
+/* PKCS#11 reports a PIN error with a code between CKR_PIN_INCORRECT and
+ * CKR_PIN_LOCKED, inclusive. */
 #define PIN_INCORRECT 0xA0
 #define PIN_LOCKED 0xA4
 
@@ -84,8 +84,9 @@ static EVP_PKEY *first_key(struct key_attempt *a)
 }
 
 /* Returns 1 if the token accepted the PIN of an earlier load.  pkcs11-provider
- * gives no error for either a wrong PIN or a missing key.  But after a successful
- * login, it does not ask for the PIN again. */
+ * reports no error for a wrong PIN or for a missing key, so those two cases
+ * look alike.  To tell them apart, this loads the key again without a PIN.  The
+ * provider asks for the PIN again only if the earlier login failed. */
 static unsigned is_logged_in(const char *uri)
 {
     struct key_attempt without_pin = {.source = uri};
@@ -122,10 +123,11 @@ static EVP_PKEY *load_with(ENGINE *engine, const struct key_attempt *a)
         engine, a->source, (UI_METHOD *)(uintptr_t)UI_null(), NULL);
 }
 
-/* Tries to load a->key through libp11's ENGINE, and returns 0 if there is none.
- * Sets *pin to the code of a PIN error, or to 0.  Until a key is found, each
- * attempt restarts the PKCS#11 module, so that it sees a token that appeared late.
- * After that the module stays loaded, because the key needs it. */
+/* Tries to load a->key through libp11's ENGINE.  Returns 0 if there is no such
+ * ENGINE.  Sets *pin to the code of a PIN error, or to 0.  Until a key is
+ * found, each attempt restarts the PKCS#11 module, so that the module sees a
+ * token that appeared late.  Once a key is found, the module stays loaded,
+ * because the key needs it. */
 static unsigned try_engine(struct key_attempt *a, int *pin)
 {
     static unsigned is_kept;

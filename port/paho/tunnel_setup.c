@@ -28,9 +28,9 @@ static unsigned is_same(
            a->sin_addr.s_addr == b->sin_addr.s_addr;
 }
 
-/* Returns 1 if `client` is a socket of this process.  Any local program can connect
- * to the tunnel's listener, and could otherwise use our client certificate and
- * proxy login. */
+/* Returns 1 if `client` is a socket of this process.  Any local program can
+ * connect to the tunnel's listener.  Without this check, such a program could
+ * use our client certificate and proxy login. */
 static unsigned is_own_client(
     const struct tunnel *n, const struct sockaddr_in *client)
 {

@@ -69,8 +69,8 @@ static int emit_definitions(struct output *out)
 }
 
 /* Emits the INSERTs for the initial rows.  Each has an effect only while
- * outbox_meta is empty, so that an existing outbox is not changed.  That is why
- * outbox_meta is filled last. */
+ * outbox_meta is empty, so that an existing outbox is not changed.  The INSERT
+ * into outbox_meta must therefore come last, or it would disable the others. */
 static int emit_first_rows(struct output *out)
 {
     struct stmt s;

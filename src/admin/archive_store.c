@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An archive exports the oldest part of the log, as far as a destination has
- * settled it in all lanes. It proceeds in seq order, from where the last
- * archive ended. The purge does not wait for it, so rows that are already
- * deleted are reported as gone. Runs on any thread, with its own connection.
+ * An archive exports the oldest rows of the log, up to the seq that a
+ * destination has settled in all lanes.  It proceeds in seq order, from where
+ * the last archive ended.  The purge may delete rows before they are archived,
+ * and the archive reports those as gone.  Runs on any thread, with its own
+ * connection.
  */
 #include "admin/archive_store.h"
 
@@ -18,9 +19,9 @@ struct range {
     int64_t archived, lowest, settled;
 };
 
-/* Reads the three seqs of `out` for its destination.  The subquery for urgent
- * lanes has a literal "priority > 0", because SQLite would otherwise not use
- * the partial index of urgent rows. */
+/* Reads `archived`, `lowest` and `settled` for the destination out->dest.  The
+ * subquery for urgent lanes has a literal "priority > 0", because SQLite would
+ * otherwise not use the partial index of urgent rows. */
 static int find_range(struct db *db, struct range *out)
 {
     int found = SQL_FIND(db,

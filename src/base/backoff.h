@@ -6,10 +6,11 @@
 #include <stdint.h>
 
 /*
- * The delay after `failures` failed attempts, counted from 1.  It is a random
- * part of min(cap, base * 2^(failures - 1)), which spreads a fleet's retries.
- * It is at least a tenth of that, so that no device retries in a tight loop.
- * `random` is any 32 random bits.
+ * Returns the delay after `failures` failed attempts, counted from 1.  The
+ * upper bound is min(cap, base * 2^(failures - 1)).  The delay is a random
+ * value up to that bound, which spreads a fleet's retries.  It is at least a
+ * tenth of the bound, so that no device retries in a tight loop.  `random` is
+ * any 32 random bits.
  */
 uint32_t postbag__backoff_ms(
     uint32_t failures, uint32_t base_ms, uint32_t cap_ms, uint32_t random);
@@ -17,9 +18,10 @@ uint32_t postbag__backoff_ms(
 /*
  * The pause before a busy write lock is tried again.  quiet_us is the time
  * since the last commit of any connection.  The pause is an eighth of that,
- * between 2 ms and 250 ms.  While commits are frequent, the lock will soon be
- * free for an instant.  During a long transaction, polling would waste
- * wake-ups, and the commit wakes the engine anyway.
+ * between 2 ms and 250 ms.  While commits are frequent, the pause is short,
+ * because the lock will soon be free for an instant.  During a long
+ * transaction, the pause grows to save wake-ups.  That transaction's commit
+ * wakes the engine anyway.
  */
 int64_t postbag__lock_pause_us(int64_t quiet_us);
 

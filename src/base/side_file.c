@@ -8,9 +8,9 @@
 #include "base/abi.h"
 #include "base/error.h"
 
-/* Fills *why from errno, unless `err` is OK or EBUSY.  Call it directly after the
- * port's function.  Clear errno before that function, because a port need not set
- * errno. */
+/* Fills *why from errno, unless `err` is OK or EBUSY.  Call it directly after
+ * the port function that returned `err`.  Set errno to 0 before calling that
+ * port function, because a port may fail without setting errno. */
 static int explain(
     struct postbag_fault *why, int err, const char *what, const char *path)
 {

@@ -6,15 +6,17 @@
  *                      ^                                            |
  *                   delivery <-- inbox <-- incoming <-- reader <-- uplink
  *
- * Site and uplink each use their link through an endpoint.  A bridge outlives a
- * restart of the engine.  One thread calls these functions.
- *
- * No Local works per connection, so the way in shares the engine's connection.
- * Each section has a link of its own.
- *
- * A section is a [forward] section of the configuration, and its site is the
+ * Each [forward] section of the configuration has a site, which is its own
  * connection to its local broker.  The uplink is the engine's connection to the
- * remote broker.  The way in leads from the remote broker to a local one.
+ * remote broker.  Site and uplink each use their connection through an endpoint
+ * (endpoint.h).
+ *
+ * The "way in" leads from the remote broker to a local one.  It uses the same
+ * connection on which the engine sends.  The MQTT option No Local keeps the
+ * broker from returning our own messages, but it works only within one
+ * connection.
+ *
+ * A bridge outlives a restart of the engine.  One thread calls these functions.
  */
 #ifndef POSTBAG_SRC_BRIDGE_BRIDGE_H
 #define POSTBAG_SRC_BRIDGE_BRIDGE_H
@@ -25,7 +27,7 @@ enum { BRIDGE_SECTIONS_MAX = 64 };
 
 struct bridge;
 
-/* NULL: no memory. */
+/* Returns NULL if memory runs out. */
 struct bridge *bridge_new(const struct postbag_port *port, struct log log);
 /* Connects the bridge to an engine.  Call it for each new engine, between
  * postbag_open and postbag_start. */

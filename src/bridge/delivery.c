@@ -19,11 +19,12 @@ enum {
     POLL_MS = 2000,
     BUFFER_FULL_MS = 10,
     STORAGE_RETRY_MS = 500,
-    /* A broker may refuse a message by closing the connection.  This many
-     * disconnects in a row with the same oldest message in flight count as a
-     * failed attempt. */
+    /* A broker may refuse a message by closing the connection.  So a message is
+     * charged one failed attempt if it was the oldest in flight at this many
+     * consecutive disconnects. */
     BREAKS_MAX = 3,
-    /* A disconnect this soon after a refusing PUBACK is due to that refusal. */
+    /* If the broker disconnects within this time after a PUBACK that refused a
+     * message, that refusal is taken as the cause. */
     HANG_UP_MS = 2000,
     /* The most rows to skip before releasing the database's mutex. */
     SKIP_MAX = 256,
@@ -152,9 +153,9 @@ static int count_attempt(
 
     how.for_good = !describe(slot, why, sizeof(why));
     how.why = why;
-    /* The broker refuses the row's whole topic.  The probes for that topic have
-     * their own backoff, so the row needs no delay of its own and must not hold up
-     * other topics. */
+    /* The broker refuses the row's whole topic.  Give the row the shortest
+     * delay, because a waiting row holds up other topics.  The probes of the
+     * refused topic have their own backoff. */
     if (is_blocked) {
         how.for_good = 0;
         how.retry_base_ms = how.retry_cap_ms = LEAST_RETRY_MS;
@@ -173,8 +174,9 @@ static int count_attempt(
     return POSTBAG_OK;
 }
 
-/* Stores the broker's refusal as the row's error, unless the row has one already.
- * It is called only for a topic's oldest row, so repeated probes write nothing. */
+/* Stores the broker's refusal as the row's error, unless the row has one
+ * already.  It is called only for a topic's oldest row.  That row keeps its
+ * first error, so later probes of the topic cause no write. */
 static int store_refusal(struct delivery *d, const struct delivery_slot *slot)
 {
     struct store *s = &d->ctx->store;
@@ -321,8 +323,8 @@ static int64_t send_one(struct delivery *d, const struct incoming *m)
                  : m->frame.topic == NULL     ? POSTBAG_EINVAL
                                               : POSTBAG_OK;
 
-    /* The row was loaded as a probe of its refused topic, but the time allowed for
-     * that probe has just ended. */
+    /* The row's topic is refused.  The row was loaded to be sent as a probe,
+     * but the time allowed for that probe has just ended. */
     if (action == BLOCKED_WAIT)
         return 0;
     if (m->wait_ms > 0)
@@ -389,9 +391,10 @@ static int64_t backoff_ms(struct delivery *d, int is_longest)
         d->blocked.rounds + 1, o.retry_base_ms, o.retry_cap_ms, bits);
 }
 
-/* Restarts the scan of the inbox when probes for refused topics are due, or when
- * the inbox has become full.  A round of probes begins only when no row is in
- * flight, since that row's result could block another topic. */
+/* Restarts the scan of the inbox when probes for refused topics are due, or
+ * when the inbox has become full.  A round of probes waits until no row is in
+ * flight, because the broker could still refuse such a row and so block another
+ * topic. */
 static void step_blocked(struct delivery *d)
 {
     int64_t now_ms = host_ms(&d->ctx->host);
@@ -442,7 +445,8 @@ int64_t delivery_step(struct delivery *d, int has_new_rows)
         if (wait_ms > 0)
             d->next_check_ms = host_ms(&d->ctx->host) + wait_ms;
     }
-    /* Call it again, because the scan may have just ended a round of probes. */
+    /* Check the refused topics again, because the loop above may have just
+     * ended a round of probes. */
     step_blocked(d);
     if (d->count > 0 && count_settled(d) == d->count)
         return 0;

@@ -66,9 +66,9 @@ int echo_returns(struct bridge_context *ctx, const struct postbag_frame *f,
         if (routes_map(&ctx->routes, r, LOCAL, local, &to) == MATCH_CROSSES &&
             mapping_equals(&to, f->topic))
             return 1;
-    /* No rule sends to this remote topic now, but the rule that sent the message
-     * may have been removed.  So a message that equals our outbox row still counts
-     * as ours. */
+    /* The message equals our outbox row, but no rule may send to its remote
+     * topic any more.  It still counts as ours then, because the rule that sent
+     * it may have been removed since. */
     return is_same == 1 &&
            routes_count(&ctx->routes, NULL, LOCAL, RULE_REACHES, f->topic) == 0;
 }

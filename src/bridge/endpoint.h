@@ -11,14 +11,14 @@
 #include "bridge/reader.h"
 
 struct endpoint {
-    /* Also provides the endpoint's context, broker and link. */
+    /* The endpoint also takes its context, broker and link from this struct. */
     struct subscriptions subscriptions;
     struct reader reader;
     /* The name under which the session's filters are stored.  For the remote
      * broker, the server's number is appended to it. */
     char session[256];
-    /* The most messages in flight that bypass the database.  The endpoint's owner
-     * sets it. */
+    /* The limit on messages in flight, for the messages that bypass the
+     * database.  The endpoint's owner sets it. */
     unsigned window;
     /* The generation number of the last connection whose session was recorded in
      * the database. */
@@ -29,7 +29,7 @@ struct endpoint {
     int lacks_filters;
     int is_blocked;
     struct throttle failures;
-    /* rate-limits the log lines about refusals */
+    /* Counts refusals, to limit how often they are logged. */
     struct meter_problem refusals;
 };
 

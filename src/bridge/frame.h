@@ -6,20 +6,22 @@
 #include "base/jsonobject.h"
 #include "postbag/transport.h"
 
-/* The name of a user property that marks a forwarded message as sent by us.  It is
- * used where the message has no `sequence` attribute of ours, as when it has its
- * own id.  The value is the start of the stream id. */
+/* The name of a user property that marks a forwarded message as sent by us.
+ * Our attribute `sequence` normally shows that, but some messages lack it, such
+ * as those with their own id.  The value is the start of the stream id. */
 #define VIA "postbagvia"
 enum { VIA_DIGITS = 12 };
 
-/* Returns the value of the user property `sequence` or VIA, if that value starts
- * like our stream id `stream`.  Returns NULL if there is no such property. */
+/* Returns the value of the user property named `sequence` or VIA, if that value
+ * begins with the first digits of our stream id `stream`.  Otherwise returns
+ * NULL. */
 const char *frame_own_property(
     const struct postbag_frame *f, const char *stream);
 
-/* The name of a user property that marks a message which we publish at a local
- * broker.  Its value is a hash that includes topic and payload, so a reply that
- * copies the properties is not mistaken for our message. */
+/* The name of a user property that marks the messages which we publish at a
+ * local broker.  Its value is a hash that covers topic and payload.  If a reply
+ * copies the property, the hash does not match the reply, so the reply is not
+ * mistaken for our message. */
 #define MARK "postbagin"
 enum { MARK_BYTES = 17 };
 void frame_mark(

@@ -5,14 +5,16 @@
 #include "bridge/frame.h"
 
 enum {
-    /* Messages are stored in groups, to save flash writes.  A group waits for more
-     * messages until GROUP_US after the previous group, or until none has arrived
-     * for GAP_US.  So a message after a quiet time does not wait. */
+    /* Messages are stored in groups, to save flash writes.  A group is stored
+     * once GROUP_US have passed since the previous group, or once no message
+     * has arrived for GAP_US.  After a quiet time, GROUP_US have already
+     * passed, so the first message is stored at once. */
     GROUP_US = 15000,
     GAP_US = 3000,
-    /* After a large group, both waits are longer: GROUP_US_EACH and GAP_US_EACH
-     * per message of that group.  The wait for a gap grows more slowly, since the
-     * broker may send nothing more until it gets our PUBACKs. */
+    /* After a large group, both waits are longer.  They last GROUP_US_EACH and
+     * GAP_US_EACH for each message of that group.  GAP_US_EACH is the smaller
+     * one, because a gap may mean that the broker is waiting for our
+     * PUBACKs. */
     GROUP_US_EACH = 2000,
     GAP_US_EACH = 250,
     LONGEST_GROUP_US = 100000,
@@ -40,9 +42,9 @@ void intake_destroy(struct intake *in)
 
 enum { LOOP_RATE = 15, LOOP_SECONDS = 3, SECOND_MS = 1000, FORGET_MS = 2000 };
 
-/* Counts one arrival of the message with this hash.  Returns 1, once a second, if
- * it has come at least LOOP_RATE times a second for LOOP_SECONDS, which suggests a
- * loop. */
+/* Counts one arrival of the message with this hash.  A loop is suspected if the
+ * message has arrived at least LOOP_RATE times a second for LOOP_SECONDS.
+ * While that lasts, this returns 1 once a second. */
 static int loop_watch_note(struct loop_watch *w, uint64_t hash, int64_t now_ms)
 {
     struct loop_slot *s = &w->slots[(hash ^ hash >> 32) % LOOP_SLOTS];
@@ -254,10 +256,10 @@ static int store_together(
     return err;
 }
 
-/* Adapts the size of groups to the result of a commit, and returns 1 if the commit
- * should be retried.  On a small disk, ENOSPC often means only that the WAL is
- * full.  Giving up would cost a reconnect, so this waits for the engine's
- * checkpoint, and the retry has fewer messages. */
+/* Adapts the size of groups to the result of a commit, and returns 1 if the
+ * commit should be retried.  On a small disk, ENOSPC often means only that the
+ * WAL is full, and giving up would cost a reconnect.  So this waits for the
+ * engine's checkpoint, and makes the group smaller for the retry. */
 static int may_retry(struct intake *in, int err, size_t count)
 {
     if (err == POSTBAG_OK) {
@@ -423,8 +425,8 @@ static int64_t clamp(int64_t value, int64_t least, int64_t most)
     return value < least ? least : value > most ? most : value;
 }
 
-/* Returns the time at which the queued messages are stored, without waiting for
- * more.  The caller holds store_lock and in->queue_lock. */
+/* Returns the time at which to stop waiting for more messages, and to store the
+ * queued ones.  The caller holds store_lock and in->queue_lock. */
 static int64_t group_end_us(const struct intake *in)
 {
     int64_t size = (int64_t)in->group_size;
@@ -504,8 +506,8 @@ struct postbag_fault intake_refusal(struct intake *in)
     return refusal;
 }
 
-/* Stores the refused message as a trial and rolls back.  That way the answer
- * respects every limit and the option `overflow`. */
+/* Tries to store the refused message, and then rolls back.  A real attempt
+ * takes every limit and the option `overflow` into account. */
 int intake_has_room(struct intake *in)
 {
     struct store *store = &in->setup.ctx->store;

@@ -42,8 +42,8 @@ static int has_id_in_payload(
         memmem(f->payload, f->payload_len, member, strlen(member)) == NULL)
         return 0;
     struct stmt row;
-    /* The query fails if the payload is not JSON, which also means that it has no
-     * id. */
+    /* The query fails if the payload is not JSON.  Such a payload has no id, so
+     * a failure counts as "not found". */
     int found = SQL_SELECT(&s->db, &row,
         "SELECT json_extract(?1, '$.id') WHERE json_type(?1, '$.id') = 'text'"
         " AND json_type(?1, '$.specversion') = 'text'",
@@ -143,9 +143,9 @@ static int convert(struct store *s, const struct route_options *r,
 
 /* ---- storing ----------------------------------------------------------- */
 
-/* Is an equal message among the newest 1000 rows of the outbox?  The DUP flag
- * alone does not prove a duplicate, since mosquitto sets it on its whole
- * backlog. */
+/* Returns 1 if an equal message is among the newest 1000 rows of the outbox.
+ * This lookup is needed because the DUP flag does not prove a duplicate:
+ * mosquitto sets that flag on its whole backlog. */
 static int is_stored(struct store *s, const struct postbag_message *m)
 {
     return SQL_FIND(&s->db,
@@ -157,21 +157,22 @@ static int is_stored(struct store *s, const struct postbag_message *m)
                SQL_BLOB(m->payload, m->payload_len)) == 1;
 }
 
-/* Puts the message into the outbox.  A suspected duplicate is put too, and only
- * reported as STORED_AGAIN, because it may be a new reading with the same
- * value. */
+/* Puts the message into the outbox.  A suspected duplicate is put too, because
+ * it may be a new reading with the same value.  The result is then
+ * STORED_AGAIN. */
 static int put(
     struct store *s, const struct arrival *a, struct postbag_message *m)
 {
     int is_duplicate = a->may_repeat && is_stored(s, m);
 
-    /* A trial put is rolled back.  Omit the payload, since a large one would still
-     * be written to the WAL. */
+    /* The caller rolls a trial put back.  Omit the payload, because SQLite
+     * would write a large one to the WAL even before the rollback. */
     if (a->is_trial)
         m->payload_len = 0;
     int err = postbag_put(s->writer, m, NULL);
     if (err == POSTBAG_EINVAL && m->is_text) {
-        /* Brokers need not check that a text is UTF-8.  Store it as binary. */
+        /* The message is marked as text, but its payload may be invalid UTF-8,
+         * because brokers need not check that.  Try again as binary. */
         m->is_text = 0;
         err = postbag_put(s->writer, m, NULL);
     }
@@ -195,10 +196,10 @@ static int queue(struct bridge_context *ctx, const struct crossing *c,
     return err == POSTBAG_OK ? result : store_end(&ctx->store, err);
 }
 
-/* A retained value that we brought in from the remote broker is normally not sent
- * back.  Returns 1 if it may be, to restore it there.  That requires that the
- * local broker repeated it after a SUBSCRIBE, and that it goes to the topic it
- * came from. */
+/* Returns 1 if a retained value that came from the remote broker may be sent
+ * back, to restore it there.  Normally it may not.  Two conditions must hold:
+ * the local broker has repeated the value after a SUBSCRIBE, and the value
+ * would return to the remote topic that it came from. */
 static int may_restore(struct bridge_context *ctx, const struct crossing *c,
     const struct retained_facts *facts)
 {
@@ -239,9 +240,9 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
 
     if (action < 0)
         return action;
-    /* We published this message at the local broker, so it is not sent back.  If
-     * it came in through another [forward] section, this section has not yet
-     * recorded that the broker has the retained value, so record that now. */
+    /* We published this message at the local broker ourselves, so do not send
+     * it back.  If it is retained and another [forward] section brought it in,
+     * record for this section too that the broker has the value. */
     if (facts.is_own && !may_restore(ctx, c, &facts))
         return f->retain && routes_count(&ctx->routes, c->route, REMOTE,
                                 RULE_REACHES, f->topic) == 0

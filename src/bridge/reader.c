@@ -50,10 +50,13 @@ int reader_open(
     return intake_init(&r->intake, &setup);
 }
 
-/* If a message could not be stored, checks at intervals whether it fits now, and
- * then asks for a reconnect to fetch it.  Returns when to call again.  A reconnect
- * to the remote broker costs traffic, so the interval grows with each such
- * reconnect that stores nothing.  Outages and reloads do not lengthen it. */
+/* If a message could not be stored, this checks at intervals whether it fits
+ * now.  Once it fits, this asks for a reconnect, so that the broker sends it
+ * again.  Returns when to call again.
+ *
+ * A reconnect to the remote broker costs traffic.  So the interval grows each
+ * time that such a reconnect stores no message.  Reconnects after an outage or
+ * a reload do not lengthen it. */
 static int64_t step_refusal(struct reader *r, int64_t now_us)
 {
     static const int64_t least_us[] = {[LOCAL] = 20000, [REMOTE] = 200000};
@@ -93,11 +96,14 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
     return r->room_check_us;
 }
 
-/* Records that we have stored this broker's backlog and retained values.  If
- * another broker's values were waiting to be compared with them, that broker is
- * asked to resend its values.  For the remote broker, every local broker is asked
- * to resend in two more cases: after a reconnect, and if the outbox has dropped
- * messages. */
+/* Records that we have stored the backlog and the retained values of `broker`,
+ * which is NULL for the remote broker.  Another broker's retained values may
+ * have been skipped because they could not be compared with these yet.  That
+ * broker is now asked to resend them.
+ *
+ * If `broker` is the remote one, all local brokers are asked to resend their
+ * retained values in two more cases: after a reconnect, and if the outbox has
+ * dropped messages. */
 static void mark_read(struct bridge_context *ctx, struct route *broker)
 {
     struct peer *peer = peer_of(ctx, broker);
@@ -147,8 +153,9 @@ static int64_t step_replay(struct reader *r, int64_t now_us)
     peer->is_read &= !r->intake.is_refusing;
     if (r->intake.is_refusing || end_us == INT64_MAX)
         return INT64_MAX;
-    /* If end_us has passed, no timer is needed: queued messages remain, and
-     * storing them causes another call. */
+    /* Some messages that arrived before end_us may not be stored yet.  Wait
+     * until end_us.  If that time has passed, set no timer, because storing the
+     * queued messages causes another call. */
     if (stored_us < end_us)
         return end_us > now_us ? end_us : INT64_MAX;
     if (!atomic_exchange(&r->is_replay_over, 1)) {

@@ -17,7 +17,8 @@ struct reader {
     /* The connection's thread reads the three flags below.  It clears is_waiting
      * and has_room for each new connection. */
     atomic_int is_waiting; /* a message could not be stored, and awaits space */
-    /* That message fits now, so reconnect to get it again. */
+    /* The message that could not be stored fits now.  A reconnect is due, so
+     * that the broker sends it again. */
     atomic_int has_room;
     atomic_int is_replay_over;
 

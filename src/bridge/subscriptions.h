@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The subscriptions of one session.  MQTT cannot list them, and a broker may
- * restore an old state.  So each connection subscribes to every wanted filter,
- * and unsubscribes from those of earlier configurations, which the database
- * records.  Runs on the link's thread.
+ * The subscriptions of one session.  We cannot know which ones the broker has:
+ * MQTT cannot list them, and a broker may restore an old state.  So each
+ * connection subscribes to every wanted filter.  It also unsubscribes from the
+ * filters of earlier configurations, which the database records.  Runs on the
+ * link's thread.
  */
 #ifndef POSTBAG_SRC_BRIDGE_SUBSCRIPTIONS_H
 #define POSTBAG_SRC_BRIDGE_SUBSCRIPTIONS_H
@@ -34,10 +35,11 @@ struct subscriptions {
  * error. */
 int subscriptions_prepare(
     struct subscriptions *s, const char *session, unsigned is_present);
-/* Could two filters have matched this topic when the broker queued the session's
- * backlog?  Any thread may call this, with store_lock held. */
+/* Returns 1 if two of the session's earlier filters may match this topic.  The
+ * broker may then have queued a message on it twice.  Any thread may call this,
+ * with store_lock held. */
 int subscriptions_overlapped(const struct subscriptions *s, const char *topic);
-/* Might the rules now want a filter that the session did not have before? */
+/* Returns 1 if the rules may now want a filter that is new to the session. */
 int subscriptions_have_grown(const struct subscriptions *s);
 /* Logs a warning if the broker granted a shorter session expiry than we asked
  * for. */

@@ -165,13 +165,14 @@ unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding)
 
 /* ---- opening ---- */
 
-/* The busy handler.  SQLite's own handler sleeps up to 100 ms, and so rarely gets
- * the lock from a writer that commits without pause.  This one sleeps for a random
- * 0.2 to 1 ms.
+/* The busy handler.  SQLite's own handler sleeps up to 100 ms, and so rarely
+ * gets the lock from a writer that commits without pause.  This one sleeps for
+ * a random 0.2 to 1 ms.
  *
- * With a short timeout, a try must hit the gap of a few microseconds between two
- * commits.  So the handler then tries in bursts, at about 10 us per try.  It still
- * sleeps between bursts, or the writer could not run on a single CPU. */
+ * Such a writer frees the lock for only a few microseconds between commits.  To
+ * hit that gap within a short timeout, the handler tries in bursts, about every
+ * 10 us.  It sleeps between bursts, so that the writer can run even on a single
+ * CPU. */
 static int wait_for_lock(void *arg, int tries)
 {
     struct db *db = arg;
@@ -210,10 +211,10 @@ static int check_encoding(struct db *db)
         "the database encoding must be UTF-8");
 }
 
-/* Sets *out if this is some other program's database: it has no outbox and will not
- * get one, because the mode is not DB_CREATE or our table names are taken.  The
- * caller leaves the journal mode of such a database alone, and the schema check
- * refuses it later. */
+/* Sets *out to 1 if the database belongs to some other program.  Such a
+ * database has no outbox.  It will not get one either, because the mode is not
+ * DB_CREATE or because our table names are taken.  The caller leaves its
+ * journal mode alone, and the schema check refuses it later. */
 static int is_foreign(struct db *db, enum db_open_mode mode, int *out)
 {
     int64_t ours = 0;
@@ -278,8 +279,9 @@ static int join_wal(struct db *db, const struct postbag_port *port)
             " the two needs exclusive access (single_process or vacuum)");
     if (err != POSTBAG_OK)
         return err;
-    /* Like SQLite's close, this takes the exclusive lock as proof that no other
-       connection uses the -shm file. */
+    /* Try to take the exclusive lock.  Success proves that no other connection
+       uses the -shm file.  SQLite makes the same test when it closes a
+       connection. */
     if (may_prepare_shm(db, port)) {
         rc = file->pMethods->xLock(file, SQLITE_LOCK_EXCLUSIVE);
         port->prepare_shm(port->ctx, postbag__db_path(db), rc == SQLITE_OK);
@@ -346,9 +348,10 @@ static int configure(struct db *db, const struct postbag_port *port,
      * the WAL index. */
     if (err == POSTBAG_OK && port != NULL && postbag__db_is_wal(db))
         err = join_wal(db, port);
-    /* An untrusted schema is "malformed" if it calls a function of the
-       application or, in some versions of SQLite, a JSON function.
-       mmap is off because it would turn an I/O error into a SIGBUS. */
+    /* Trust the schema.  Otherwise SQLite would report it as "malformed" if it
+       calls a function of the application or, in some versions, a JSON
+       function.  Turn mmap off, because it would turn an I/O error into a
+       SIGBUS. */
     if (err == POSTBAG_OK)
         err = postbag__exec(db, "PRAGMA trusted_schema=ON;"
                                 "PRAGMA cache_size=-64;"
@@ -372,8 +375,9 @@ static int configure(struct db *db, const struct postbag_port *port,
         err = postbag__exec(db, sync == DB_FULL ? "PRAGMA synchronous=FULL"
                                                 : "PRAGMA synchronous=NORMAL");
     db->sync = sync;
-    /* Keep the -wal and -shm files when the connection closes.
-     * postbag__close_and_clear_wal deals with the WAL instead. */
+    /* Stop SQLite from deleting the -wal and -shm files when the connection
+     * closes.  postbag__close_and_clear_wal invalidates the WAL's frames
+     * instead. */
     (void)sqlite3_file_control(
         db->handle, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);
     if (err != POSTBAG_OK || port == NULL)
@@ -384,9 +388,10 @@ static int configure(struct db *db, const struct postbag_port *port,
     return err == POSTBAG_OK ? postbag__guard_open(db, port) : err;
 }
 
-/* Turns EIO into ENOSPC if the open failed for lack of inodes, or of space for a
- * new -wal or -shm file.  SQLite reports both like a missing permission, so this
- * asks the port for the free space. */
+/* Turns EIO into ENOSPC if the open failed because the disk has no free inode,
+ * or no space for a new -wal or -shm file.  SQLite's error for these cases is
+ * the same as for a missing permission.  To tell them apart, this asks the port
+ * for the free space. */
 static int explain_open(
     struct db *db, const struct postbag_port *port, const char *path, int err)
 {
@@ -406,10 +411,11 @@ static int explain_open(
     return err;
 }
 
-/* Shrinks the spare file, which holds disk space in reserve, and returns 1 if that
- * freed space.  SQLite frees the -shm file's blocks at the first open or the last
- * close, and another program may take them.  Many calls may be needed if root has
- * used the file system's reserved blocks. */
+/* Shrinks the spare file, which holds disk space in reserve, and returns 1 if
+ * that freed space.  An open may need space for the -shm file: SQLite frees
+ * that file's blocks at the first open or the last close, and another program
+ * may take them.  If root has used the file system's reserved blocks, the freed
+ * space refills those first, so many calls may be needed. */
 static int free_spare_space(struct db *db, const struct postbag_port *port)
 {
     const char *path;
@@ -531,8 +537,9 @@ static int lacks_side_file(struct db *db, const char *end)
 
 /*
  * Returns the URI query for reading a copied database that lacks its -wal or
- * -shm file, or NULL for any other file. No -shm file is needed, because SQLite
- * keeps the WAL index in memory in EXCLUSIVE locking mode.
+ * -shm file.  Returns NULL for any other file.  The copy can be read without a
+ * -shm file in EXCLUSIVE locking mode, where SQLite keeps the WAL index in
+ * memory.
  */
 static const char *query_of_copy(const char *path)
 {
@@ -595,8 +602,9 @@ void postbag__db_close(struct db *db)
 
 /* ---- borrowing ---- */
 
-/* Two copies of SQLite in one process break each other's file locks.  A
- * connection of another copy has a VFS that is not in our list. */
+/* Checks that the application's connection comes from our copy of SQLite.  Two
+ * copies in one process would break each other's file locks.  A connection from
+ * another copy is recognized by its VFS, which our copy has not registered. */
 static int check_same_library(struct db *db, const sqlite3_vfs *theirs)
 {
     sqlite3_vfs *ours = sqlite3_vfs_find(NULL);

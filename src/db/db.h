@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The SQLite wrapper, as other folders include it.  No code outside this folder
- * sees SQLite's header or its result codes.
+ * The header through which other folders use the SQLite wrapper.  No code
+ * outside this folder sees SQLite's header or its result codes.
  */
 #ifndef POSTBAG_SRC_DB_H
 #define POSTBAG_SRC_DB_H

@@ -9,8 +9,9 @@
 
 #include "db/handle.h"
 
-/* Closes db->handle.  If it is the last connection and its checkpoint succeeds,
- * the WAL keeps its size but holds no valid frame.  Otherwise it is unchanged. */
+/* Closes db->handle.  If this is the last connection and its checkpoint
+ * succeeds, all frames of the WAL are invalidated, but the file keeps its size.
+ * Otherwise the WAL is left unchanged. */
 void postbag__close_and_clear_wal(struct db *db);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Stores the option sector_padding in the database. SQLite decides on padding
- * when a connection opens the WAL, so that is already decided by the time the
- * stored option can be read.
+ * Stores the option sector_padding in the database.  The stored option cannot
+ * switch padding on for a connection: SQLite decides on padding when it opens
+ * the WAL, which is before the option can be read.
  */
 #ifndef POSTBAG_SRC_DB_PADDING_H
 #define POSTBAG_SRC_DB_PADDING_H
@@ -18,9 +18,9 @@ POSTBAG_CHECK int postbag__padding_store(struct db *db);
  * left to later checks. */
 POSTBAG_CHECK int postbag__padding_is_missing(struct db *db);
 
-/* Fills the last sector of a commit with a second, filler commit, which a power
- * cut may destroy.  A failure is ignored, since the first commit has
- * succeeded. */
+/* Makes a filler commit after a real commit, to fill the real one's last
+ * sector.  A power cut may destroy the filler without harm.  A failure of the
+ * filler is ignored, since the real commit has succeeded. */
 void postbag__padding_commit(struct db *db);
 
 #endif

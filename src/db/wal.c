@@ -15,8 +15,8 @@
 #include "db/transaction.h"
 #include "postbag/port.h"
 
-/* The database file is preallocated in chunks.  SMALL_CHUNK_BYTES is used if the
- * file has a target size. */
+/* The database file is preallocated in chunks.  SMALL_CHUNK_BYTES is used if
+ * the caller asks for a specific file size (file_bytes is not 0). */
 enum { CHUNK_BYTES = DB_AHEAD_BYTES / 2, SMALL_CHUNK_BYTES = 32 * 1024 };
 
 int postbag__db_slim(struct db *db)
@@ -83,7 +83,8 @@ static int limit_wal(struct db *db, int64_t bytes)
     return postbag__exec(db, sql);
 }
 
-/* Increments a counter, because SQLite does not write a page that is unchanged. */
+/* Makes a small change that SQLite must write to the WAL.  It increments a
+ * counter, because SQLite would skip a write that leaves the page unchanged. */
 int postbag__db_touch(struct db *db)
 {
     return postbag__exec(db,
@@ -200,9 +201,10 @@ int64_t postbag__db_file_bytes(struct db *db)
                : 0;
 }
 
-/* Returns the smallest valid size of the database file.  SQLite reports corruption
- * if the file is shorter than the size in its last commit.  If the file was once
- * opened without a WAL, that size includes the preallocated space. */
+/* Returns the smallest valid size of the database file.  Each commit records a
+ * size, and SQLite reports corruption if the file is shorter than the last one.
+ * The recorded size can include preallocated space, if the database was once
+ * opened without a WAL. */
 static int64_t least_size(struct db *db, int64_t page_size)
 {
     const volatile uint32_t *index = postbag__db_wal_index(db);
@@ -270,9 +272,10 @@ void postbag__db_grow_to(struct db *db, int64_t bytes)
     (void)checkpoint_lock(db, SQLITE_SHM_UNLOCK);
 }
 
-/* A complete checkpoint truncates the file to its pages, rounded up to SQLite's
- * chunk size.  So this sets the chunk size to the file size that must be kept.
- * Above 2 GiB, the chunk size is halved until it fits an int. */
+/* Keeps the next checkpoint from removing the preallocated space.  A complete
+ * checkpoint truncates the file to its pages, rounded up to SQLite's chunk
+ * size.  So this sets the chunk size to the file size that must be kept.  Above
+ * 2 GiB, the chunk size is halved until it fits an int. */
 int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out)
 {
@@ -299,8 +302,8 @@ int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     return POSTBAG_OK;
 }
 
-/* This truncates the file explicitly, because a checkpoint does so only if it has
- * copied a frame. */
+/* Truncates the file to `keep` bytes itself, because a checkpoint truncates the
+ * file only if it has copied a frame. */
 void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep)
 {
     sqlite3_file *file = postbag__db_file(checkpoints);
@@ -312,7 +315,8 @@ void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep)
         (void)file->pMethods->xTruncate(file, keep);
 }
 
-/* Computes how much the database file must grow to have `bytes` unused. */
+/* Computes how much the database file must grow so that it has `bytes` of
+ * unused space. */
 static int file_shortfall(
     struct db *db, int64_t page_size, int64_t bytes, int64_t *out)
 {
@@ -357,8 +361,9 @@ static int check_room(
     err = file_shortfall(db, page_size, wanted, &shortfall);
     if (err == POSTBAG_OK)
         err = postbag__wal_bytes(db, &wal);
-    /* Count the WAL too.  It grows first, by all that the transaction has added.
-     * It grows again if the row is updated before the database file has grown. */
+    /* The WAL needs space too.  It grows before the database file does, by all
+     * that the transaction has added.  The WAL grows a second time if the row
+     * is updated before the database file has grown. */
     needed = shortfall + wanted + (shortfall > wanted ? shortfall : wanted);
     if (is_drain)
         needed = shortfall + (wanted > wal ? wanted - wal : 0);
@@ -381,8 +386,9 @@ int postbag__db_check_room_to_drain(
     return check_room(db, port, bytes, 1);
 }
 
-/* Prefers the port's file_size to SQLite's xFileSize, which also asks for the
- * file's timestamps.  That can cause extra inode writes (port/linux/inode.c). */
+/* Gets the WAL's size from the port's file_size if possible.  SQLite's
+ * xFileSize would also read the file's timestamps, and reading them can cause
+ * extra inode writes (port/linux/inode.c). */
 int postbag__wal_bytes(struct db *db, int64_t *out)
 {
     const struct postbag_port *port = db->guard.port;
@@ -401,9 +407,10 @@ int postbag__wal_bytes(struct db *db, int64_t *out)
 }
 
 /*
- * Returns 1 if frame i (from 0) has the header's salts, 0 if not, or -1 if it
- * cannot be read. A reused WAL keeps stale frames after the current ones
- * (SQLite's file format, 4.2).
+ * Returns 1 if frame i (from 0) is current, 0 if it is stale, or -1 if it
+ * cannot be read.  A reused WAL keeps stale frames after the current ones.  A
+ * current frame has the same salt values as the WAL's header (SQLite's file
+ * format, 4.2).
  */
 static int is_current_frame(sqlite3_file *wal, const unsigned char header[32],
     uint32_t page_size, int64_t i)
@@ -542,8 +549,9 @@ int postbag__shm_back(
     return err;
 }
 
-/* SQLite unmaps the -shm file only if it has opened the WAL, so this does it
- * otherwise.  The file is not deleted, because other connections may use it. */
+/* Unmaps the -shm file if SQLite has not opened the WAL.  SQLite would leave
+ * the file mapped in that case.  The file is not deleted, because other
+ * connections may use it. */
 void postbag__shm_forget(struct db *db)
 {
     sqlite3_file *file = shm_owner(db);

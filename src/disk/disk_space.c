@@ -52,11 +52,13 @@ void postbag__disk_space_note_full(struct disk_space *s, int64_t now_us)
     s->measured_us = now_us - IDLE_US;
 }
 
-/* Returns the lowest value that the WAL's size limit may take.  A WAL that
- * postbag_prepare has allocated keeps its size, plus an eighth, because that
- * function allocates a little more than requested.  Any other WAL gets half of
- * the largest message, but at most an eighth of the disk.  Together with the
- * space preallocated in the database file, that is enough for such a message. */
+/* Returns the lowest value that the WAL's size limit may take.
+ *
+ * If postbag_prepare has allocated the WAL, this is the requested size plus an
+ * eighth, because postbag_prepare allocates a little extra.  Otherwise it is
+ * half of the largest message, but at most an eighth of the disk.  Half is
+ * enough, because such a message can also use the space that is preallocated in
+ * the database file. */
 static int64_t least_wal_bytes(const struct disk_space *s)
 {
     const struct room *r = &s->room;
@@ -71,28 +73,29 @@ static int64_t least_wal_bytes(const struct disk_space *s)
  * Returns the database file's share of the disk: how many bytes to preallocate
  * beyond its pages.  `ahead` is what is preallocated now.
  *
- * The aim is `half`, within r->growth_bytes.  But preallocating lowers the free
- * space, and so could get puts refused sooner.  Therefore the share exceeds
- * `floor` only as far as `unused` allows.  It is never below `least`.
+ * The variables below decide the share.  Ideally it is `half`, capped at
+ * r->growth_bytes.  But preallocating lowers the free space, which could get
+ * puts refused sooner.  So the share is also capped at the larger of `unused`
+ * and `floor`.  It is never below `least`.
  */
 static int64_t file_share(
     const struct disk_space *s, int64_t ahead, int64_t wal_bytes)
 {
     const struct room *r = &s->room;
-    /* A checkpoint must be able to copy all that the WAL can hold.  So the file
-       needs half of the space that the two divide.  Its free pages count towards
-       that half. */
+    /* A checkpoint must be able to copy the whole WAL into the database file.
+       So the file needs half of the space that is available to both.  The
+       file's free pages count towards that half. */
     int64_t half =
         (r->disk_free_bytes + ahead + wal_bytes - r->free_page_bytes) / 2 /
         r->databases;
-    /* The largest share that keeps the room a margin above the level at which
-       bulk puts are refused. */
+    /* The largest share that still lets bulk puts be accepted, with a safety
+       margin. */
     int64_t unused = ahead + r->bytes - r->bulk_floor -
                      postbag__room_hysteresis(r) - DB_AHEAD_BYTES - SLACK_BYTES;
     /* The usual preallocation, plus space to checkpoint a WAL of minimal size. */
     int64_t floor = DB_AHEAD_BYTES + lesser(least_wal_bytes(s), wal_bytes);
-    /* Enough to have DB_AHEAD_BYTES together with the free pages, unless that
-       exceeds both `half` and the current preallocation. */
+    /* The preallocation that brings the file's free pages up to DB_AHEAD_BYTES.
+       It is capped at the larger of `half` and the current preallocation. */
     int64_t least =
         lesser(DB_AHEAD_BYTES - r->free_page_bytes, greater(half, ahead));
 
@@ -109,8 +112,8 @@ static void limit_wal(struct disk_space *s, int64_t capacity)
     const struct room *r = &s->room;
     int64_t bytes = least_wal_bytes(s);
 
-    /* Unless space is low, the WAL may take half of the capacity that bulk puts
-       can use. */
+    /* Unless space is low, the WAL may take half of its capacity above
+       bulk_floor, the level at which bulk puts are refused. */
     if (s->level < SPACE_LOW)
         bytes = greater(bytes, (capacity - r->bulk_floor) / 2 / r->databases);
     /* Checkpoint at half of the limit, which leaves space for further commits. */
@@ -145,21 +148,23 @@ static void divide_space(struct disk_space *s, int64_t now_us)
        them. */
     s->is_tight = r->disk_free_bytes < r->bulk_floor + few_puts;
     share = ahead;
-    /* Without preallocation, the WAL and the database file each need space for a
-       row.  So only a third of the free space is counted on, which leaves a
-       margin. */
+    /* sure_bytes is how many more bytes are certain to fit into the database.
+       Without preallocation, a row needs new space twice: in the WAL and in the
+       database file.  Half of the free space would just suffice, so take a
+       third to leave a margin. */
     s->sure_bytes = r->disk_free_bytes / 3;
     /* Preallocation is no use on a copy-on-write file system, where every write
        takes new blocks. */
     if (!r->is_copy_on_write) {
         share = file_share(s, ahead, r->wal_bytes);
-        /* The spare file holds a part of the share, but the database file itself
-           gets up to SPARE_AHEAD_BYTES in any case. */
+        /* The spare file holds a part of the share.  Raise the share if needed,
+           so that the database file's own part is SPARE_AHEAD_BYTES, or the
+           whole original share if that is less. */
         share = greater(
             share, r->spare_share + lesser(share, SPARE_AHEAD_BYTES(r)));
-        /* The database file holds what the spare file does not.  The target stays
-           within the free space, because an attempt to grow beyond that fails as
-           a whole. */
+        /* The database file gets the part of the share that the spare file does
+           not hold.  Its growth is capped at the free space, because an attempt
+           to grow further would fail completely. */
         s->file_bytes =
             r->page_bytes +
             lesser(share - r->spare_share,
@@ -172,9 +177,10 @@ static void divide_space(struct disk_space *s, int64_t now_us)
     limit_wal(s, r->disk_free_bytes + r->wal_bytes + ahead - share);
 }
 
-/* Is disk space short?  Preallocated space beyond the usual DB_AHEAD_BYTES counts
- * as free here.  It is taken only while space is short, so it must not keep that
- * state alive. */
+/* Returns 1 if disk space is short.  Space that is preallocated beyond the
+ * usual DB_AHEAD_BYTES counts as free here.  That extra space is taken only
+ * while space is short.  If it counted as used, it could keep the shortage from
+ * ever ending. */
 static int is_short(const struct room *r)
 {
     return postbag__room_is_short(r) &&
@@ -202,8 +208,9 @@ int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
     s->wal_bytes = s->wal_frames = INT64_MAX;
     if (is_short(&s->room) || postbag__room_is_below(&s->room, stay))
         divide_space(s, now_us);
-    /* A write has failed although space looks ample.  The cause is a quota, or a
-       port that cannot measure.  Keep the WAL small for a while. */
+    /* A write has failed although space looks ample.  Either a quota applies,
+       or the port cannot measure the free space.  Keep the WAL small for a
+       while. */
     if (s->level == SPACE_AMPLE && now_us < s->low_until_us) {
         s->level = SPACE_LOW;
         s->wal_bytes = least_wal_bytes(s);
@@ -228,8 +235,9 @@ int64_t postbag__disk_space_deadline(const struct disk_space *s)
     return s->level >= SPACE_LOW ? s->measured_us + GUARDED_US : INT64_MAX;
 }
 
-/* The free space is also measured when IDLE_US have passed.  No deadline wakes an
- * idle engine for that, because it takes a step every poll_ms anyway. */
+/* Measures the free space at the deadline, and also if the last measurement is
+ * IDLE_US old.  That second case needs no deadline, because even an idle engine
+ * takes a step every poll_ms. */
 int postbag__disk_space_measure(struct disk_space *s, int64_t now_us)
 {
     int err;

@@ -13,7 +13,7 @@ enum {
     MARGIN_BYTES = 128 * 1024,
     DRAIN_BYTES = 32 * 1024,
     MIB = 1024 * 1024,
-    /* The database file's size is rounded up by up to this much. */
+    /* Preallocation may round the database file's size up by this much. */
     ROUNDING_BYTES = 128 * 1024
 };
 
@@ -64,8 +64,9 @@ int64_t postbag__resize_spare(
                : 0;
 }
 
-/* Returns how much of the spare file is kept for a DELETE on a full disk.  A disk
- * that holds fewer than eight messages of the largest size cannot afford any. */
+/* Returns how much of the spare file is kept so that a DELETE can run on a full
+ * disk.  Returns 0 if the disk is smaller than eight messages of the largest
+ * size. */
 int64_t postbag__room_last_spare(const struct room *r)
 {
     return r->disk_size_bytes < 8 * r->max_payload
@@ -75,8 +76,8 @@ int64_t postbag__room_last_spare(const struct room *r)
 }
 
 /* Measures the database's files, and adds the reserve for urgent messages to
- * bulk_floor.  The reserve grows with the stored data, so it never blocks puts to
- * an empty outbox. */
+ * bulk_floor.  The reserve grows with the stored data.  It is 0 for a nearly
+ * empty database, so it cannot block the first puts. */
 static int measure_files(struct room *r)
 {
     int64_t pages = 0;
@@ -99,10 +100,15 @@ static int measure_files(struct room *r)
 }
 
 /* Sets growth_bytes and put_bytes so that the relay can still work on a full
- * disk.  The database file never shrinks below its pages, so the pages must leave
- * the WAL enough space for the largest message.  Puts must also leave enough to
- * copy that message to outbox_held.  On a tiny disk, these two amounts are capped
- * at a third and a fifth of the space that Postbag can use. */
+ * disk.
+ *
+ * growth_bytes limits the database's growth, so that the WAL keeps space for
+ * the largest message.  The WAL could not get that space back later, because
+ * the database file never shrinks below its pages.  put_bytes limits puts, so
+ * that space remains to copy the largest message to outbox_held.
+ *
+ * On a tiny disk, the space kept for the WAL is at most a third of what Postbag
+ * can use, and the space kept for the copy is at most a fifth. */
 static void leave_working_space(struct room *r)
 {
     int64_t hold = r->max_payload +
@@ -120,10 +126,12 @@ static void leave_working_space(struct room *r)
         less(r->free_page_bytes + r->growth_bytes, lesser(hold, all / 5));
 }
 
-/* Returns the room: the free space that messages can use.  On a copy-on-write
- * file system, a margin is subtracted until the database has that much in free
- * pages.  A purge frees pages but no disk space, so without the margin, puts
- * would stay refused after it. */
+/* Returns the room: the free space that messages can use.
+ *
+ * On a copy-on-write file system, a purge frees database pages but no disk
+ * space.  Puts would thus stay refused after a purge.  To prevent that, a
+ * margin is held back from the room, and each free page releases a part of that
+ * margin. */
 static int64_t room_of(const struct room *r)
 {
     int64_t margin =
@@ -150,8 +158,8 @@ int postbag__room_measure(struct room *r)
 
     if (err != POSTBAG_OK)
         return err;
-    /* any program can store this value, so clamp it to prevent overflow in
-       sums */
+    /* Any program can store min_free_bytes, so clamp it to prevent an overflow
+       in sums. */
     r->min_free_bytes = lesser(less(min_free_bytes, 0), INT64_C(1) << 52);
     r->bulk_floor = r->min_free_bytes;
     r->max_payload = (uint32_t)max_payload;
@@ -196,10 +204,11 @@ int postbag__room_is_short(const struct room *r)
 }
 
 /* Returns OK if a message of this size fits, ENOSPC if not, or another error.
- * The checkpoint after the commit must find space too.  On a copy-on-write file
- * system, that checkpoint needs new space for every page in the WAL.  A message
- * that grows the database file must then also leave space to put the next message
- * after a purge. */
+ * The checkpoint after the commit must find space too.
+ *
+ * On a copy-on-write file system, that checkpoint needs new space for every
+ * page in the WAL.  If the message grows the database file there, it must also
+ * leave enough space that another message can be put after a purge. */
 static int check_message(struct room *r, int64_t bytes)
 {
     int64_t lack = less(bytes, r->free_page_bytes);
@@ -252,8 +261,9 @@ int postbag__room_check(
         (long long)bytes, (long long)r->disk_free_bytes);
 }
 
-/* Frees only space that the next checkpoint does not need to grow the database
- * file.  Of a large amount, it frees half. */
+/* Keeps the part of the spare file that the next checkpoint needs to grow the
+ * database file.  It frees the rest, or only half of the rest if that exceeds
+ * MARGIN_BYTES. */
 int postbag__room_shrink_spare(struct room *r)
 {
     int64_t unused = r->spare_share + lesser(r->ahead_bytes, 0);

@@ -13,8 +13,9 @@ static const struct meter_problem *meter_of(const struct losses *l, int kind)
         (enum postbag_problem_id)postbag__loss_ids[kind]);
 }
 
-/* Sets *total to the stored total of this kind of loss, plus the losses that are
- * not saved yet.  Returns this run's count. */
+/* Sets *total to the stored total of this kind of loss, plus the losses that
+ * are not saved yet.  Returns the count of such losses that the meter has
+ * now. */
 static uint32_t add_unsaved(
     const struct losses *l, int kind, struct postbag_problem *total)
 {
@@ -36,8 +37,10 @@ void postbag__losses_stats(const struct losses *l, struct postbag_stats *out)
         (void)add_unsaved(l, i, stats_problem(out, postbag__loss_ids[i]));
 }
 
-/* Reads the stored loss totals.  The wall clock may jump, so after the first read a
- * total whose count is unchanged keeps the time that it has in memory. */
+/* Reads the stored loss totals.  Each has a count and the time of its last
+ * loss.  If a count is the same as at the previous read, the time in memory is
+ * kept, because a jump of the wall clock may have shifted the time that was
+ * read. */
 static int load(struct losses *l, const struct moment *now, uint32_t now_s)
 {
     struct meter_problem *meter = &l->ctx->shared->meter.limit_drops;
@@ -88,14 +91,17 @@ static void save(struct losses *l, const struct moment *now, uint32_t now_s)
         return;
     memcpy(l->stored, totals, sizeof(totals));
     memcpy(l->saved, counts, sizeof(counts));
-    /* Save the ages again when the uptime has doubled, or after MAX_AGE_S.  A power
-     * cut then loses at most half of the uptime from them. */
+    /* Each total is saved with the age of its last loss.  Save the ages again
+     * when the uptime has doubled, or after MAX_AGE_S if that is sooner.  After
+     * a power cut, the saved ages are then too low by at most half of the
+     * uptime. */
     l->age_s = now_s + (now_s < MAX_AGE_S ? now_s : MAX_AGE_S);
 }
 
-/* Returns whether a save is due, for a new loss or to update the age of a recent
- * loss.  An age is still saved for a while after the loss's alarm has ended, so
- * that the alarm does not come back after a reboot. */
+/* Returns whether a save is due, for a new loss or to update the saved age of a
+ * recent loss.  A loss raises an alarm until it reaches a certain age.  The
+ * updates go on for a while beyond that age.  Otherwise a reboot could load an
+ * age that is too low, and bring the alarm back. */
 static int must_save(const struct losses *l, uint32_t now_s, int is_last)
 {
     int is_age_due = l->ctx->lease->is_owner &&

@@ -31,8 +31,9 @@ static int drop(struct inbound *in, const struct postbag_frame *f,
             "the service rejects our message: %s %s", raw, text);
         return POSTBAG_OK;
     }
-    /* The service allows only a filter that is wider than the consumers' filters,
-     * so unwanted messages are normal. */
+    /* This cloud service refuses narrow topic filters, so our subscription
+     * matches more topics than the consumers want.  So unwanted messages are
+     * normal, and are not counted as a problem. */
     if (rule->is_only_filter)
         return postbag__connection_drop(
             in->connection, f, ", which no consumer wants");

@@ -34,9 +34,9 @@ static int check_limits(struct reclaim *r, int64_t now_us)
     return err;
 }
 
-/* Would dropping messages help?  Not if other files have filled the disk.  That
- * is the case if free space is far below min_free_bytes, or if the database
- * already has many free pages. */
+/* Returns 1 if dropping messages would help.  It would not help if other files
+ * have filled the disk.  There are two signs of that: the free space is far
+ * below min_free_bytes, or the database already has many free pages. */
 static int would_help(const struct room *room)
 {
     return room->bytes + ENOUGH_BYTES > room->min_free_bytes &&
@@ -54,8 +54,8 @@ static int free_some(struct reclaim *r)
     int most = r->has_failed ? 1 : EVICTION_ROWS;
     int result = postbag__evict_expired(&r->outbox, r->sender, most);
 
-    /* Delete nothing more if the WAL has grown large, because its space will be
-     * freed without a loss of data. */
+    /* Delete nothing more if the WAL has grown large.  Shrinking the WAL will
+     * free space without losing any data. */
     if (result != 0 || !h->space.must_yield || !would_help(room) ||
         room->wal_bytes / 2 > h->space.wal_bytes)
         return result;

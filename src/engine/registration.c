@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_on and its relatives.  They have their own file because calling one
- * links the inbox into a program. */
+/* postbag_on and related functions.  They have their own file, so that only a
+ * program that calls one of them links the inbox code. */
 #include "base/abi.h"
 #include "engine/postbag.h"
 #include "engine/reception.h"

@@ -13,7 +13,7 @@
 #include "recovery/recovery.h"
 #include "sender/sender.h"
 
-/* Set the first group and zero the rest. */
+/* The owner sets the fields from ctx to witness, and zeroes the rest. */
 struct repair {
     const struct engine_context *ctx;
     const struct settings *settings;
@@ -34,9 +34,9 @@ struct repair {
 POSTBAG_CHECK int postbag__repair_reload(struct repair *r, int64_t now_us);
 /* Schedules a check for damage.  Call it when SQLite has reported corruption. */
 void postbag__repair_schedule(struct repair *r, int64_t now_us);
-/* If the engine found at its start that the database had been restored, this counts
- * that once in the metrics.  Each step calls this.  The shutdown does too, because
- * an engine can stop before its first step. */
+/* Counts a restore in the metrics, once, if the engine found at its start that
+ * the database had been restored.  Each step of the engine calls this.  The
+ * shutdown calls it too, because an engine can stop before its first step. */
 void postbag__repair_count_restore(struct repair *r, int64_t now_us);
 /* Checks for damage and missing rows if that is due, and rebuilds damaged
  * tables. */

@@ -33,10 +33,11 @@ void postbag__decoder_close(struct command_decoder *d)
 
 static const char expirytime[] = "expirytime";
 
-/* Should the expiry time `text`, which a cloud service sent in the topic, replace
- * the command's own?  The earlier time wins.  A service sends 0 or a time before
- * 1970 for no expiry.  An invalid `text` is used only if the command has no time
- * of its own, so that it gets reported. */
+/* Returns 1 if the expiry time `text`, which a cloud service sent in the topic,
+ * should replace the command's own time.  The earlier time wins.  A service
+ * sends 0 or a time before 1970 for no expiry.  An invalid `text` is used only
+ * if the command has no time of its own.  Using it then gets the invalid value
+ * reported. */
 static int replaces(const char *text, const char *own)
 {
     int64_t ms;
@@ -107,9 +108,9 @@ static int may_reply(const struct command_decoder *d, const char *topic)
 }
 
 /* Chooses the topic for the reply.  A reply topic template overrides the
- * command's own response topic.  A topic that is derived from a cloud service's
- * or an RPC convention is used only if reply_topics allows it, because neither
- * the sender nor the consumer asked for it. */
+ * command's own response topic.  The topic may also be derived from a
+ * convention of a cloud service or of RPC.  Neither the sender nor the consumer
+ * asked for such a topic, so it is used only if reply_topics allows it. */
 static int find_response_topic(
     struct command_decoder *d, const struct consumer *who)
 {
@@ -227,8 +228,9 @@ static int has_options(const struct consumer *who)
            who->reply_topic != NULL;
 }
 
-/* A frame is decoded only once for successive consumers that have no options of
- * their own.  The headers are built once for all consumers. */
+/* Consumers that have no options of their own decode a frame in the same way.
+ * So if two of them follow each other, the second reuses the first one's
+ * result.  The headers are built once for all consumers. */
 int postbag__decode(struct command_decoder *d, const struct postbag_frame *f,
     const struct consumer *who)
 {

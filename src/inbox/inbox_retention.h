@@ -73,10 +73,10 @@ struct inbox_purge {
 
 /*
  * Examines the next batch of rows, and deletes the commands that have certainly
- * been done for longer than keep_ms.  A clock jump has no effect within the boot
- * in which a command was done.  A command that was done before the clock was set
- * gets a date once it is set.  That date is the current time if the row is from
- * an earlier boot.
+ * been done for longer than keep_ms.  If a command was done in the current
+ * boot, a jump of the wall clock does not change its age.  A command that was
+ * done before the clock was set gets its date when the clock is set.  If such a
+ * command is from an earlier boot, it gets the current time as its date.
  *
  * With more than done_max_rows done commands, the sweep restarts and deletes the
  * oldest, whatever their age.  inbox_sum.forgotten counts those.
@@ -86,8 +86,8 @@ struct inbox_purge {
 POSTBAG_CHECK int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     const struct inbox_purge *p, int64_t *deleted_out, int *more_out);
 
-/* Discard the oldest dead commands beyond dead_max_rows.  They become done
- * rows, so that a redelivery is still a duplicate. */
+/* Discards the oldest dead commands beyond dead_max_rows.  Their rows stay with
+ * the state done, so that a redelivery is still recognized as a duplicate. */
 POSTBAG_CHECK int postbag__inbox_cap_dead(
     struct db *db, const struct inbox_purge *p, int64_t *discarded_out);
 

@@ -9,9 +9,9 @@ enum {
        commands, and replies that wait for room in the outbox. */
     FEW_ROWS = 256,
     FEW_BYTES = 64 * 1024,
-    /* A done command leaves a row with its id, to detect duplicates.  Up to this
-       many ids never count as a backlog.  The purge keeps that many in any case
-       (INBOX_KEEP_NEWEST). */
+    /* A done command leaves a row with its id, to detect duplicates.  If the
+       inbox has at most this many such ids, they do not count as a backlog.
+       The purge always keeps that many (INBOX_KEEP_NEWEST). */
     FEW_IDS = 1000,
     /* Finishing a command may need this much beyond the size of its row. */
     FINISH_MARGIN_BYTES = 384 * 1024
@@ -43,18 +43,19 @@ static int reaches_alarm_space(const struct room *r, int64_t headroom)
     int64_t file_surplus = r->ahead_bytes - (int64_t)2 * DB_AHEAD_BYTES;
     int64_t releasable = r->spare_share + greater(file_surplus, 0);
 
-    /* The space reserved for alarms grows with the database.  If it is too small
-       for a message, other files have filled the disk, and limiting the inbox is
-       no help. */
+    /* The reserve grows with the database, so a reserve that is too small for
+       one message means a small database.  If the disk is full then, other
+       files have filled it, and limiting the inbox would not help. */
     if (reserve < lesser(r->max_payload, DB_AHEAD_BYTES))
         return 0;
     /* This tests: room + releasable <= bulk_floor - inbox_half + headroom. */
     return postbag__room_is_below(r, headroom - inbox_half - releasable);
 }
 
-/* Is there space to store a row of this size, and to mark it as done later?  That
- * update needs space in the WAL.  So the row must fit into the database's free
- * pages and growth_bytes, which leaves the WAL its space. */
+/* Returns 1 if there is space to store a row of this size, and to mark it as
+ * done later.  That update needs space in the WAL.  growth_bytes is how far the
+ * database may grow and still leave the WAL that space.  So the row must fit
+ * into the free pages plus growth_bytes. */
 static int can_finish(const struct room *r, int64_t bytes)
 {
     int64_t margin = lesser(FINISH_MARGIN_BYTES, r->disk_size_bytes / 8);
@@ -82,22 +83,22 @@ int postbag__inbox_check_room(
         return err;
 
     /*
-     * The ids of done commands are never deleted to free space, so they can fill
-     * the disk too.  Three thresholds decide how they count.
+     * The ids of done commands are never deleted to free space, so they can
+     * fill the disk too.  Their effect depends on how much they take:
      *
-     * Up to FEW_IDS, the ids alone never make a backlog (checked above).  From an
-     * eighth of the database on, they do, so new commands must leave the space
-     * that is reserved for alarms.  Beyond half of the database, the excess also
-     * counts as space that the inbox uses, so the inbox must leave more for the
+     * Up to FEW_IDS ids are not a backlog (checked above).  More ids are a
+     * backlog once they take an eighth of the database.  New commands must then
+     * leave free the space that is reserved for alarms.  If the ids take more
+     * than half of the database, the inbox must also leave more space for the
      * outbox (below).
      */
     int64_t id_bytes = fill->done_rows * INBOX_ROW_BYTES;
     if (!has_backlog && id_bytes < r->page_bytes / 8)
         return POSTBAG_OK;
 
-    /* The inbox must leave free, for the outbox, half as much space as it uses
-       itself.  It uses the unfinished rows, and the part of the ids that exceeds
-       half of the database. */
+    /* The inbox must leave space free for the outbox: half as much as the inbox
+       itself uses.  That use is the sum of open_bytes (the unfinished commands)
+       and excess_id_bytes (the ids beyond half of the database's size). */
     int64_t open_bytes = fill->bytes + fill->rows * INBOX_ROW_BYTES;
     int64_t excess_id_bytes = greater(id_bytes - r->page_bytes / 2, 0);
     int64_t outbox_headroom = (open_bytes + excess_id_bytes) / 2;

@@ -20,7 +20,7 @@
 
 enum { REPLY_PRIORITY = 3 };
 
-/* Options for put().  All zeros puts the reply now. */
+/* Options for put().  If all fields are zero, the reply is put now. */
 struct putting {
     int only_checks;
     /* The topic has already been checked against reply_topics. */
@@ -44,9 +44,9 @@ static int is_header_text(const void *bytes, size_t len)
 
 /*
  * Merges the reply's own headers with those that it inherits from the command.
- * The merge (RFC 7396) drops null members and prefers the reply's own.  The
- * correlation data and the command's id are added as text if that is valid in a
- * header, else as hex.
+ * If both have a header, the reply's value wins.  Headers with a null value are
+ * dropped (RFC 7396).  The correlation data and the command's id are added too:
+ * as text if they are valid header text, and otherwise as hex.
  *
  * On entry, *headers holds the reply's own headers.  On return it holds the
  * result, which is valid until `merge` is finished.  Column 1 of `merge` is the
@@ -253,8 +253,8 @@ int postbag__reply_release(struct postbag_writer *w, const struct reply_row *r)
 /* ---- a handler's reply ------------------------------------------------- */
 
 /* Stores a reply in the command's row without sending it, because its topic is
- * not allowed.  The command's work is done, so a later repeat with an allowed
- * topic must get this reply. */
+ * not allowed.  If the command is repeated with an allowed topic, the handler
+ * does not run again, so the stored reply is sent. */
 static int store_refused(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m)
 {
@@ -341,8 +341,8 @@ static int is_half(int64_t value, int64_t limit)
 
 /* Puts the reply to a repeated command.  If the outbox is full, the reply may
  * wait in table inbox_reply, but only while the inbox is less than half full.
- * The inbox's limits never refuse a repeated command, so without this bound such
- * replies could shut out new commands. */
+ * A repeated command is accepted even when the inbox is full.  So without this
+ * bound, replies to repeats could fill the inbox and shut out new commands. */
 static int answer_repeat(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m)
 {
@@ -377,8 +377,9 @@ int postbag__reply_again(
     return err;
 }
 
-/* The reply never includes inbox.error.  An error from the handler's SQL may
- * name tables, and anyone who can send commands could read it. */
+/* The reply never includes the error text in inbox.error.  That text may come
+ * from the handler's SQL and name tables, which anyone who can send commands
+ * would then learn. */
 int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
     const char *status, const char *reason)
 {
@@ -406,8 +407,9 @@ int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
     return err;
 }
 
-/* A reply to a forbidden topic is logged but not counted as dropped.  Any sender
- * can name such a topic, and could then make `postbag check` complain. */
+/* A reply to a forbidden topic is logged but not counted as dropped.  If it
+ * were counted, any sender could make `postbag check` complain by naming such a
+ * topic. */
 void postbag__reply_report_unsent(const struct inbox_config *c,
     const char *what, const struct postbag_fault *why)
 {

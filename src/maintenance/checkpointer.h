@@ -3,13 +3,14 @@
  * Checkpoints the WAL, safely on every version of SQLite.
  *
  * SQLite before 3.51.3 (except 3.50.7 and 3.44.6) has the WAL-reset bug: if a
- * commit restarts a fully copied WAL just as a checkpoint begins, new frames
- * are taken for copied ones and are lost.  Our own checkpoints hold the write
- * lock, so no commit can interfere.  Those of other programs are made harmless
- * by the "pin", a read transaction that is always open.  If it began while
- * frames were left to copy, it keeps the WAL from restarting; otherwise it
- * keeps checkpoints from writing to the database file.  The pin is moved only
- * under the write lock.
+ * commit restarts a fully copied WAL just as a checkpoint begins, the
+ * checkpoint treats the new frames as already copied, and they are lost.  Our
+ * own checkpoints hold the write lock, so no commit can interfere.  Other
+ * programs' checkpoints are made harmless by the "pin", a read transaction that
+ * we always keep open.  If the pin began while frames were left to copy, it
+ * keeps the WAL from restarting.  Otherwise it keeps checkpoints from writing
+ * to the database file.  We end the pin and begin a new one only under the
+ * write lock.
  *
  * The protection begins with the first pin, a few milliseconds after the start.
  * checkpoint_frames defaults to less than SQLite's 1000, so that other

@@ -8,11 +8,11 @@
  * With overflow = drop_oldest, a destination that nearly fills the outbox is
  * detached in part: it loses only its oldest bulk rows (outbox/limit_lag.h).
  *
- * Only rows that our destination has settled and the other has not are counted,
- * since rows that also wait for us are stored anyway.  So a relay detaches other
- * destinations, never its own.  The other destination's epoch is raised, so its
- * relay restarts from the new cursors.  Runs on the engine thread, while it owns
- * its destination.
+ * A relay detaches other destinations, never its own.  It counts only the rows
+ * that its own destination has settled and that still wait for the other one.
+ * Rows that wait for both would stay in the log anyway.  A detach raises the
+ * other destination's epoch, which makes that relay restart from the new
+ * cursors.  Runs on the engine thread, while the relay holds its lease.
  */
 #ifndef POSTBAG_SRC_DETACH_H
 #define POSTBAG_SRC_DETACH_H

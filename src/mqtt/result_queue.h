@@ -36,8 +36,9 @@ struct result_queue {
 POSTBAG_CHECK int postbag__result_queue_init(
     struct result_queue *q, uint32_t room);
 void postbag__result_queue_free(struct result_queue *q);
-/* Any thread; never blocks.  Returns EAGAIN if the queue is full, which the
- * window should prevent. */
+/* Any thread may call this; it never blocks.  Returns EAGAIN if the queue is
+ * full.  That should not happen, because the queue has a cell for every message
+ * in flight. */
 POSTBAG_CHECK int postbag__result_queue_post(
     struct result_queue *q, const struct settled *result);
 /* Consumer thread only.  Returns 1 and stores the oldest result in *out, or

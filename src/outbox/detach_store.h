@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The table outbox_detach stores each relay's options detach_after_s and
- * detach_after_bytes.  A relay that waits for a fuller batch reads the options of
- * the other destinations, so that it sends before they drop its backlog.  The
- * first relay that has such an option creates the table.
+ * detach_after_bytes.  With these options, a relay drops the backlog of another
+ * destination that lags.  A relay that waits for a fuller batch therefore reads
+ * the other relays' options, and sends before its backlog would be dropped.
+ * The first relay that has such an option creates the table.
  */
 #ifndef POSTBAG_SRC_OUTBOX_DETACH_STORE_H
 #define POSTBAG_SRC_OUTBOX_DETACH_STORE_H
@@ -19,7 +20,8 @@ struct detach_options {
  * Writes nothing if the stored options are the same. */
 POSTBAG_CHECK int postbag__detach_store_save(
     struct db *db, struct lease *lease, const struct detach_options *options);
-/* Lowers *limits to the strictest options of the other destinations. */
+/* Lowers each value in *limits to the lowest limit that the relay of any other
+ * destination has stored. */
 POSTBAG_CHECK int postbag__detach_store_tighten(
     const struct dest *d, struct detach_options *limits);
 

@@ -14,8 +14,8 @@ struct due {
     int64_t ms;
     /* A search for due rows passes the current time in this struct.  Only such a
      * search uses the fields below. */
-    /* A due time beyond this one stems from before a clock reset, so its row is
-     * due now. */
+    /* The latest plausible due time.  A later one must have been stored before
+     * the clock was reset, so its row counts as due now. */
     int64_t furthest_ms;
     int first_lane; /* the search skips lower lanes */
 };
@@ -40,8 +40,8 @@ POSTBAG_CHECK int postbag__held_exists(const struct dest *d, int64_t seq);
 struct held_info {
     int64_t attempts, crashes;
     int64_t is_live;
-    /* Set if the row is held because its whole topic is refused, and no crash is
-     * counted against it. */
+    /* Set if the row is held because the broker refuses its whole topic.  Not
+     * set if a crash of the relay is counted against the row. */
     int64_t is_parked;
     /* `is_suspect`: the row is suspected of causing disconnects.
      * `has_met_outage`: outages may explain those disconnects. */
@@ -58,8 +58,8 @@ POSTBAG_CHECK int postbag__held_info(
 POSTBAG_CHECK int postbag__held_before(
     const struct dest *d, int64_t seq, uint32_t most);
 
-/* Estimates the bytes of the file that a held row takes in addition to its
- * topic and payload.  The estimate is based on the newest held rows. */
+/* Estimates how many bytes a held row takes in the database file, in addition
+ * to its topic and payload.  The estimate is based on the newest held rows. */
 POSTBAG_CHECK int postbag__held_row_overhead(
     const struct dest *d, int64_t page_size, int64_t *out);
 
@@ -106,9 +106,10 @@ POSTBAG_CHECK int postbag__held_dead_letter(const struct dest *d, int64_t seq,
 POSTBAG_CHECK int postbag__held_remove(
     const struct dest *d, int64_t seq, const char *loss, int64_t wall_ms);
 
-/* Drops the oldest dead rows until the remaining ones fit max_rows and max_bytes.
- * It drops at most 256, and none above its lane's cursor.  Returns how many it
- * dropped, or an error. */
+/* Drops the oldest dead rows until the remaining ones fit max_rows and
+ * max_bytes.  One call drops at most 256 rows.  A row is dropped only if its
+ * lane's cursor has reached it.  Returns how many rows were dropped, or an
+ * error. */
 POSTBAG_CHECK int postbag__held_trim_dead(const struct dest *d,
     uint32_t max_rows, uint32_t max_bytes, int64_t wall_ms);
 

@@ -51,7 +51,8 @@ static int recount_held(const struct dest *dest)
         SQL_TEXT(dest->name));
 }
 
-/* If a held row waits behind a row that is gone, makes it due. */
+/* Makes a held row due if it waits for an older row of its key that no longer
+ * exists. */
 static int release_held(const struct dest *dest)
 {
     return SQL_RUN(dest->db,

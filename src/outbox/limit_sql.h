@@ -69,19 +69,22 @@
 /* The highest bulk seq that a relay has reserved for sending. */
 #define RESERVED "(SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0)"
 
-/* SQL: the bytes that a put must free, which is the size of the new message.  The
- * result is capped at the limit, so that a message larger than the limit is
- * accepted when nothing else waits.  "value - max(...)" is postbag__bulk_part in
- * SQL. */
+/* SQL: the bytes that a put must free, which is the size of the new message.
+ * The result is capped at the limit, so that a message larger than the limit is
+ * accepted when nothing else waits.  The expression "value - max(...)" computes
+ * the limit for bulk, as postbag__bulk_part does. */
 #define NEEDED_BYTES \
     "min(" POSTBAG__NEW_BYTES ", (SELECT iif(NEW.priority > 0, value," \
     "  value - max(value / 8, value > 1)) FROM outbox_meta" \
     " WHERE key = '" META_MAX_BYTES "'))"
 
-/* SQL that drops the log rows which match the condition `rows`, and records them
- * in outbox_lost.  They extend the newest 'limit' entry if no row above that entry
- * was sent.  That is safe, because any rows in between were dropped too, or belong
- * to other lanes or destinations.  Otherwise the rows get a new entry. */
+/* SQL that drops the log rows which match the condition `rows`, and records
+ * them in outbox_lost.
+ *
+ * The newest entry with the reason 'limit' is extended to cover these rows, if
+ * no row newer than that entry was sent.  The extended range is still correct:
+ * any other row in it was dropped too, or belongs to another lane or
+ * destination.  If a newer row was sent, the dropped rows get a new entry. */
 #define DROP_FOR_LIMIT(rows) \
     DROP_COUNT(rows, "0") \
     \
@@ -104,8 +107,9 @@
     DROP_DELETE(rows)
 
 /*
- * These run after the insert, since the newest row must not be dropped.  The
- * search for rows differs between releases:
+ * These triggers run after the insert, because the log's newest row must never
+ * be dropped.  The parameters give the search for rows to drop, which differs
+ * between releases:
  *   first     statements to run before the search
  *   may_drop  the condition that row o may be dropped
  *   cut       the last seq to drop; NULL if too few rows may be dropped
@@ -130,11 +134,11 @@
 
 /*
  * SEARCH_START is the seq above which the search for bulk rows to drop begins.
- * Urgent rows are never dropped, so they pile up at the old end of the log, and no
- * index lets the search skip them.  Instead, SKIP_URGENT stores the value "HI LO"
- * under the key no_bulk in outbox_meta.  It says that no bulk row has LO < seq <=
- * HI, which later puts cannot make false.  The value is updated only to skip 32
- * rows or more, so it is rarely written.
+ * Urgent rows are never dropped, so they pile up at the old end of the log, and
+ * no index lets the search skip them.  So SKIP_URGENT stores a range to skip,
+ * as "HI LO" under the key no_bulk in outbox_meta.  No bulk row has LO < seq <=
+ * HI.  That stays true, because later puts get higher seqs.  To save writes,
+ * the range is updated only if that skips at least 32 more rows.
  */
 #define SEARCH_START \
     "(SELECT max(r, ifnull((SELECT CAST(value AS INTEGER) FROM outbox_meta" \
@@ -150,9 +154,12 @@
     " WHERE seq > " SEARCH_START " ORDER BY seq LIMIT 32)) = 32" \
     " ON CONFLICT DO UPDATE SET value = excluded.value; "
 
-/* SQL condition: o is a bulk row that no relay has reserved, and that the new row
- * does not replace by coalescing anyway.  A query must give o.seq only one lower
- * and one upper bound, or SQLite may choose the wider bound for its scan. */
+/* SQL condition: row o may be dropped.  It must be a bulk row that no relay has
+ * reserved.  Rows that the new row replaces by coalescing are excluded.
+ *
+ * This condition gives o.seq a lower bound, and a query must not add a second
+ * one.  With two lower or two upper bounds, SQLite may scan by the wider
+ * one. */
 #define MAY_DROP \
     "o.priority = 0 AND o.seq > " SEARCH_START \
     " AND (o.coalesce = NEW.coalesce AND NEW.priority = 0" \

@@ -38,9 +38,9 @@ struct row_range {
     int64_t seq, upto;
 };
 
-/* Reads the row range.seq, with the same results as
- * postbag__fetch_unless_oversize.  It may also read later rows of the range, and
- * keep them for the next calls.  *out is valid until the next call. */
+/* Reads the row whose seq is range.seq.  Returns the same as
+ * postbag__fetch_unless_oversize.  It may also read later rows of the range,
+ * and keep them for the next calls.  *out is valid until the next call. */
 POSTBAG_CHECK int postbag__read_ahead_fetch(struct read_ahead *r,
     const struct dest *d, struct row_range range, struct arena *arena,
     struct row *out);

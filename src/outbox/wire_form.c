@@ -45,10 +45,11 @@ int postbag__is_event(const struct wire_rules *rules, const struct row *row)
            (rules->mqtt_version != 4 || !must_stay_bare(rules, row));
 }
 
-/* Does a forwarded message have its own user property `sequence`, or a `source`
- * other than ours?  Such a property replaces Postbag's attribute of that name.
- * The back end would record the message under those values, and could never
- * confirm it.  Each property is stored in `headers` as ,"N:name":"value". */
+/* Returns 1 if a forwarded message has its own user property `sequence`, or a
+ * `source` other than ours.  Such a property replaces Postbag's attribute of
+ * that name.  The back end would record the message under the foreign value, so
+ * its receipts could never confirm our row.  Each property is stored in
+ * `headers` as ,"N:name":"value". */
 static int has_foreign_name(const char *headers, const char *source)
 {
     for (const char *at = headers; (at = strstr(at, ",\"")) != NULL; at++) {

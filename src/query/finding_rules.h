@@ -19,8 +19,9 @@ static inline enum grade grade_of(int64_t value, int64_t warn, int64_t crit)
     return warn != 0 && value >= warn ? GRADE_WARNING : GRADE_OK;
 }
 
-/* Whether the problem occurred less than span_s ago.  The age is signed, because
- * another thread may have counted after now_s was read. */
+/* Whether the problem occurred less than span_s ago.  The age is signed because
+ * it can be negative: another thread may have recorded the problem after now_s
+ * was read. */
 static inline int is_recent(
     const struct postbag_problem *p, uint32_t now_s, int32_t span_s)
 {
@@ -36,8 +37,9 @@ static inline int problem_is_loss(size_t id)
 
 enum problem_kind { KIND_COUNTER, KIND_STATE };
 
-/* Grades the value of row `id` of POSTBAG_PROBLEM_MAP.  A STATE is reported
- * while it lasts, and a COUNTER for a while after it last rose. */
+/* Grades the value of row `id` of POSTBAG_PROBLEM_MAP.  A problem of the kind
+ * STATE is reported while it lasts.  One of the kind COUNTER is reported for a
+ * while after its count last rose. */
 static inline enum grade problem_grade(
     size_t id, const struct postbag_problem *p, uint32_t now_s)
 {
@@ -66,11 +68,14 @@ static inline int database_is_short_of_room(const struct postbag_database *d)
     return d->lacks_room && d->disk_fill < 1000;
 }
 
-/* Returns how long a bulk message of this age has been due.  Time that it waits on
- * purpose does not count: for a fuller batch, or for the period in which bulk may
- * be sent (the window).  A message that was queued before the window last opened
- * stays due after the window closes, because it should have been sent.  now_ms and
- * opened_s count from boot.  opened_s is 0 if no window has opened. */
+/* Returns how long a bulk message of this age has been due.  Intended waits do
+ * not count.  These are the wait for a fuller batch, and the wait for the
+ * window, which is the period in which bulk may be sent.
+ *
+ * While the window is closed, a message is due only if it missed the last
+ * window, by being queued before that window opened.  opened_s is when the
+ * window last opened, or 0 if it never has.  now_ms and opened_s count from
+ * boot. */
 static inline int64_t bulk_due_ms(int64_t age_ms, int64_t now_ms,
     uint32_t opened_s, int is_closed, int64_t batch_wait_ms)
 {

@@ -15,9 +15,10 @@
  * postbag__schema_ensure.  It writes nothing if the outbox is complete or never
  * existed.  Returns ESCHEMA if the application uses one of our names.
  *
- * `dest` is the relay's destination, which is added if all destinations are
- * lost.  postbag_admin_init passes NULL, which means "main".  NULL also
- * restores the view outbox_status and the triggers that enforce options.
+ * If all destinations were lost, this adds `dest`, the relay's destination.
+ * postbag_admin_init passes NULL for `dest`, which means "main".  With NULL,
+ * this also restores the view outbox_status and the triggers that enforce
+ * options.
  */
 POSTBAG_CHECK int postbag__recreate(struct db *db,
     const struct postbag_port *port, const struct log *log, const char *dest);

@@ -4,9 +4,10 @@
  * database. An unreadable page loses only its own rows. Runs on the caller's
  * thread, with two connections.
  *
- * It walks the table from both ends and bisects the ranges in between, so it
- * can miss sparse keys next to a bad page.  SQLite's .recover fails on Debian
- * 12, and .dump stops at the first bad page.
+ * It reads the table from both ends, and then searches the rest for readable
+ * rows by bisection.  That search can miss rows next to a bad page if their
+ * keys are far apart.  SQLite's own tools are no alternative: .recover fails on
+ * Debian 12, and .dump stops at the first bad page.
  */
 #ifndef POSTBAG_SRC_SALVAGE_TABLE_H
 #define POSTBAG_SRC_SALVAGE_TABLE_H

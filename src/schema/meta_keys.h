@@ -24,8 +24,9 @@
  */
 #define META_SCHEMA_VERSION "schema_version"
 /*
- * The oldest version that may use the tables. It defaults to the schema's own
- * version. See schema/version.c.
+ * The oldest schema version that a program must know to use the tables.
+ * Without this key, that is the database's own schema version.  See
+ * schema/version.c.
  */
 #define META_SCHEMA_OLDEST "schema_oldest"
 /*
@@ -53,17 +54,18 @@
 #define META_OVERFLOW "overflow"
 /*
  * Two seqs between which the log has no bulk row, so that drop_oldest can skip
- * that range in its search.  They are stored as one text, with the higher seq
- * first and padded to 20 characters.  See outbox/limit_sql.h.
+ * that range in its search.  The value is a text: the higher seq, padded to 20
+ * characters, and then the lower seq.  See outbox/limit_sql.h.
  */
 #define META_NO_BULK "no_bulk"
 /* The disk space in bytes that puts must leave free. See disk/room.c. */
 #define META_MIN_FREE_BYTES "min_free_bytes"
 /*
- * These two keys limit puts by plain SQL while disk space is short.  A trigger
- * estimates the space used by all rows ever put in two ways, one suited to
- * small rows and one to large rows.  Each key holds the limit for one estimate.
- * An INSERT must stay within at least one of the limits.  See disk/sql_guard.c.
+ * These two keys limit INSERTs by plain SQL while disk space is short.  A
+ * trigger makes two estimates of the space used by all rows ever put.  One
+ * estimate suits small rows, and the other suits large rows.  Each key holds
+ * the limit for one estimate.  An INSERT is refused only if it exceeds both
+ * limits.  See disk/sql_guard.c.
  */
 #define META_ROOM_SMALL "room_small"
 #define META_ROOM_LARGE "room_large"
@@ -165,9 +167,10 @@
 /* ---- feedback loops; all belong to inbox/loops/loops.c ---- */
 
 /*
- * The key ends in a consumer's name.  The value is a text.  Its first 10 digits
- * limit how often a handler's output may come back as a command before that
- * counts as a feedback loop.  The consumer's topic filter follows.
+ * The key ends in a consumer's name.  The value is a text: a limit in 10
+ * digits, and then the consumer's topic filter.  The limit is how often a
+ * handler's output may come back as a command before that counts as a feedback
+ * loop.
  */
 #define META_LOOP_CONSUMER "consumer:"
 #define META_LOOP_CONSUMER_END "consumer;"
@@ -177,16 +180,17 @@
  */
 #define META_ECHO_SERIAL "echo"
 /*
- * A chain is a series of commands, each caused by the output of the previous
- * one's handler.  The key ends in a chain's serial number, in 12 digits.  The
- * value is how much of the limit for feedback loops the chain has used.
+ * How much of the limit for feedback loops a chain has used.  A chain is a
+ * series of commands in which each was put by the handler of the one before.
+ * The key ends in the chain's serial number, in 12 digits.
  */
 #define META_ECHO_CHAIN "echo#"
 /*
- * One key for each message that a handler has put and that is expected back as
- * a command.  The key ends in a hash of consumer and topic, and a serial
- * number.  The value is a blob with the message's id, the hash of its payload,
- * whether it counts as a loop, and the chain of commands that it belongs to.
+ * One key for each echo: a message that a handler has put and that is expected
+ * back as a command.  The key ends in a hash of consumer and topic, and a
+ * serial number.  The value is a blob with the message's id, the hash of its
+ * payload, whether it counts as a loop, and the chain of commands that it
+ * belongs to.
  */
 #define META_ECHO "echo:"
 #define META_ECHO_END "echo;"

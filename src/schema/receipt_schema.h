@@ -4,10 +4,11 @@
  * has it only while a destination uses receipts.  Programs that know only
  * schema 1 may go on using it: the triggers protect the rows from them.
  *
- * In outbox_receipt, no row up to `confirmed` waits for a receipt, and `epoch`
- * is that of the last relay with receipts.  extra_rows and extra_bytes count
- * what a relay without receipts has settled since then.  outbox_owed keeps
- * delivered messages that had been held, until the back end confirms them.
+ * The table outbox_receipt has the progress of the receipts.  `confirmed` is
+ * the seq up to which no message waits for a receipt.  `epoch` is the epoch of
+ * the last relay that used receipts.  extra_rows and extra_bytes count what
+ * later relays have settled without receipts.  The table outbox_owed keeps each
+ * message that was held and then delivered, until the back end confirms it.
  *
  *   outbox_receipt_keep   makes a DELETE skip rows between confirmed and acked
  *   outbox_receipt_owe    copies a delivered held row to outbox_owed
@@ -23,9 +24,9 @@
 
 /*
  * An SQL condition for a row of outbox_owed (an unconfirmed message) that a
- * newer message has replaced.  The mark is stored in the column `retain`.
- * Release 0.2.0 ignores that column, because these rows are resent without
- * RETAIN.
+ * newer message has replaced.  Such a row has -1 in the column `retain`.  That
+ * value is harmless to release 0.2.0, which resends these rows without RETAIN
+ * and so ignores the column.
  */
 #define RECEIPT_IS_REPLACED "retain = -1"
 /* Deletes the keys that destination ?1 has in outbox_meta for its receipts. */

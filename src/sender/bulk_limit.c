@@ -11,8 +11,9 @@ enum {
     MIN_BYTES = 6144, /* TCP needs a few segments to repair a loss quickly */
     START_BYTES = 8192,
     MAX_BYTES = 1 << 28,
-    /* Emptying the link's queue to measure the round trip idles the link for one
-     * round trip.  So it is repeated only after this many round trips. */
+    /* To measure the round trip, the link's queue is left to empty, and the
+     * link is then idle for one round trip.  So this many round trips must pass
+     * between such measurements. */
     TRIPS_PER_DRAIN = 32
 };
 
@@ -54,8 +55,8 @@ static void measure(
 /* Returns how long a PUBACK may take although no packets queue on the link.
  * That is four round trips: the normal one, one if the broker uses Nagle's
  * algorithm (mosquitto does), and two to repair a lost segment.  On a slow link
- * such as GPRS the result is shortened.  That costs little throughput, and
- * alarms wait less. */
+ * such as GPRS it returns less than that, so that alarms wait less.  This costs
+ * little throughput. */
 static uint32_t unqueued_ms(uint32_t path_ms)
 {
     uint32_t ms = 4 * path_ms;
@@ -66,9 +67,10 @@ static uint32_t unqueued_ms(uint32_t path_ms)
 }
 
 /* Returns the PUBACK delay that the bulk limit aims at.  path_ms is the round
- * trip that the transport reports, without the time to transmit a packet.  If
- * path_ms is far below the measured trip_ms, it probably reaches only to a
- * proxy, and is replaced by an estimate. */
+ * trip that the transport reports, without the time to transmit a packet.
+ * trip_ms is the measured time from a send to its PUBACK.  If path_ms is far
+ * below trip_ms, the transport has probably measured only the way to a proxy.
+ * path_ms is then estimated from trip_ms instead. */
 static uint32_t target_ms(const struct bulk_limit *b)
 {
     uint32_t trip_ms = b->trip_ms;
@@ -80,10 +82,11 @@ static uint32_t target_ms(const struct bulk_limit *b)
     return trip_ms > unqueued_ms(path_ms) ? trip_ms : unqueued_ms(path_ms);
 }
 
-/* Decides whether to let the link's queue empty, and measure the round trip
- * again.  This is done at intervals, because a round trip that has grown would
- * be mistaken for queueing.  It is also done when packets get much smaller,
- * because a round trip that was measured with a large packet hides queueing. */
+/* Decides whether to let the link's queue empty, in order to measure the round
+ * trip again.  That is done at intervals, because a round trip that has grown
+ * would otherwise be mistaken for queueing.  It is also done when packets get
+ * much smaller.  The old round trip includes the time to transmit a large
+ * packet, so it would hide the queueing delay of small ones. */
 static void plan_drain(struct bulk_limit *b, uint32_t packet, int64_t now_us)
 {
     b->is_draining |= packet < b->trip_packet - b->trip_packet / 3 ||
@@ -100,7 +103,8 @@ void postbag__bulk_limit_update(
 
     measure(b, slot->packet, delay_ms, now_us);
     fits = (int64_t)slot->flight * target_ms(b) / delay_ms;
-    /* On average, the last batch exceeds the limit by half of its size. */
+    /* The last batch that is sent may cross the limit, on average by half of
+     * its size.  Subtract that much to make up for it. */
     if (slot->more != 0)
         fits -= slot->packet / 2;
     if (delay_ms > QUEUE_MS)
@@ -110,8 +114,9 @@ void postbag__bulk_limit_update(
         b->trip_packet = 0;
     }
     if (fits < slot->flight) {
-        /* Shrink the limit gradually.  The cause may be one lost TCP segment,
-         * which delays all packets in flight. */
+        /* The PUBACK came late.  Shrink the limit only gradually, because the
+         * cause may be a single lost TCP segment, which delays all packets in
+         * flight. */
         b->has_queued = 1;
         bytes = lesser(bytes, 2 * (int64_t)slot->flight);
         bytes -= (bytes - fits) * slot->packet / slot->flight / 4;

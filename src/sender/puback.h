@@ -3,8 +3,8 @@
  * Applies the result of a send to its row.  A PUBACK for a row of the log moves
  * the cursor.  Every other result is left to retry/retry.h.
  *
- * A result that cannot be recorded yet keeps its window slot, so a busy
- * database causes no resend.
+ * If the database is busy, the row keeps its slot in the send window until its
+ * result can be recorded.  The row is therefore not sent again.
  */
 #ifndef POSTBAG_SRC_SENDER_PUBACK_H
 #define POSTBAG_SRC_SENDER_PUBACK_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tracks how much of a suspect's packet the peer has received.  That helps to
- * tell whether the suspect or the network ended the connection. */
+/* Tracks how much of a packet the peer has received.  It is used for a suspect:
+ * a message that is suspected of causing disconnects.  The progress helps to
+ * tell whether that message or the network ended the connection. */
 #ifndef POSTBAG_SRC_SENDER_TRANSFER_H
 #define POSTBAG_SRC_SENDER_TRANSFER_H
 
@@ -14,7 +15,8 @@ enum transfer_state {
     /* The transfer is under way, and the broker may just have read the packet's
      * header. */
     TRANSFER_BEGUN,
-    /* The transfer has stalled, or is under way far beyond the packet's header. */
+    /* The transfer has stalled, or it is under way and the broker read the
+     * packet's header some time ago. */
     TRANSFER_CUT
 };
 

@@ -10,7 +10,7 @@
  * an error that it has logged. */
 int ini_check_options(const struct config *c);
 
-/* Warn of each file that an option names and that is missing. */
+/* Warns about each missing file that an option names. */
 void ini_warn_of_files(const struct config *c);
 
 #endif

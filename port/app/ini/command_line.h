@@ -17,9 +17,9 @@ struct span command_line_of(const char *rest);
  * key. */
 const char *command_line_objection(const char *line);
 
-/* Splits the line into a NULL-terminated array of words, which one free() releases.
- * Returns NULL if there is no memory.  If `name`, the name of a database, is not
- * empty, it replaces each %n. */
+/* Splits the line into a NULL-terminated array of words.  A single free()
+ * releases the array and the words.  Returns NULL if memory runs out.  `name`
+ * is the name of a database, and replaces each %n unless it is empty. */
 char **command_line_split(const char *line, const char *name);
 
 #endif

@@ -4,13 +4,15 @@
  *
  * Paho starts with the first handle of a process and stops with the last, and
  * we use a new handle for each attempt.  Each start opens a socket pair that is
- * never closed.  So one handle that never connects keeps Paho running, from a
- * transport's first attempt until the last such transport is destroyed.
+ * never closed.  So we keep Paho running with an idle handle, which never
+ * connects.  It exists from a transport's first attempt until the last
+ * transport that uses it is destroyed.
  *
- * Earlier versions get none.  They lack that socket pair, which wakes Paho's
- * poll, and once running they take a second or two to notice a new connection.
- * They do get one at exit (tls_exit.c), because starting or stopping Paho calls
- * OpenSSL.
+ * Earlier versions of Paho normally get no idle handle, because it would slow
+ * them down.  They lack the socket pair, which wakes Paho's poll, so a running
+ * Paho takes a second or two to notice a new connection.  At process exit
+ * (tls_exit.c), they get an idle handle too.  It keeps Paho from starting or
+ * stopping, which would call OpenSSL during its cleanup.
  *
  * Call with the lock of handles.c held.
  */

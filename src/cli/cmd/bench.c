@@ -172,8 +172,9 @@ static int step_relay(struct bench *b)
     int err = POSTBAG_OK;
 
     for (int i = 0; i < 3 && err == POSTBAG_OK; i++) {
-        /* The first two steps take less simulated time than the pause between
-         * two commits, so this moves the clock forward. */
+        /* Before the last step, set the clock to the time of the next commit.
+         * The clock never goes back here, because the first two steps take less
+         * simulated time than the pause between commits. */
         if (i == 2)
             b->sink.now_us = then_us;
         err = postbag_step(b->relay, &next_us);
@@ -331,8 +332,9 @@ int cli_bench(const struct args *args)
         .ack_delay_ms = args->ack_delay_ms,
     };
 
-    /* Catch signals, so that the scratch directory is removed.  Ignored signals
-     * stay ignored, as nohup needs. */
+    /* Catch signals, so that the scratch directory can be removed before the
+     * exit.  A signal that was ignored stays ignored, because nohup relies on
+     * that. */
     for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
         if (signal(signals[i], note_signal) == SIG_IGN)
             (void)signal(signals[i], SIG_IGN);

@@ -26,7 +26,8 @@ enum { RANK_EXTRA = 10 };
 
 struct column {
     const char *name; /* JSON key; upper-cased as the heading */
-    /* The column's width in a pipe, and its minimum width on a wide terminal. */
+    /* The column's width if the output is a pipe.  On a wide terminal, this is
+     * its minimum width. */
     int width;
     enum cell_kind kind;
     /* A narrow terminal omits the columns with the highest rank first. */

@@ -14,9 +14,9 @@ int forwards_check(const struct config *c);
 void forwards_advise(const struct config *c);
 
 /* Whether forwarding needs a persistent session at the remote broker.  A rule
- * that forwards from that broker needs one.  So does the option `retain`,
- * because a lost session shows that the broker may have lost its retained values
- * too. */
+ * that forwards from that broker needs one.  The option `retain` needs one too:
+ * it uses the loss of the session as a sign that the broker may have lost its
+ * retained values. */
 int forwards_keep_session(const struct config *c);
 
 /* Create the MQTT transport to the local broker of the [forward] section `s`. */

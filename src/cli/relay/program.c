@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* See program.h.  It forks because posix_spawn cannot set the parent-death
- * signal, nor close all descriptors on every C library. */
+/* See program.h.  This uses fork instead of posix_spawn, which cannot set the
+ * parent-death signal.  On some C libraries, posix_spawn cannot close all
+ * descriptors either. */
 #include "relay/program.h"
 
 #include <errno.h>

@@ -63,8 +63,9 @@ static enum init find_init(void)
     return exists("/etc/inittab") ? INIT_OTHER : INIT_SYSTEMD;
 }
 
-/* Whether this is an OpenWrt or BusyBox system.  Nobody builds images on those,
- * so setup can assume that a fleet's devices are like this machine. */
+/* Whether this is an OpenWrt or BusyBox system.  Nobody builds system images on
+ * those, so this machine is itself a device.  Setup can then assume that the
+ * fleet's other devices are like it. */
 static int is_embedded(const struct plan *p)
 {
     return p->init == INIT_PROCD || p->init == INIT_BUSYBOX;
@@ -80,7 +81,7 @@ static int read_machine_id(uint8_t id[16])
 /* ---- paths -------------------------------------------------------------- */
 
 /* Store `path` in `out` as an absolute path.  Symbolic links are not resolved,
- * since a link often points to whichever certificate is the newest. */
+ * because a link is often changed later to point to a renewed certificate. */
 static int set_path(char out[PATH_MAX], const char *flag, const char *path)
 {
     char folder[PATH_MAX];

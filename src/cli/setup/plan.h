@@ -49,8 +49,10 @@ struct plan {
     /* Where a fleet's devices get their names. */
     enum { NAME_MACHINE_ID, NAME_FILE, NAME_CERTIFICATE } name_source;
     int is_mqtt_311;
-    /* Setup may choose a better folder for `db`.  Set if --db was not given, and
-     * the device's folders are like this machine's. */
+    /* Set if setup may choose a better folder for `db`.  That requires that
+     * --db was not given.  For a fleet, setup must also be running on an
+     * embedded system, whose folders are presumably like those of the fleet's
+     * devices. */
     int may_move_db;
     /* storage_set_limits sets these two, after plan_make. */
     int64_t max_bytes, inbox_max_bytes;

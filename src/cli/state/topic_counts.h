@@ -16,7 +16,8 @@ struct topic_counts {
         int is_refused;
     } topics[TOPIC_COUNTS_MAX]; /* topics with a dead or refused message */
     int count;
-    /* More topics have such messages than `topics` could store. */
+    /* Set if `topics` was too small for all topics with a dead or refused
+     * message. */
     int has_more;
     int64_t waiting; /* waiting messages of all selected topics */
 };

@@ -6,8 +6,8 @@
 
 #include "inbox/versions/versions.h"
 
-/* Returns the error text to store if the rules refuse a version gap, repeat or
- * step back as given by `order`.  Otherwise returns NULL. */
+/* Returns the error text to store if the rules refuse a command with this
+ * `order`, such as a gap or a repeated version.  Otherwise returns NULL. */
 const char *postbag__order_refusal(
     const struct order_rules *r, enum postbag_order order);
 

@@ -3,9 +3,10 @@
  * Batches (option batch_max): waiting rows of one lane and topic leave in one
  * PUBLISH.  A batch takes one slot of the window, and exists only in RAM.
  *
- * Only a PUBACK of success applies to its rows.  After any other result they
- * are sent again in smaller batches, and finally alone.  So refusals, attempts
- * and poison-message detection concern single messages, as without batches.
+ * If the broker accepts a batch, all its rows are delivered.  After any other
+ * result, the rows are sent again in smaller batches, and finally alone.  So
+ * refusals, attempts and poison-message detection concern single messages, as
+ * without batches.
  *
  *   batch.c  gathers the rows, sends them, and applies the result to each
  *   wait.c   holds new bulk rows back for a fuller batch (option batch_wait_ms)
@@ -78,9 +79,10 @@ int postbag__batch_holds_back(const struct batch *b, int64_t seq);
  * sent.  For a bulk row, that is the estimated size of its batch. */
 uint32_t postbag__batch_bytes(
     const struct batch *b, int lane, const struct entry *e);
-/* The row may be sent now: send it with others, if any can join it.  Returns
- * ATTEMPT_PROCEED if the caller must send it alone, another attempt_result, or an
- * error like postbag__transmit_row, but never EINVAL. */
+/* Sends the row in a batch, if other rows can join it.  Call it only for a row
+ * that may be sent now.  Returns ATTEMPT_PROCEED if the caller must send the
+ * row alone.  Otherwise it returns another attempt_result, or any error of
+ * postbag__transmit_row except EINVAL. */
 POSTBAG_CHECK int postbag__batch_send(struct batch *b, const struct turn *t,
     struct entry *first, const struct row *row);
 /* Call once for the result of every send.  Adapts the size limit of batches.  If
@@ -100,8 +102,9 @@ POSTBAG_CHECK int postbag__batch_check_options(
 POSTBAG_CHECK int postbag__batch_open(struct batch *b);
 void postbag__batch_close(struct batch *b);
 
-/* Call before each step's sends.  Ends the wait for a fuller batch if that is
- * due, or if the check fails. */
+/* Call this in each step, before sending.  It ends the wait for a fuller batch
+ * when the waiting rows are due.  It also ends the wait if an error keeps it
+ * from finding that out. */
 void postbag__batch_step(struct batch *b, int64_t now_us);
 /* Ends the wait for a fuller batch, for all rows that are in the log now. */
 void postbag__batch_end_wait(struct batch *b);
