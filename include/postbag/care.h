@@ -1,3 +1,3 @@
 /* SPDX-License-Identifier: MIT */
-/* Kept for compatibility. */
+/* Kept so that older programs still compile.  New code includes admin.h. */
 #include "postbag/admin.h"

@@ -50,10 +50,10 @@ struct postbag_frame {
     size_t correlation_len;     /**< 0: none */
     const struct postbag_property *properties;
     size_t property_count;
-    /** The Message Expiry Interval, or 0 if there is none.  A transport must
-        therefore report a received interval of 0 as 1. */
+    /** The Message Expiry Interval, or 0 if there is none.  Because 0 means
+        "none", a transport that receives an interval of 0 must report 1. */
     uint32_t expiry_s;
-    unsigned retain;  /**< 0 or 1, like the other flags */
+    unsigned retain;  /**< 0 or 1, as are is_text and dup */
     unsigned is_text; /**< Payload Format Indicator */
     unsigned dup;     /**< the DUP flag; inbound only */
 };
@@ -62,7 +62,7 @@ struct postbag_frame {
     value was not given. */
 struct postbag_link {
     uint32_t receive_max;
-    uint32_t max_packet;  /**< bytes of a whole packet */
+    uint32_t max_packet;  /**< the broker's Maximum Packet Size, in bytes */
     uint32_t keepalive_s; /**< Server Keep Alive */
     unsigned session_present;
     unsigned mqtt_version; /**< 4: MQTT 3.1.1; 5: MQTT 5 */
@@ -138,12 +138,13 @@ struct postbag_subscription {
         an UNSUBACK of MQTT 3.1.1, which has no code. */
     int reason;
     void *transport_data; /**< for the transport's own use */
-    unsigned qos0;        /**< 1: SUBSCRIBE with QoS 0 instead */
-    /** Nonzero if the subscription is for forwarding.  With 1, on MQTT 5, ask
-        for Retain As Published, and for the retained messages only if the
-        subscription is new.  With POSTBAG_TWO_WAY, also ask for No Local.  Then
-        ask for the retained messages at every SUBSCRIBE, if the operation
-        arrived_filter can tell them from new messages. */
+    unsigned qos0;        /**< 1: SUBSCRIBE with QoS 0 instead of QoS 1 */
+    /** Nonzero if the subscription is for forwarding between brokers.  If it is
+        1, set the MQTT 5 option Retain As Published, and ask for retained
+        messages only if the subscription is new.  If it is POSTBAG_TWO_WAY, also
+        set No Local.  For POSTBAG_TWO_WAY, ask for retained messages at every
+        SUBSCRIBE, provided that the operation arrived_filter can tell them from
+        new messages. */
     unsigned is_bridge;
 };
 
@@ -173,9 +174,11 @@ struct postbag_path {
         packet has arrived. */
     uint32_t quiet_ms;
     uint32_t round_trip_ms; /**< 0 until the peer has answered */
-    /** How many times in a row all the server's addresses have failed. */
+    /** How many rounds in a row have failed.  A round tries each of the server's
+        addresses. */
     uint32_t round;
-    /** 1: the network, not the peer, has stalled or ended the connection. */
+    /** 1 if the connection has stalled or ended because of the network, rather
+        than because of the peer. */
     unsigned is_outage;
     char peer[128]; /**< name and address, for the log */
 };
@@ -183,9 +186,10 @@ struct postbag_path {
 struct postbag_profile;
 
 /**
- * The operations of a transport.  The table grows at its end, so a wrapper that
- * copies another transport's table must set struct_size to the size of its
- * copy.  All operations after destroy are optional and may be NULL.
+ * The operations of a transport.  Later releases may append operations, so two
+ * tables can differ in size.  A wrapper that copies another transport's table
+ * must therefore set struct_size to the size of its own copy.  All operations
+ * after destroy are optional and may be NULL.
  */
 struct postbag_transport_ops {
     size_t struct_size;
@@ -218,8 +222,9 @@ struct postbag_transport_ops {
     /** Return 1 while bytes wait to be sent, and set `*taken` to the number of
         bytes that the peer has accepted on this connection.  Return 0 if no
         bytes wait, or if that is unknown.  The engine uses this to tell a slow
-        link from a silent broker.  A download that delays the PUBACKs may be
-        reported in the same way.  Must not block. */
+        link from a silent broker.  You may also return 1 during a download that
+        delays the PUBACKs, and count its progress in `*taken`.  Must not
+        block. */
     int (*transfers)(struct postbag_transport *t, uint64_t *taken);
     /** Return 1 if the broker sees the transports `t` and `other` as one
         client, so that each would disconnect the other (MQTT 5, 3.1.4-3).  Both
@@ -229,8 +234,8 @@ struct postbag_transport_ops {
     /** Switch the buffering of sends on or off; it starts off.  With is_on 1,
         PUBACKs are arriving frequently, so `send` may buffer frames, in order,
         until the next PUBACK arrives.  With 0, flush the buffer and stop
-        buffering.  The engine passes 0 in its first step after 1 ms without a
-        PUBACK.  Also called while disconnected.  Blocks like `send`. */
+        buffering.  The engine passes 0 once no PUBACK has arrived for 1 ms, in
+        its next step.  Also called while disconnected.  Blocks like `send`. */
     void (*cork)(struct postbag_transport *t, unsigned is_on);
     /** Return a known risk of sending with this transport, as static text, or
         NULL.  postbag_open() logs it as a warning. */
@@ -251,10 +256,10 @@ struct postbag_transport_ops {
         or else the requested one.  Called after the event `up`, for MQTT 5
         only. */
     uint32_t (*session_expiry)(struct postbag_transport *t);
-    /** Try to leave the current QoS 1 message unacknowledged without closing
-        the connection.  Called only during the event `arrived`.  Return 1 if
-        that is possible: `arrived` then returns POSTBAG_OK, but no PUBACK may
-        be sent.  If this returns 0, `arrived` returns an error. */
+    /** Try to suppress the PUBACK for the current QoS 1 message, and keep the
+        connection open.  Called only during the event `arrived`.  Return 1 if
+        you can do that.  `arrived` then returns POSTBAG_OK, but you must send no
+        PUBACK.  Return 0 if you cannot; `arrived` then returns an error. */
     int (*withhold_puback)(struct postbag_transport *t);
     /** Return 1 if the transports `t` and `other` connect to different brokers,
         or log in as different devices.  Both have the same `ops`. */
@@ -282,8 +287,8 @@ struct postbag_transport_ops {
     int (*check_receiving)(
         struct postbag_transport *t, struct postbag_fault *why);
     /** Called on the application's thread: with 1 before the engine's thread
-        starts, and with 0 after it has ended.  A thread that is created here
-        does not inherit the engine's low priority. */
+        starts, and with 0 after it has ended.  Create your threads here, so that
+        they do not inherit the low priority of the engine's thread. */
     void (*engine_runs)(struct postbag_transport *t, unsigned is_on);
     /** Return the #postbag_hint bits, which help forwarding to recognize old
         retained messages on POSTBAG_TWO_WAY filters.  During the event
@@ -330,7 +335,7 @@ struct postbag_transport {
 struct postbag_profile {
     const char *name;
     uint32_t max_topic;   /**< bytes */
-    uint32_t max_slashes; /**< in a topic */
+    uint32_t max_slashes; /**< the most slashes in a topic */
     /** A topic prefix that does not count towards max_topic and max_slashes.
         The topic level that follows the prefix does not count either. */
     const char *uncounted;

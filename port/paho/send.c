@@ -252,8 +252,9 @@ static int build(struct builder *b, const struct postbag_frame *f)
  * holds it, whereas the engine's thread would wait for it for each message.
  * tests/bench/README.md has figures.
  *
- * Nagle's algorithm is on meanwhile.  Paho writes each packet separately, and a TCP
- * segment for each costs more CPU time than the write.
+ * While the transport is corked, Nagle's algorithm is on, so that packets share
+ * TCP segments.  Paho writes each packet separately, and sending a segment for
+ * each would cost more CPU time than the write itself.
  *
  * Order is kept: only the engine's thread appends, one thread at a time flushes,
  * and a message stays in the queue until Paho has it.
@@ -392,8 +393,8 @@ static size_t varint_size(size_t number)
 }
 
 /* Returns EINVAL if the PUBLISH would be too large for MQTT or for this broker.
- * Paho ignores the broker's Maximum Packet Size, and the broker would
- * disconnect. */
+ * Paho ignores the broker's Maximum Packet Size and would send the packet, and
+ * the broker would then disconnect. */
 static int check_size(const struct paho *t, const struct postbag_frame *f,
     const MQTTProperties *p)
 {
@@ -414,13 +415,15 @@ static int check_size(const struct paho *t, const struct postbag_frame *f,
 /*
  * Publishes one message.  The socket is polled first, so that a stalled or dead
  * link gets no new messages: Paho would queue unwritten data without limit, and
- * resume a second late (Paho issues 721, 1153).  During a burst, only the first
- * message that enters our queue polls, and flush() polls again.
+ * resume a second late (Paho issues 721, 1153).  During a burst, messages wait
+ * in our own queue (struct cork).  The socket is then polled only for the first
+ * of them, and again in flush().
  *
  * Paho before 1.3.15 leaks the topic and payload of each message that is still in
- * its own queue when the handle is destroyed.  That is at most window_bytes.  At
- * full speed on loopback, Paho's queue held 17 messages on average.  Without our
- * queue it held 0.5 on two CPUs, and 17 on one.
+ * its own queue when the handle is destroyed.  The leak is at most window_bytes.
+ * In a test at full speed on loopback, Paho's queue held 17 messages on average.
+ * With our own queue switched off, the average was 0.5 on two CPUs and 17 on one
+ * CPU.
  */
 int postbag__paho_send(struct postbag_transport *base,
     const struct postbag_frame *f, uint32_t token)
@@ -429,7 +432,8 @@ int postbag__paho_send(struct postbag_transport *base,
     struct builder b = {.list = MQTTProperties_initializer};
     struct slot *s = NULL;
     int err;
-    /* The broker does not support RETAIN, and Paho does not check that. */
+    /* Reject a retained message if the broker does not support RETAIN.  Paho
+     * would send it anyway. */
     if (f->retain && t->is_retain_refused)
         return POSTBAG_EINVAL;
     err = reserve_properties(t, f);

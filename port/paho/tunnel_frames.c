@@ -152,8 +152,9 @@ unsigned postbag__paho_ws_why(const struct ws_reader *r, char *out, size_t size)
                meaning(code), reason[0] != '\0' ? ": " : "", reason) > 0;
 }
 
-/* Returns the status code for our close frame.  It repeats the server's code,
- * unless that code may not be sent or the server's frame was invalid. */
+/* Returns the status code for our close frame.  That is normally the code from
+ * the server's close frame.  A different code is used if the server's frame was
+ * invalid, or if RFC 6455 forbids sending its code. */
 unsigned postbag__paho_ws_close_code(const struct ws_reader *r)
 {
     unsigned code = received_code(r);

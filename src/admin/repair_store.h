@@ -10,8 +10,8 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
-/* Makes a row that is dead or waits for a retry due now.  With `seq` 0 and no
- * `id`, it requeues all dead rows. */
+/* Requeues a row that is dead or waits for a retry, so that it is due now.  If
+ * `seq` is 0 and `id` is NULL, it requeues all dead rows. */
 POSTBAG_CHECK int postbag__requeue(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, int64_t *count_out);
 /*

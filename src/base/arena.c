@@ -9,8 +9,8 @@
 
 enum { FIRST_SIZE = 4096, KEPT_SIZE = 256 * 1024 };
 
-/* An oversized buffer is freed, so that one large message does not hold its
- * memory for ever. */
+/* Empties the arena.  If the buffer is much larger than its last contents, it is
+ * freed, so that one large message does not tie up memory for ever. */
 void postbag__arena_reset(struct arena *a)
 {
     if (a->size > KEPT_SIZE && a->used > 0 && a->used < a->size / 4)

@@ -35,16 +35,17 @@ int postbag__moment_is_in(
 int64_t postbag__moment_wall_ms(
     const struct moment *then, const struct moment *now);
 
-/* A lower bound for the age of `then`.  Within one boot it is measured by
- * CLOCK_BOOTTIME.  Otherwise the wall clock is used, if it was set at both
- * times.  A timestamp of an earlier boot is at least as old as the current
- * uptime. */
+/* Returns a lower bound for the age of `then`.  If `then` is from the current
+ * boot, the age is measured by CLOCK_BOOTTIME.  If it is from an earlier boot,
+ * the age is at least the current uptime.  In that case the wall clock is used
+ * too, if it was set at both times. */
 int64_t postbag__moment_age_ms(
     const struct moment *then, const struct moment *now);
 
-/* Returns the latest plausible deadline, given that no deadline is set more than
- * most_ms ahead.  A later deadline was stored before CLOCK_BOOTTIME restarted, as
- * in a container's time namespace.  Callers treat such a deadline as expired. */
+/* Returns the latest plausible deadline.  Deadlines are set at most most_ms
+ * ahead, so any later one must have been stored before CLOCK_BOOTTIME restarted.
+ * Such a restart can happen in a container's time namespace.  Callers treat
+ * those deadlines as expired. */
 int64_t postbag__moment_furthest(int64_t now_ms, int64_t most_ms);
 
 #endif

@@ -41,15 +41,17 @@ struct delivery {
     size_t first, count, bytes;
     atomic_int must_empty; /* send nothing more until the ring is empty */
     int64_t next_check_ms; /* when to check the inbox for rows again */
-    /* A delivered inbox row that incoming_finish could not delete yet; 0 at
-     * first. */
+    /* The arrival number of a delivered row that incoming_finish could not
+     * delete yet, because it was the inbox's newest row.  It must start as 0. */
     int64_t kept;
-    /* The most results to record in one commit.  It is 0, for no limit, until a
-     * commit fails, as on a full WAL. */
+    /* The most results to record in one commit; 0 means no limit.  A limit is
+     * set only after a commit has failed, for example because the WAL was
+     * full. */
     size_t record_max;
-    int64_t full_retries; /* failed attempts to record since the last commit */
-    int64_t suspect;      /* the first row in flight when the link last broke */
-    int breaks; /* how often in a row the link broke with that suspect */
+    /* How often recording the results has failed since it last succeeded. */
+    int64_t full_retries;
+    int64_t suspect; /* the first row in flight when the link last broke */
+    int breaks;      /* how often in a row the link broke with that suspect */
     struct throttle failures, refusals;
 
     struct blocked blocked;
@@ -76,10 +78,10 @@ void delivery_settled(struct delivery *d, uint32_t token, int err, int reason);
 /* Records the results of sent rows, and sends more.  Returns when to call again,
  * in ms since boot. */
 int64_t delivery_step(struct delivery *d, int has_new_rows);
-/* Call this after a disconnect.  Set is_broken unless we ended the connection
- * ourselves.  `reason` is the code in the broker's DISCONNECT, or 0.  Returns 1 if
- * the broker disconnected because it refused a message; the next connection is
- * then likely to last. */
+/* Call this after a disconnect.  Pass 0 for is_broken if we ended the connection
+ * ourselves, and otherwise 1.  `reason` is the code in the broker's DISCONNECT,
+ * or 0.  Returns 1 if the broker disconnected because it refused a message; the
+ * next connection is then likely to last. */
 int delivery_disconnected(struct delivery *d, int is_broken, int reason);
 void delivery_close(struct delivery *d);
 

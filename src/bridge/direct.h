@@ -13,9 +13,10 @@
 #include "bridge/lock.h"
 #include "postbag/transport.h"
 
-/* A send from this queue has one of DIRECT_WINDOW transport tokens.  They start at
- * DIRECT_STATE_TOKEN for the messages of a state_topic, which are the only
- * retained ones here, and at DIRECT_TOKEN for all others. */
+/* Each send from this queue uses a transport token from a range of DIRECT_WINDOW
+ * tokens.  Messages for a state_topic, the only retained ones here, use the
+ * range that starts at DIRECT_STATE_TOKEN.  All others use the range at
+ * DIRECT_TOKEN. */
 enum { DIRECT_WINDOW = 32, DIRECT_TOKEN = 0x1000, DIRECT_STATE_TOKEN = 0x1800 };
 
 struct direct {

@@ -20,8 +20,8 @@ int endpoint_open(struct endpoint *e, struct bridge_context *ctx,
         .log_name = log_name,
         .filters.is_bridge = POSTBAG_TWO_WAY};
     /* The last argument says whether to stay connected while incoming messages
-     * cannot be stored.  Only a local connection that never publishes disconnects
-     * then. */
+     * cannot be stored.  It is 0 only for a local connection that never
+     * publishes. */
     return reader_open(&e->reader, &e->subscriptions,
         broker == NULL || broker->options.state_topic[LOCAL] != NULL ||
             broker->options.drop_qos0 ||
@@ -35,9 +35,9 @@ void endpoint_close(struct endpoint *e)
     subscriptions_free(&e->subscriptions);
 }
 
-/* Call this when a broker has lost our session, and so probably its retained
- * values too.  It arranges for the other side's retained values to be forwarded to
- * it again. */
+/* Call this when a broker has lost our session.  It has then probably lost its
+ * retained values too.  So this function arranges to forward the other side's
+ * retained values to that broker again. */
 static void restore_values(
     struct bridge_context *ctx, const struct route *broker)
 {
@@ -99,13 +99,14 @@ static void closed(struct endpoint *e, struct link *l, struct peer *peer)
     struct subscriptions *s = &e->subscriptions;
 
     intake_end(&e->reader.intake);
-    /* An unanswered SUBSCRIBE counts against its filters, unless we closed the
-     * connection ourselves because messages could not be stored. */
+    /* If a SUBSCRIBE is still unanswered, its filters are suspected of causing
+     * the disconnect.  The exception is a disconnect that we made ourselves
+     * because messages could not be stored. */
     if (s->filters.pending > 0 && !e->reader.intake.is_refusing)
         e->lacks_filters = subscriptions_judge(s, host_us(&s->ctx->host)) > 0;
     s->filters.pending = 0;
-    /* A broker reports a lost session in only one CONNACK.  So process the CONNACK
-     * even if the connection ended right after it. */
+    /* A broker reports a lost session only once, in the next CONNACK.  So
+     * process the CONNACK even if the connection ended right after it. */
     if (l->up_generation == l->generation)
         (void)prepare_session(e, &l->up_info);
     store_lock(&s->ctx->store);
@@ -185,12 +186,12 @@ static void subscribe(struct endpoint *e, struct peer *peer, int64_t now_us)
         take_answers(e, peer, now_us);
 }
 
-/* Returns 1 if we should delay the SUBSCRIBE until our pending retained values
- * have reached this broker.  Otherwise the broker would repeat the older values.
- * If it does not mark them as repeats, they would look like changes back.  The
- * session's existing subscriptions deliver new messages meanwhile.  With drop_qos0
- * we cannot wait, since the SUBSCRIBE is what separates new messages from the
- * backlog. */
+/* Returns 1 if the SUBSCRIBE should wait until our pending retained values have
+ * reached this broker.  An earlier SUBSCRIBE would make the broker send us its
+ * outdated values.  Unless the broker marks those as replays, we would take them
+ * for new changes.  Meanwhile, new messages still arrive through the session's
+ * existing subscriptions.  With drop_qos0 we never wait, because only the
+ * SUBSCRIBE separates new messages from the backlog. */
 static int sends_first(struct endpoint *e, const struct peer *peer)
 {
     const struct subscriptions *s = &e->subscriptions;
@@ -206,8 +207,8 @@ static int sends_first(struct endpoint *e, const struct peer *peer)
 }
 
 /* Subscribes when that is due, and returns when to call again.  A new SUBSCRIBE
- * waits until the broker has sent its retained values for the last one, because
- * those messages are counted per SUBSCRIBE. */
+ * waits until the broker has sent the retained values for the previous one.  We
+ * count those values per SUBSCRIBE, so the two sets must not overlap. */
 static int64_t step_subscriptions(
     struct endpoint *e, struct peer *peer, int64_t now_us)
 {

@@ -230,7 +230,7 @@ static const struct meaning {
 };
 enum { MEANINGS = sizeof(meanings) / sizeof(meanings[0]) };
 
-/* Whether word is in list, with a space on both sides. */
+/* Whether `word` appears in `list` with a space before and after it. */
 static int has_word(const char *list, const char *word)
 {
     size_t len = strlen(word);
@@ -245,8 +245,8 @@ static int has_word(const char *list, const char *word)
 }
 
 /* Two flags may have the same name if only one of them takes a value, as with
- * --offline.  The command's row in `meanings` then decides which of the two it
- * gets. */
+ * --offline.  The table `meanings` then decides which of the two flags a command
+ * accepts. */
 const struct flag *flag_next(
     const struct command *command, const struct flag *previous)
 {
@@ -401,9 +401,9 @@ static int set_flag(struct args *out, const struct flag *f,
         choices(values), text);
 }
 
-/* Whether the user omitted DB from a command that only reads, so that the
- * default configuration file must supply it.  If there is one positional
- * argument, it is taken for DB unless it looks like a message's number or id. */
+/* Whether the user omitted the DB argument of a read-only command.  The path
+ * then comes from the default configuration file.  A single positional argument
+ * is taken to be DB, unless it looks like a message's number or id. */
 static int lacks_database(const struct args *args,
     const struct command *command, int count, const char *word)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* JSON5 (spec.json5.org) and SQLite's additions to it, token by token. */
+/* Rewrites JSON5 text (spec.json5.org, with SQLite's additions) as plain JSON,
+ * token by token. */
 #include "db/db_json5.h"
 
 #include <sqlite3.h>
@@ -48,7 +49,8 @@ static size_t space_length(const char *at)
     return line_end_length(at);
 }
 
-/* The length of one space or comment; 0 for an unclosed comment. */
+/* Returns the length of the white space character or comment at `at`.  Returns 0
+ * for an unclosed comment. */
 static size_t blank_length(const char *at)
 {
     const char *end = at;
@@ -76,8 +78,9 @@ static const char *skip_blanks(const char *at)
 /* ---- strings ---- */
 
 /* Rewrites one JSON5 escape as JSON, and returns the position after it.  `at`
- * points after the backslash.  An escaped NUL would cut the value short, so it
- * becomes an escape that no version of SQLite accepts. */
+ * points after the backslash.  An escaped NUL would cut the value short.  It is
+ * therefore rewritten as an invalid escape, so that every version of SQLite
+ * rejects the text. */
 static const char *put_escape(sqlite3_str *out, const char *at)
 {
     if (*at == '\0' || line_end_length(at) > 0)
@@ -193,8 +196,8 @@ static void rewrite(sqlite3_str *out, const char *at)
     while (*(at = skip_blanks(at)) != '\0') {
         const char first = *at;
 
-        /* This slash starts no valid comment, so output text that is malformed
-         * too. */
+        /* This slash starts no valid comment, so the input is malformed.  Write
+         * "/!" to make the output malformed too. */
         if (first == '/') {
             sqlite3_str_appendall(out, "/!");
             return;

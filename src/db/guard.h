@@ -30,8 +30,9 @@ int postbag__is_forked(const struct db *db);
 /* Returns ESTATE if postbag__is_forked is true, and otherwise OK. */
 POSTBAG_CHECK int postbag__guard_check_process(struct db *db);
 /*
- * Call this after BEGIN IMMEDIATE. If the write lock is then lost,
- * postbag__guard_check takes it again, unless another process has committed.
+ * Call this after BEGIN IMMEDIATE, to record that the write lock is held.  If
+ * the lock is lost later, postbag__guard_check can then take it again, provided
+ * that no other process has committed meanwhile.
  */
 void postbag__guard_note_write_lock(struct db *db);
 /* Returns 1 if another process may have committed during this write transaction,

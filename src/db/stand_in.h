@@ -15,16 +15,20 @@ void postbag__stand_in_collations(struct db *reader);
 POSTBAG_CHECK int postbag__open_with_stand_ins(
     struct db *reader, struct stmt *out, const char *sql);
 
-/* Accepts double-quoted strings, which a build of SQLite may refuse. */
+/* Makes the connection accept double-quoted string literals, which some builds
+ * of SQLite refuse by default. */
 void postbag__accept_quoted_strings(struct db *db);
 
-/* Adds the collations postbag_append_0 (for ASC) and postbag_append_1 (DESC).
- * Under them, a new text sorts after every entry of a B-tree. */
+/* Adds the collations postbag_append_0 (for ASC) and postbag_append_1 (for
+ * DESC).  They sort each new text after all existing entries, so that every
+ * insert appends to the B-tree. */
 POSTBAG_CHECK int postbag__add_append_collations(struct db *db);
 
-/* Lets this connection see the B-tree at `root` as the table that `create`
- * defines, until it reloads the schema; see SQLite's "Imposter Tables".  The
- * file is not changed.  An SQLite built as UNTESTABLE defines no table. */
+/* Lets this connection read and write the B-tree at page `root` as the table
+ * that the statement `create` defines.  SQLite calls that an "imposter table".
+ * The definition is not stored in the file, and lasts until the connection
+ * reloads its schema.  If SQLite was built with SQLITE_UNTESTABLE, no table is
+ * defined. */
 POSTBAG_CHECK int postbag__define_imposter(
     struct db *db, int64_t root, const char *create);
 

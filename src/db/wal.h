@@ -9,9 +9,10 @@
 
 #include "db/handle.h"
 
-/* Is the database in WAL mode, by its header? */
+/* Returns 1 if the database file's header says that it is in WAL mode. */
 int postbag__db_is_wal(struct db *db);
-/* Size of the -wal file; 0 before the first read of the connection. */
+/* Reads the size of the -wal file.  It is 0 until the connection has first read
+ * the database. */
 POSTBAG_CHECK int postbag__wal_bytes(struct db *db, int64_t *out);
 
 /* Frees the parsed schema and the page cache (300 KiB).  Use it on a connection
@@ -33,10 +34,12 @@ POSTBAG_CHECK int postbag__checkpoint(
 /* TRUNCATE checkpoint, which empties the -wal file.  EBUSY while another
  * connection reads from it or writes. */
 POSTBAG_CHECK int postbag__wal_truncate(struct db *db);
-/* Changes one page in the open transaction, so that its commit writes. */
+/* Changes one page in the open transaction, so that the commit has to write to
+ * the WAL. */
 POSTBAG_CHECK int postbag__db_touch(struct db *db);
-/* Shrinks a fully checkpointed WAL to `bytes`, by a small commit that restarts
- * it.  A reader can prevent the restart; the size then stays. */
+/* Shrinks a fully checkpointed WAL to `bytes`.  It makes a small commit, at
+ * which SQLite restarts the WAL from its beginning.  If a reader prevents that
+ * restart, the WAL keeps its size. */
 POSTBAG_CHECK int postbag__wal_cut(struct db *db, int64_t bytes);
 /* These read and store the WAL size that postbag_prepare allocated.  The size is 0
  * if none is recorded. */
@@ -55,7 +58,8 @@ static inline int64_t db_scale(int64_t bytes, int64_t page_size)
                : bytes;
 }
 
-/* An upper bound for the page and frame headers needed to store `bytes`. */
+/* Returns an upper bound for the space that page headers and WAL frame headers
+ * add when `bytes` of data are stored. */
 static inline int64_t db_header_bytes(int64_t bytes, int64_t page_size)
 {
     return bytes / (page_size < DB_USUAL_PAGE_BYTES ? page_size / 64 : 64);
@@ -74,28 +78,30 @@ int64_t postbag__db_file_bytes(struct db *db);
  * a checkpoint would shrink it.  Returns 0 if file_bytes is 0. */
 int postbag__db_is_too_large(
     struct db *db, int64_t page_size, int64_t file_bytes);
-/* Preallocates the database file up to file_bytes, or DB_AHEAD_BYTES beyond its
- * pages if file_bytes is 0, as far as there is space.  `checkpoints` is the
- * connection that runs checkpoints, whose file handle is used.  `frames` comes from
- * postbag__wal_frames.  Returns 1 if the file has grown, 0 if not, or an error. */
+/* Preallocates space in the database file, as far as the disk allows.  The
+ * target size is file_bytes, or DB_AHEAD_BYTES beyond the pages if file_bytes is
+ * 0.  `checkpoints` is the connection that runs checkpoints; its file handle is
+ * used.  `frames` comes from postbag__wal_frames.  Returns 1 if the file has
+ * grown, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t frames, int64_t file_bytes);
 /* Grows the file to at least `bytes`, if there is space and no checkpoint
  * runs. */
 void postbag__db_grow_to(struct db *db, int64_t bytes);
-/* Call these two around a checkpoint on the connection `checkpoints`, so that the
- * database file keeps its preallocated space.  If the whole WAL was copied, pass
- * *keep_out to the second call, which cuts the file to that size.  Otherwise pass
- * 0.  `db` must hold the write lock, because the checkpoint could double the file
- * if the database grew meanwhile. */
+/* Call these two functions before and after a checkpoint on the connection
+ * `checkpoints`, so that the database file keeps its preallocated space.  If the
+ * checkpoint copied the whole WAL, pass *keep_out as `keep`; the file is then
+ * cut to that size.  Otherwise pass 0.  `db` must hold the write lock
+ * throughout.  If another writer enlarged the database meanwhile, the checkpoint
+ * could double the file's size. */
 POSTBAG_CHECK int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out);
 void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep);
-/* Returns ENOSPC unless the files or the disk have space for the open transaction's
- * writes, a row of `bytes`, and a margin that the relay needs to send the backlog.
- * The check is needed because SQLite commits whatever fits into the WAL.  If that
- * data does not also fit into the database file, no checkpoint succeeds again, and
- * soon every write fails. */
+/* Checks that there is enough space, in the files or on the disk, and returns
+ * ENOSPC if not.  Space is needed for the open transaction's writes, a row of
+ * `bytes`, and a margin that lets the relay send the backlog.  SQLite itself
+ * commits whatever fits into the WAL.  If that data did not also fit into the
+ * database file, every later checkpoint would fail, and soon every write too. */
 POSTBAG_CHECK int postbag__db_check_room(
     struct db *db, const struct postbag_port *port, int64_t bytes);
 /* Like postbag__db_check_room, but for a row that the relay writes in order to send
@@ -105,14 +111,15 @@ POSTBAG_CHECK int postbag__db_check_room_to_drain(
 /* Frames written since the WAL last restarted, committed or not; 0 without a
  * WAL.  An estimate, because writers keep running. */
 POSTBAG_CHECK int postbag__wal_frames(struct db *db, int64_t *out);
-/* Returns 1 if no WAL frame follows the last visible commit, so that no commit is
- * under way.  Returns 0 if a frame follows or if that is unknown, as it always is
- * on a connection without db->guard. */
+/* Returns 1 if no WAL frame follows the last visible commit, which means that no
+ * commit is under way.  Returns 0 if a frame follows, or if it cannot tell.
+ * Without db->guard, it can never tell. */
 int postbag__wal_ends_with_commit(struct db *db);
 
-/* Allocates the blocks of the -shm file for a WAL of so many frames, or returns
- * ENOSPC.  SQLite extends the mapped file by one byte in 4096, which leaves
- * holes where blocks are smaller.  On a full disk, writing to a hole raises
+/* Allocates all disk blocks that the -shm file needs for a WAL of `frames`
+ * frames, or returns ENOSPC.  SQLite extends that file by writing only one byte
+ * in every 4096.  That leaves holes if the file system's blocks are smaller.
+ * The file is memory-mapped, so writing to a hole on a full disk raises
  * SIGBUS. */
 POSTBAG_CHECK int postbag__shm_back(
     struct db *db, const struct postbag_port *port, int64_t frames);

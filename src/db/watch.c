@@ -18,9 +18,10 @@ void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms)
 }
 
 /* Schedules the next poll.  After a write to the -wal file, polls are frequent
- * until a new data_version (`moved`) shows the commit.  The caller passes 0 for
- * `moved` if this step also had a file event, because that event may belong to a
- * later commit that is not visible yet. */
+ * until PRAGMA data_version changes, which shows that the commit is visible.
+ * `moved` reports that change.  If this step also saw a write to the file, the
+ * caller passes 0, because that write may belong to a later commit that is not
+ * visible yet. */
 static void plan(struct watch *w, int64_t now_us, int moved)
 {
     if (moved)
@@ -48,8 +49,9 @@ int postbag__watch_step(
     } else if (!(reasons & POSTBAG_WOKEN) && now_us < w->next_us) {
         return POSTBAG_OK;
     }
-    /* Check the WAL before reading the version, so that the version includes
-     * any commit that finishes between the two. */
+    /* Stop the frequent polls if no commit is under way.  Check that before
+     * reading data_version.  In the other order, a commit that finished between
+     * the two steps would go unnoticed until the next slow poll. */
     if (now_us < w->until_us && postbag__wal_ends_with_commit(w->db))
         w->until_us = 0;
     err = SQL_GET_ROW(w->db, &w->version_pragma, "PRAGMA data_version");

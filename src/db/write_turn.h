@@ -10,8 +10,9 @@
  *
  * If the engine finds the database locked, it tries again with backoff.  If other
  * connections have committed meanwhile, it polls the lock briefly, to get it
- * between two of their commits.  Reserving more rows per turn instead would cause
- * more duplicates after a crash. */
+ * between two of their commits.  The engine could also need fewer turns by
+ * reserving more rows in each, but that would cause more duplicates after a
+ * crash. */
 #ifndef POSTBAG_SRC_DB_WRITE_TURN_H
 #define POSTBAG_SRC_DB_WRITE_TURN_H
 
@@ -42,8 +43,8 @@ POSTBAG_CHECK int postbag__turn_end(
  * meanwhile. */
 POSTBAG_CHECK int postbag__turn_take(
     struct db *db, struct shared *shared, uint32_t gate_ms, uint32_t lock_ms);
-/* Rolls back any open transaction, and lets the next thread write.  It ends
- * postbag__turn_take or postbag__turn_begin. */
+/* Rolls back any open transaction, and lets the next thread write.  It ends a
+ * turn that postbag__turn_take or postbag__turn_begin has started. */
 void postbag__turn_release(struct db *db, struct shared *shared);
 
 /* Sets how long the connection waits for another process's lock.  Do not call it

@@ -36,7 +36,8 @@ void postbag__inbound_start(struct inbound *in, int64_t now_us)
 void postbag__inbound_poll(struct inbound *in, int64_t now_us)
 {
     struct link *l = &in->connection->link;
-    /* A connection that also publishes was already stepped by the outbound side. */
+    /* If the connection also publishes, outbound.c has already called
+     * postbag__link_step for it. */
     int is_shared = in->connection->results != NULL;
     enum link_change change =
         is_shared ? in->connection->change : postbag__link_step(l, now_us);

@@ -6,13 +6,13 @@
  * thread, a second thread writes the file, so that a hung file system does not
  * stop delivery.
  *
- * If the file really is in RAM, it is also rewritten as a heartbeat, in steps
- * that the engine takes anyway.
+ * If the file really is in RAM, it is also rewritten regularly without a change,
+ * as a heartbeat.  The engine does not wake up just for that.
  *
  * The file (base/live_path.h) is valid only if its `boot` is current and the
  * relay's lock is held.  It has the values of live_values.h and of stats.h.  A
- * histogram is its sum in milliseconds and its buckets, and a problem is its
- * count and last_s.
+ * histogram is written as its sum in milliseconds, followed by its buckets.  A
+ * problem is written as its count and its last_s.
  */
 #ifndef POSTBAG_SRC_LIVE_H
 #define POSTBAG_SRC_LIVE_H
@@ -33,8 +33,8 @@ struct live_facts {
     LIVE_FIRST_VALUES(LIVE_FACT_NUMBER, LIVE_FACT_FLAG, LIVE_FACT_TEXT)
     LIVE_LAST_VALUES(LIVE_FACT_NUMBER, LIVE_FACT_FLAG, LIVE_FACT_TEXT)
     int is_owner;
-    /* A change of only these two counters does not cause the file to be
-     * rewritten. */
+    /* These two counters are written with the other values, but a change in them
+     * alone causes no write. */
     uint64_t bytes_sent, bytes_received;
     struct postbag_stats stats;
 };
@@ -55,7 +55,9 @@ struct live {
     int64_t rate_us;    /* when the current measurement of the rate began */
     int64_t rate_milli; /* messages per 1000 s; -1 until measured */
     int is_off;
-    uint32_t poll_ms;     /* the longest time between steps; set after open */
+    /* The longest time between two engine steps.  Set it after
+     * postbag__live_open. */
+    uint32_t poll_ms;
     int64_t heartbeat_us; /* when to rewrite the file even if nothing changed */
 
     /* The state of one write.  The writer thread owns these fields while
@@ -64,7 +66,7 @@ struct live {
     int has_file, has_heartbeat;
     struct postbag_fault fault; /* the last write's error, until it is logged */
     atomic_int is_writing, must_end;
-    /* NULL if the engine writes the file itself */
+    /* The writer thread, or NULL if the engine's own thread writes the file. */
     struct postbag_thread *writer;
     struct postbag_wake *wake;
 };

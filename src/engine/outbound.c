@@ -31,8 +31,8 @@ void postbag__outbound_close(struct outbound *o)
 
 /* Records the queued send results, and returns the first error.  If the database
  * cannot record a result now, that result and all later ones wait for the next
- * step.  Otherwise the message would be sent again and again.  Once the connection
- * has ended (has_ended), no result waits. */
+ * step.  Dropping the result instead would make the relay send the message again
+ * and again.  Results wait only while the connection lasts (has_ended is 0). */
 static int record_results(struct outbound *o, int64_t now_us, int has_ended)
 {
     int first = POSTBAG_OK;
@@ -51,8 +51,8 @@ static int record_results(struct outbound *o, int64_t now_us, int has_ended)
     return first;
 }
 
-/* Maps the cause of a broker's disconnect to whether, and how, the messages in
- * flight are suspected of causing it. */
+/* Decides, from the cause of a disconnect, how far the messages in flight are
+ * suspected of having caused it. */
 static enum suspicion_end classify_disconnect(enum link_verdict verdict)
 {
     switch (verdict) {
@@ -119,8 +119,8 @@ int postbag__outbound_poll(struct outbound *o, int64_t now_us)
 
     /* Recording the results must leave no transaction open for the link's step. */
     assert(!postbag__in_transaction(o->ctx->db));
-    /* The link went down between two polls, because a SUBSCRIBE could not be
-     * sent. */
+    /* The first case: the link has already gone down since the last poll,
+     * because a SUBSCRIBE could not be sent. */
     if (o->is_up && l->state != LINK_UP) {
         end = SUSPICION_NO_ROWS;
     } else if (why != NULL) {
@@ -184,8 +184,9 @@ int postbag__outbound_send(
     postbag__device_name_step(&o->name, o->ctx, &o->connection->link);
     postbag__health_step(&o->health, now_us, stall_reason);
     err = postbag__sender_step(o->sender, now_us);
-    /* Another request for receipts was just sent.  The broker may have refused the
-     * subscription to the answers, so retry that subscription. */
+    /* The step has sent a request for receipts, and it was not the first one.
+     * Answers may be missing because the broker refused our subscription to
+     * them, so retry that subscription. */
     if (questions > 0 &&
         postbag__sender_status(o->sender).questions > questions)
         postbag__connection_listen_again(o->connection);
@@ -207,10 +208,11 @@ int64_t postbag__outbound_deadline(
     return earlier(at, postbag__sender_deadline(o->sender, now_us));
 }
 
-/* Returns whether the broker refuses messages, the health message, a topic filter
- * or the login.  The login counts because some brokers refuse it if the will's
- * topic is forbidden.  MQTT 3.1.1 cannot report a refused message, so there a
- * missing receipt counts as a refusal. */
+/* Returns whether the broker refuses messages, the health message, a topic
+ * filter or the login.  A refused login is included because some brokers refuse
+ * the login if the will's topic is forbidden.  MQTT 3.1.1 cannot report a
+ * refused message, so with that version a missing receipt counts as a
+ * refusal. */
 static int is_refused(const struct outbound *o,
     const struct sender_status *sender, const struct live_facts *facts)
 {

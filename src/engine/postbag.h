@@ -27,8 +27,9 @@ struct postbag {
     struct engine engine;
 };
 
-/* The state that an engine shares with writers.  Returns NULL for NULL.
- * Inline, so that a program that only puts does not link the engine. */
+/* Returns the state that an engine shares with writers, or NULL if `p` is NULL.
+ * This function is inline, so that a program that only puts messages does not
+ * link the engine. */
 static inline struct shared *postbag__engine_shared(struct postbag *p)
 {
     return p == NULL ? NULL : &p->engine.shared;

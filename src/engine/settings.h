@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The options at postbag_open: first they are checked, then those that apply to
- * every user of the database (destination, profile, limits) are stored in it.
- * The options themselves and their ranges are defined in postbag/options.h.
+ * Handles the options during postbag_open.  It checks them first.  Then it
+ * stores those in the database that apply to all its users: the destination, the
+ * profile and the limits. The options themselves and their ranges are defined in
+ * postbag/options.h.
  */
 #ifndef POSTBAG_SRC_SETTINGS_H
 #define POSTBAG_SRC_SETTINGS_H
@@ -13,7 +14,8 @@
 
 struct settings {
     const struct engine_context *ctx;
-    /* From the option, or else the database. */
+    /* The broker profile that the option `profile` names, or else the one that
+     * is stored in the database. */
     const struct postbag_profile *profile;
     struct order_rules
         order;            /* default rules for the version order of commands */
@@ -29,8 +31,8 @@ uint32_t postbag__settings_inbox_keep_s(const struct postbag_config *c);
  * not touch storage. */
 POSTBAG_CHECK int postbag__settings_check(
     struct settings *s, const struct engine_context *ctx);
-/* Stores the options that are set in the database, and logs each change.  For an
- * option that is not set, the database keeps its value. */
+/* Copies the options that the user has set into the database, and logs each
+ * change.  For any other option, the database keeps its value. */
 POSTBAG_CHECK int postbag__settings_store(struct settings *s);
 /* Store the profile and limits again, in a database that was restored. */
 POSTBAG_CHECK int postbag__settings_restore(const struct settings *s);

@@ -25,24 +25,28 @@ struct storage_state {
     int access_error, commit_error;
     int64_t write_test_us; /* when to test next whether writes work */
     int64_t commit_test_us, commit_pause_us;
-    /* An uncommitted WAL frame usually means that a commit has failed.  This frame
-     * was left by a successful test commit, so it causes no new test. */
+    /* An uncommitted WAL frame usually means that a commit has failed, so the
+     * engine then makes a test commit.  But a successful test commit can leave
+     * such a frame too.  That frame is noted here, so that it causes no new
+     * test. */
     uint32_t harmless_frame;
 };
 
-/* Update has_moved if a check is due.  Returns 1 if the file has just moved. */
+/* Updates has_moved if a check is due.  Returns 1 if this call has found that
+ * the database file was moved. */
 int postbag__storage_check_file(struct storage_state *s, int64_t now_us);
 /* Tests whether the database can be written, if that test is due.  Set has_changed
  * if there was a commit since the last call.  Returns 1 if a test commit has
- * failed, which a checkpoint may cure. */
+ * failed.  A checkpoint may then make writes work again. */
 int postbag__storage_test_writes(struct storage_state *s, int64_t now_us,
     const char *lock_path, int has_changed);
 /* Logs when writes begin to stall and when they recover.  Call it after each step,
  * with the step's result and whether the step committed anything. */
 void postbag__storage_note_writes(
     struct storage_state *s, int64_t now_us, int err, int has_written);
-/* Logs "what: error", and remembers corruption.  Returns 1 if `err` is the first
- * corruption since the start or the last rebuild. */
+/* Logs the text `what` followed by the error, and remembers if the error is
+ * corruption.  Returns 1 if it is the first corruption since the start or the
+ * last rebuild. */
 int postbag__storage_note_error(
     struct storage_state *s, int64_t now_us, const char *what, int err);
 void postbag__storage_note_rebuild(struct storage_state *s);
@@ -51,9 +55,9 @@ int postbag__storage_is_damaged(const struct storage_state *s, int64_t now_us);
  * Returns "" if all is well. */
 const char *postbag__storage_stall_reason(
     const struct storage_state *s, int64_t now_us);
-/* Returns the time of the next step, after a step that ran into corruption.  That
- * is next_us if the step still sent something.  Otherwise there is a pause, which
- * grows each time. */
+/* Call this after a step that ran into corruption.  Returns the time of the next
+ * step.  If the step still sent something, that time is next_us.  Otherwise it
+ * comes after a pause, which grows with each such step. */
 int64_t postbag__storage_damage_backoff(
     struct storage_state *s, int64_t now_us, int64_t next_us, int has_sent);
 

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Decides when failing writes count as a stall.  A single failure does not:
- * every commit of another program locks the database, and on a full disk some
- * writes still succeed.  No I/O.
+ * Decides when failing writes count as a stall.  A single failure is normal, so
+ * it is no stall: every commit of another program locks the database briefly,
+ * and on a full disk some writes fail while others succeed.  This module does no
+ * I/O.
  */
 #ifndef POSTBAG_SRC_WRITE_STALL_H
 #define POSTBAG_SRC_WRITE_STALL_H

@@ -22,17 +22,19 @@
 #include "inbox/inbox_errors.h"
 #include "postbag/port.h"
 
-/* The SET clause for a row that becomes done.  It frees the payload's pages
- * instead of writing them again.  Id, content hash and result stay, to detect
- * and answer a duplicate; the topic stays for operators. */
+/* The SET clause for a row that becomes done.  It clears the payload, so that
+ * SQLite frees those pages instead of rewriting them.  The id, content hash and
+ * result stay, to detect and answer a duplicate.  The topic stays for
+ * operators. */
 #define POSTBAG__INBOX_SHRINK \
     " state = 'done', payload = NULL, content_type = NULL," \
     " response_topic = NULL, correlation_data = NULL, headers = NULL," \
     " expires_ms = NULL, due_boot = NULL, due_ms = NULL"
 
 /* Add this to an UPDATE that shrinks a row, so that the freed space can be
- * reused.  SQLite merges pages only after a DELETE, and assigning the primary key
- * makes it delete and reinsert the row.  That costs a write to the index. */
+ * reused.  Assigning to the primary key makes SQLite delete and reinsert the
+ * row, and only a delete makes it merge half-empty pages.  The cost is one more
+ * write to the index. */
 #define POSTBAG__INBOX_REPACK " arrival = arrival,"
 
 /*
@@ -72,8 +74,8 @@
 
 #define POSTBAG__INBOX_WRONG(column, is_valid, replacement) \
     " WHEN NOT (" is_valid ") THEN '" column "'"
-/* The name of a column with an invalid value in a due or deferred row, or
- * NULL. */
+/* SQL expression for a due or deferred row: the name of a column whose value is
+ * invalid, or NULL if the row is intact. */
 #define POSTBAG__INBOX_DAMAGE \
     " CASE WHEN typeof(id) NOT IN ('text', 'blob') OR length(id) = 0" \
     " THEN 'id' WHEN typeof(processed_ms) NOT IN ('integer', 'null')" \
@@ -164,25 +166,25 @@ struct inbox_row {
 POSTBAG_CHECK int postbag__inbox_next(struct db *db, struct stmt *s,
     const char *consumer, int64_t from, const struct inbox_now *now,
     struct inbox_row *row);
-/* Selects *row again in a later transaction, if it is still due.  Unless
- * row->has_acted is set, no older command of its key may be due.  Returns 1, 0 if
- * the row does not qualify, or an error.  *row borrows its strings from `s`;
- * finish `s` in every case. */
+/* Selects *row again in a later transaction.  The row must still be due.  It
+ * must also be the oldest due command of its key, unless row->has_acted is set.
+ * Returns 1, 0 if the row does not qualify, or an error.  *row borrows its
+ * strings from `s`; finish `s` in every case. */
 POSTBAG_CHECK int postbag__inbox_reload(
     struct db *db, struct stmt *s, struct inbox_row *row);
-/* Resets the arena and copies the data that *c points to into it, so that the
- * command can outlive the statement that read it.  Returns OK, or ENOMEM with *c
- * unchanged. */
+/* Resets the arena, and copies the command's strings and payload into it.  The
+ * command can then outlive the statement that read it.  Returns OK, or ENOMEM
+ * with *c unchanged. */
 POSTBAG_CHECK int postbag__command_copy(
     struct arena *a, struct postbag_command *c);
 
-/* Has the command expired?  Either its Message Expiry Interval has passed, or
- * its expirytime has.  The latter counts only if the clock is set.  The caller
+/* Returns 1 if the command's Message Expiry Interval or its attribute expirytime
+ * has passed.  expirytime is checked only if the clock is set.  The caller then
  * stores INBOX_COMMAND_EXPIRED as the error. */
 int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now);
-/* Updates the metrics for a command that became dead because it expired or, with
- * is_loop, to end a feedback loop.  `shared` may be NULL. */
+/* Updates the metrics for a command that became dead.  The cause was expiry or,
+ * if is_loop is set, a feedback loop.  `shared` may be NULL. */
 struct shared;
 void postbag__inbox_count_stale(struct shared *shared, int is_loop);
 /* The consumer's earliest future retry time in this boot, or ENOTFOUND. */

@@ -31,7 +31,8 @@ static void log_filter(const struct session *s, int level,
  * had a session at that broker. */
 #define KEY "'" META_SESSION "' || ?1 || '/' || ?2"
 
-/* The copy gets an extra NUL, in case the stored value is damaged. */
+/* Copies the stored filter list, and appends a NUL in case a damaged value lacks
+ * its last one. */
 static int copy_list(struct stmt *s, struct filter_list *out)
 {
     size_t len = 0;
@@ -158,7 +159,8 @@ static void take_unsuback(
     }
     log_filter(s, POSTBAG_LOG_WARNING, f,
         "the broker refuses to unsubscribe: ", postbag_reason_text(reason, 0));
-    /* This stops further attempts to unsubscribe until the next start. */
+    /* Give the filter the maximum of strikes, so that no further UNSUBSCRIBE is
+     * tried until the engine restarts. */
     f->strikes = FILTER_STRIKES;
 }
 
@@ -306,9 +308,10 @@ void postbag__session_note_command(
     s->refused_generation = err == POSTBAG_OK ? 0 : generation;
 }
 
-/* Returns when to stop reporting that a command could not be stored.  Refusing a
- * command ends its connection.  If a later connection stays up for REDELIVERY_US,
- * the broker evidently no longer has that command. */
+/* Returns when to stop reporting that a command could not be stored.  Such a
+ * failure ends the connection, and the broker normally redelivers the command on
+ * the next one.  If a later connection stays up for REDELIVERY_US, the broker
+ * evidently no longer has that command. */
 static int64_t refusal_ends_us(const struct session *s, unsigned refused)
 {
     const struct link *l = s->link;
@@ -330,7 +333,8 @@ void postbag__session_step(
     if (now_us >= refusal_ends_us(s, refused))
         (void)atomic_compare_exchange_strong(
             &s->refused_generation, &refused, 0);
-    /* The consumers' names are saved once, even while offline. */
+    /* Save the consumers' names in the database once per run.  This needs no
+     * connection to the broker. */
     if (now_us >= s->names_us)
         s->names_us =
             postbag__consumers_save(s->lease, s->consumers) == POSTBAG_OK

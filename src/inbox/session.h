@@ -31,15 +31,17 @@ struct session {
 
     /* The number of the connection whose last command could not be stored, or 0. */
     atomic_uint refused_generation;
-    /* The time since which the link has had no subscriptions. 0 if it is
-       subscribed or turned off. */
+    /* The time at which the link stopped having subscriptions.  It is 0 while
+     * the link is subscribed or turned off. */
     int64_t down_us;
 
     int has_connected;
     uint32_t server;   /* identifies the broker of the last connection */
-    int64_t granted_s; /* the Session Expiry that it granted, if has_expiry */
-    int has_expiry;    /* 0 if the broker or the transport did not tell */
-    /* The filters that the database holds for that broker. */
+    int64_t granted_s; /* the Session Expiry that the broker granted */
+    /* Set if granted_s is known.  The broker or the transport may not report
+     * it. */
+    int has_expiry;
+    /* The filters that are saved in the database for the broker `server`. */
     struct filter_list stored;
     int is_loaded;   /* `stored` was read successfully */
     int64_t save_us; /* when to retry saving the filters; 0 if they are saved */

@@ -6,7 +6,8 @@
 
 enum {
     FRAME_HEADER_BYTES = 24,
-    /* The WAL file's usual size is this many times checkpoint_frames. */
+    /* The WAL file's usual size, in frames, is checkpoint_frames times this
+     * factor. */
     USUAL_CHECKPOINTS = 4,
     /* The -shm file can index this many frames when it is opened. */
     FIRST_SHM_FRAMES = 4062,
@@ -15,10 +16,10 @@ enum {
     SHORT_RETRY_US = 100 * 1000
 };
 
-/* Computes the size that the WAL file may keep.  It is at least the default size
- * of postbag_prepare, because release 0.1.0 prepared a WAL without recording
- * that.  An eighth is added, since postbag_prepare allocates a little more than
- * requested. */
+/* Computes the size that the WAL file may keep.  That is never less than what
+ * postbag_prepare allocates by default, because release 0.1.0 preallocated the
+ * WAL without recording its size.  An eighth is added, since postbag_prepare
+ * allocates a little more than requested. */
 void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
     const struct disk_space *space, uint32_t checkpoint_frames)
 {
@@ -36,8 +37,8 @@ void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
 }
 
 /* Grows the -shm file before the WAL needs it, and returns 1 if it has grown.  A
- * failure is ignored and retried later, so that the caller still grows the
- * database file for the next checkpoint. */
+ * failure returns 0 rather than an error, because the caller must still grow the
+ * database file for the next checkpoint.  A later call tries again. */
 static int grow_shm(struct wal_file *w)
 {
     const struct checkpointer *c = w->checkpointer;
@@ -59,9 +60,10 @@ int postbag__wal_file_grow(struct wal_file *w)
     return result == 0 ? has_grown : result;
 }
 
-/* Truncates the WAL file to `bytes`.  It checkpoints the whole WAL, then restarts
- * it with a commit of our own.  Holding the write gate keeps this process's other
- * writers from restarting it first. */
+/* Truncates the WAL file to `bytes`.  It checkpoints the whole WAL, and then
+ * makes a commit, at which SQLite restarts and truncates the WAL.  It holds this
+ * process's write gate meanwhile, so that no other thread's commit restarts the
+ * WAL first. */
 static int cut_to(struct wal_file *w, int64_t bytes)
 {
     struct checkpointer *c = w->checkpointer;
@@ -102,8 +104,8 @@ int postbag__wal_file_cut(struct wal_file *w, int64_t now_us)
         err = postbag__wal_bytes(db, &bytes);
     if (err != POSTBAG_OK)
         return err;
-    /* Pause before the next truncation.  The WAL may grow large again at once, or
-       a reader may have prevented this one. */
+    /* Delay the next attempt to truncate.  Either this attempt has worked and
+     * the WAL may soon grow large again, or a reader has prevented it. */
     if (!is_short || is_too_large(bytes, keep))
         w->retry_us = now_us + (is_short ? SHORT_RETRY_US : RETRY_US);
     return !is_too_large(bytes, keep);

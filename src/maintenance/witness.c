@@ -18,7 +18,8 @@ static const int64_t every_us = INT64_C(600) * 1000 * 1000;
 
 /* ---- the witness file's format ---- */
 
-/* The file is not synced; the line "end" shows that it is complete. */
+/* Formats the text of <db>-witness.  That file is written without a sync, so a
+ * final line "end" lets a reader check that it is complete. */
 size_t postbag__witness_format(
     const struct witness_note *n, char out[WITNESS_NOTE_BYTES])
 {
@@ -89,14 +90,17 @@ static int is_other_file(uint64_t a, uint64_t b)
     return a != b && a != 0 && b != 0;
 }
 
-/* A database with a new file id is not a copy if its path is the same and it has
- * lost no rows.  It was then dumped and reloaded, or its file system has no
- * stable file ids.  A renamed file is not a copy either. */
+/* Decides whether the database was copied, restored or replaced.  A new file id
+ * alone does not prove a copy.  If the path is the same and no rows are lost,
+ * the database was dumped and reloaded, or its file system has no stable file
+ * ids.  A new path with the same file id is no copy either: the file was
+ * renamed. */
 enum witness_verdict postbag__witness_judge(const struct witness_note *current,
     const struct witness_note *record, const struct witness_note *note)
 {
-    /* No relay has opened this database.  If <db>-witness has seen messages all
-       the same, the database has replaced another, or is a very early backup. */
+    /* Without a record, no relay has opened this database.  If <db>-witness
+     * nevertheless shows earlier messages, this database has replaced another
+     * one, or is a very early backup. */
     if (record == NULL)
         return note != NULL && note->newest > 0 ? WITNESS_OTHER : WITNESS_NEW;
     if (is_other_machine(current->machine, record->machine))
@@ -166,8 +170,8 @@ static int read_current(struct file_witness *w)
         SQL_TO(&w->current.newest));
     if (err != POSTBAG_ECORRUPT)
         return err;
-    /* The log is damaged.  Assume that no rows are lost, so that the relay starts
-       and rebuilds it. */
+    /* The log is damaged, so its newest seq is unknown.  Assume that no rows are
+     * lost, so that the relay can start and rebuild the log. */
     w->current.newest = INT64_MAX;
     return POSTBAG_OK;
 }
@@ -297,8 +301,9 @@ static int update_record(struct file_witness *w,
 static int compare(struct file_witness *w)
 {
     struct witness_note file;
-    /* Read <db>-witness before the database.  Another relay writes the database
-       first, so in this order the file never looks newer than the database. */
+    /* Read <db>-witness before the database.  Another relay writes them in the
+     * opposite order, so the file that we read is never newer than the
+     * database. */
     const struct witness_note *note = read_note(w, &file) ? &file : NULL;
     enum witness_verdict verdict = WITNESS_SAME;
     int err = read_current(w);
@@ -312,8 +317,8 @@ static int compare(struct file_witness *w)
         log_new_stream(w, verdict);
     w->has_lost_rows = has_lost_rows(verdict);
     w->noted = note != NULL && verdict == WITNESS_SAME ? note->newest : 0;
-    /* Make the next step rewrite <db>-witness, whose seq may be ahead of a
-       restored database. */
+    /* Make the next step rewrite <db>-witness.  After a restore, the seq in that
+     * file may be higher than the database's newest seq. */
     w->current.newest = -1;
     return err;
 }
@@ -361,8 +366,9 @@ static int write_note(struct file_witness *w, const char **reason_out)
     size_t len = postbag__witness_format(&w->current, text);
     int err = postbag__sync_wal(w->db);
 
-    /* The WAL is synced first, or a power cut could leave the database older than
-       <db>-witness.  That would look like a restore. */
+    /* The WAL was synced above, before <db>-witness is written.  Otherwise a
+     * power cut could leave the database older than that file, which would look
+     * like a restore. */
     *reason_out = w->db->fault.text;
     if (err != POSTBAG_OK)
         return err;

@@ -6,12 +6,13 @@
  */
 #include "outbox/coalesce_store.h"
 
-/* SQL condition: coalescing may replace the held row h.  That excludes a delivered
- * message that an operator has queued again (`replay`).  A message that was queued
- * again for lack of a receipt also has `revived` set, and may be replaced. */
+/* SQL condition: coalescing may replace the held row h.  A row that an operator
+ * has replayed has only `replay` set, and must not be replaced.  A row that was
+ * queued again for lack of a receipt has both `replay` and `revived` set, and
+ * may be replaced. */
 #define MAY_REPLACE " AND (NOT h.replay OR h.revived)"
-/* SQL condition: the held row waits to be sent.  Its first term is written this
- * way so that SQLite uses the partial index outbox_held_alike. */
+/* SQL condition: the held row waits to be sent.  The comparison with 'dead' is a
+ * separate term, so that SQLite uses the partial index outbox_held_alike. */
 #define WAITS(alias) alias ".state <> 'dead' AND " alias ".state <> 'suspect'"
 
 /* clang-format off */

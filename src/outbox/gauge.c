@@ -15,8 +15,9 @@ int64_t postbag__bulk_part(int64_t limit)
     return limit - urgent;
 }
 
-/* Returns the backlog `waits` in thousandths of the part of `limit` that bulk
- * messages may use.  While the result is below 1000, the limit refuses no put. */
+/* Returns how full the outbox is, in thousandths.  `waits` is the size of the
+ * backlog, and 1000 means that it fills the part of `limit` that bulk messages
+ * may use.  Below 1000, the limit refuses no put. */
 static int64_t fill(int64_t waits, int64_t limit)
 {
     return limit == 0 ? 0 : waits * 1000 / postbag__bulk_part(limit);

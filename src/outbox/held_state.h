@@ -47,9 +47,11 @@
  * broker's Reason String. */
 #define HELD_REFUSED_FORMAT HELD_REFUSED "%s (0x%02x)%s%s"
 
-/* The last refusal was temporary: quota exceeded, or packet id in use. */
+/* SQL condition: the row's last refusal had a temporary reason, either "quota
+ * exceeded" or "packet id in use". */
 #define HELD_WAS_TURNED_DOWN "error GLOB '" HELD_REFUSED "*(0x9[17])*'"
-/* The row was refused, but not for its topic name, size or payload format. */
+/* SQL condition: the broker refused the row for a reason other than its topic
+ * name, size or payload format. */
 #define HELD_WAS_REFUSED_THOUGH_VALID \
     "error GLOB '" HELD_REFUSED "*' AND error NOT GLOB '*(0x9[059])*'"
 /* SQL condition: a row in the state 'retry' waits because the broker refused it or

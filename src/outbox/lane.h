@@ -7,8 +7,9 @@
  *        |  SETTLED?  FLYING  READY  FLYING ... |
  *        +--head-------------------------tail---+
  *
- * The head is never SETTLED: a settled prefix leaves at once and moves acked.
- * Everything is in RAM; the sender saves acked and the counters when due.
+ * The head is never SETTLED: settled entries at the head are removed at once,
+ * and `acked` moves past them. Everything is in RAM; the sender saves acked and
+ * the counters when due.
  */
 #ifndef POSTBAG_SRC_LANE_H
 #define POSTBAG_SRC_LANE_H
@@ -17,7 +18,7 @@
 
 #include "postbag/postbag.h"
 
-/* As many as there are priorities. */
+/* The number of lanes: one for each priority. */
 enum { POSTBAG__LANES = 4 };
 /* How many ranges of coalesced rows a lane can record between two cursor saves. */
 enum { POSTBAG__LANE_RANGES = 16 };
@@ -25,8 +26,7 @@ enum entry_state {
     ENTRY_READY,
     ENTRY_FLYING,
     ENTRY_SETTLED,
-    /* ENTRY_REFUSED means that the row is not sent, because the broker refuses its
-     * topic. */
+    /* The row waits unsent, because the broker refuses its topic. */
     ENTRY_REFUSED
 };
 /* How a row was settled. */
@@ -37,7 +37,7 @@ enum outcome {
     OUTCOME_EXPIRED,
     OUTCOME_DAMAGED,   /* the row can be neither sent nor held */
     OUTCOME_DISCARDED, /* at the request of an operator */
-    OUTCOME_REPLACED,  /* by a newer row with the same coalesce */
+    OUTCOME_REPLACED,  /* coalescing has replaced it with a newer row */
     /* The row was deleted from the log, and whoever deleted it has counted it. */
     OUTCOME_GONE
 };
@@ -50,7 +50,7 @@ struct entry {
     uint32_t bytes; /* the size of topic and payload */
     uint32_t key;   /* a hash of the row's key; 0 only if it has no key */
     unsigned state : 5;
-    /* The row is dropped once all older rows are settled. */
+    /* Set if the row is to be dropped as soon as all older rows are settled. */
     unsigned awaits_drop : 1;
     /* Set if the broker refused this very row, and not only other rows of its
      * topic. */
@@ -58,15 +58,16 @@ struct entry {
     /* Set if a newer retained value of the topic has overtaken this row, which is
      * therefore sent without RETAIN. */
     unsigned is_outdated : 1;
-    /* How often the broker refused this row for a temporary reason, although it
-     * accepted other rows in between. */
+    /* How often the broker has refused this row for a temporary reason while it
+     * kept accepting other rows. */
     uint8_t turned_down;
     unsigned outcome : 3;
     unsigned coalesces : 1; /* a newer row may replace this row by coalescing */
-    /* How often the batch size for this row was reduced after a failed batch. */
+    /* How often a batch with this row has failed, so that the row's next batch
+     * was made smaller. */
     unsigned splits : 2;
-    /* The number, from 1, of the window slot whose batch has this row in flight.
-     * It is 0 if the row is in no batch. */
+    /* If the row is in flight in a batch: the number of that batch's window
+     * slot, counted from 1.  It is 0 if the row is in no batch. */
     unsigned batch : 10;
     union {
         /* Used if `turned_down` is not 0: how many messages the sender had
@@ -80,16 +81,17 @@ struct entry {
 /* A range of dropped rows.  It is empty if n is 0. */
 struct lost {
     int64_t lo, hi, n, bytes;
-    /* Set if the rows may have been delivered before.  outbox_lost then counts
-     * them only in its summary, and does not list their seqs. */
+    /* Set if the rows were queued again, and so may have been delivered before.
+     * The table outbox_lost then adds them to its totals, but does not list
+     * their seqs. */
     int is_replay;
 };
 
 /* Counts of the rows that the cursor has passed since the last save. */
 struct lane_gain {
     int64_t rows, bytes, delivered, passed, dropped;
-    /* The rows that were dropped as expired, damaged or discarded.  Only one range
-     * fits between two saves. */
+    /* The rows that were dropped as expired, damaged or discarded.  A lane can
+     * record only one such range between two saves of its cursor. */
     struct lost lost;
     enum outcome lost_as;
     /* The ranges of rows that coalescing has replaced.  When all ranges are in
@@ -103,7 +105,8 @@ struct lane {
     int64_t acked;   /* every row of this lane up to here is settled */
     int64_t saved;   /* acked, as stored in the database */
     int64_t sent_hi; /* the highest seq that is reserved for sending */
-    /* Rows up to this seq may have been sent, or settled in memory only. */
+    /* Up to this seq, a row may already have been sent, or may be settled in
+     * memory although the database does not show that yet. */
     int64_t begun;
     int64_t scanned; /* rows up to here have been scanned */
     struct lane_gain gain;
@@ -119,14 +122,15 @@ struct entry *postbag__lane_push(
     struct lane *l, int64_t seq, uint32_t bytes, uint32_t key);
 /* Returns the i-th entry from the head.  `i` must be less than l->count. */
 struct entry *postbag__lane_at(struct lane *l, uint32_t i);
-/* Does an earlier entry have the i-th entry's key?  Settled entries, and those
- * in the batch that is being built, do not count. */
+/* Returns 1 if an earlier entry has the same key as the i-th entry.  It ignores
+ * settled entries, and entries in the batch that is being built. */
 int postbag__lane_has_older(struct lane *l, uint32_t i);
 /* Does a later, unsettled entry have the same key as e? */
 int postbag__lane_has_follower(struct lane *l, const struct entry *e);
 /* Returns the entry of the row `seq`, or NULL if the row is not in the ring. */
 struct entry *postbag__lane_find(struct lane *l, int64_t seq);
-/* The oldest unsettled entry if a later entry was delivered; otherwise NULL. */
+/* Returns the oldest unsettled entry if a later entry was delivered before it.
+ * Otherwise returns NULL. */
 struct entry *postbag__lane_overtaken(struct lane *l);
 /* Settles an entry.  Settled entries at the head of the ring are then removed, and
  * the cursor l->acked moves past them. */

@@ -93,8 +93,9 @@ void postbag__lease_locks_own(struct lease_locks *k)
         (void)lock(k, LEASE_SECOND);
 }
 
-/* Locks the standby file, to show the owner that a standby exists.  A failure is
- * ignored: if another standby holds the file, the owner sees that one. */
+/* Locks the standby file, to show the active relay that a standby exists.  A
+ * failure is ignored: if another standby has locked the file, the active relay
+ * sees that lock instead. */
 void postbag__lease_locks_stand_by(struct lease_locks *k)
 {
     (void)lock(k, LEASE_STANDBY);

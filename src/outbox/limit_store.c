@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The limits are literals in triggers (limit_sql.h), so that they also apply to
- * plain SQL. */
+/* The size limits are written as literal numbers into triggers (limit_sql.h).
+ * Triggers enforce them also for a put in plain SQL. */
 #include "outbox/limit_store.h"
 
 #include <stdio.h>
@@ -39,9 +39,10 @@ static void current_drop_trigger(char sql[LIMIT_TRIGGER_SIZE],
         (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
             DROP_BY_BYTES(SKIP_URGENT, MAY_DROP, CUT_BY_BYTES),
             LIMIT_VALUES(l->max_bytes));
-    /* A refused put is undone, so it cannot record in outbox_meta which urgent
-     * rows the search for bulk rows may skip.  This trigger records that at each
-     * urgent put. */
+    /* The triggers that drop rows search for bulk rows, and note in outbox_meta
+     * which urgent rows the next search may skip.  But if the put is refused,
+     * that note is rolled back with it.  So this separate trigger writes the
+     * note after each urgent put that succeeds. */
     if (which == LIMIT_SKIP && (l->max_rows != 0 || l->max_bytes != 0))
         (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
             "CREATE TRIGGER " POSTBAG__SKIP_TRIGGER " AFTER INSERT ON outbox"

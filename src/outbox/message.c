@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Checks the rules that SQL cannot check (UTF-8) or would report less
- * clearly. */
+/* Validates a message before it is inserted.  It checks what the SQL triggers
+ * cannot check (UTF-8), and what they would report less clearly. */
 #include "outbox/message.h"
 
 #include <string.h>
@@ -24,7 +24,8 @@ static int check_text(
     if (!postbag__utf8_is_valid(text, len))
         return postbag__fail(
             why, POSTBAG_EINVAL, "%s is not well-formed UTF-8", field);
-    /* `headers` is JSON, which may have line ends between its tokens. */
+    /* Control characters are allowed only in `headers`, because JSON may have
+     * line ends between its tokens. */
     if (strcmp(field, "headers") != 0)
         return postbag__fail(
             why, POSTBAG_EINVAL, "%s has a control character", field);

@@ -38,8 +38,8 @@ static int set_up(struct postbag_writer *w)
     if (w->lacks_padding < 0)
         return w->lacks_padding;
     err = postbag__rollback_prepare(&w->db);
-    /* the first put should neither wait for the triggers to compile, nor be the
-       first to notice a missing table */
+    /* Compile the INSERT and its triggers now, so that the first put is fast and
+     * a missing table is reported early. */
     if (err == POSTBAG_OK)
         err = postbag__precompile(&w->db, insert_sql);
     if (err == POSTBAG_OK)
@@ -129,8 +129,8 @@ int postbag_begin(struct postbag_writer *w)
         return postbag__fail(&w->db.fault, POSTBAG_ESTATE,
             "a transaction is open on this connection already");
     postbag__fault_set_old(&w->db.fault);
-    /* Release the write mutex, which is still held if plain SQL ended the last
-     * transaction. */
+    /* Release the write mutex.  This writer still holds it if the application
+     * ended the last transaction with plain SQL. */
     leave_gate(w);
     err = postbag__gate_enter(w->shared, w->begin_timeout_ms);
     if (err != POSTBAG_OK)
@@ -145,25 +145,27 @@ int postbag_begin(struct postbag_writer *w)
         return err;
     }
     leave_gate(w);
-    /* If the cause is that the database's file descriptors were closed, report
-     * that, because SQLite's error would not say so. */
+    /* BEGIN may have failed because the database's file descriptors were closed.
+     * SQLite's error would not say so, so prefer the guard's error if there is
+     * one. */
     return postbag__guard_check(&w->db) == POSTBAG_OK ? err : w->db.fault.code;
 }
 
 int postbag__writer_check_transaction(
     struct postbag_writer *w, const char *call)
 {
-    /* The full check that a commit would not be lost is needed only until the
-     * first put after postbag_begin.  Later calls check only for a fork. */
+    /* Check fully that a commit would not be lost.  If a put has already
+     * followed postbag_begin, that check was done, so check only for a fork. */
     int err = w->holds_gate && w->newest != 0
                   ? postbag__guard_check_process(&w->db)
                   : postbag__guard_check(&w->db);
 
-    /* The caller goes on in the open transaction, so forget an earlier nested
-     * postbag_begin. */
+    /* An earlier postbag_begin may have failed because a transaction was already
+     * open.  The caller has chosen to go on in that transaction, so forget that
+     * failure. */
     w->is_nested = 0;
-    /* After EBUSY from this check, a COMMIT would overwrite another process's
-     * commit.  Roll back, so that the caller cannot commit. */
+    /* EBUSY from the guard means that a COMMIT now would overwrite another
+     * process's commit.  Roll back, so that the caller cannot commit. */
     if (err == POSTBAG_EBUSY)
         postbag__rollback(&w->db);
     if (err != POSTBAG_OK || postbag__in_transaction(&w->db))
@@ -184,11 +186,11 @@ void postbag__writer_committed(struct postbag_writer *w, int is_full)
     w->newest = 0;
 }
 
-/* Returns 1 if PRAGMA synchronous is at least FULL, so that this commit will be on
- * disk.  The application may change the setting at any time, so 1 is returned only
- * after reading it.  A setting that stays lower is read less often, because SQLite
- * compiles the PRAGMA each time.  A wrong 0 only causes an extra sync in the
- * relay. */
+/* Returns 1 if PRAGMA synchronous is at least FULL, so that this commit will be
+ * on disk.  The application may change the setting at any time, so a result of 1
+ * is never cached.  Reading is slow, because SQLite compiles the PRAGMA each
+ * time.  So after many reads below FULL, the result 0 is cached briefly.  An
+ * outdated 0 is harmless: it only causes an extra sync in the relay. */
 static int commits_full(struct postbag_writer *w)
 {
     enum { STEADY_READS = 16, REFRESH_US = 10 * 1000 };
@@ -248,12 +250,13 @@ static int find_cause(struct postbag_writer *w, int failed)
     struct postbag_fault *fault = &w->db.fault;
     int is_new = postbag__fault_is_new(fault);
 
-    /* ENOTFOUND is probably not the cause, because callers often ignore it, for
-     * example when they reply to a command that wants no reply. */
+    /* Blame the latest new fault, unless it is ENOTFOUND.  Callers often ignore
+     * that error and go on, for example when they reply to a command that wants
+     * no reply. */
     if (is_new && fault->code != POSTBAG_ENOTFOUND)
         return fault->code;
-    /* Any mistake in the application's SQL gives ESCHEMA, so report it as
-     * EINVAL. */
+    /* Any mistake in the application's own SQL is mapped to ESCHEMA.  That code
+     * would wrongly blame the database's schema, so report EINVAL instead. */
     if (postbag__db_last(&w->db) == POSTBAG_ESCHEMA)
         fault->code = POSTBAG_EINVAL;
     if (postbag__fault_is_new(fault))
@@ -334,8 +337,8 @@ static int check_headers(struct db *db, const char *headers)
         return POSTBAG_OK;
     err = parse_headers(db, &s, headers);
     if (err == POSTBAG_OK && postbag__col_i64(&s, 0) == 0) {
-        /* retry: SQLite 3.40 also reports invalid JSON when it is out of
-           memory */
+        /* Parse again before rejecting the headers.  SQLite 3.40 also calls
+         * valid JSON invalid when it runs out of memory. */
         postbag__finish(&s);
         err = parse_headers(db, &s, headers);
     }

@@ -11,7 +11,9 @@ struct loss_mark {
     /* Dropped messages.  Coalesced ones do not count, since their successor is
        delivered. */
     int64_t dropped;
-    int64_t dead; /* the sum of the dead messages' seqs; 0 if none */
+    /* The sum of the dead messages' seqs, which serves as a checksum of that
+     * set.  It is 0 if there are none. */
+    int64_t dead;
 };
 
 POSTBAG_CHECK int postbag__loss_mark_read(

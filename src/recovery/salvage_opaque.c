@@ -12,8 +12,9 @@
 #define STAGE "`postbag stage`"
 /* An empty table whose B-tree becomes the new index. */
 #define TREE "postbag tree"
-/* A second table definition over the B-tree of TREE (an SQLite "imposter
- * table").  The index entries are inserted through it, and may contain NULL. */
+/* An "imposter table" in SQLite's terms: a second table definition for the
+ * B-tree of TREE.  The index entries are inserted through this table, and may
+ * contain NULL. */
 #define ENTRIES "`postbag entries`"
 /* An imposter table that shows only the keys of the indexed table. */
 #define KEYS "`postbag keys`"
@@ -54,9 +55,9 @@ enum {
     "  printf('INSERT INTO " STAGE "(%s, rowid) VALUES (%s, ?)'," \
     "   group_concat(c), group_concat('?')) AS write FROM x)"
 
-/* Plans the copy of a table whose primary key needs no collation of the
- * application.  The plan has only a CREATE statement for a plain table with the
- * same layout, because the ordinary row copy can fill that table. */
+/* Plans the copy of a table whose primary key uses none of the application's own
+ * collations.  The plan only creates a plain table with the same layout.  The
+ * ordinary code for copying rows then fills that table. */
 static int plan_of_table(struct db *from, struct stmt *plan, const char *name)
 {
     return SQL_SELECT(from, plan,
@@ -74,10 +75,11 @@ static int plan_of_table(struct db *from, struct stmt *plan, const char *name)
 }
 
 /*
- * Plans the copy of a WITHOUT ROWID table whose key uses a collation of the
- * application.  The new table uses a substitute collation that appends each
- * key, and so cannot detect duplicates.  A misplaced page can repeat keys, so
- * the plan removes duplicates with GROUP BY.
+ * Plans the copy of a WITHOUT ROWID table whose key uses one of the
+ * application's own collations.  The new table uses a substitute collation,
+ * which sorts each new key last and so cannot detect duplicates.  In a damaged
+ * file, a misplaced page can repeat keys.  So the plan removes duplicates with
+ * GROUP BY.
  */
 static int plan_of_ordered_table(
     struct db *from, struct stmt *plan, const char *name)
@@ -180,11 +182,12 @@ static int find_line(struct job *j)
 }
 
 /*
- * An object is "opaque" if running its definition here could give another
- * result than in the application.  This detects two cases.  A generated column
- * may fail for an old row, or give another value now.  And the application may
- * have replaced NOCASE, RTRIM, lower, upper or LIKE, as ICU does;
- * integrity_check then reports rows as missing from an index.
+ * Checks whether a table or index is "opaque": evaluating its definition here
+ * could give another result than in the application.  There are two cases.
+ * First, a generated column may fail for an old row, or give another value now.
+ * Second, the application may have replaced NOCASE, RTRIM, lower, upper or LIKE,
+ * as ICU does.  That shows when integrity_check reports rows as missing from an
+ * index.
  */
 int postbag__salvage_is_opaque(struct salvage *s, const char *name)
 {
@@ -386,8 +389,9 @@ static int copy_rows(struct job *j, int *whole_out)
 }
 
 /*
- * Copies the index of a constraint.  It first rewrites the index's row in our
- * copy of the old schema, in case that row is lost or damaged.
+ * Copies the index of a UNIQUE or PRIMARY KEY constraint.  That index's
+ * sqlite_schema row may be lost or damaged.  So this first writes the row anew,
+ * in our copy of the old schema.
  */
 static int copy_constraint(struct job *j, const char *index)
 {

@@ -131,10 +131,11 @@ static const char outbox_tables[] =
     ") STRICT, WITHOUT ROWID";
 
 static const char outbox_triggers[] =
-    /* Adds a running byte total to outbox_sum at every 256th row and at every
-     * large payload.  So only a few small rows need adding up after the last
-     * total.  This trigger also refuses an explicit seq of -1, which the BEFORE
-     * trigger outbox_check cannot distinguish from an omitted seq. */
+    /* This trigger adds a running byte total to outbox_sum at every 256th row
+     * and at every large payload.  To get the current total, a reader then adds
+     * up only the few small rows after the last entry.  The trigger also refuses
+     * an explicit seq of -1.  The BEFORE trigger outbox_check cannot do that,
+     * because an omitted seq also appears there as -1. */
     "CREATE TRIGGER outbox_total AFTER INSERT ON outbox"
     " WHEN NEW.seq % 256 = 0 OR length(NEW.payload) > 4096"
     "  OR NEW.seq < 1 BEGIN"
@@ -257,9 +258,9 @@ static const char check_trigger[] =
 
 /* Copies of the held and dead messages; outbox/held_state.h explains the
  * states.  `attempts` counts the failures since the last requeue.  `revived` is
- * 1 if the row gets no further automatic requeue.  `deaths` counts the relay
- * crashes that the row is suspected of.  `replay` is 1 if an operator's replay
- * queued the row. */
+ * 1 if the relay must not requeue the row automatically again.  `deaths` counts
+ * the relay crashes that the row is suspected of.  `replay` is 1 if an
+ * operator's replay queued the row. */
 static const char held_table[] =
     "CREATE TABLE outbox_held("
     " dest TEXT NOT NULL, seq INTEGER NOT NULL,"
@@ -317,10 +318,11 @@ static const char held_table[] =
     " WHERE dest = OLD.dest AND lane = OLD.priority;"
 
 /* KEEP_KEY_ORDER ensures that, of a key's held rows that are not dead, only the
- * oldest is in state 'retry'.  If NEW is now the oldest, the next row becomes
- * 'behind'; otherwise NEW does.  Rows can become held out of order.  For
- * example, a row whose PUBACK was not saved is sent again after a crash, and
- * may be refused while a later row is already held. */
+ * oldest is in state 'retry'.  If NEW is now the oldest, the second oldest row
+ * becomes 'behind'.  Otherwise NEW becomes 'behind'.  NEW can be the oldest
+ * because rows can become held out of order.  For example, a row whose PUBACK
+ * was not saved is sent again after a crash, and may be refused while a later
+ * row is already held. */
 #define OLDEST_OF_KEY \
     "SELECT min(seq) FROM outbox_held WHERE dest = NEW.dest" \
     "  AND key = NEW.key AND key IS NOT NULL AND priority = NEW.priority" \
@@ -353,10 +355,10 @@ static const char held_triggers[] =
 /* ---- dropped messages ---- */
 
 /*
- * Selects a destination's oldest `exact` entry of outbox_lost, if it has more
- * than 1000 of them.  An exact entry names a range of dropped seqs.  Their
- * number is kept in outbox_cursor, whose page is written anyway when an entry
- * is added.
+ * Selects a destination's oldest exact entry in outbox_lost, if the destination
+ * has more than 1000 exact entries.  An entry is "exact" if it names a range of
+ * dropped seqs.  The count of exact entries is kept in outbox_cursor, because
+ * that page is written anyway when an entry is added.
  */
 #define FROM_SURPLUS \
     " FROM outbox_lost WHERE dest = NEW.dest AND exact" \
@@ -367,9 +369,10 @@ static const char held_triggers[] =
 _Static_assert(POSTBAG__LOST_MOST == 1000, "as in FROM_SURPLUS");
 
 static const char lost_table[] =
-    /* The column order matters.  quick_check in SQLite 3.40 assumes that the
-       last declared column is the last one in the record, and reads the columns
-       stored after it as NULL. */
+    /* The last declared column must not be part of the primary key, whose
+     * columns are stored first.  quick_check in SQLite 3.40 assumes that the
+     * last declared column ends the record.  It would read all columns that are
+     * stored after that one as NULL. */
     "CREATE TABLE outbox_lost("
     " dest TEXT NOT NULL, lo INTEGER NOT NULL, hi INTEGER NOT NULL,"
     " n INTEGER NOT NULL, bytes INTEGER NOT NULL, reason TEXT NOT NULL,"
@@ -380,8 +383,9 @@ static const char lost_table[] =
     "CREATE UNIQUE INDEX outbox_lost_sum ON outbox_lost(dest, reason)"
     " WHERE NOT exact;"
 
-    /* Counts the entries that name a range of seqs.  If there are too many, the
-     * oldest is merged into the entry that holds the totals for its reason. */
+    /* This trigger counts the entries of outbox_lost that name a range of seqs.
+     * If there are too many, it merges the oldest one into the summary entry
+     * that has the same `reason`. */
     "CREATE TRIGGER outbox_lost_in AFTER INSERT ON outbox_lost"
     " WHEN NEW.exact BEGIN"
     " UPDATE outbox_cursor SET losses = losses + 1"
@@ -479,8 +483,8 @@ static const char inbox_tables[] =
     "CREATE INDEX inbox_discarded ON inbox(consumer, key, key_version)"
     " WHERE state = 'done' AND error = 'discarded';"
 
-    /* Holds the last version accepted for each key, and the arrival number of
-     * the command with that version. */
+    /* For each command key, this table stores the last accepted version, and the
+     * arrival number of the command that had that version. */
     "CREATE TABLE inbox_key("
     " consumer TEXT NOT NULL, key TEXT NOT NULL,"
     " last_version INTEGER NOT NULL, arrival INTEGER NOT NULL,"
@@ -496,9 +500,10 @@ static const char inbox_tables[] =
     " BEGIN" FORGET_KEY " END";
 
 /*
- * These keep the totals in inbox_sum up to date.  A command counts as "open" if
- * it is due, deferred or claimed.  The SQL lists the other two states instead,
- * because SQLite builds a temporary table for a longer IN list at each call.
+ * These SQL fragments keep the totals in inbox_sum up to date.  A command counts
+ * as "open" if it is due, deferred or claimed.  The SQL tests for "neither done
+ * nor dead" instead, because SQLite would build a temporary table at each call
+ * for an IN list of three values.
  */
 #define INBOX_ADD_NEW \
     " UPDATE inbox_sum SET" \
@@ -530,9 +535,10 @@ static const char inbox_totals[] =
 
     "INSERT INTO inbox_sum(only) VALUES (1);"
 
-    /* This trigger enforces max_rows only for requests in state 'claimed',
-     * because plain SQL can insert those.  For MQTT commands, the receiving
-     * code checks the limits itself, once per batch. */
+    /* This trigger enforces max_rows only for rows in the state 'claimed',
+     * because an application can insert those with plain SQL.  For commands that
+     * arrive by MQTT, the receiving code checks the limits itself, once per
+     * batch. */
     "CREATE TRIGGER inbox_count_new AFTER INSERT ON inbox"
     " WHEN NEW.state <> 'dead' BEGIN" INBOX_ADD_NEW
     " SELECT RAISE(ABORT, 'postbag: inbox is full: as many commands and"
@@ -638,10 +644,10 @@ int postbag__schema_add_dest(struct db *db, const char *dest)
 
     if (err != POSTBAG_OK || postbag__changes(db) == 0)
         return err;
-    /* Rows that are already purged count as settled and passed, in lane 0.
-     * Their number is the newest seq minus the number of stored rows.  The
-     * oldest stored seq would not tell it, since an urgent row may be purged
-     * before an older row. */
+    /* For the new destination, rows that are already purged count as settled and
+     * passed, in lane 0.  Their number is the newest seq minus the number of
+     * stored rows.  It cannot be derived from the oldest stored seq, because
+     * purging leaves gaps: an urgent row may be purged before an older row. */
     return SQL_RUN(db,
         "INSERT INTO outbox_cursor(dest, lane, acked, sent_hi, settled_rows,"
         "  settled_bytes, passed)"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Metrics and log lines about attempts and lost messages.  Decides nothing. */
+/* Updates metrics and writes log lines about send attempts and lost messages.
+ * It has no influence on what is sent. */
 #ifndef POSTBAG_SRC_SENDER_DELIVERY_LOG_H
 #define POSTBAG_SRC_SENDER_DELIVERY_LOG_H
 

@@ -41,9 +41,10 @@ static int64_t rows_beyond(int64_t rows, int64_t bytes, int64_t max_bytes)
     return (bytes - max_bytes) / row_bytes;
 }
 
-/* Returns the space that bulk messages may still use.  Free pages inside the
- * database count on every file system.  Otherwise dropping rows would seem to
- * free nothing, and the dropping would never end. */
+/* Returns the space that bulk messages may still use.  On every file system,
+ * this includes the free pages inside the database.  Dropping rows frees only
+ * such pages.  If they were left out, dropping would seem to free nothing and
+ * would never end. */
 static int64_t free_bytes(const struct room *room)
 {
     int64_t on_disk = room->disk_free_bytes - room->bulk_floor;
@@ -80,8 +81,8 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
     share = greater(
         available / 4 * 3, lesser(room->disk_size_bytes / 8, DEFAULT_BYTES));
     excess = greater(0, rows_beyond(rows, disk_bytes, share));
-    /* The options max_rows and max_bytes also limit the held queue, but never to
-     * less than its default limits. */
+    /* The options max_rows and max_bytes also limit the held queue.  For this
+     * purpose, they count as at least DEFAULT_ROWS and DEFAULT_BYTES. */
     if (c->max_rows != 0)
         excess = greater(excess, rows - greater(c->max_rows, DEFAULT_ROWS));
     if (c->max_bytes != 0)
@@ -92,10 +93,10 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
      * fixed default limits apply. */
     l->is_fixed = room->bytes < 0;
     l->is_ample = excess == 0 && disk_bytes < available / 8;
-    /* `excess` is what was just measured, and l->excess is what the callers act
-     * on by dropping rows.  l->excess leaves 0 only when the queue has grown, so
-     * that a disk which other files fill causes no drop.  From then on it
-     * follows the measurement, until it is 0 again. */
+    /* Callers drop l->excess rows.  While l->excess is 0, it takes the measured
+     * value only if the queue has grown.  So no rows are dropped merely because
+     * other files fill the disk.  Once l->excess is above 0, it follows every
+     * measurement. */
     if (has_grown || l->excess > 0)
         l->excess = l->is_fixed ? 0 : excess;
     return POSTBAG_OK;
@@ -120,9 +121,9 @@ int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
     int uses_defaults;
     int err = POSTBAG_OK;
 
-    /* The disk is measured only if the queue has grown or was short of room.
-     * With a limit from the user, or a very small queue, the disk does not
-     * matter. */
+    /* The disk does not matter if the user has set a limit, or if the queue is
+     * very small.  Otherwise measure the disk, but only if the queue has grown
+     * or was short of room. */
     if (has_user_limit || fits_any_disk) {
         l->is_fixed = has_user_limit;
         l->is_ample = 1;
@@ -133,15 +134,16 @@ int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
     l->measured_rows = rows;
 
     /* The default limits also apply if the queue exceeds its share of the disk
-     * and the caller drops no rows.  Nothing else would stop its growth. */
+     * and the caller does not drop the excess rows.  Without those limits, the
+     * queue would keep growing. */
     uses_defaults = l->is_fixed || (l->excess > 0 && !drops_excess);
     l->max_rows = limit_of(c->held_max_rows, uses_defaults, DEFAULT_ROWS);
     l->max_bytes = limit_of(c->held_max_bytes, uses_defaults, DEFAULT_BYTES);
     l->max_per_key =
         limit_of(c->held_max_per_key, uses_defaults, DEFAULT_PER_KEY);
     if (l->is_fixed)
-        /* This overwrites the value from above, which ignores the fixed limits.
-         * Those are known only now. */
+        /* Compute is_ample again.  The value from above ignores the fixed
+         * limits, because they were not set yet. */
         l->is_ample = !is_at(l, held->live, held->live_bytes, HALF_FULL);
     return err;
 }

@@ -14,8 +14,9 @@ int postbag__lane_scheduler_pick(
 
     while (highest > 0 && !waits(waiting, highest))
         highest--;
-    /* Look for a lower lane whose share is due, from the lowest upwards.  A send
-     * by a lower lane does not add to `overtaken` of the lanes above it. */
+    /* Pick the lowest waiting lane that has been overtaken often enough to be
+     * owed a send.  If there is none, pick the highest waiting lane.  Only sends
+     * of higher lanes count as overtaking. */
     for (int i = 0; i < highest; i++)
         if (waits(waiting, i) && c->overtaken[i] + 1 >= c->share)
             return i;

@@ -9,8 +9,8 @@
  *     |  +--- held_queue <--+                          |
  *     +---------------------+-- puback <---------------+
  *
- * flow limits what is in flight.  Each subfolder is a feature, which this path
- * calls only through the header of the folder's name:
+ * flow limits what is in flight.  Each subfolder is a feature.  The parts above
+ * call a feature only through the header that is named after its folder:
  *
  *   envelope/   encodes a row as an MQTT message
  *   retry/      handles what the broker does not accept
@@ -39,12 +39,14 @@ struct sender_setup {
     const struct log *log;
     struct lease *lease;
     struct link *link;
-    /* Not empty while the device's name may be wrong; may be NULL. */
+    /* A text that says why the device's name may be wrong.  It is "" or NULL if
+     * there is no such doubt. */
     const char *name_mismatch;
     const struct postbag_profile *profile;
 };
 
-/* Check and borrow the options; touches no file.  *s must be all zeros. */
+/* Checks the options and keeps a pointer to them.  It touches no file.  *s must
+ * be all zeros. */
 POSTBAG_CHECK int postbag__sender_configure(struct sender *s,
     const struct postbag_config *config, struct postbag_fault *why);
 POSTBAG_CHECK int postbag__sender_open(
@@ -56,11 +58,14 @@ void postbag__sender_close(struct sender *s);
  * callback, so it runs in the transaction that acquires the lease.  `sender` is
  * a struct sender. */
 int postbag__sender_store_source(void *sender);
-/* The lease is acquired: continue at the saved cursors. */
+/* Call this after acquiring the lease.  The sender continues at the saved
+ * cursors. */
 POSTBAG_CHECK int postbag__sender_load(struct sender *s);
-/* The lease is lost: forget what is known of the log. */
+/* Call this after losing the lease.  The sender forgets what it knows of the
+ * log. */
 void postbag__sender_abandon(struct sender *s);
-/* A clean stop, with nothing in flight: save, and free the lease. */
+/* Saves the cursors and releases the lease.  Call it at a clean stop, when
+ * nothing is in flight. */
 POSTBAG_CHECK int postbag__sender_release(struct sender *s);
 
 /* Read the database again if it has changed or a refresh is pending. */
@@ -69,8 +74,9 @@ POSTBAG_CHECK int postbag__sender_refresh(struct sender *s, int has_changed);
 void postbag__sender_refresh_after_commit(struct sender *s);
 
 void postbag__sender_link_up(struct sender *s, int64_t now_us);
-/* Apply one send result.  After an error that postbag__puback_is_retryable
- * accepts, the message is still in flight: call again with the same result. */
+/* Applies the result of one send.  It may fail with an error for which
+ * postbag__puback_is_retryable is true.  The message is then still in flight, so
+ * call again later with the same result. */
 POSTBAG_CHECK int postbag__sender_settle(
     struct sender *s, const struct settled *result, int64_t now_us);
 /* Returns why the connection must be closed, or NULL if it may stay open. */
@@ -93,12 +99,14 @@ POSTBAG_CHECK int postbag__sender_step(struct sender *s, int64_t now_us);
 POSTBAG_CHECK int postbag__sender_save(
     struct sender *s, int64_t now_us, int force);
 
-/* When _step or _save must be called next. */
+/* Returns when postbag__sender_step or postbag__sender_save must be called
+ * next. */
 int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us);
 
 struct sender_status postbag__sender_status(const struct sender *s);
 struct sender_waits postbag__sender_waits(const struct sender *s);
-/* Are all the unsettled rows that the sender has read from the log in flight? */
+/* Returns 1 if the sender keeps up: every unsettled row that it has read from
+ * the log is in flight. */
 int postbag__sender_keeps_up(const struct sender *s);
 
 /* A frame that is not a row, such as the health message, is sent *aside*.  Only

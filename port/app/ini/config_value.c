@@ -44,8 +44,8 @@ static int is_path(const struct option_row *o)
            ends_with(o->name, "_path") || ends_with(o->name, "_dir");
 }
 
-/* Returns 1 if the file exists.  A path with * or %n stands for several databases'
- * files, and then any matching file counts. */
+/* Returns 1 if the file exists.  A path with * or %n is a pattern that stands
+ * for one file per database.  For such a path, one matching file is enough. */
 static int exists(struct span path)
 {
     char name[PATH_MAX];
@@ -102,9 +102,9 @@ static const char *literal_warning(
     return NULL;
 }
 
-/* Reads the value of the key `exec`.  A semicolon starts a comment.  If the comment
- * looks like a second command, that is only a warning, because release 0.2.0
- * accepted such a line. */
+/* Reads the value of the key `exec`.  A semicolon starts a comment.  The text
+ * after it may look like a second shell command.  That gives a warning and not
+ * an error, because release 0.2.0 accepted such a line. */
 static struct config_value exec_value(const char *rest)
 {
     struct config_value value = {.span = command_line_of(rest)};

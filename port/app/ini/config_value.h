@@ -11,9 +11,9 @@
 struct config_value {
     struct span span; /* the value; empty if the option is unset */
     int is_none;      /* the word "none" has unset the option */
-    /* NULL, or a warning that says how the value was read, if the user may have
-       meant something else.  It is printed after the key, and never shows the
-       value. */
+    /* A warning that says how the value was read, in case the user meant
+     * something else.  NULL if the value is unambiguous.  The warning is printed
+     * after the key, and never shows the value. */
     const char *warning;
 };
 

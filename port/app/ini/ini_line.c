@@ -55,8 +55,9 @@ struct span ini_literal(const char *rest)
     return (struct span){rest + start, end > start ? end - start : 0};
 }
 
-/* Returns the text between the quotes, if at most a comment follows them.
- * Otherwise the span's text is NULL.  There are no escapes. */
+/* Returns the text between the quotes of a quoted value.  Only a comment may
+ * follow the closing quote.  In any other case, the returned span's text is
+ * NULL.  Backslash escapes are not supported. */
 static struct span unquote(struct span all)
 {
     static const char *const pairs[][2] = {{"\"", "\""}, {"'", "'"},

@@ -13,8 +13,8 @@ struct ini_reader {
      * checks of the configuration. */
     void (*log)(void *ctx, const struct postbag_log_line *line);
     void *log_ctx;
-    /* Refuse what only `postbag relay` supports: [forward] sections, the key
-     * `exec`, and a * in the option `db`. */
+    /* If set, reject what only `postbag relay` supports: [forward] sections, the
+     * key `exec`, and a * in the option `db`. */
     int is_firmware;
     /* Read only `db` and the options that say how to open and watch the database.
      * All other options are skipped, so their secrets and variables need not be

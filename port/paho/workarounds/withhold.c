@@ -7,9 +7,9 @@
  * first thing after each reconnect, so a connection that also sends would never get
  * a message through.
  *
- * So the PUBACK is replaced by two PINGREQs.  They have the same length, and the
- * broker gets traffic when Paho believes it does.  tls_write_guard.c does this for
- * TLS.
+ * So the PUBACK is replaced by two PINGREQs.  Together they are as long as a
+ * PUBACK.  The broker thus still receives a packet when Paho believes that it
+ * has sent one.  With TLS, tls_write_guard.c makes the replacement.
  *
  * Without TLS or with a tunnel, Paho's descriptor is pointed at a local socket.
  * Paho traces the PUBACK right after writing it.  If the local socket then holds
@@ -53,10 +53,11 @@ static int has_only_puback(const struct diversion *d)
            memcmp(bytes, puback, PACKET_BYTES) == 0;
 }
 
-/* If the local socket has swallowed exactly the expected PUBACK, sends two PINGREQs
- * instead and points Paho's descriptor at the broker again.  The inode is checked
- * first, because Paho may have closed the connection, and the descriptor numbers
- * may have been reused. */
+/* Ends the diversion.  If the local socket has received exactly the expected
+ * PUBACK, this sends the broker two PINGREQs in its place, and points Paho's
+ * descriptor at the broker again.  Paho may have closed the connection
+ * meanwhile, and the descriptor numbers may have been reused.  So the socket's
+ * inode is checked first. */
 static void end_diversion(void)
 {
     const struct diversion d = diversion;
@@ -98,8 +99,9 @@ static int divert(struct paho *t)
 int postbag__paho_withhold_puback(struct postbag_transport *base)
 {
     struct paho *t = postbag__paho_of(base);
-    /* Give up unless the socket is writable.  Behind an unfinished write, Paho
-     * would queue the PUBACK and send it later, when we cannot intercept it. */
+    /* Give up unless the socket is writable.  If an earlier write is unfinished,
+     * Paho would queue the PUBACK and send it later, when we cannot intercept
+     * it. */
     if (postbag__paho_socket_ready(t) != POSTBAG_OK)
         return 0;
     return t->servers.is_tls && t->tunnel == NULL

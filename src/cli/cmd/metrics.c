@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The metrics command.  An unknown value has no sample, because a zero would
- * look like a counter reset or an empty outbox.  No label contains a topic or
- * an id. */
+/* The `postbag metrics` command.  It omits the sample if a value is unknown,
+ * because a zero would look like a counter reset or an empty outbox.  No label
+ * contains a topic or an id. */
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,7 +39,8 @@ static void expose_typed_family(
         help, name, type);
 }
 
-/* Start a family of counters if the name ends in _total, or else of gauges. */
+/* Start a metric family.  Its type is "counter" if the name ends in _total, and
+ * otherwise "gauge". */
 static void expose_family(
     struct exposition *x, const char *name, const char *help)
 {
@@ -96,8 +97,8 @@ struct metrics {
     struct survey survey;
     /* An entry whose struct_size is 0 could not be read. */
     struct postbag_backlog backlogs[SURVEY_DESTS];
-    /* The extra, last entry holds the sums of all consumers after the first
-     * CONSUMERS. */
+    /* The first CONSUMERS consumers have an entry each.  The last entry has the
+     * sums for all the others. */
     struct postbag_consumer consumers[CONSUMERS + 1];
     char names[CONSUMERS][65];
     int consumer_count;
@@ -132,8 +133,9 @@ static struct computed compute(const struct report *r)
         c.inbound_connected = strcmp(l->inbound, "up") == 0;
     c.session_expiry_s = l->session_expiry_s;
     c.stalled = r->is_hung || l->stalled[0] != '\0';
-    /* A lease takeover is reported as the time since it happened.  A counter
-     * would not show it: each new relay that takes over counts from 1 again. */
+    /* Report how long ago the relay took the lease over.  A count of takeovers
+     * would not show a new one, because each relay counts only its own, so the
+     * value would stay at 1. */
     if (l->stats.takeovers != 0)
         c.takeover_age_s = when_boot_ms() / 1000 - l->stats.takeover_s;
     return c;
@@ -256,8 +258,8 @@ static const struct series {
         COMPUTED(takeover_age_s)},
 };
 
-/* Give the following samples the label of destination i, and return that
- * destination's report. */
+/* Make the following samples carry destination i as their `dest` label.  Returns
+ * that destination's report. */
 static const struct report *turn_to(struct metrics *m, int i)
 {
     m->x.of = "dest";

@@ -68,8 +68,8 @@ static int refuse(
             why->text, AS_ID(id));
     if (why->code != POSTBAG_EINVAL)
         return cli_fail("not queued", why);
-    /* cli_fail would return CLI_USAGE here, but an invalid message is not a
-     * mistake in the command line. */
+    /* For an invalid message, cli_fail would return CLI_USAGE.  Return CLI_ERROR
+     * instead, because the command line itself was correct. */
     (void)cli_error(CLI_ERROR, "not queued: %s", why->text);
     if (dest != NULL && postbag_admin_status(a, dest, &s) == POSTBAG_ENOTFOUND)
         return CLI_NOT_FOUND;
@@ -129,8 +129,8 @@ static int open_source(struct source *s, const struct args *args)
     return CLI_OK;
 }
 
-/* Return the database's max_payload plus one byte.  If it cannot be read,
- * return MOST_BYTES; the put will then report the error. */
+/* Return the database's max_payload plus one byte.  If max_payload cannot be
+ * read, return MOST_BYTES; the put will then report the database's error. */
 static size_t bytes_to_keep(struct postbag_admin *a)
 {
     struct postbag_database d = {.struct_size = sizeof(d)};
@@ -147,8 +147,8 @@ static int refuse_size(void)
 }
 
 /* Read the whole input as the payload.  Bytes beyond max_payload are counted but
- * not stored.  max_payload is read from the database only if the input exceeds
- * SHORT_BYTES. */
+ * not stored.  The database is asked for max_payload only if the input is longer
+ * than SHORT_BYTES. */
 static int read_payload(
     struct postbag_admin *a, struct source *s, struct postbag_message *m)
 {

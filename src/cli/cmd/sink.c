@@ -64,8 +64,8 @@ void sink_init(struct sink *s)
     *s = (struct sink){.transport = {&ops},
         .port = *postbag_linux_port(),
         .now_us = INT64_C(86400) * 1000000};
-    /* The Linux port's own functions ignore ctx, so it is free to point at the
-     * sink. */
+    /* The Linux port's own functions ignore ctx, so we can use ctx to point at
+     * the sink. */
     s->port.ctx = s;
     s->port.mono_us = read_clock;
     s->port.wait = skip_wait;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The command verify. */
+/* The `postbag verify` command. */
 #include <stdio.h>
 #include <string.h>
 
@@ -80,8 +80,9 @@ static int finding_json(
     return 0;
 }
 
-/* Close what is open in the JSON output.  The first call closes "findings" and
- * opens "destinations".  Each later call closes one destination's object. */
+/* Close the open array or object in the JSON output.  The first call closes
+ * "findings" and opens "destinations".  Each later call closes one destination's
+ * object. */
 static void end_part(struct check *c)
 {
     json_close(c->json, ']');
@@ -140,9 +141,10 @@ static void print_verdict(struct check *c, int is_json, enum delivery delivery)
         json_close(c->json, '}');
     } else if (c->findings == 0) {
         mark_line(MARK_OK);
-        /* Other lines of doctor's output may report a failure, and "sound" would
-         * seem to contradict them.  So print that word only to a pipe or file,
-         * and only if delivery is fine. */
+        /* The command doctor prints this line among others that may report a
+         * failure.  The verdict "sound" would seem to contradict those lines.
+         * So print "sound" only to a pipe or file, and only if messages are
+         * being delivered normally. */
         if (mark_is_shown() || delivery == DELIVERY_REFUSED)
             (void)puts("the database is consistent");
         else if (delivery == DELIVERY_FINE)

@@ -10,7 +10,7 @@
 
 #include "postbag/paho.h"
 
-/* The result of a request that the broker did not answer. */
+/* The return value of a request that the broker did not answer. */
 enum { CLIENT_FAILED = -1 };
 /* MQTT 5 reason codes. */
 enum { REASON_NO_SUBSCRIBERS = 0x10, REASON_FIRST_ERROR = 0x80 };

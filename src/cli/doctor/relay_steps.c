@@ -9,8 +9,8 @@
 #include "base/lesser.h"
 #include "common/when.h"
 
-/* WAIT_MS is a little longer than the relay waits for a silent broker, so that
- * the relay's own error appears in time. */
+/* WAIT_MS is a little longer than the relay's timeout for a silent broker.  The
+ * relay thus reports its own error before we stop waiting. */
 enum { WAIT_MS = 15000, JITTER_MAX_MS = 60000, PAUSE_MS = 50 };
 
 /* Whether the relay still waits for its connection, its subscription, the PUBACK

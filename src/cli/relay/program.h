@@ -33,7 +33,8 @@ enum program_end {
      * then SIGKILL. */
     PROGRAM_TIMED_OUT,
     PROGRAM_OVERFLOWED,
-    /* The relay has had a SIGTERM or SIGINT pending for 3 s. */
+    /* The relay got SIGTERM or SIGINT, and the program was still running 3 s
+     * later. */
     PROGRAM_INTERRUPTED
 };
 

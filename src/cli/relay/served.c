@@ -118,10 +118,10 @@ static int count_untried(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/* Whether the engine may still be about to deliver messages that were already
- * held when it started.  It sends due retries and probes just after it connects.
- * So this returns 1 while a message is in flight, and until PROBE_WAIT_MS after
- * the first connection or the latest delivery. */
+/* Whether --once should wait for the messages that were already held when the
+ * engine started.  The engine sends their due retries and probes just after it
+ * connects.  So this returns 1 while a message is in flight, and for
+ * PROBE_WAIT_MS after the first connection or the latest delivery. */
 static int is_retrying_held(struct served *d)
 {
     struct postbag_stats s = {.struct_size = sizeof(s)};
@@ -207,9 +207,9 @@ int served_outcome(struct served *d)
      *
      * It does not wait for bulk messages that are blocked (option bulk_hours),
      * since they may stay blocked for hours.  So the result can be CLI_OK while
-     * bulk messages are still pending; a later run sends them.  Nor does it wait
-     * for receipts then, because a bulk message that the back end lacks could
-     * not be sent again. */
+     * bulk messages are still pending; a later run sends them.  While bulk is
+     * blocked, --once does not wait for receipts either, because it could not
+     * resend a bulk message that the back end lacks. */
     int awaits_pending = s->pending != 0 && !b.has_only_blocked;
     int awaits_receipts = s->unconfirmed != 0 && !b.is_bulk_blocked;
     int is_finished =
@@ -227,8 +227,8 @@ int served_outcome(struct served *d)
     /* With a paused destination, --once would wait for ever, so report an error.
      * There is one exception.  With receipts, the database itself may have set
      * the pause, to stop an older relay that does not support receipts.  This
-     * engine lifts such a pause before it first tries to connect, so wait until
-     * then. */
+     * engine lifts such a pause before it first tries to connect.  So with
+     * receipts, report the error only after that first try. */
     int has_tried_to_connect = stats.connects > 0 || stats.lost_network > 0 ||
                                stats.lost_refused > 0 || stats.lost_timeout > 0;
     int may_resume_itself = s->receipts && !has_tried_to_connect;
@@ -237,10 +237,10 @@ int served_outcome(struct served *d)
             d->config.engine.db_path);
 
     /* If another relay holds the lease, it may be keeping bulk messages back for
-     * up to its batch_wait_ms.  While postbag_drain runs, our standby engine
-     * asks that relay to send them now.  Only this side effect is wanted, so the
-     * drain gets just HURRY_MS (10 ms), and its timeout is ignored.  The caller
-     * polls for the delivery. */
+     * up to its batch_wait_ms.  Calling postbag_drain makes our standby engine
+     * ask that relay to send them now.  That request is all we need here, so the
+     * call waits only HURRY_MS, and a timeout is no error.  The caller polls for
+     * the delivery. */
     if (!postbag_is_owner(d->postbag) &&
         postbag_drain(d->postbag, HURRY_MS) == POSTBAG_ENOMEM)
         return cli_error(CLI_ERROR, "out of memory");
@@ -313,8 +313,8 @@ static int configure_forwarding(
     }
     for (size_t i = 0; i < count; i++)
         list[i].keeps_session = list[i].retain && c->mqtt.client_id != NULL;
-    /* A --once run without [forward] sections must not remove those that the
-     * regular relay has stored in the database. */
+    /* Passing an empty list would remove the [forward] sections that the regular
+     * relay has stored in the database.  A --once run must not do that. */
     if (is_once && count == 0)
         return CLI_OK;
     int err = bridge_configure(b, list, count, &why);
@@ -376,8 +376,8 @@ static int open_engine(struct served *d)
         relay_log(d->name, POSTBAG_LOG_NOTICE,
             RUN_DIR_DEFAULT " is not writable, so the live state is in %s",
             folder);
-    /* Creating the database is no error, because services rely on it.  But warn,
-     * since a mistyped path also creates a new database. */
+    /* A missing database is simply created, because services rely on that.  But
+     * log a warning, since the cause may be a mistyped path. */
     if (is_new && realpath(c.db_path, path) != NULL)
         relay_log(
             d->name, POSTBAG_LOG_WARNING, "created a new database: %s", path);
@@ -476,8 +476,8 @@ int served_retry(struct served *d)
     return code;
 }
 
-/* Stop and close the engine.  It goes on sending messages until its consumers'
- * running programs have ended. */
+/* Stop and close the engine.  If a consumer's program is still running, the
+ * engine waits for it, and keeps sending messages meanwhile. */
 static void stop_engine(struct served *d)
 {
     if (d->postbag == NULL)

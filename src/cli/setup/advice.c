@@ -118,7 +118,8 @@ static void put_drop_in(const struct plan *p, int len, const char *name)
         len, name);
     if (p->owner.name[0] != '\0')
         (void)printf(" User=%s", p->owner.name);
-    /* Keep the last slash, since the folder may be the root. */
+    /* Print the database's folder with its final slash, so that the root folder
+     * is "/" and not empty. */
     if (is_elsewhere)
         (void)printf(" ReadWritePaths=%.*s",
             (int)(strrchr(p->db, '/') + 1 - p->db), p->db);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The configuration file that setup writes.  Functions return an exit code. */
+/* Writes the configuration file for `postbag setup`.  These functions return an
+ * exit code. */
 #ifndef POSTBAG_CLI_SETUP_FILE_H
 #define POSTBAG_CLI_SETUP_FILE_H
 

@@ -17,7 +17,7 @@ struct problem {
 enum { POSTBAG_PROBLEM_MAP(PROBLEM_INDEX) PROBLEM_COUNT };
 enum { PROBLEM_TEXT_BYTES = 320 };
 
-/* Ends with a row whose name is NULL. */
+/* The table of all problems.  It ends with a row whose name is NULL. */
 extern const struct problem problems[PROBLEM_COUNT + 1];
 
 /* Whether the problem's count is known.  Without a current state file from the

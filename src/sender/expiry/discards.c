@@ -23,7 +23,7 @@ int postbag__discards_load(struct discards *d, const struct held_queue *held)
 }
 
 /* Drops some of the held rows that match an operator's discard requests.
- * Returns 1 if it has found any, 0 or an error. */
+ * Returns 1 if it has found any, 0 if not, or an error. */
 static int drop_held(struct discards *d, struct held_queue *held)
 {
     int64_t seqs[HELD_ROWS];

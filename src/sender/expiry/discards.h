@@ -13,21 +13,23 @@
 
 struct discards {
     struct discard_summary requests;
-    /* Set if the stored discard requests may have changed.  An operator can add
-     * a request only while a row is held, so they are not read again while none
-     * is. */
+    /* Set if the stored discard requests may have changed, so that they must be
+     * read again.  An operator can add a request only while a row is held.  So
+     * this is 0 while there are no held rows and no requests. */
     int may_change;
     uint32_t refreshes; /* held->refreshes when the requests were last read */
-    /* Up to this seq, no row that matches a request is held, or will be held
-     * later. */
+    /* The search for matching held rows starts after this seq.  The rows up to
+     * it are finished. */
     int64_t held_after;
 };
 
-/* Reads the requests again.  Returns 1 if they have changed, 0 or an error. */
+/* Reads the discard requests again.  Returns 1 if they have changed, 0 if not,
+ * or an error. */
 POSTBAG_CHECK int postbag__discards_load(
     struct discards *d, const struct held_queue *held);
-/* Drops some held rows, or deletes the requests if nothing is left to do.
- * Returns 1 if held rows remain, 0 or an error. */
+/* Drops some of the held rows that match a request.  Once all matching rows are
+ * gone, it deletes the requests.  Returns 1 if another step is needed, 0 if not,
+ * or an error. */
 POSTBAG_CHECK int postbag__discards_step(
     struct discards *d, struct held_queue *held);
 

@@ -14,8 +14,9 @@ enum {
     LANE_ROWS = 256, /* the most rows that one search reads per lane */
     HELD_ROWS = 64,
     SOON_MS = 1000,
-    /* The longest wait between searches for expired rows, since the wall clock
-     * may be set meanwhile. */
+    /* The longest wait between searches for expired rows.  The wait is limited
+     * because setting the wall clock can make rows expire earlier than
+     * planned. */
     LATEST_MS = 60 * 1000,
     /* The shortest interval between two records of first-seen times. */
     MARK_US = 5 * 1000 * 1000
@@ -33,8 +34,9 @@ int postbag__expiry_load(struct expiry *x)
 
 /* ---- the rule: how long a row may still wait ---- */
 
-/* Returns the row's ttl_ms less its age.  The age comes from its timestamps or, if
- * those are unusable, from the time when it was first seen. */
+/* Returns the row's remaining lifetime: its ttl_ms minus its age.  The age comes
+ * from the row's timestamps.  If those are unusable, it counts from when a relay
+ * first saw the row. */
 int64_t postbag__expiry_left_ms(
     const struct expiry *x, const struct row *row, int64_t now_us)
 {
@@ -82,8 +84,8 @@ static int64_t time_left_ms(
 
 /* Finds the run of expired or discarded rows at the front of the lane.  Sets
  * *last to the seq of its last row, or to 0 if there is no such run.  A long run
- * of rows for other destinations counts too, so that the cursor passes it and
- * later rows can expire. */
+ * of rows for other destinations is treated the same way, so that the cursor
+ * moves past it and the search reaches later rows. */
 static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
 {
     struct ageing found;
@@ -103,8 +105,8 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
         postbag__ttl_select_ahead(&x->ctx->dest, &s, lane, after, LANE_ROWS);
     for (; has_row == 1; has_row = postbag__row(&s)) {
         postbag__ttl_read(&s, &found);
-        /* Newer rows are checked after the next refresh, which schedules another
-         * search. */
+        /* Stop at rows that are newer than the sender knows of.  The next
+         * refresh finds them and schedules another search. */
         if (found.row.seq > x->cursor->newest)
             break;
         if (found.is_ours)
@@ -148,8 +150,8 @@ static int drop_entry(struct expiry *x, int lane, struct entry *e)
         return postbag__cursor_drop(x->cursor, lane, e, OUTCOME_DAMAGED);
     if (err != POSTBAG_ENOTFOUND)
         return err;
-    /* The row was dropped before the relay reserved it, and its loss was counted
-     * then. */
+    /* The row is gone from the log: it was dropped before the relay reserved it.
+     * Whoever dropped it has already counted the loss. */
     postbag__cursor_settle(x->cursor, lane, e, OUTCOME_GONE);
     return POSTBAG_OK;
 }
@@ -247,14 +249,15 @@ static void add_mark(struct expiry *x, int64_t newest, int64_t now_us)
         plan_in(x, now_us, SOON_MS);
 }
 
-/* Updates the marks that record when rows were first seen.  A new mark is saved
- * only at the next call, and only if its rows are still there.  So rows that are
- * sent at once cause no write. */
+/* Updates the marks that record when the relay first saw each row.  A new mark
+ * stays in memory until the next call, and is saved only if its rows are still
+ * waiting then.  So rows that are sent at once cause no write. */
 static int update_seen(struct expiry *x, int64_t now_us)
 {
-    /* With receipts, a delivered row may be resent, so its age is still needed.
-     * The database shows a row as unconfirmed only once the saved cursor has
-     * passed it.  So with receipts, only the saved cursors count here. */
+    /* A row's age is needed until the row is settled.  With receipts, it is
+     * needed longer, because an unconfirmed row may be resent.  The database
+     * shows a row as unconfirmed only after the saved cursor has passed it.  So
+     * with receipts, use the saved cursors instead of those in memory. */
     struct live_rows live = {.settled = postbag__cursor_passed(
                                  x->cursor, sender_uses_receipts(x->ctx))};
     int64_t newest = 0;
@@ -262,8 +265,8 @@ static int update_seen(struct expiry *x, int64_t now_us)
 
     if (err != POSTBAG_OK)
         return err;
-    /* If the newest mark is removed, nothing is left to save, since only that
-     * mark can be unsaved. */
+    /* Forget the marks that are no longer needed.  Only the newest mark can be
+     * unsaved, so if that one is forgotten, nothing is left to save. */
     if (postbag__first_seen_forget(&x->seen, &live))
         x->is_seen_unsaved = 0;
     if (x->is_seen_unsaved)

@@ -40,9 +40,10 @@ static int is_due(const struct receipt *row, int64_t now_us)
            (row->state == RECEIPT_MISSING && row->due_us <= now_us);
 }
 
-/* May the next request for receipts (the "question") list this row?  Rows that
- * are not due are listed only to fill it up.  If the last question had no room
- * for all rows, they are left out, or they could displace later rows for ever. */
+/* Returns 1 if the next request for receipts (the "question") may list this row.
+ * A due row may always be listed.  Other rows may fill spare room, but only if
+ * the last question had room for all rows.  Otherwise they could displace later
+ * rows for ever. */
 static int may_ask(
     const struct question *q, const struct receipt *row, int64_t now_us)
 {
@@ -50,9 +51,10 @@ static int may_ask(
            (row->state <= RECEIPT_LOST && !q->was_truncated);
 }
 
-/* Returns the index of the first unconfirmed row to ask the consumer about.  If
- * the last question had no room for all rows, that is the row that has been due
- * longest, so that a backlog cannot keep alarms out.  Otherwise it is 0. */
+/* Returns the index of the first unconfirmed row to ask the consumer about.
+ * That is normally 0.  But if the last question had no room for all rows, it is
+ * the row that has been due longest.  Otherwise a backlog could fill every
+ * question, and alarms would never be asked about. */
 static size_t find_first(const struct question *q, int64_t now_us)
 {
     const struct unconfirmed_list *u = q->list;
@@ -205,9 +207,10 @@ static int format_question(struct question *q, int64_t floor)
     return out->err == POSTBAG_OK ? ranges : out->err;
 }
 
-/* Returns how long to wait before asking the consumer again.  The backoff starts
- * above twice the time that the last answer took, so that a slow consumer is not
- * asked everything twice.  Half of the delay is random. */
+/* Returns how long to wait before asking the consumer again.  The first delay is
+ * more than twice as long as the last answer took, so that a slow consumer has
+ * time to answer before the question is repeated.  Half of the delay is
+ * random. */
 static int64_t repeat_delay_us(const struct question *q)
 {
     const struct postbag_port *port = q->ctx->port;
@@ -246,7 +249,8 @@ void postbag__question_send(struct question *q, int64_t floor, int64_t now_us)
     int ranges;
     int err;
 
-    /* If the question got no answer, it may have been too large, so shrink it. */
+    /* An earlier copy of this question got no answer.  It may have been too
+     * large, so lower the size limit. */
     if (q->cost > MIN_COST)
         q->max_cost = q->cost / 4 > MIN_COST ? q->cost / 4 : MIN_COST;
     ranges = format_question(q, floor);
@@ -323,8 +327,8 @@ static void ignore(const struct question *q)
 }
 
 /* Returns a copy of the payload as a string if it contains the question's nonce,
- * and otherwise NULL.  Checking the nonce this early keeps a flood of other
- * messages from filling the few places in q->arrivals. */
+ * and otherwise NULL.  The nonce is checked on arrival, because a flood of other
+ * messages would otherwise fill the few places in q->arrivals. */
 static char *copy_candidate(
     const struct question *q, const struct postbag_frame *frame)
 {
@@ -363,7 +367,8 @@ void postbag__question_arrived(
     shared->port->wake(shared->port->ctx, shared->wake);
 }
 
-/* Is the text a valid answer to the open question?  Returns 1, 0 or an error. */
+/* Returns 1 if the text is a valid answer to the open question, 0 if not, or an
+ * error. */
 static int is_the_answer(const struct question *q, const char *text)
 {
     char nonce[NONCE_SIZE];
@@ -397,8 +402,9 @@ static int mark_confirmed(struct question *q, const char *text)
 
         for (; i < u->count && u->rows[i].seq <= high; i++) {
             u->rows[i].is_confirmed = u->rows[i].is_asked;
-            /* An answer to an earlier, longer version of the question shows that
-             * size was not the problem, so the limit is lifted. */
+            /* A confirmed row above q->upto shows that the consumer has answered
+             * an earlier, longer version of the question.  So that version was
+             * not too large, and the size limit can be lifted. */
             if (u->rows[i].is_asked && u->rows[i].seq > q->upto)
                 q->max_cost = 0;
         }
