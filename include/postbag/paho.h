@@ -139,9 +139,10 @@ struct postbag_paho_config {
  *
  * Without option `proxy`, `tcp://` fails if the environment variable http_proxy
  * is set, because Paho would use that proxy.  `ssl://` fails likewise if
- * https_proxy is set.  This holds even for an empty value, and despite no_proxy.
- * From Paho 1.3.14 on, it holds only with PAHO_C_CLIENT_USE_HTTP_PROXY=TRUE.
- * Unset the variable first; Postbag does not change your environment.
+ * https_proxy is set.  They fail even if the variable is empty, or if no_proxy
+ * lists the broker.  With Paho 1.3.14 or newer, they fail only if
+ * PAHO_C_CLIENT_USE_HTTP_PROXY=TRUE is set too.  To avoid the failure, unset the
+ * proxy variable first; Postbag does not change your environment.
  * @param out     pass it to postbag_open(), or free it with its `destroy`
  *                operation
  * @param config  copied
@@ -179,7 +180,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_paho_check_file(const char *option,
     const char *path, unsigned is_secret, struct postbag_fault *why);
 
 /**
- * Return the version that Paho reports; never NULL.  1.3.12 reports "1.3.11".
+ * Return the version that Paho reports; never NULL.  Paho 1.3.12 wrongly reports
+ * itself as "1.3.11".
  * @param is_high_performance  optional; 1 if Paho was built with
  *                             PAHO_HIGH_PERFORMANCE, else 0
  * @note Any thread.  Does not block.
@@ -193,7 +195,7 @@ POSTBAG_API const char *postbag_paho_version(unsigned *is_high_performance);
  * postbag_open() warns of that case.  The library replaces no libc function by
  * itself.  To opt in, define writev in your executable, with default
  * visibility, and have it return this function's result.  The transport's
- * operation defer_pubacks also needs such a writev.
+ * `defer_pubacks` operation also works only if you define writev in this way.
  * @note Any thread, and signal handlers.  Blocks like writev, but is not a
  *       cancellation point.
  */

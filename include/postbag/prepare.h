@@ -1,3 +1,3 @@
 /* SPDX-License-Identifier: MIT */
-/* Kept for compatibility. */
+/* This header remains so that older programs still compile.  Use admin.h. */
 #include "postbag/admin.h"

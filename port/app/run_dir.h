@@ -14,14 +14,14 @@
 
 enum { RUN_DIR_BYTES = 64 };
 
-/* Finds the user's private run folder in /dev/shm, and writes its path to `out`.
- * Relays that start together may each create such a folder, so `index` selects
- * among them, from 0.  Returns 1 if that folder exists. */
+/* Finds a private run folder of the user in /dev/shm, and writes its path to `out`.
+ * A user can have several, because relays that start together may each create one.
+ * `index` selects among them, from 0.  Returns 1 if that folder exists. */
 int postbag__run_dir_of_user(uid_t user, int index, char out[RUN_DIR_BYTES]);
 
-/* Returns the user's private run folder in /dev/shm, stored in `own`, and creates
- * it if necessary.  Returns NULL if the relay should use /run/postbag, because that
- * is writable or because no private folder can be created. */
+/* Returns the user's private run folder in /dev/shm, and creates it if necessary.
+ * The path is stored in `own`.  Returns NULL if /run/postbag is writable, or if no
+ * private folder can be created.  The relay should then use /run/postbag. */
 const char *postbag__run_dir_fallback(char own[RUN_DIR_BYTES]);
 
 #endif

@@ -9,7 +9,7 @@
 
 #include "linux_port.h"
 
-/* O_NONBLOCK: a FIFO in the file's place must not stop the caller. */
+/* Opens with O_NONBLOCK, so that the call does not hang if the path is a FIFO. */
 static int open_to_read(const char *path, int *fd_out)
 {
     int fd;
@@ -58,9 +58,10 @@ static int is_set_by_kernel(void)
            strstr(options, " systemd.machine_id=") != NULL;
 }
 
-/* Returns 1 if the machine id at `path` changes at each boot.  With a read-only
- * root, systemd generates the id and mounts it from a tmpfs.  Such an id is stable
- * only if the kernel's command line sets it. */
+/* Returns 1 if the machine id at `path` changes at each boot.  If the root file
+ * system is read-only, systemd generates an id at boot, and mounts it from a tmpfs.
+ * So an id on a tmpfs counts as changing, unless the kernel's command line sets
+ * it. */
 static int is_transient(const char *path)
 {
     enum { TMPFS_TYPE = 0x01021994 };

@@ -10,8 +10,9 @@
 
 #include "linux_port.h"
 
-/* Returns 1 for a regular file with a single hard link.  A user could have linked
- * another file here, so that root would truncate it. */
+/* Returns 1 for a regular file with a single hard link.  A file with more links is
+ * unsafe: an attacker could have made this name a link to another file, to trick a
+ * process that runs as root into truncating it. */
 static int is_plain_file(const struct stat *s)
 {
     return S_ISREG(s->st_mode) && s->st_nlink == 1;

@@ -20,7 +20,8 @@ void postbag__linux_watch_free(struct watch *w);
  * POSTBAG_OK, ENOMEM or EIO.  After a failure, nothing is watched. */
 int postbag__linux_watch_set(struct watch *w, const char *path);
 /* Restores the inotify watch if it was lost.  Call this before each sleep.  Returns
- * true if it watches the file again, because a write may have been missed. */
+ * true if it has just restored the watch on the file.  The caller must then assume
+ * that the file was written while it was not watched. */
 bool postbag__linux_watch_ready(struct watch *w);
 /* Reads the queued events.  Returns true if the file was or may have been
  * written. */

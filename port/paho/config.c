@@ -12,9 +12,10 @@
 #include "text.h"
 #include "workarounds/workarounds.h"
 
-/* The default keep alive over WebSocket.  It must prevent idle timeouts: HAProxy,
- * as Debian configures it, closes a WebSocket after 50 s of silence, and nginx
- * after 60 s.  Paho's PINGREQ can be 6 s late. */
+/* The default keep-alive interval over WebSocket.  It must be shorter than the idle
+ * timeouts of proxies, even if Paho sends its PINGREQ 6 s late, as it can.
+ * HAProxy, as Debian configures it, closes a WebSocket after 50 s of silence, and
+ * nginx after 60 s. */
 #define WEBSOCKET_KEEPALIVE_S 40
 
 /* ---- copying ------------------------------------------------------------- */
@@ -164,8 +165,8 @@ struct pair {
     uint16_t one, other; /* offsets of two options in the config struct */
 };
 
-/* Refuses an option that lacks another option which it needs, and two options that
- * exclude each other. */
+/* Checks the options that depend on each other.  It fails if an option is set
+ * without another one that it needs, or if two conflicting options are both set. */
 static int check_pairs(
     const struct postbag_paho_config *c, struct postbag_fault *why)
 {
@@ -252,8 +253,9 @@ static int check(const struct postbag_paho_config *c, struct servers *servers,
         err = postbag__paho_proxy_check(servers->is_tls, why);
     if (err != POSTBAG_OK)
         return err;
-    /* Without client_id, the broker must assign an ID.  MQTT 3.1.1 (3.1.3.1) allows
-     * that only with a clean session. */
+    /* Without client_id, the broker would have to assign an ID.  MQTT 3.1.1
+     * (3.1.3.1) allows that only with a clean session, so require client_id for
+     * that version. */
     if (c->client_id == NULL && c->mqtt_version == 4)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
             "client_id: is required when mqtt_version is 4");
@@ -348,9 +350,9 @@ int postbag__paho_check(struct postbag_transport *base,
 }
 
 /* Returns 1 if two transports have the same client ID and URI, so that each would
- * take over the other's session.  Without a client ID they cannot, because the
- * broker assigns one to each.  Two different URIs for one broker are not
- * detected. */
+ * take over the other's session.  Transports without a client ID never conflict,
+ * because the broker assigns a different ID to each.  A conflict is not detected if
+ * two different URIs lead to the same broker. */
 int postbag__paho_is_rival(
     const struct postbag_transport *base, const struct postbag_transport *other)
 {

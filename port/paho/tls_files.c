@@ -38,8 +38,8 @@ static int read_pem(struct bytes *out, const char *option, const char *path,
     if (err != POSTBAG_OK)
         return err;
     const char *what = text_objection((const char *)out->data, out->len);
-    /* Accept a file with zero bytes if it contains PEM.  A dump of a flash
-     * partition is padded with zeros. */
+    /* Accept a file that contains NUL bytes, as long as it also contains PEM.  It
+     * may be a dump of a flash partition, which is padded with NULs. */
     if (what != NULL && memmem(out->data, out->len, "-----BEGIN", 10) == NULL) {
         postbag__paho_bytes_free(out);
         return postbag__paho_refuse(why, POSTBAG_ELINK,
@@ -116,8 +116,9 @@ static int load_ca_file(
     return err;
 }
 
-/* Adds the folder ca_path to the trust store.  OpenSSL reads a certificate from the
- * folder only when it needs one, so check here that the folder is readable. */
+/* Adds the folder ca_path to the trust store.  OpenSSL reads from the folder only
+ * when it needs a certificate, so it would not report an unreadable folder now.
+ * This function therefore checks the folder itself. */
 static int load_ca_path(
     struct tls *s, const char *path, struct postbag_fault *why)
 {
@@ -206,10 +207,10 @@ static unsigned can_sign(EVP_PKEY *key)
     return is_signed;
 }
 
-/* Parses a private key in PEM form.  A key in a TPM checks its password only when
- * it signs.  So a password that has not yet worked is tested here with a signature.
- * If it is wrong, tls_key_guard.c prevents further tries, which would lock the
- * TPM. */
+/* Parses a private key in PEM form.  For a key in a TPM, parsing does not check the
+ * password: the TPM checks it only when it signs.  So a password that has not
+ * worked before is tested here by making a signature.  If it is wrong,
+ * tls_key_guard.c prevents further tries, because they would lock the TPM. */
 static int parse_key(struct key_attempt *a, struct postbag_fault *why)
 {
     BIO *bio = BIO_new_mem_buf(a->source, (int)a->source_len);

@@ -19,9 +19,10 @@ struct entry {
     const char *query;
 };
 
-/* Reports an invalid URI.  The message quotes nothing after the option's first '?',
- * because a query may hold a token.  Even later entries are hidden, since a comma
- * in the token would have split it. */
+/* Reports an invalid URI.  The message shows nothing after the first '?' in the
+ * option, because a query may hold a secret token.  That also hides all later URIs
+ * in the list.  If the token contains a comma, what looks like a later URI is
+ * really the rest of the token. */
 static int bad_uri(
     const struct entry *entry, const char *what, struct postbag_fault *why)
 {
@@ -122,7 +123,7 @@ static const char *parse_address(
     return NULL;
 }
 
-/* Can the text stand in an HTTP request line? */
+/* Returns 1 if all characters of the text are allowed in an HTTP request line. */
 static unsigned is_http_text(const char *text, size_t len)
 {
     for (size_t i = 0; i < len; i++) {
@@ -187,8 +188,9 @@ static int add_server(
     const char *what = parse_server(s, entry, scheme);
     if (what != NULL)
         return bad_uri(entry, what, why);
-    /* If the option `proxy` is set, even a broker that no_proxy exempts goes
-     * through our tunnel.  Connecting by itself, Paho would follow http_proxy. */
+    /* If the option `proxy` is set, every connection goes through Postbag's tunnel,
+     * even to a broker that no_proxy exempts from the proxy.  If Paho connected to
+     * that broker itself, it would use the proxy in http_proxy. */
     s->is_tunneled = s->path != NULL || out->proxy.port != 0;
     s->is_proxied =
         out->proxy.port != 0 && !no_proxy_is_listed(s->host, no_proxy_list());
@@ -209,7 +211,8 @@ static int parse_servers(
 {
     if (uri == NULL)
         return postbag__paho_refuse(why, POSTBAG_EINVAL, "uri: is required");
-    /* Do not quote the URI: it may hold a password, even one with a comma. */
+    /* The URI may hold a password, so the error does not quote it.  Check before
+     * splitting the list at commas, because the password may contain one. */
     if (strchr(uri, '@') != NULL)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
             "uri: must not contain credentials; use the options username and "

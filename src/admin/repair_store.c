@@ -36,9 +36,10 @@ int postbag__requeue(struct db *db, const char *dest, int64_t seq,
 
 /* ---- discard ---- */
 
-/* Finds the held row to discard, by `id` or else by *seq.  Returns EAGAIN if
- * the saved cursor has not passed the row yet.  The relay would then send it
- * from the log after its next start, and it would be counted twice. */
+/* Finds the held row to discard, by `id`, or by *seq if `id` is NULL.  Returns
+ * EAGAIN if the saved cursor has not passed the row yet.  If such a row were
+ * discarded, a restarted relay would still send it from the log.  It would then
+ * count both as dropped and as delivered. */
 static int find_discardable(
     struct db *db, const char *dest, const struct postbag_id *id, int64_t *seq)
 {
@@ -78,9 +79,9 @@ int postbag__discard(struct db *db, const char *dest, int64_t seq,
 
 /* ---- replay ---- */
 
-/* The condition for the log rows `o` that a replay selects.  They are within
- * the requested bounds, settled for the destination ?1, and neither dropped nor
- * held. */
+/* SQL condition: a replay selects the log row `o`.  The row must be within the
+ * requested bounds, and settled for the destination ?1.  Dropped and held rows are
+ * excluded. */
 #define IS_WANTED \
     " o.seq >= ?2 AND (?3 = 0 OR o.seq <= ?3)" \
     " AND (?4 = 0 OR o.created_ms >= ?4) AND (?5 = 0 OR o.created_ms <= ?5)" \
@@ -99,8 +100,9 @@ int postbag__discard(struct db *db, const char *dest, int64_t seq,
         SQL_INT((w)->from_ms), SQL_INT((w)->to_ms)
 
 /*
- * Finds the last row to queue now, and the first row that is left for a later
- * call. Each is 0 if there is no such row.
+ * A replay queues at most which->max_rows rows per call.  This sets *last to the
+ * seq of the last row for this call, and *next to the seq of the first row for the
+ * next call.  Each is 0 if there is no such row.
  */
 static int find_end(struct db *db, const struct postbag_replay *which,
     int64_t *last, int64_t *next)
@@ -118,10 +120,10 @@ static int find_end(struct db *db, const struct postbag_replay *which,
     return err;
 }
 
-/* Copies settled rows to outbox_held, marked as replays, so that all rules for
- * held rows apply: order per key, attempts, dead letters.  The ledger has
- * already counted each row as delivered, so each copy is added to `replayed` to
- * keep the balance. */
+/* Copies settled rows to outbox_held, marked as replays.  The rules for held rows
+ * then apply to them: order per key, attempts and dead letters.  The ledger has
+ * already counted each row as delivered, and will count its copy too.  So each copy
+ * is also added to the counter `replayed`, which keeps the ledger balanced. */
 int postbag__replay(struct db *db, const struct postbag_replay *which,
     int64_t wall_ms, int64_t *count_out, int64_t *next_out)
 {

@@ -11,8 +11,9 @@
 POSTBAG_CHECK int postbag__config_copy(struct postbag_config *out,
     const struct postbag_config *from, struct postbag_fault *why);
 void postbag__config_free(struct postbag_config *c);
-/* Checks one numeric option, which must exist, and replaces 0 by its default.
- * Returns EINVAL, with a fault that names the option, if it is out of range. */
+/* Checks the value of the numeric option `name`, and replaces 0 by the option's
+ * default.  `name` must be a known option.  If the value is out of range, it
+ * returns EINVAL with a fault that names the option. */
 POSTBAG_CHECK int postbag__config_u32(
     const char *name, uint32_t *value, struct postbag_fault *why);
 /* Returns the value of max_attempts to use.  The configuration keeps 0 for this
@@ -21,7 +22,7 @@ static inline uint32_t max_attempts_of(uint32_t option)
 {
     return option != 0 ? option : 12;
 }
-/* The default of a text option, which must exist. */
+/* Returns the default of the text option `name`.  `name` must be a known option. */
 const char *postbag__config_default(const char *name);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Supports the years 1 to 9999.  It avoids libc's gmtime, which has global
- * state. */
+/* Formats and parses RFC 3339 times, for the years 1 to 9999.  It avoids libc's
+ * gmtime, which has global state. */
 #include "base/rfc3339.h"
 
 #include <string.h>
@@ -12,9 +12,9 @@ struct date {
 };
 
 /*
- * Days since 1970-01-01 to a date of the Gregorian calendar.  Years are
- * counted from March, so that the leap day is the last of a year, in
- * 400-year eras of 146,097 days.
+ * Converts days since 1970-01-01 to a date of the Gregorian calendar.  The
+ * calculation uses eras of 400 years, which have 146,097 days each.  Its years
+ * begin in March, so that a leap day is the last day of its year.
  */
 static struct date date_of(int64_t days)
 {
@@ -38,8 +38,9 @@ static int64_t floor_divide(int64_t a, int64_t b)
     return a / b - (a % b < 0);
 }
 
-/* Writes n backwards from `last`, into a field that is filled with '0'.
- * snprintf would take a tenth of the engine's time per message. */
+/* Writes the digits of n from right to left, starting at `last`.  The field must
+ * already be filled with '0'.  snprintf is avoided, because it would take a tenth
+ * of the time that the engine spends on a message. */
 static void put_number(char *last, unsigned n)
 {
     for (; n > 0; n /= 10)
@@ -160,8 +161,8 @@ static int64_t days_of(int year, int month, int day)
            (153 * ((month + 9) % 12) + 2) / 5 + day - 1 - 719468 - 146097;
 }
 
-/* Reads a time zone as minutes east of UTC.  Returns 1 if `text` is exactly one
- * zone, or is empty. */
+/* Reads a time zone as minutes east of UTC.  Returns 1 if `text` is empty, or is a
+ * valid zone with nothing after it. */
 static int read_zone(const char *text, int *minutes_out)
 {
     int hours = 0;

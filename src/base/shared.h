@@ -16,9 +16,10 @@ struct shared {
     const struct postbag_port *port;
     struct postbag_gate *gate;
     struct postbag_wake *wake; /* wakes the engine */
-    /* Low 32 bits of the newest seq known to be on disk because a commit with
-       synchronous=FULL returned after it.  32 bits, because some targets have
-       no 64-bit atomics; compared modulo 2^32 (see postbag__is_durable). */
+    /* The newest seq that is known to be on disk.  A row is known to be on disk
+     * once a commit with synchronous=FULL has returned after it.  Only the low 32
+     * bits are kept, because some CPUs have no 64-bit atomics.  So seqs are
+     * compared modulo 2^32 (see postbag__is_durable). */
     atomic_uint durable;
     atomic_uint
         is_full; /* a write found no space; the engine must checkpoint */
@@ -27,15 +28,16 @@ struct shared {
     unsigned traits; /* enum db_trait bits that each connection needs */
 };
 
-/* Sets s->durable to `seq` when the lease is acquired.  All rows up to `seq` are on
- * disk then, because the lease's synced commit came after them.  This keeps later
- * seqs close enough to s->durable to be compared modulo 2^32. */
+/* Call this when the lease is acquired.  It sets s->durable to `seq`.  All rows up
+ * to `seq` are on disk, because acquiring the lease was a synced commit that came
+ * after them.  Starting from this value keeps s->durable close to later seqs, as
+ * the comparison modulo 2^32 requires. */
 void postbag__start_durable(struct shared *s, int64_t seq);
 /* Records that all rows up to `seq` are on disk.  Call it after a commit with
  * synchronous=FULL has returned. */
 void postbag__note_durable(struct shared *s, int64_t seq);
 /* Returns 1 if the row `seq` is known to be on disk.  `seq` must be within 2^31 of
- * s->durable, which holds for rows after the cursor. */
+ * s->durable.  Every row after the cursor meets that condition. */
 int postbag__is_durable(struct shared *s, int64_t seq);
 
 /* Reports that a write found no disk space.  The engine's next step then runs a

@@ -33,8 +33,8 @@ struct arrival {
     /* Set if this may be the previous message again, sent because a second filter
      * matches it. */
     unsigned may_be_copy;
-    /* Set if the broker has redelivered the message before any new one on this
-     * connection, so it may already be stored. */
+    /* Set if the message may already be stored.  That is possible if it has the DUP
+     * flag, and no new message has been stored on this connection yet. */
     unsigned may_repeat;
     /* Set if the message is stored only to see whether it fits, and is then rolled
      * back. */
@@ -51,13 +51,14 @@ enum stored {
     DROPPED_UNMATCHED /* no rule matches */
 };
 
-/* Stores one received message, in the open transaction.  Returns an enum stored,
- * or an error that the store's db.fault describes.  If intake_is_permanent is
- * false for that error, the function must have written nothing, or ended the
- * transaction. */
+/* Stores one received message, in the open transaction.  Returns an `enum stored`,
+ * or an error that the store's db.fault describes.  A permanent error (see
+ * intake_is_permanent) may leave writes behind.  After any other error, the
+ * function must either have written nothing or have ended the transaction. */
 typedef int intake_sink(void *arg, const struct arrival *a);
-/* Does this error mean that the message can never be stored?  Such a message is
- * acknowledged and dropped, or the broker would redeliver it forever. */
+/* Returns 1 if this error means that the message can never be stored.  Such a
+ * message is acknowledged and dropped.  Without the acknowledgement, the broker
+ * would redeliver it forever. */
 int intake_is_permanent(int err);
 
 struct intake_setup {
@@ -79,15 +80,16 @@ enum { LOOP_SLOTS = 64, COPIES_MAX = 16 };
 struct loop_watch {
     struct loop_slot {
         uint64_t hash;
-        int64_t since_ms; /* start of the current second */
+        int64_t since_ms; /* start of the second that is being counted */
         unsigned count, seconds;
     } slots[LOOP_SLOTS];
 };
 
-/* Detects extra copies of a message.  A broker may send one copy per matching
- * filter, one right after the other.  A message that was really published twice
- * differs in that it comes through the same filter twice.  A disconnect between
- * two copies makes the second look like a new message. */
+/* Detects extra copies of a message.  If several filters match a message, a broker
+ * may send one copy per filter, one right after the other.  If the same message
+ * arrives twice through the same filter, it was really published twice, and is not
+ * a copy.  A copy that arrives after a disconnect is not detected, and counts as a
+ * new message. */
 struct copy_watch {
     uint64_t hash;
     unsigned filters[COPIES_MAX], count;
@@ -141,7 +143,9 @@ void intake_end(struct intake *in);
 int64_t intake_stored_until_us(struct intake *in);
 /* Returns the error that keeps messages from being stored. */
 struct postbag_fault intake_refusal(struct intake *in);
-/* Could the first message that failed to be stored be stored now? */
+/* Tests whether the message in in->refused could be stored now.  The trial is
+ * rolled back.  Also returns 1 if there is no such message, or if it can never be
+ * stored. */
 int intake_has_room(struct intake *in);
 
 #endif

@@ -63,9 +63,10 @@ static const struct rule *find(
     return plain;
 }
 
-/* Does the option `exclude` stop this message from the remote broker?  It does not
- * apply to an `in` rule that it would cancel entirely.  A user can thus exclude
- * command topics from a wide `out` rule, and still receive them. */
+/* Returns 1 if the option `exclude` blocks this message, which comes from the
+ * remote broker.  If `exclude` covers the whole filter of an `in` rule, it is
+ * ignored for that rule.  So a user can exclude command topics from a wide `out`
+ * rule, and still receive them through an `in` rule. */
 static int is_excluded_on_way_in(const struct rules *r, const struct rule *rule,
     const char *topic, const struct mapping *to)
 {

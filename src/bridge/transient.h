@@ -2,8 +2,9 @@
 /*
  * Implements the option drop_qos0.  A message that matches only QoS 0 rules is not
  * stored.  It goes to the other broker at once, through the queue in direct.h, or
- * is dropped.  Retained values are still stored, but after an outage only the
- * current one.  Callers hold the lock of ctx->store.
+ * is dropped.  Retained messages are an exception: they are stored.  But
+ * during an outage, they are skipped if a later SUBSCRIBE can fetch the current
+ * value instead.  Callers hold the lock of ctx->store.
  */
 #ifndef POSTBAG_SRC_BRIDGE_TRANSIENT_H
 #define POSTBAG_SRC_BRIDGE_TRANSIENT_H
@@ -15,7 +16,8 @@
  * database. */
 int transient_pass(
     struct bridge_context *ctx, struct route *broker, const struct arrival *a);
-/* Returns 1 if, because of drop_qos0, the route `r` must not store the message. */
+/* Returns 1 if the option drop_qos0 keeps the route `r` from storing the
+ * message. */
 int transient_skips(struct bridge_context *ctx, struct route *r, enum side from,
     const struct arrival *a);
 

@@ -28,8 +28,9 @@ static int is_option(const char *text, const char *at)
            (at == text || strchr(" \n(", at[-1]) != NULL);
 }
 
-/* Print text with its options in bold.  That also keeps scdoc from taking a
- * line that begins with an option for a list item. */
+/* Print the text, with command-line options in bold.  The bold markup also helps
+ * when a line begins with an option: scdoc would take the bare dash for the start
+ * of a list item. */
 static void put_text(const char *text)
 {
     for (const char *at = text; *at != '\0'; at++) {
@@ -163,8 +164,8 @@ static void put_option(const struct option_row *o)
 {
     (void)printf("*%s*\n\t", o->name);
     put_text(o->help);
-    /* In scdoc, "++" breaks the line within the same paragraph, so the next line
-     * needs no tab. */
+    /* In scdoc, "++" breaks the line without ending the paragraph.  The next line
+     * keeps the paragraph's indentation, so it needs no leading tab. */
     (void)printf("++\n%lu to %lu %s", (unsigned long)o->min,
         (unsigned long)o->max, o->is_text ? "bytes" : o->unit);
     if (o->standard[0] != '\0') {

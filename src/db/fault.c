@@ -24,8 +24,9 @@ static int constraint_error(const char *text)
 }
 
 /*
- * No newer SQLite file format exists, so "unsupported file format" means that
- * the format number is corrupt.
+ * Maps a schema error to a Postbag error.  SQLite says "unsupported file format" if
+ * the file's format number is newer than it knows.  No newer format exists, so the
+ * number must be corrupt.
  */
 static int schema_error(const char *text)
 {
@@ -179,10 +180,10 @@ static int access_error(const char *path)
     return is_allowed ? 0 : errno;
 }
 
-/* Looks for a database file that denies access, or for a missing one whose
- * directory does.  Returns 1 if it finds one, and sets r->path and r->errnum.
- * SQLite's own errno is unreliable after a failed open, because it may come from a
- * second, read-only attempt. */
+/* Looks for a file of the database that cannot be accessed.  For a missing file, it
+ * checks the directory instead.  Returns 1 if it finds such a file, and sets
+ * r->path and r->errnum.  SQLite's own errno is unreliable after a failed open,
+ * because it may come from a second, read-only attempt. */
 static int find_refused(struct reason *r, int skip_database)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};
@@ -219,8 +220,9 @@ int postbag__db_check_access(struct db *db)
 }
 
 /*
- * Did this file cause the error? SQLite never clears a file's last errno, so it
- * counts only if it equals errnum.
+ * Returns 1 if this file caused the error `errnum`.  SQLite never clears a file's
+ * last errno, so that value may be left over from an older error.  The file is
+ * therefore blamed only if the value equals `errnum`.
  */
 static int has_failed_with(sqlite3_file *file, int errnum)
 {
@@ -242,7 +244,9 @@ static void find_failed(struct reason *r, struct db *db, int code, int errnum)
 {
     set_path(r, is_about_shm(code) ? "-shm" : "");
     r->errnum = errnum;
-    if (code == SQLITE_FULL) { /* max_page_count can also cause this */
+    /* A full disk is not the only cause of SQLITE_FULL: max_page_count is
+     * another. */
+    if (code == SQLITE_FULL) {
         r->errnum = errnum == ENOSPC ? errnum : 0;
         return;
     }

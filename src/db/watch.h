@@ -2,14 +2,15 @@
 /*
  * Detects commits of other connections.
  *
- * A commit in this process wakes the engine directly.  For other processes, the
- * port watches the -wal file.  Its event comes at the write, but the commit
- * becomes visible only after its fsync, which causes no event.  So an event
- * starts a search: PRAGMA data_version is polled, first after 0.2 ms and then
- * at doubling intervals, until it changes or a second has passed.  The search
- * also ends when the WAL has no frame after the last visible commit.
+ * A commit in this process wakes the engine directly.  To detect commits of other
+ * processes, the port watches the -wal file.  It reports an event when the file is
+ * written.  But the commit becomes visible only after its fsync, which causes no
+ * event.  So after each event, PRAGMA data_version is polled: first after 0.2 ms,
+ * and then at doubling intervals.  Polling ends when the version changes, when a
+ * second has passed, or when the WAL has no frame after the last visible commit.
  *
- * Watching the folder instead would wake the relay for every other file.
+ * The folder is not watched instead, because writes to unrelated files would then
+ * wake the relay.
  */
 #ifndef POSTBAG_SRC_WATCH_H
 #define POSTBAG_SRC_WATCH_H
@@ -35,8 +36,8 @@ void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms);
 POSTBAG_CHECK int postbag__watch_step(
     struct watch *w, int64_t now_us, unsigned reasons, int *changed_out);
 void postbag__watch_let_go(struct watch *w);
-/* Makes the next poll report a change, and schedules it for at_us.  Use it if a
- * change could not be processed, or after this connection's own commit. */
+/* Schedules the next poll for at_us, and makes that poll report a change.  Use it
+ * if a change could not be processed, or after this connection's own commit. */
 void postbag__watch_forget(struct watch *w, int64_t at_us);
 int64_t postbag__watch_deadline(const struct watch *w);
 

@@ -13,12 +13,12 @@
  *
  *     room.h        measures, and limits postbag_put
  *     sql_guard.h   limits other inserts into the outbox
- *     disk_space.h  keeps space from the WAL while a relay runs
- *     spare.h       keeps space from the WAL for the time when none does
+ *     disk_space.h  reserves space that the WAL cannot take while a relay runs
+ *     spare.h       reserves such space for the time when no relay runs
  *
  * The last two are needed because nothing limits the application's own tables.
- * A relay with several databases on one disk gives each an equal part of both.
- * docs/caveats.md lists the cases that remain.
+ * If a relay has several databases on one disk, they share both reserves equally.
+ * docs/caveats.md lists the cases that the disk budget does not cover.
  *
  * Other folders include only this header.  They may read the measurements in
  * its structs, but write no field.  A program that only puts links only room.c.
@@ -60,9 +60,9 @@ struct room {
     /* Bulk puts are refused when `bytes` falls to this value.  It is
        min_free_bytes plus a reserve for urgent messages and commands. */
     int64_t bulk_floor;
-    /* The next five fields are 0 if ROOM_VAST_BYTES or more are free beyond
-       min_free_bytes. */
-    int64_t page_bytes;  /* all pages, also the free ones */
+    /* The next five fields are not measured, and are 0, if the free space exceeds
+     * min_free_bytes by at least ROOM_VAST_BYTES. */
+    int64_t page_bytes;  /* size of all pages, including the free ones */
     int64_t ahead_bytes; /* file size minus page_bytes; may be negative */
     int64_t wal_bytes;
     int64_t spare_bytes; /* size of the placeholder file <db>-reserved-space */
@@ -122,27 +122,31 @@ POSTBAG_CHECK int postbag__spare_adjust(
 
 enum space_level {
     SPACE_AMPLE,
-    SPACE_SHORT, /* less than ROOM_AMPLE_BYTES beyond min_free_bytes */
-    SPACE_LOW,   /* a few more puts will be refused, or a write has failed */
-    SPACE_FULL   /* bulk puts are refused */
+    /* The free space is less than min_free_bytes + ROOM_AMPLE_BYTES. */
+    SPACE_SHORT,
+    /* Only a few more bulk puts fit, or a write has recently failed. */
+    SPACE_LOW,
+    SPACE_FULL /* bulk puts are refused */
 };
 
 /* The state for resizing the spare file, a placeholder for disk space (spare.h). */
 struct spare {
-    /* If set, the space for the next checkpoint is preallocated in the database
-       file instead of the spare file.  Inserts by plain SQL rely on that space.
-       After a crash and a downgrade to an older release, nothing would free it
-       from the spare file. */
+    /* Space for the next checkpoint is normally kept in the spare file, as its
+     * "share".  If this is set, that space is preallocated in the database file
+     * instead, because inserts by plain SQL rely on it.  In the spare file it could
+     * become unusable: if the relay crashed and the user then ran an older release,
+     * nothing would free the space. */
     int has_no_share;
-    /* Set for an operator's command.  If the database has filled the disk, the
-       whole spare file is then freed at once instead of in parts. */
+    /* Set while an operator's command runs.  If the database has filled the disk,
+     * the spare file is then freed all at once.  Normally it is freed in parts. */
     int releases_all;
     /* On a full disk, the earliest time at which the next part of the file is
        freed. */
     int64_t release_us;
     int64_t pause_us;
-    int is_deleted;  /* the file was deleted, and has not been needed since */
-    int64_t grow_us; /* time of the retry after a failure to grow */
+    /* Set once the spare file is deleted, until it is needed again. */
+    int is_deleted;
+    int64_t grow_us; /* when to try again to grow the file, after a failure */
 };
 
 /* The state of the trigger that limits inserts by plain SQL on a small disk.  The
@@ -165,14 +169,15 @@ struct disk_space {
     enum space_level level;
     int64_t file_bytes; /* target size of the database file; 0: default */
     int64_t wal_bytes;  /* size limit of the WAL; INT64_MAX if space is ample */
-    /* A checkpoint is due at this WAL length at the latest. */
+    /* A checkpoint must run once the WAL has this many frames. */
     int64_t wal_frames;
     /* How many more bytes are certain to fit into the database file; -1 if space
        is ample. */
     int64_t sure_bytes;
     int64_t bulk_bytes; /* roughly how much bulk puts may still add */
     int must_yield;     /* nearly full: delete all expendable data */
-    /* The disk is so full that an oversized database file must shrink at once. */
+    /* Set if the disk is so full that a database file above its target size must
+     * shrink at once. */
     int is_tight;
 
     int64_t measured_us;
@@ -204,24 +209,28 @@ int64_t postbag__disk_space_deadline(const struct disk_space *s);
  * free space was measured at now_us. */
 POSTBAG_CHECK int postbag__disk_space_resize_spare(
     struct disk_space *s, int64_t now_us);
-/* Does the database file hold preallocated space that a clean stop should move to
- * the spare file? */
+/* Returns 1 if the database file has preallocated space that should move to the
+ * spare file at a clean stop. */
 int postbag__disk_space_holds_spare_share(const struct disk_space *s);
-/* Grows the spare file into the space that a checkpoint has just cut from the
- * database file. */
+/* Call this after a checkpoint has truncated the database file.  It grows the spare
+ * file to take up the space that was freed. */
 POSTBAG_CHECK int postbag__disk_space_fill_spare(struct disk_space *s);
 
 /* Updates the trigger that limits inserts by plain SQL, according to the last
  * measurement.  Set has_changed if the database or the free space has changed. */
 POSTBAG_CHECK int postbag__sql_guard_step(
     struct disk_space *space, int64_t now_us, int has_changed);
-/* Forgets which trigger is installed.  Call it after a restore, since the backup
- * may contain another one. */
+/* Forgets which version of the trigger is installed.  Call it after a restore,
+ * since the backup may contain a different version. */
 void postbag__sql_guard_forget(struct disk_space *space);
-/* Call this at a clean stop.  It removes the trigger that limits plain SQL, since
- * no relay would update that trigger when space is freed.  But if the spare file
- * is too small for the checkpoint of a full WAL, the trigger stays.  It then
- * admits only as much as a checkpoint can still store. */
+/*
+ * Call this at a clean stop.  It normally removes the trigger that limits inserts
+ * by plain SQL.  Without a relay to update it, the trigger would go on refusing
+ * inserts after space is freed.
+ *
+ * The trigger stays if the spare file is too small for the checkpoint of a full
+ * WAL.  It then admits only as much as a checkpoint can still store.
+ */
 POSTBAG_CHECK int postbag__sql_guard_stop(struct disk_space *space);
 
 #endif

@@ -14,11 +14,11 @@
  *     allowance <= sure_bytes - 16 KiB.
  *
  * A row's charge is an upper estimate of its space.
- * The 16 KiB (four pages, if that is more) cover the last row's overhead and
- * other tables; rows of priority 1 to 3 may use 8 KiB.
- * Rows of postbag_put are charged for topic and payload,
- * but never refused.  Too large an allowance lets the WAL take rows that no
- * checkpoint can store.  Too small a one refuses inserts that would fit.
+ * The margin of 16 KiB (or four pages, if that is more) is for the last row's
+ * overhead and for other tables.  Rows of priority 1 to 3 may use 8 KiB of it.
+ * Rows of postbag_put are charged for their topic and payload, but the trigger
+ * never refuses them.  If the allowance is too large, the WAL takes rows that no
+ * checkpoint can store.  If it is too small, inserts that would fit are refused.
  *
  * The housekeeper renews the allowance by the time half is used, and lowers it
  * when the room shrinks.  Any change needs the write lock and a commit, so the

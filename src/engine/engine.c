@@ -45,9 +45,9 @@ static int set_up_tables(struct engine *e)
     return err;
 }
 
-/* Tries to free disk space by adjusting the spare file, which holds space in
- * reserve, and by a checkpoint.  The WAL may have filled the disk while no relay
- * ran. */
+/* Tries to free disk space, because the WAL may have filled the disk while no relay
+ * ran.  It resizes the spare file (a placeholder for disk space), and then runs a
+ * checkpoint. */
 static int make_room(struct engine *e)
 {
     int err = postbag__spare_adjust(&e->db, e->ctx.port, 0);
@@ -57,8 +57,8 @@ static int make_room(struct engine *e)
                : err;
 }
 
-/* Frees space if the disk is full.  The rest of the engine's start may need to
- * write, even if setting up the tables wrote nothing. */
+/* Frees space if the disk is full.  Setting up the tables may have succeeded
+ * without a write, but the later steps of the engine's start may need to write. */
 static void make_room_if_full(struct engine *e)
 {
     if (postbag__db_check_room(&e->db, e->ctx.port, 0) != POSTBAG_ENOSPC)
@@ -370,8 +370,8 @@ static int step_lease(struct engine *e, int64_t now_us)
     if (err == POSTBAG_OK)
         err = postbag__lease_step(
             &e->lease, now_us, postbag__held_queue_has_work(&e->sender.held));
-    /* If we own the lease but the link is off, the lease is new or the engine was
-     * restarted.  In both cases, start to serve. */
+    /* We own the lease, but the link is off.  Either the lease was just acquired,
+     * or the engine was restarted.  In both cases, start to serve. */
     if (err == POSTBAG_OK && e->lease.is_owner && e->out.link.state == LINK_OFF)
         return start_serving(e, now_us);
     return err;
@@ -407,8 +407,9 @@ static int poll_links(struct engine *e, int64_t now_us)
     assert(!postbag__in_transaction(&e->db));
     postbag__worst_note(&worst, postbag__outbound_poll(&e->outbound, now_us));
     postbag__inbound_poll(&e->inbound, now_us);
-    /* Polling has put a request into the outbox.  The watch notices only commits of
-     * other connections, so force it to report a change. */
+    /* The call above may have put a request into the outbox.  The watch would miss
+     * that commit, because it sees only commits of other connections.  So force it
+     * to report a change. */
     if (e->inbound.polling.has_put)
         postbag__watch_forget(&e->watch, now_us);
     e->inbound.polling.has_put = 0;
@@ -416,10 +417,14 @@ static int poll_links(struct engine *e, int64_t now_us)
     return postbag__worst(&worst);
 }
 
-/* Returns whether the cursor must be saved now instead of with the next batch.
- * That is so during a stop.  It is also so, once nothing is in flight, if disk
- * space is low (only rows that the saved cursor has passed are purged), if replies
- * wait for room in the outbox, or if postbag_drain waits. */
+/*
+ * Returns 1 if the cursor must be saved now instead of with the next batch.  During
+ * a stop, it always must.  Otherwise it must if nothing is in flight and one of
+ * these is true:
+ * - Disk space is low.  The purge frees only rows that the saved cursor has passed.
+ * - Replies wait for room in the outbox.
+ * - A caller waits in postbag_drain.
+ */
 static int must_save(const struct engine *e)
 {
     return e->is_draining ||
@@ -445,8 +450,9 @@ static int serve(struct engine *e, int64_t now_us)
     }
     postbag__worst_note(
         &worst, err == POSTBAG_OK ? poll_links(e, now_us) : err);
-    /* The transport may hold packets back in order to send them together.  Do this
-     * even after an error, so that those packets are released in time. */
+    /* The transport may be collecting packets in order to send them together.  Tell
+     * it whether to continue.  Do so even after an error, so that the collected
+     * packets are sent in time. */
     postbag__flow_cork(&e->sender.flow, now_us);
     if (err != POSTBAG_OK || worst.err == POSTBAG_EFENCED)
         return postbag__worst(&worst);
@@ -464,9 +470,10 @@ static int serve(struct engine *e, int64_t now_us)
     return postbag__worst(&worst);
 }
 
-/* Calls serve(), and waits briefly for the write lock if the last step failed to
- * get it and another connection has committed since.  One try per step seldom
- * succeeds against a busy writer, which frees the lock only for microseconds. */
+/* Calls serve(), which normally tries only once to get the write lock.  That seldom
+ * succeeds against a busy writer, which frees the lock only for microseconds.  So
+ * if the last step failed to get the lock, and another connection has committed
+ * since, serve() may wait briefly for the lock. */
 static int serve_contended(struct engine *e, int64_t now_us, int changed)
 {
     int err;
@@ -503,7 +510,7 @@ static void reclaim(
         handle_error(e, now_us, "make room", err);
 }
 
-/* The jobs that need no lease.  Returns the housekeeper's error. */
+/* Runs the jobs that need no lease.  Returns the housekeeper's error. */
 static int maintain(
     struct engine *e, int64_t now_us, int changed, unsigned reasons)
 {
@@ -624,8 +631,8 @@ int postbag__engine_is_drained(const struct engine *e)
     return status.in_flight == 0 && !status.has_unsaved;
 }
 
-/* Releases the lease at shutdown.  No later step could retry, so this retries while
- * other writers hold the lock. */
+/* Releases the lease at shutdown.  If another writer holds the write lock, it
+ * retries here, because there will be no later step to do so. */
 static int release_lease(struct engine *e)
 {
     int err = POSTBAG_EBUSY;

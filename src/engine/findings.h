@@ -27,8 +27,8 @@ struct findings {
 /* Grades finding `id` as OK, warning or critical, by comparing `value` with the
  * thresholds in POSTBAG_FINDING_MAP. */
 void postbag__findings_set(struct findings *f, int id, int64_t value);
-/* Grades each problem counter in *stats as OK, warning or critical.  Get *stats
- * from postbag__losses_stats. */
+/* Grades each problem counter in *stats as OK, warning or critical.  The caller
+ * must have filled *stats with postbag__losses_stats. */
 void postbag__findings_take_stats(
     struct findings *f, struct postbag_stats *stats, uint32_t now_s);
 /* Grades the findings that come from the database, and fills *status, which
@@ -41,7 +41,8 @@ POSTBAG_CHECK int postbag__findings_read(struct findings *f,
 char *postbag__findings_describe(
     const struct findings *f, struct postbag_stats *stats, char *out);
 
-/* Whether the database's path says that it is meant to be in RAM. */
+/* Returns 1 if the database's path shows that the user has put it on a RAM file
+ * system on purpose. */
 int postbag__findings_is_ram_chosen(const struct engine_context *ctx);
 
 #endif

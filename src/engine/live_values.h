@@ -18,18 +18,20 @@
     TEXT(link, 16)         /* "up", "connecting" or "down" */ \
     NUMBER(link_attempts)  /* failed attempts to connect */ \
     NUMBER(next_try_ms)    /* time of the next attempt to connect, or 0 */ \
-    NUMBER(last_puback_ms) /* by the wall clock */ \
-    NUMBER(put_seq)        /* the newest message that the relay has seen */ \
+    NUMBER(last_puback_ms) /* time of the last PUBACK, by the wall clock */ \
+    NUMBER(put_seq)        /* seq of the newest message that the relay has seen */ \
     NUMBER(rate_delivered_milli) /* messages per 1000 s; -1: not measured yet */ \
     TEXT(error, 280)       /* why the link is down; "": no error */ \
-    TEXT(inbound, 16)      /* like `link`; also "subscribing" or "off" */ \
+    /* State of the inbound link: as for `link`, or "subscribing" or "off". */ \
+    TEXT(inbound, 16) \
     NUMBER(wal_frames) \
     NUMBER(server)         /* position in the server list, from 1; 0 if down */ \
     NUMBER(own_certificate_end_s)    /* expiry time; 0 if unknown */ \
     NUMBER(server_certificate_end_s) /* expiry time; 0 if unknown */ \
     FLAG(held_full)        /* held_max_rows or held_max_bytes is reached */ \
     TEXT(stalled, 16)      /* why database writes fail, or "" */ \
-    NUMBER(bulk_rate)      /* this and the next two copy the options */ \
+    /* The next three values are those of the options with the same names. */ \
+    NUMBER(bulk_rate) \
     NUMBER(bulk_bytes_rate) \
     NUMBER(pace_all)
 
@@ -37,21 +39,24 @@
  * omit some of them. */
 #define LIVE_LAST_VALUES(NUMBER, FLAG, TEXT) \
     TEXT(lease_owner, 33)  /* the relay's id in outbox_dest, in hex */ \
-    FLAG(ram_chosen)       /* the database's path asks for a database in RAM */ \
+    FLAG(ram_chosen)       /* the path shows that RAM was chosen on purpose */ \
     TEXT(inbound_error, 280) /* why the inbound link is down */ \
     NUMBER(inbound_down_ms)  /* when the subscription ended; 0 if up or off */ \
     NUMBER(session_expiry_s) /* as granted by the broker; -1 if unknown */ \
-    FLAG(jitter)           /* the link waits for start_jitter_ms */ \
+    FLAG(jitter)           /* start_jitter_ms is delaying the connect */ \
     TEXT(refusal, 200)     /* topic and reason of the last refusal, or "" */ \
     NUMBER(refusal_ms)     /* the time of that refusal */ \
     NUMBER(needs_receipts) /* a lane's receipt window is full */ \
-    NUMBER(unanswered_ms)  /* since when receipt requests go unanswered, or 0 */ \
+    /* The time since which receipt requests have had no answer, or 0. */ \
+    NUMBER(unanswered_ms) \
     NUMBER(unsaved)        /* delivered messages not yet saved as delivered */ \
     NUMBER(save_ms)        /* when the `unsaved` messages will be saved */ \
-    NUMBER(batch_wait_ms)  /* the option of this name */ \
+    NUMBER(batch_wait_ms)  /* the value of the option batch_wait_ms */ \
     NUMBER(asked_ms)       /* when a missing receipt was first requested, or 0 */ \
-    TEXT(question, 16)     /* last receipt request: "none", "open", "answered" */ \
-    TEXT(health, 16)       /* health message: see postbag__health_state */ \
+    /* State of the last receipt request: "none", "open" or "answered". */ \
+    TEXT(question, 16) \
+    /* State of the health message; see postbag__health_state. */ \
+    TEXT(health, 16) \
     NUMBER(has_refused)    /* some pending messages were refused */ \
     TEXT(wrong_name, 256)  /* why the device's name may cause refusals, or "" */
 /* clang-format on */

@@ -91,8 +91,9 @@ static int prepare(struct postbag *p)
 
 /* ---- running ---- */
 
-/* Records when the next step is due; UINT32_MAX means no deadline.  It is in
- * seconds, since not every CPU has 64-bit atomic operations. */
+/* Records the time of the next step in p->due_s, where UINT32_MAX means never.  The
+ * unit is seconds, so that the time fits into 32 bits: not every CPU has 64-bit
+ * atomic operations. */
 static void note_due(struct postbag *p, int64_t at_us)
 {
     int64_t at_s = at_us / 1000000;
@@ -149,11 +150,15 @@ static int has_stopped(struct postbag *p)
     return p->is_drained || now_us(p) >= p->stop_us;
 }
 
-/* Waits until the next step, and returns what woke the engine.  During a burst of
- * puts it first sleeps briefly, so that one step handles more messages.  It skips
- * that sleep while messages wait for room in the window, because the link would
- * idle.  It also sleeps after a failed write, which may have changed the -wal file
- * and would then wake the engine at once. */
+/*
+ * Waits until the next step, and returns what woke the engine.  In two cases, it
+ * first sleeps briefly without reacting to events:
+ * - During a burst of puts, so that one step handles more messages.  This sleep is
+ *   skipped while messages wait for room in the window, because it would leave the
+ *   link idle.
+ * - After a failed write.  That write may have changed the -wal file, and the
+ *   change would wake the engine again at once.
+ */
 static unsigned wait_until(struct postbag *p, int64_t until_us, int step_err)
 {
     const struct postbag_port *port = p->config.port;

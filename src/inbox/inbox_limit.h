@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The size of the inbox, and its limits.  The limits apply to unfinished rows
+/* The size of the inbox, and its limits.  The limits apply to unfinished commands
  * (due, deferred or claimed), and to replies that wait for room in the outbox.
  * Table inbox_sum holds the counters, and the triggers of schema/ddl.c maintain
- * them.  Done commands have a separate limit, or their remembered ids would fill
- * the inbox. */
+ * them.  Done commands stay in the inbox so that their ids are remembered.  They
+ * have a separate limit, so that they do not crowd out new commands. */
 #ifndef POSTBAG_SRC_INBOX_LIMIT_H
 #define POSTBAG_SRC_INBOX_LIMIT_H
 
@@ -12,18 +12,19 @@
 struct inbox_fill {
     /* Unfinished commands, and replies that wait for the outbox. */
     int64_t rows;
-    int64_t bytes;     /* of their payloads and headers */
+    int64_t bytes;     /* size of those rows' payloads and headers */
     int64_t max_rows;  /* 0: no limit */
     int64_t max_bytes; /* 0: no limit */
     int64_t done_rows;
-    int64_t forgotten; /* done rows deleted before inbox_keep_s */
+    /* The number of done rows that were deleted before inbox_keep_s had passed. */
+    int64_t forgotten;
 };
 
-/* Does table inbox_reply exist?  This uses the schema as the connection last
- * loaded it. */
+/* Returns 1 if the table inbox_reply exists.  It checks the connection's cached
+ * schema, without reloading it. */
 int postbag__has_kept_table(struct db *db);
-/* Adds to *to the rows and bytes of the kept replies, which wait in table
- * inbox_reply for room in the outbox. */
+/* Counts the replies that wait in table inbox_reply for room in the outbox.  Their
+ * rows and bytes are added to *to. */
 POSTBAG_CHECK int postbag__add_kept_replies(
     struct db *db, struct inbox_fill *to);
 

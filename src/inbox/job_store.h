@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: MIT */
-/* What AWS jobs need beyond their rules in mqtt/service.h.  Calls that write
- * are part of the caller's transaction. */
+/* The SQL for AWS jobs.  The rules that need no database are in mqtt/service.h.
+ * Functions that write do so in the caller's transaction. */
 #ifndef POSTBAG_SRC_JOB_STORE_H
 #define POSTBAG_SRC_JOB_STORE_H
 
 #include "inbox/inbox_store.h"
 
-/* Call this when the AWS jobs service names job `a` as the next one, or names
- * none (has_id is 0).  The consumer's other unfinished commands on that topic are
- * then withdrawn: they expire at once and are not started.  A run that has
- * already begun is still recorded.  Returns the number of commands withdrawn, or
- * an error. */
+/* Call this when the AWS jobs service announces the next job.  `a` is that job, or
+ * has_id is 0 if there is no next job.  This withdraws the consumer's other
+ * unfinished commands on that topic: they expire at once and are not started.  If
+ * one of them is already running, its result is still recorded.  Returns the number
+ * of commands withdrawn, or an error. */
 POSTBAG_CHECK int postbag__jobs_withdraw_others(
     struct db *db, const struct inbox_arrival *a, int has_id);
 
-/* Adds executionNumber to a status report on an AWS job.  Without it, the report
- * would apply to the job's latest execution.  The number is taken from the
- * command's id, which outlives its payload.  Any other message stays as it is.
- * `s` must be zeroed, and holds the new payload until the caller finishes it. */
+/* If `m` is a status report on an AWS job, adds executionNumber to its payload.
+ * Without that number, AWS would apply the report to the job's latest execution.
+ * The number is read from the command's id, because the command's payload may be
+ * gone by now.  `s` must be zeroed.  It holds the new payload until the caller
+ * finishes the statement. */
 POSTBAG_CHECK int postbag__job_name_execution(struct db *db, struct stmt *s,
     const struct postbag_command *cmd, struct postbag_message *m);
 

@@ -14,15 +14,18 @@
 #include "base/shared.h"
 #include "db/db.h"
 
-/* The owner sets the fields from db to is_judge, and zeroes the rest. */
+/* Before the first use, set the fields from `db` to `is_judge`, and zero the
+ * rest. */
 struct reply_queue {
     struct db *db;
     struct shared *shared;
     const struct log *log;
-    const char *reply_topics; /* NULL allows no topic */
+    /* Filters for the topics that replies may use.  NULL allows no topic. */
+    const char *reply_topics;
     int reply_dead;
-    /* If set, replies that reply_topics or reply_dead forbids are dropped.
-       Otherwise they stay, and the engine that runs their consumer decides. */
+    /* Decides what happens to a reply that the option reply_topics or reply_dead
+     * forbids.  If set, the reply is dropped.  Otherwise it stays in the inbox, for
+     * the engine that runs its consumer to handle. */
     int is_judge;
 
     int64_t next_us; /* time of the next step, even without a change */
@@ -34,8 +37,9 @@ struct reply_queue {
     struct postbag_writer *writer; /* opened on first use */
 };
 
-/* Move a batch if one is due.  did_change: the database was written since the
- * last step.  Returns the number of replies put, or an error in q->db->fault. */
+/* Moves a batch of replies to the outbox, if a batch is due.  Set did_change if the
+ * database was written since the last step.  Returns the number of replies moved,
+ * or an error that q->db->fault describes. */
 POSTBAG_CHECK int postbag__reply_queue_step(
     struct reply_queue *q, int64_t now_us, int did_change);
 void postbag__reply_queue_close(struct reply_queue *q);

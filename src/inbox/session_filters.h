@@ -21,10 +21,11 @@ struct session_filter {
     unsigned strikes, qos0;
 };
 
-/* Set link and is_bridge, and zero the rest. */
+/* Before the first use, set `link` and `is_bridge`, and zero the other fields. */
 struct session_filters {
-    /* Set while we close connections ourselves, because a message cannot be
-       stored.  No filter is then blamed for a lost connection. */
+    /* Set while we are the side that closes connections, because a message cannot
+     * be stored.  A lost connection then does not count as a strike against a
+     * filter. */
     int is_refusing;
     struct link *link;
     unsigned is_bridge; /* copied into each request */
@@ -44,9 +45,10 @@ static inline int filter_is_refused(const struct session_filter *f)
            (f->reason >= FILTER_FIRST_ERROR || f->strikes >= FILTER_STRIKES);
 }
 
-/* Adds a filter, unless it is already listed.  A stale filter is one to
- * unsubscribe from.  Add those last, so that a replacement is subscribed first
- * and no message is missed.  Do not call this while a request is pending. */
+/* Adds a filter, unless it is already listed.  Set is_stale for a filter that must
+ * be unsubscribed.  Add stale filters last: the filters that replace them are then
+ * subscribed first, so no message is missed.  Do not call this while a request is
+ * pending. */
 POSTBAG_CHECK int postbag__filters_add(
     struct session_filters *s, const char *text, int is_stale);
 void postbag__filters_forget(
@@ -56,8 +58,9 @@ void postbag__filters_forget_stale(struct session_filters *s);
 void postbag__filters_clear(struct session_filters *s);
 
 void postbag__filters_request_all(struct session_filters *s, int64_t now_us);
-/* Subscribes again to one of the filters that the broker has refused.  They take
- * turns, one at a time, because a request may end the connection. */
+/* Subscribes again to one of the filters that the broker has refused.  Each call
+ * tries only one, in rotation, because the broker may answer by closing the
+ * connection. */
 void postbag__filters_request_refused(
     struct session_filters *s, int64_t now_us);
 

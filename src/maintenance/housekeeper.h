@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Runs the jobs that keep the database small: free space, checkpoints, the WAL
- * file, and the purges of the log and of the inbox.  This module orders and
- * retries the jobs; most of them are modules of their own.
+ * Runs the jobs that keep the database small.  They manage the free space and the
+ * WAL file, run checkpoints, and purge the log and the inbox.  This module orders
+ * and retries the jobs; most of them are modules of their own.  It runs on the
+ * engine's thread.
  *
- * One engine per database does this, chosen by a lock on <db>-housekeeper.  (A
- * lease in a table would need renewals, which would write to an idle database.)
- * So no engine replaces a housekeeper whose process is frozen.  Runs on the
- * engine thread.
+ * Only one engine per database is the housekeeper: the one that holds the lock on
+ * <db>-housekeeper.  A frozen process keeps that lock, so no other engine can
+ * replace it.  A lease in a table would allow that, but renewing the lease would
+ * write to an otherwise idle database.
  */
 #ifndef POSTBAG_SRC_HOUSEKEEPER_H
 #define POSTBAG_SRC_HOUSEKEEPER_H
@@ -40,11 +41,11 @@ enum housekeeper_job {
 struct housekeeper_news {
     int has_changed;    /* there was a commit since the last step */
     int is_wal_written; /* the WAL was written, perhaps without a commit */
-    /* The database is damaged.  Delete nothing, since a page might belong to two
-       tables. */
+    /* Set if the database is damaged.  Nothing may be deleted then, because a page
+     * that the deletion frees might also belong to another table. */
     int is_damaged;
-    /* A large write will need the WAL's space on a full disk, so the purge and
-       the shrinking of files must wait. */
+    /* Set if the disk is full and a large write is about to need the space in the
+     * WAL.  The purge and the shrinking of files must then wait. */
     int needs_wal;
 };
 

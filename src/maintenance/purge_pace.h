@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Slows the purge while other connections commit.  Every page that the purge
- * empties is written to the WAL and to the database file, and on slow flash those
- * commits wait for that.  So a drained backlog is then purged in small steps with
- * pauses.  This module does no I/O. */
+ * empties is written to the WAL and to the database file.  On slow flash, these
+ * writes delay the other connections' commits.  So the rows of a drained backlog
+ * are purged in small steps, with pauses in between.  This module does no I/O. */
 #ifndef POSTBAG_SRC_MAINTENANCE_PURGE_PACE_H
 #define POSTBAG_SRC_MAINTENANCE_PURGE_PACE_H
 
@@ -10,7 +10,7 @@
 
 enum { PURGE_ROWS = 256, PURGE_PACED_ROWS = 64 };
 
-/* Zero-initialised. */
+/* Initialise this struct with zeros. */
 struct purge_pace {
     int has_newest;
     int64_t newest;    /* the log's highest seq at the last commit */
@@ -23,7 +23,8 @@ struct purge_pace {
     int is_on;
     /* The purge has written enough frames for a checkpoint. */
     int wants_checkpoint;
-    /* The rows that were waiting to be purged at the start are gone. */
+    /* Set once the purge has run out of rows for the first time since the start.
+     * Until then, it is never slowed. */
     int has_caught_up;
 };
 
@@ -43,8 +44,8 @@ struct purge_step {
 void postbag__purge_pace_note_step(
     struct purge_pace *p, int64_t now_us, const struct purge_step *step);
 
-/* Returns the WAL length at which a checkpoint is due.  `frames` is the length
- * that applies while the purge is not slowed. */
+/* Returns the WAL length, in frames, at which a checkpoint is due.  Pass the normal
+ * length in `frames`.  The result can differ from it while the purge is slowed. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames);
 void postbag__purge_pace_note_checkpoint(struct purge_pace *p);

@@ -53,8 +53,8 @@ static int count_settled(struct purger *p)
     return POSTBAG_OK;
 }
 
-/* Are enough rows settled to start a purge?  The amount decides, because a purge
- * that waited for idle time would never run on a busy device. */
+/* Returns 1 if enough rows are settled to start a purge.  The purge does not wait
+ * for idle time instead, because a busy device is never idle. */
 static int has_enough_settled(const struct purger *p)
 {
     const struct room *room = &p->space->room;
@@ -77,8 +77,8 @@ static void plan_next(struct purger *p, int64_t now_us)
     if (done->more) {
         p->rows = p->rows > done->max_rows ? p->rows - done->max_rows : 0;
         p->due_us = now_us + BETWEEN_US;
-        /* Raise the step size again, since the WAL may have been full only for a
-           moment. */
+        /* A full disk may have reduced the step size.  Raise it again gradually,
+         * since the shortage may have been brief. */
         p->most_rows =
             (uint32_t)lesser(p->most_rows + p->most_rows / 4 + 1, PURGE_ROWS);
         return;
@@ -93,9 +93,9 @@ static void plan_next(struct purger *p, int64_t now_us)
 
 /* ---- one step ---- */
 
-/* Purges one batch in a transaction.  It normally does not wait for the write
- * lock.  But it does if the purge is far behind and a writer has just committed.
- * Otherwise a writer that never pauses would make the log grow. */
+/* Purges one batch in a transaction.  It waits for the write lock only if the purge
+ * is far behind and a writer has just committed.  Without that wait, a writer that
+ * never pauses would lock the purge out, and the log would keep growing. */
 static int commit_step(struct purger *p, int64_t now_us, struct purge *next)
 {
     struct moment now = postbag__moment_now(p->shared->port, p->boot);
@@ -109,8 +109,8 @@ static int commit_step(struct purger *p, int64_t now_us, struct purge *next)
         p->db, p->shared, postbag__purge(p->db, next, &now));
 }
 
-/* Rows kept by keep_s or keep_rows are deleted only when space runs out and no
- * other row can be deleted. */
+/* Runs one step of the purge.  The rows that keep_s or keep_rows protects are
+ * deleted too if the disk is nearly full and no other row can be deleted. */
 static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
 {
     struct purge next = p->purge;
@@ -143,8 +143,9 @@ static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
     return err;
 }
 
-/* Returns the WAL's length in frames, or 0 after an error.  The value only paces
- * the purge, and the checkpointer reports such errors. */
+/* Returns the WAL's length in frames, or 0 after an error.  The error can be
+ * ignored: the value only sets the purge's pace, and the checkpointer reports the
+ * same error. */
 static int64_t wal_frames(struct db *db)
 {
     int64_t frames = 0;
@@ -152,9 +153,10 @@ static int64_t wal_frames(struct db *db)
     return postbag__wal_frames(db, &frames) == POSTBAG_OK ? frames : 0;
 }
 
-/* Must the purge wait, because even one row has failed for lack of space?  With
- * auto_vacuum, deleting one row may need more WAL space than there is.  Each
- * failed try still writes as much as fits, so the pause between tries doubles. */
+/* Returns 1 if the purge must pause because the disk was too full to delete even a
+ * single row.  That can happen with auto_vacuum, where one deletion may need much
+ * WAL space.  Each failed try still writes until the disk is full.  To limit these
+ * useless writes, the pause doubles after each try. */
 static int must_pause(const struct purger *p, int64_t now_us)
 {
     int64_t paused_us = now_us - p->tried_us;
@@ -174,8 +176,8 @@ static int run(struct purger *p, int64_t now_us, uint32_t rows)
     step.rows = p->purge.deleted;
     step.has_more = p->purge.more;
     step.frames = step.rows == 0 ? before : wal_frames(p->db);
-    /* A lower count means that the WAL has restarted, and all its frames are
-       new. */
+    /* Count the frames that this step has added.  If the WAL is now shorter than
+     * before, it has restarted, and all its frames are new. */
     if (step.frames >= before)
         step.frames -= before;
     postbag__purge_pace_note_step(&p->pace, now_us, &step);

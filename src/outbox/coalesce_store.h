@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Queries for coalescing, which find out whether a newer row replaces an older
- * row.
+ * Queries for coalescing.  They find out whether a newer row replaces an older one.
  *
- * A row replaces older rows of the same coalesce, key and lane, for the
- * destinations that the newer row goes to.  The trigger deletes an older row
- * only if it goes to no other destination than the newer row does.
+ * A row replaces the older rows that have the same `coalesce`, key and lane.  It
+ * does so only for the destinations that it goes to.  So the coalescing trigger
+ * deletes an older row only if the newer row goes to all of the older row's
+ * destinations.
  */
 #ifndef POSTBAG_SRC_COALESCE_STORE_H
 #define POSTBAG_SRC_COALESCE_STORE_H
@@ -23,8 +23,9 @@
 /* Does coalescing replace the log row `seq` with a newer row of the log?  Returns
  * 1, 0 or an error. */
 POSTBAG_CHECK int postbag__coalesce_newer(const struct dest *d, int64_t seq);
-/* Does coalescing replace the held row `seq` with a newer row?  The newer row may
- * be in the log or held, but not dead.  Returns 1, 0 or an error. */
+/* Returns 1 if a newer row replaces the held row `seq` by coalescing, 0 if none
+ * does, or an error.  The newer row may be in the log or held.  Dead rows do not
+ * count. */
 POSTBAG_CHECK int postbag__coalesce_newer_than_held(
     const struct dest *d, int64_t seq);
 /* Finds the oldest held row, other than a dead one, that the log row `seq`

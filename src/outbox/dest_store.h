@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Adds, removes and pauses destinations.  Each destination has its own ledger,
- * which is exact from the start and is removed with the destination.
+ * Adds, removes and pauses destinations.  Each destination has its own ledger.  The
+ * ledger's counts are correct as soon as the destination is added, and are removed
+ * with it.
  */
 #ifndef POSTBAG_SRC_DEST_STORE_H
 #define POSTBAG_SRC_DEST_STORE_H

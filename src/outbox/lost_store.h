@@ -11,9 +11,10 @@
  *
  * The view outbox_status shows a settled row as published unless an exact entry
  * spans it.  That would be wrong for dropped rows that are still stored, but whose
- * seqs are unknown.  They get a cover: an exact entry whose range has more rows
- * than the entry counts.  All listings show every row of that range as dropped.
- * Resending, receipts and the archive treat a cover like a summary.
+ * seqs are unknown.  Such rows are recorded in a "cover": an exact entry whose
+ * range is wide enough to include them, and so has more rows than the entry
+ * counts.  All listings show every row of that range as dropped.  Resending,
+ * receipts and the archive ignore the range, as they do for a summary.
  */
 #ifndef POSTBAG_SRC_LOST_STORE_H
 #define POSTBAG_SRC_LOST_STORE_H
@@ -28,9 +29,9 @@
     " 'damaged'"
 
 /* SQL condition: this entry of outbox_lost has the reason 'limit', but its range
- * includes a row that was not dropped.  The drop_oldest trigger of earlier
- * releases writes such entries.  It spares rows that have the new row's
- * `coalesce`, but still marks the range as exact. */
+ * includes a row that was not dropped.  The drop_oldest trigger of earlier releases
+ * writes such entries.  That trigger does not drop rows with the same `coalesce` as
+ * the new row, but it still records the whole range as dropped. */
 #define POSTBAG__LOST_IS_TOO_WIDE \
     "(exact AND reason = 'limit' AND EXISTS (SELECT 1 FROM outbox o" \
     " WHERE o.seq BETWEEN lo AND hi AND o.priority = 0" \
@@ -56,21 +57,23 @@ POSTBAG_CHECK int postbag__lost_note(const struct dest *d,
  * were not dropped. */
 POSTBAG_CHECK int postbag__lost_note_range(const struct dest *d,
     const struct lost *lost, const char *reason, int64_t at_ms);
-/* Call this after n dropped rows with unknown seqs were counted in the summary
- * entry of `reason`.  They may still be in the log, and would be shown as
- * delivered.  So this moves them to an entry whose range spans all stored rows
- * that are shown as delivered. */
+/* Call this after the summary entry of `reason` has counted n dropped rows whose
+ * seqs are unknown.  Those rows may still be in the log, where they would be shown
+ * as delivered.  To prevent that, this moves their count from the summary to a new
+ * entry.  The new entry's range spans all stored rows that are now shown as
+ * delivered. */
 POSTBAG_CHECK int postbag__lost_cover(
     const struct dest *d, const char *reason, int64_t n);
 
-/* Does an entry of outbox_lost that overlaps the seqs (after, upto] match
- * POSTBAG__LOST_IS_TOO_WIDE, and so list a row that was not dropped?  Returns 1, 0
- * or an error. */
+/* Looks for an entry of outbox_lost that wrongly lists a row as dropped
+ * (POSTBAG__LOST_IS_TOO_WIDE).  Only entries that overlap the seqs (after, upto]
+ * count.  Returns 1 if there is one, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__lost_is_too_wide(
     const struct dest *d, int64_t after, int64_t upto);
-/* Merges all entries that match POSTBAG__LOST_IS_TOO_WIDE into the summary entry,
- * which lists no seqs.  Call it before the cursor passes the rows that they list
- * wrongly, or the view outbox_status shows those rows as dropped. */
+/* Corrects the entries that wrongly list a row as dropped
+ * (POSTBAG__LOST_IS_TOO_WIDE).  It merges them into the summary entry, which lists
+ * no seqs.  Call it before the cursor passes a wrongly listed row.  Otherwise the
+ * view outbox_status would show that row as dropped. */
 POSTBAG_CHECK int postbag__lost_correct(const struct dest *d);
 
 #endif

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The log is read only by seeks, so the cost does not grow with the backlog.
- * Engine thread, one connection.
+ * Reads the log.  Every query seeks directly to its rows, so its cost does not grow
+ * with the backlog.  Only the engine's thread calls these functions, on one
+ * connection.
  */
 #include "outbox/outbox_store.h"
 
@@ -28,7 +29,8 @@ uint32_t postbag__outbox_hash(const char *key)
     return hash == 0 ? 1 : hash;
 }
 
-/* The index of urgent rows is used only with a literal "priority > 0". */
+/* SQLite uses the index of urgent rows only if the query contains the literal
+ * condition "priority > 0". */
 void postbag__scan_begin(struct scan *s, const struct dest *d, int lane,
     int64_t after, uint32_t limit)
 {

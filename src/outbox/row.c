@@ -21,10 +21,10 @@ static ptrdiff_t add_column(
 }
 
 /*
- * Returns the name of a column that has the wrong type, or NULL.  SQLite checks
- * no types when it reads, so it returns the cells of a damaged or misplaced page
- * as rows of this table.  STRICT and the triggers would have refused such a row
- * at the put.
+ * Returns the name of a column that has the wrong type, or NULL.  A wrong type
+ * means damage, because STRICT and the triggers refuse such a row at the put.
+ * SQLite does not check types when it reads, so it can return the cells of a
+ * damaged or misplaced page as rows of this table.
  */
 static const char *find_damage(struct stmt *s, int first)
 {
@@ -171,7 +171,8 @@ int64_t postbag__row_ttl_left_ms(const struct row *r, const struct moment *now)
     return age < r->ttl_ms ? r->ttl_ms - age : 0;
 }
 
-/* Can the age that age_ms computes from this row's timestamps be trusted? */
+/* Returns 1 if the row's timestamps are good enough for age_ms to compute its
+ * age. */
 static int has_age(const struct row *r, const struct moment *now)
 {
     return r->mono_ms > 0 && (postbag__moment_is_in(now, r->boot) ||

@@ -21,8 +21,8 @@ struct wire_rules {
 /* Was the row forwarded from a local broker?  Such a row's first header is
  * postbag.forwarded. */
 int postbag__is_forwarded(const struct row *row);
-/* Is the row sent without Postbag's attributes, whatever the option `envelope`
- * says? */
+/* Returns 1 if the row is always sent without Postbag's attributes, regardless of
+ * the option `envelope`. */
 int postbag__is_raw(const char *raw_topics, const struct row *row);
 /* Is the row sent as a CloudEvent?  rules->receipt_topics and rules->source need
  * not be set for this call. */

@@ -20,14 +20,14 @@ struct postbag_writer {
     uint32_t begin_timeout_ms;
     int holds_gate;
     int is_nested; /* the last call was a begin inside an open transaction */
-    /* Set if command handlers use this writer.  The worker thread then ends its
-     * transactions. */
+    /* Set if command handlers use this writer.  Its transactions are then committed
+     * or rolled back by the worker thread, not by the handlers. */
     int is_for_handlers;
     /* Set if the database asks for sector padding, but SQLite does not pad this
      * connection's commits. */
     int lacks_padding;
-    /* Set while puts only move data that is already stored.  They may then use all
-     * free disk space. */
+    /* Set while the writer moves replies from the inbox to the outbox.  These puts
+     * may use all free disk space, because their data is already stored. */
     int is_draining;
     int64_t newest; /* seq of the last put of this transaction */
     /* The seq of the first message that was put for the command being handled, or
@@ -36,12 +36,13 @@ struct postbag_writer {
     /* The topic filters that replies to commands may use, or NULL if none were
      * given. */
     const char *reply_topics;
-    /* The stored result that the last claim of a command id returned, or NULL. */
+    /* The result that the last claim of a command id read from the database, or
+     * NULL. */
     void *result;
     /* Owns the strings of the last command that was pulled from the inbox. */
     struct arena pulled;
-    /* Where the next search for a command to pull resumes.  NULL before the first
-     * pull. */
+    /* The positions at which the next pull resumes its search for a command.  NULL
+     * before the first pull. */
     struct pull_bookmarks *bookmarks;
     struct {
         /* How many reads in a row found PRAGMA synchronous below FULL. */
@@ -50,16 +51,16 @@ struct postbag_writer {
     } level; /* limits how often PRAGMA synchronous is read */
 };
 
-/* Opens a writer on the borrowed connection `handle`.  It neither takes the
- * process's write mutex (the gate) nor begins a transaction.  On the connection of
- * the worker thread, the worker does both itself. */
+/* Opens a writer on the borrowed connection `handle`.  This call does not take the
+ * process's write mutex (the gate), and does not begin a transaction.  If the
+ * writer is for the worker thread, that thread does both itself. */
 POSTBAG_CHECK int postbag__writer_open(struct postbag_writer **out,
     struct sqlite3 *handle, const struct postbag_port *port,
     struct shared *shared, struct postbag_fault *why);
 
-/* Checks, before a public call writes, that a transaction is open and that its
- * commit would be safe.  This cannot wait until the commit, because the caller
- * may run its own COMMIT. */
+/* Call this before a public function writes.  It checks that a transaction is open,
+ * and that committing it would be safe.  The check cannot be left to
+ * postbag_commit, because the application may run its own COMMIT instead. */
 POSTBAG_CHECK int postbag__writer_check_transaction(
     struct postbag_writer *w, const char *call);
 

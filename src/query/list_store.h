@@ -8,8 +8,8 @@
 
 typedef int (*postbag__each_row)(void *ctx, const struct postbag_row *row);
 
-/* Call these in a read transaction, with a destination that is not NULL.  They
- * return OK, an error, or the nonzero result of `each`. */
+/* Call the functions below in a read transaction.  The destination must not be
+ * NULL.  They return OK, an error, or the nonzero result of `each`. */
 
 /* Calls `each` for every message that matches the filter, in seq order.  Returns
  * ENOTFOUND if the destination does not exist. */

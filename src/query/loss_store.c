@@ -32,8 +32,8 @@ static int read_numbers(struct db *db, const char *dest, int64_t n[NUMBERS])
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* Returns the time age_s before `then`, in seconds since this boot, modulo
- * 2^32. */
+/* Returns the time that lies age_s seconds before `then`.  The result is in seconds
+ * since this boot, modulo 2^32. */
 static uint32_t time_of(
     const struct moment *then, uint32_t age_s, const struct moment *now)
 {
@@ -63,8 +63,8 @@ int postbag__losses_read(struct db *db, const char *dest,
         " WHERE dest = ?1 AND reason IN ('limit', 'dead_overflow', 'detached')",
         SQL_TEXT(dest));
     if (err == 1 && drops->count != (uint32_t)postbag__col_i64(&s, 0)) {
-        /* these drops are not in the saved totals yet: only the wall clock gives
-           their age */
+        /* The saved totals do not include these drops yet.  So their age must be
+         * computed from the wall-clock time that was recorded with them. */
         then = (struct moment){.wall_ms = postbag__col_i64(&s, 1)};
         drops->count = (uint32_t)postbag__col_i64(&s, 0);
         drops->last_s = time_of(&then, 0, now);

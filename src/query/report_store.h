@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The statistics for tools and for the health message, beyond status_store.h.
- * Call these within one read transaction, so that the numbers are consistent. */
+/* Reads statistics for tools and for the health message, in addition to those of
+ * status_store.h.  Call these functions within one read transaction, so that the
+ * numbers are consistent. */
 #ifndef POSTBAG_SRC_REPORT_STORE_H
 #define POSTBAG_SRC_REPORT_STORE_H
 
@@ -12,8 +13,8 @@
 /* Reads the statistics of the database file and the inbox. */
 POSTBAG_CHECK int postbag__database_read(
     struct db *db, struct postbag_database *out);
-/* Fills the number of waiting rows and bytes, and how much of max_rows and
- * max_bytes they use. */
+/* Fills in the numbers of rows and bytes that wait in the outbox.  Also fills in
+ * how much of the limits max_rows and max_bytes is used. */
 POSTBAG_CHECK int postbag__waiting_read(
     struct db *db, struct postbag_database *out);
 /* Fills wal_used_bytes.  page_bytes must be set. */

@@ -31,8 +31,9 @@ POSTBAG_CHECK int postbag__freelist_is_damaged(struct db *reader);
 
 struct rebuilt {
     struct gaps gaps; /* lost ranges of rowids below `last` */
-    int64_t last;     /* the highest rowid that was copied, or 0 */
-    int is_end_lost;  /* rows after `last` were lost */
+    /* The ranges of rowids that were lost, up to the field `last`. */
+    int64_t last;
+    int is_end_lost; /* rows after `last` were lost */
 };
 
 /* Replaces the table and its indexes by a copy of its readable rows.  `table`

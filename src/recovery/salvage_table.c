@@ -193,7 +193,8 @@ static int make_plan(struct salvage_sql *q)
     if (err < 0)
         return err;
     q->columns = (int)postbag__col_i64(&q->plan, COLUMNS);
-    /* the damaged table is read with the column list of the new one */
+    /* The statements that read the damaged table use the new table's column list.
+     * If they do not compile, the damaged table counts as unreadable. */
     err = compile(q, q->from, SCAN_UP, SEEK);
     if (err == POSTBAG_ENOMEM)
         return err;
@@ -221,8 +222,8 @@ struct walk {
     /* The highest rowid to search, if the table's last row is unreadable. */
     int64_t guess;
     int is_out_of_order; /* a key appeared in the wrong place */
-    /* A scan's last rowid may be damaged, so it does not show where the
-     * unreadable rows begin. */
+    /* Set if the last rowid that a scan read may itself be damaged.  That rowid
+     * then does not tell where the unreadable rows begin. */
     int is_doubtful;
     /* Ranges of rowids.  The entries from index `at` up to `count` are still to
      * be searched.  The first `lost` entries are ranges that proved
@@ -293,10 +294,10 @@ struct stretch {
     int beyond; /* how many rows in succession lay outside the range */
 };
 
-/* Reports a row that was read but rejected to the `lost` callback.  Such a row
- * counts as damaged, not as an unreadable range.  The scan in the other
- * direction may report it again.  Rowid 0 is not reported, because the callback
- * takes 0 to mean an unknown range. */
+/* Tells the `lost` callback about a row that could be read, but that the new table
+ * rejected.  Such a row counts as damaged, not as an unreadable range.  The scan in
+ * the other direction may report it again.  Rowid 0 is not reported, because the
+ * callback takes 0 to mean an unknown range. */
 static int lose_row(struct walk *w, int64_t key)
 {
     struct salvage_table *t = w->t;
@@ -425,8 +426,8 @@ static int push(struct walk *w, int64_t lo, int64_t hi)
     return POSTBAG_OK;
 }
 
-/* Records a range of rowids as lost.  It reuses the list entry of a range that
- * was already searched, so it needs no memory. */
+/* Records a range of rowids as lost.  It overwrites the list entry of a range that
+ * was already searched, so the list need not grow. */
 static void mark_lost(struct walk *w, int64_t lo, int64_t hi)
 {
     w->list[w->lost].lo = lo;
@@ -500,9 +501,10 @@ static int search(struct walk *w, int64_t lo, int64_t hi)
     return err == POSTBAG_OK ? report_lost(w) : err;
 }
 
-/* Returns the rowid at which the search between the two scans starts.  That is
- * where the upward scan stopped.  If that scan read nothing, it guesses,
- * assuming that the rowids are consecutive and start at 1. */
+/* Returns the lowest rowid to search in the gap between the upward and the downward
+ * scan.  Normally that is the last rowid that the upward scan read.  If that scan
+ * read nothing, the result is a guess, which assumes that the rowids are
+ * consecutive and start at 1. */
 static int64_t first_of(const struct stretch *up, const struct stretch *down)
 {
     if (up->taken)
@@ -614,9 +616,9 @@ static int copy_by_key(struct walk *w)
 
 /* ---- the whole table ---- */
 
-/* Runs quick_check on a table whose rowid is inaccessible.  We cannot see
- * whether its rows come in order, so only SQLite can detect a misplaced
- * page. */
+/* Runs quick_check on a table whose rowid is inaccessible.  A misplaced page
+ * normally shows itself by rowids that are out of order.  Without the rowids, only
+ * SQLite's own check can detect it. */
 static int run_quick_check(struct walk *w)
 {
     int err = SQL_FIND(w->t->from,
@@ -630,8 +632,9 @@ static int run_quick_check(struct walk *w)
                                    : (err < 0 ? err : POSTBAG_OK);
 }
 
-/* Reports a loss of unknown range if rows came out of order.  That suggests a
- * misplaced page, which hides rows although every read succeeds. */
+/* If rows were read out of order, reports that an unknown range of rows was lost.
+ * A wrong order suggests a misplaced page.  Such a page hides rows without making
+ * any read fail. */
 static int report_order(struct walk *w)
 {
     struct salvage_table *t = w->t;

@@ -12,10 +12,10 @@
  */
 POSTBAG_CHECK int postbag__vacuum_check(struct db *reader);
 /*
- * Vacuums the database. This destroys the unused pages that the repair of a
- * damaged table has left, restores the auto-vacuum mode that the repair
- * suspended, and clears the count of repairs. Returns ESCHEMA if the schema
- * needs a collation or function of the application.
+ * Vacuums the database.  This also cleans up after the repair of a damaged table:
+ * it removes the pages that the repair left unused, turns auto-vacuum back on if
+ * the repair turned it off, and resets the count of repairs.  Returns ESCHEMA if
+ * the schema needs a collation or function of the application.
  */
 POSTBAG_CHECK int postbag__vacuum(struct db *db);
 

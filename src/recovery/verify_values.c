@@ -22,8 +22,8 @@ struct never {
 };
 
 #define NOT_16(column) "length(" column ") <> 16"
-/* True if a boot id is not 16 bytes long, or if only one of the boot id and its
- * time since boot is NULL. */
+/* True if the columns `boot` (a boot id) and `ms` (a time since that boot) are
+ * invalid: `boot` is not 16 bytes long, or only one of the two is NULL. */
 #define NO_MOMENT(boot, ms) \
     NOT_16(boot) " OR (" boot " IS NULL) <> (" ms " IS NULL)"
 #define NO_NUMBER(column, least) \
@@ -46,8 +46,9 @@ static const struct never dest[] = {
 };
 
 static const struct never cursor[] = {
-    /* A relay reserves up to two windows of 1000 seqs beyond the newest row, so
-     * sent_hi may exceed the newest seq by 2000. */
+    /* sent_hi is the highest seq that a relay has reserved for sending.  A relay
+     * reserves up to two windows of 1000 seqs in advance, so sent_hi may exceed the
+     * newest seq by 2000. */
     {"sent_hi", "sent_hi > 2000 + " POSTBAG__LAST_SEQ},
     {"tried", "tried NOT BETWEEN 0 AND " POSTBAG__LAST_SEQ},
     {"deaths", "deaths < 0"},

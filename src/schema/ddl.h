@@ -18,8 +18,8 @@ enum { POSTBAG__ADDED_INDEX_COUNT = 3 };
 /* Creates any of these indexes that are missing. */
 POSTBAG_CHECK int postbag__schema_add_indexes(struct db *db);
 
-/* Does the table outbox_discard exist?  It is created only when a topic is
- * first discarded.  Release 0.4.0 ignores it. */
+/* Returns 1 if the table outbox_discard exists.  It is created the first time that
+ * the messages of a topic are discarded.  Release 0.4.0 ignores the table. */
 int postbag__has_discards(struct db *db);
 /* Creates outbox_discard, unless it exists. */
 POSTBAG_CHECK int postbag__schema_add_discards(struct db *db);
@@ -28,8 +28,8 @@ POSTBAG_CHECK int postbag__schema_add_discards(struct db *db);
 POSTBAG_CHECK int postbag__schema_set_max_payload(
     struct db *db, uint32_t max_payload);
 
-/* Adds a destination and its cursors, unless it exists.  It starts at the
- * oldest stored row. */
+/* Adds a destination and its cursors, unless the destination exists.  The new
+ * cursors start at the oldest stored row. */
 POSTBAG_CHECK int postbag__schema_add_dest(struct db *db, const char *dest);
 
 #endif

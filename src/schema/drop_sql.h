@@ -20,10 +20,11 @@
 /* clang-format off */
 
 /*
- * Adds the dropped rows to the counters of each destination's cursor for
- * `lane`.  It leaves out the bytes of rows that are newer than the last total
- * in outbox_sum.  Once deleted, those rows never count towards the bytes put,
- * so they must not count as settled bytes either.
+ * Counts the dropped rows as settled in each destination's cursor for `lane`.
+ * Their bytes are counted too, except for rows that are newer than the last total
+ * in outbox_sum.  No total includes those rows yet, so deleting them removes their
+ * bytes from the bytes put.  To keep the ledger balanced, the settled bytes must
+ * omit them too.
  */
 #define DROP_COUNT(rows, lane) \
     "UPDATE outbox_cursor SET" \

@@ -8,8 +8,8 @@
 
 #include "schema/meta_keys.h"
 
-/* The most entries that name a range of dropped seqs (`exact` entries) that
- * outbox_lost keeps for one destination. */
+/* The maximum number of `exact` entries in outbox_lost for one destination.  An
+ * exact entry lists a range of dropped seqs. */
 enum { POSTBAG__LOST_MOST = 1000 };
 
 /* The rows of a new outbox_meta. */
@@ -40,9 +40,9 @@ enum { POSTBAG__LOST_MOST = 1000 };
     "'specversion','id','source','type','sequence','partitionkey'," \
     "'keyversion','replay','datacontenttype','data','data_base64'"
 
-/* True if the inserted row NEW replaces the log row `o` by coalescing.  That
- * requires that no relay has reserved `o` for sending, which the comparison
- * with sent_hi checks. */
+/* True if the inserted row NEW replaces the log row `o` by coalescing.  A row that
+ * a relay has reserved for sending is never replaced.  The comparison with sent_hi
+ * excludes such rows. */
 #define POSTBAG__REPLACED \
     "o.coalesce = NEW.coalesce AND o.seq <> NEW.seq" \
     " AND o.priority = NEW.priority AND o.key IS NEW.key" \
@@ -50,8 +50,9 @@ enum { POSTBAG__LOST_MOST = 1000 };
     " AND o.seq > (SELECT max(sent_hi) FROM outbox_cursor" \
     "  WHERE lane = NEW.priority)"
 
-/* A row with a TTL whose timestamps cannot tell its age: it was put by plain
- * SQL, or before the clock was set (POSTBAG_CLOCK_IS_SET_MS). */
+/* SQL condition: the row has a TTL, but its age cannot be computed from its
+ * timestamps.  That happens if it was put by plain SQL, or before the clock was
+ * set.  The number is POSTBAG_CLOCK_IS_SET_MS. */
 #define POSTBAG__UNSTAMPED \
     "ttl_ms IS NOT NULL AND (mono_ms IS NULL OR created_ms < 1704067200000)"
 
@@ -78,9 +79,9 @@ enum { POSTBAG__LOST_MOST = 1000 };
 
 #define DROP_NOW "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
 
-/* The ON CONFLICT clause for an INSERT into outbox_lost.  It adds the new entry
- * to an existing one with the same range and reason, or to the one that holds
- * the totals for that reason. */
+/* The ON CONFLICT clause for an INSERT into outbox_lost.  It merges the new entry
+ * into an existing entry of the same reason: either the one with the same range, or
+ * the summary entry, which holds only totals. */
 #define DROP_MERGE \
     " ON CONFLICT DO UPDATE SET lo = min(lo, excluded.lo)," \
     " hi = max(hi, excluded.hi), n = n + excluded.n," \
@@ -93,18 +94,20 @@ enum { POSTBAG__LOST_MOST = 1000 };
 #define POSTBAG__ROW_IS_PASSED \
     "(o.seq < d.first_seq OR ifnull(o.dest <> d.name, 0))"
 /*
- * True if the seq range of the outbox_lost entry `l` includes the log row `o`.
- * Entries that only hold totals (not `exact`) never match.  Neither do entries
- * with the reason "limit": their rows are deleted, so a stored row in that
- * range was not dropped.  The view outbox_status lacks this second rule, so
- * postbag__lost_correct fixes the entries that would mislead it.
+ * True if the seq range of the outbox_lost entry `l` includes the log row `o`.  Two
+ * kinds of entry never match:
+ * - Entries that are not `exact`.  They hold only totals.
+ * - Entries with the reason "limit".  Rows dropped for that reason are deleted at
+ *   once, so a row that is still stored cannot be one of them.
+ * The view outbox_status does not exclude the second kind.  So
+ * postbag__lost_correct fixes the entries that would mislead the view.
  */
 #define POSTBAG__LOST_COVERS_ROW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact AND l.reason <> 'limit')"
 /*
- * True only if the outbox_lost entry `l` shows that the row `o` was certainly
- * dropped.  So the entry's range must include `o`, and the entry must count as
- * many dropped rows as its range spans.
+ * True if the outbox_lost entry `l` proves that the row `o` was dropped.  It does
+ * if its range includes `o`, and its count shows that every row in the range was
+ * dropped.
  */
 #define POSTBAG__LOST_NAMES_ROW \
     "(" POSTBAG__LOST_COVERS_ROW " AND l.n > l.hi - l.lo)"

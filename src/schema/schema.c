@@ -54,8 +54,8 @@ static int create_or_check(struct db *db)
 }
 
 /*
- * Preallocates the file of a new database, whose pages are still only in the
- * WAL.
+ * Preallocates space in the file of a new database.  At this point, the database's
+ * pages exist only in the WAL.
  */
 static int grow_ahead(struct db *db)
 {
@@ -67,8 +67,9 @@ static int grow_ahead(struct db *db)
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* The tables and the "unfinished" mark commit together, so an interrupted
- * salvage can never look like a complete outbox. */
+/* Creates the tables of the database that a salvage will fill.  The same
+ * transaction marks the database as "unfinished".  So if the salvage is
+ * interrupted, its result cannot be mistaken for a complete outbox. */
 int postbag__schema_begin(struct db *db)
 {
     int err = postbag__begin(db, DB_FULL);

@@ -17,20 +17,24 @@ struct bulk_limit {
     /* Limit on the bytes in flight; the last packet may exceed it. */
     uint32_t bytes;
     uint32_t in_flight; /* number of bulk packets in flight */
-    /* The round trip: the shortest PUBACK delay since the link's queue was last
-     * emptied for a measurement. */
+    /* The estimated round trip.  To measure it, bulk pauses now and then until the
+     * link's queue is empty.  This is the shortest PUBACK delay since the last such
+     * pause. */
     uint32_t trip_ms;
-    /* Size of the first packet that measured trip_ms; 0 until there is one. */
+    /* Size of the first packet in the current measurement of trip_ms.  0 until that
+     * packet is answered. */
     uint32_t trip_packet;
     /* The shortest round trip that the transport reported; 0 if unknown. */
     uint32_t path_ms;
     /* Size of a packet in flight that alone exceeds `bytes`, or 0. */
     uint32_t large;
-    /* Packets have queued up on the link, so the limit no longer grows fast. */
+    /* Set once packets have queued up on the link.  From then on, the limit grows
+     * only slowly. */
     int has_queued;
     /* Bulk pauses until the link's queue is empty, to measure the round trip. */
     int is_draining;
-    /* The last measurement gave a far longer round trip, so it is repeated. */
+    /* Set if the last measurement gave a far longer round trip than the one before.
+     * The measurement is then repeated. */
     int is_in_doubt;
     int64_t measured_us;
 };
@@ -58,9 +62,10 @@ static inline void bulk_limit_release(struct bulk_limit *b, uint32_t packet)
         b->large = 0;
 }
 
-/* May another bulk packet be sent?  Two packets are always allowed, or the link
- * would idle until the PUBACK of the first.  But while the round trip is being
- * measured (is_draining), only one packet may be in flight. */
+/* Returns 1 if another bulk packet may be sent.  Two packets may be in flight
+ * whatever their size.  With only one, the link would idle until its PUBACK
+ * arrives.  The exception is a measurement of the round trip (is_draining), which
+ * allows only one packet. */
 static inline int bulk_limit_allows(
     const struct bulk_limit *b, const struct window *w)
 {

@@ -22,8 +22,8 @@ struct sender_context {
     const struct log *log;
     struct lease *lease;
     struct link *link;
-    /* Not empty while the device's name may be wrong.  The log then gives the
-     * name as the likely cause of a refusal. */
+    /* Normally empty.  It has a text if the device's name may be wrong.  Log lines
+     * about a refusal then point to the name as the likely cause. */
     const char *name_mismatch;
     const struct postbag_config *config;
     const struct postbag_profile *profile;
@@ -59,7 +59,7 @@ static inline int sender_uses_receipts(const struct sender_context *ctx)
     return ctx->config->receipt_topic[0] != '\0';
 }
 
-/* Will the consumer be asked to confirm this row? */
+/* Returns 1 if the back end will be asked for a receipt for this row. */
 static inline int sender_needs_receipt(
     const struct sender_context *ctx, const struct row *row)
 {

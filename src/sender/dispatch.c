@@ -73,10 +73,11 @@ static void remove_from(uint8_t *set, uint32_t key)
     set[at / 8] &= (uint8_t) ~(1u << (at % 8));
 }
 
-/* Must the lane's k-th row wait for an older unsettled row of its key?  Usually
- * only the keys' hash buckets are compared, so different keys may wait briefly
- * for each other.  If the bucket is in p->stuck, the wait could be long, so the
- * keys themselves are compared. */
+/* Returns 1 if the lane's k-th row must wait for an older unsettled row of its key.
+ * Usually it compares only the keys' hash buckets.  A row may then wait needlessly
+ * for another key in the same bucket, but only briefly.  If the bucket is in
+ * p->stuck, that wait could be long.  In that case it compares the keys
+ * themselves. */
 static int waits_for_key(const struct pass *p, struct lane *l, uint32_t k)
 {
     uint32_t key = postbag__lane_at(l, k)->key;
@@ -88,9 +89,9 @@ static int waits_for_key(const struct pass *p, struct lane *l, uint32_t k)
 
 /* ---- a lane's next row ---- */
 
-/* Did the broker refuse this row because of the rate or the connection ("turn it
- * down"), and accept no message since?  Only sending other rows can then show
- * whether the row itself is the cause. */
+/* Returns 1 if the broker "turned down" this row and has accepted no message since.
+ * A row is turned down if the refusal blames the rate or the connection.  The real
+ * cause may still be the row itself, and only sending other rows can show that. */
 static int was_just_turned_down(const struct flow *f, const struct entry *e)
 {
     return e->turned_down != 0 && e->delivered_at_refusal == f->delivered;
@@ -124,10 +125,9 @@ static struct entry *find_next(struct sender *s, struct round *r, int lane)
             r->has_deferred = 1;
             continue;
         }
-        /* A bulk row may wait for a fuller batch, and then all later rows wait
-         * too.  p->at is already past this row, but the row is not lost: the
-         * next step walks from index 0 again.  A further call in this step finds
-         * only later rows, so it returns NULL too. */
+        /* If a bulk row waits for a fuller batch, all later rows wait too, so any
+         * further call in this step also returns NULL.  It does no harm that p->at
+         * has passed this row, because the next step starts at index 0 again. */
         if (lane == 0 && postbag__batch_holds_back(&s->batch, e->seq))
             return NULL;
         return e;
@@ -163,8 +163,7 @@ static int try_parked(struct sender *s, const struct turn *t, struct pass *p)
 {
     struct row row = {0};
     int found = postbag__retry_next_parked(&s->retry, t->lane, &row);
-    /* If no row was fetched, `found` is OK or an error, and is returned as it
-     * is. */
+    /* If no row was fetched, return `found`, which is then OK or an error. */
     int result = found;
 
     if (found == 1 || row.is_damaged)
@@ -200,13 +199,13 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
     if (result == ATTEMPT_SENT && s->ctx.is_pipelined)
         remove_from(p->seen, key);
     if (result == ATTEMPT_SETTLED) {
-        /* The row is settled, so the next row of its key may be sent.  But if
-         * the key's hash bucket is in `stuck`, the bit stays set: it may also
-         * stand for another key, which must go on waiting. */
+        /* The row is settled, so remove its key from `seen` to let the key's next
+         * row be sent.  The exception is a key in `stuck`.  Its hash bucket may be
+         * shared with another key, whose rows must go on waiting. */
         if (key != 0 && !is_in(p->stuck, key))
             remove_from(p->seen, key);
-        /* Settled rows have left the front of the lane's list, which shifts the
-         * index. */
+        /* Settling may have removed rows from the front of the lane's list.  Move
+         * the index back by that many rows. */
         p->at -= count - l->count;
         postbag__flow_note_more(&s->flow);
     }
@@ -240,8 +239,8 @@ static unsigned waiting_lanes(struct sender *s, struct round *r)
 }
 
 /* Tries one row of the lane whose turn it is.  Resends for missing receipts go
- * first.  Held rows alternate with rows of the log, so that many rows that are
- * refused again and again cannot take over a slow link. */
+ * first.  Held rows take turns with rows of the log.  Otherwise, held rows that the
+ * broker keeps refusing could use up a slow link. */
 static int take_turn(struct sender *s, struct round *r, unsigned waiting)
 {
     int lane = postbag__lane_scheduler_pick(&s->scheduler, waiting);
@@ -308,9 +307,10 @@ int postbag__dispatch_step(struct sender *s, int64_t now_us)
     read_ahead_forget(&s->read_ahead);
     postbag__worst_note(
         &r.worst, postbag__held_queue_requeue(&s->held, now_us));
-    /* If only one message may be in flight, or the connection is new, a row that
-     * the broker has just throttled would always be sent first.  So such a row
-     * is deferred, and is sent only if no other row can be. */
+    /* A row that the broker has just throttled is the first in line again.  If only
+     * one message may be in flight, or the connection is new, that row could keep
+     * all others from being tried.  So defer it, and send it only if no other row
+     * can be sent. */
     r.defers = f->allowed == 1 || f->window.sends == 0;
     run_passes(s, &r);
     if (r.has_deferred && f->window.used == 0) {

@@ -18,7 +18,8 @@ struct eviction {
     /* seq of the first row with a TTL that the current search has not dropped,
      * or 0.  The next search starts at that row. */
     int64_t first_with_ttl;
-    /* Up to this seq, no unreserved bulk row is left to drop. */
+    /* The search for bulk rows to drop resumes after this seq.  All bulk rows up to
+     * it are gone or reserved for sending. */
     int64_t bulk_after;
 };
 
@@ -26,8 +27,8 @@ struct eviction {
  * the rows at the front of each lane. */
 POSTBAG_CHECK int postbag__evict_expired(
     struct eviction *e, struct sender *s, int most);
-/* Drops the oldest dead letters, as long as all dead letters together take more
- * than `share` bytes of the disk. */
+/* Drops the oldest dead letters until the remaining ones take at most `share` bytes
+ * of the disk. */
 POSTBAG_CHECK int postbag__evict_dead(
     struct sender *s, int64_t share, int most);
 /* Drops the oldest bulk rows, if option overflow is drop_oldest. */

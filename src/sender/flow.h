@@ -28,7 +28,8 @@ struct turn {
     int64_t now_us;
 };
 
-/* The result of trying to send a row, unless that is a (negative) error. */
+/* The results of trying to send a row.  A function that returns one of these may
+ * also return a negative error code. */
 enum attempt_result {
     ATTEMPT_PROCEED = POSTBAG_OK, /* one check has passed; continue */
     ATTEMPT_END_STEP,             /* no lane sends more in this step */
@@ -65,8 +66,9 @@ struct flow {
     int64_t next_stamp_us;
 
     int has_more; /* work is left over, so the next step is due at once */
-    int64_t throttled_us; /* the broker throttles: no send before this */
-    int64_t retry_us;     /* after a local failure: no send before this */
+    int64_t
+        throttled_us; /* while the broker throttles: time of the next send */
+    int64_t retry_us; /* after a local failure: time of the next send */
     /* When the rate limits (bulk_rate, bulk_bytes_rate) let the next waiting row
      * be sent.  INT64_MAX if no row waits for them. */
     int64_t paced_us;
@@ -75,8 +77,8 @@ struct flow {
     struct ack_timeout ack_timeout;
     struct transfer transfer;
     struct overtaking overtaking;
-    /* The time since which the transport has rejected every send although
-     * nothing is in flight.  0 if it is not rejecting sends. */
+    /* The time at which the transport began to reject every send, although nothing
+     * was in flight.  0 if it is not rejecting sends. */
     int64_t rejected_us;
     int has_id_conflict; /* a PUBACK said that our packet id is in use */
 
@@ -93,8 +95,8 @@ struct flow {
 POSTBAG_CHECK int postbag__flow_init(struct flow *f);
 void postbag__flow_link_up(struct flow *f, int64_t now_us);
 void postbag__flow_link_down(struct flow *f);
-/* Must messages be sent one at a time, to find one that causes disconnects or
- * crashes? */
+/* Returns 1 if messages must be sent one at a time.  That is done to find the
+ * message that causes disconnects or crashes. */
 int postbag__flow_isolates(const struct flow *f);
 void postbag__flow_note_suspicion(
     struct flow *f, int isolates, uint64_t answered);
@@ -120,7 +122,8 @@ void postbag__flow_release(struct flow *f, uint32_t token);
 /* The transport has accepted the message in this slot. */
 void postbag__flow_sent(struct flow *f, const struct turn *t,
     const struct slot *slot, int is_alone);
-/* Does err only mean that the transport has no room or no link just now? */
+/* Returns 1 if `err` means only that the transport has no room or no connection at
+ * the moment.  The send is then tried again later. */
 int postbag__flow_defers(struct flow *f, const struct turn *t, int err);
 int postbag__flow_has_room_aside(const struct flow *f);
 void postbag__flow_sent_aside(struct flow *f);
@@ -131,9 +134,8 @@ void postbag__flow_sent_aside(struct flow *f);
 struct slot *postbag__flow_answer(
     struct flow *f, uint32_t token, int64_t now_us);
 void postbag__flow_note_puback(struct flow *f, int64_t now_us);
-/* Call when the broker has refused a message because of the rate or the
- * connection, and not because of the message itself.  Slows down, or asks for a
- * reconnect. */
+/* Call this when the broker's refusal blames the rate or the connection instead of
+ * the message.  It slows the sends down, or asks for a reconnect. */
 void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us);
 /* Pauses sending briefly.  Call it when a result could not be stored, so that
  * its row is not resent in a tight loop. */

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Keeps an older retained value from replacing a newer one that has overtaken
- * it.
+ * Keeps an older retained value from replacing a newer one that has overtaken it.
  *
- * The older row waits while the newer row is in flight, and loses its RETAIN
- * flag if the broker accepts the newer row.  A held row loses the flag in the
- * table.  A row among the same lane's next rows in RAM is marked as outdated.
- * But an older row of another lane may be far back in the log, and may be sent
- * only after a restart.  For such rows, the table outbox_overtaken stores the
- * newest accepted seq of the topic.  That table is created when it is first
- * needed.
+ * The older row waits while the newer row is in flight.  If the broker accepts the
+ * newer row, the older one loses its RETAIN flag.  How that is recorded depends on
+ * where the older row is:
+ * - If it is held, the flag is cleared in outbox_held.
+ * - If it is in the same lane and loaded in RAM, it is marked as outdated there.
+ * - If it is in another lane, it may be far back in the log, and may be sent only
+ *   after a restart.  So the table outbox_overtaken stores the topic's newest
+ *   accepted seq.  That table is created when it is first needed.
  */
 #ifndef POSTBAG_SRC_SENDER_RETAIN_ORDER_H
 #define POSTBAG_SRC_SENDER_RETAIN_ORDER_H

@@ -51,8 +51,9 @@ struct span command_line_of(const char *rest)
     int is_quoted;
     struct span inside = ini_value(rest, 0, &is_quoted);
 
-    /* Remove quotes around the whole value, as for other keys, unless they
-       enclose the path of an existing file. */
+    /* If the whole value is in quotes, remove them, as for other keys.  But keep
+     * them if they enclose the path of an existing file, so that the path stays one
+     * word. */
     if (is_quoted && !is_file(inside))
         return inside;
     struct span left = {rest, strlen(rest)};
@@ -88,8 +89,8 @@ const char *command_line_objection(const char *line)
     return quote != 0 ? "has a quote that is not closed" : NULL;
 }
 
-/* Copies `word` without its quotes, and replaces each %n by `name` unless that is
- * empty.  Returns the position after the copy's NUL. */
+/* Copies `word` without its quotes.  If `name` is not empty, it replaces each %n by
+ * `name`.  Returns the position after the copy's NUL. */
 static char *copy_word(char *to, struct span word, const char *name)
 {
     char quote = 0;
@@ -114,8 +115,9 @@ static char *copy_word(char *to, struct span word, const char *name)
 char **command_line_split(const char *line, const char *name)
 {
     struct span rest = {line, strlen(line)};
-    /* A word with its blank, or a %n, takes at least two bytes.  So `most` bounds
-     * both the length of the array and the number of %n. */
+    /* Each word takes at least two bytes of the line, counting the blank after it.
+     * Each %n takes two bytes too.  So `most` is an upper limit for the number of
+     * words, and also for the number of %n. */
     size_t most = rest.len / 2 + 2;
     char **words = (char **)calloc(
         1, most * (sizeof(*words) + strlen(name)) + rest.len + 1);

@@ -10,10 +10,11 @@
  * is still running.
  *
  * The lock serializes the start and the end of a connection.  It is also held
- * while an answer is delivered, because that may start a connection.  So no
- * answer can start one after disconnect, which takes the lock.  It is the
- * outermost lock.  It belongs to the resolver, because the thread may outlive
- * its transport.  Whichever of the two ends last frees the resolver.
+ * while an answer is delivered, because the answer may start a connection.  A
+ * disconnect takes the lock too, so no answer can start a connection after it.
+ * Take this lock before any other.  It is part of the resolver, because the
+ * lookup thread may outlive its transport.  The resolver is freed when both the
+ * thread and the transport have ended.
  */
 #include <errno.h>
 #include <netdb.h>

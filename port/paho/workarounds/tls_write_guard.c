@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.12 to 1.3.16: a double free after a failed write,
- * here for TLS.  write_guard.c describes the fault.
+ * Workaround for Paho 1.3.12 to 1.3.16, which free memory twice after a failed
+ * write.  write_guard.c describes the fault.  This file handles TLS connections, by
+ * hiding the failure from Paho.
  *
- * The guard also preserves an error message.  With TLS 1.3 a broker rejects our
- * certificate after our handshake is done, with an alert, and hangs up.  If
- * Paho saw its CONNECT fail, it would give up without reading that alert.
+ * Hiding the failure also preserves an error message.  With TLS 1.3, a broker
+ * rejects our certificate only after our side of the handshake is done.  It sends
+ * an alert and hangs up, so the write of CONNECT can fail.  If Paho saw that
+ * failure, it would give up without reading the alert.
  */
 #include <openssl/err.h>
 #include <sys/socket.h>
@@ -54,12 +56,12 @@ static long on_write_block(BIO *bio, int what, const char *data, size_t len,
  * Returns 1 on success.
  *
  * We write `bytes` and pretend that the socket would block, so OpenSSL keeps them
- * as an encrypted record.  It takes the next write of that length for a retry: it
- * sends the kept record, and never reads the new bytes.
+ * as an encrypted record.  OpenSSL then treats Paho's write of the same length as a
+ * retry of ours: it sends the kept record, and never reads Paho's bytes.
  *
- * This fails if Paho has an unfinished write, because the buffers differ.  It is
- * not tried while a handshake message is pending, because that message would take
- * the record's place.
+ * This fails if Paho has an unfinished write, because OpenSSL refuses a retry from
+ * a different buffer.  It is not tried while a handshake message is pending,
+ * because OpenSSL would keep that message instead of our record.
  */
 int postbag__paho_tls_replace_write(
     struct paho *t, const void *bytes, size_t len)

@@ -38,7 +38,8 @@ static const struct {
 #define HUNG_TEXT \
     "stalled (the relay does not react: see its log, or restart it)"
 
-/* The values from which one check reports a warning or a critical finding. */
+/* The thresholds of one check.  A value of at least `warn` is a warning, and a
+ * value of at least `crit` is critical. */
 struct bounds {
     int64_t warn, crit;
 };
@@ -105,8 +106,9 @@ static void find(struct check *c, enum grade grade, const char *check,
 static void check_messages(struct check *c, const struct report *r)
 {
     const struct postbag_status *s = &r->status;
-    /* A delivered message still counts as pending until the relay saves its
-     * cursor, for up to ack_delay_ms.  Its age must not raise an alarm. */
+    /* A delivered message still counts as pending until the relay saves its cursor,
+     * which can take ack_delay_ms.  If all pending messages are of that kind,
+     * ignore their age, so that it causes no finding. */
     int is_all_delivered = s->held == 0 && report_unsaved(r) == s->pending;
     int64_t age_ms = is_all_delivered ? 0 : r->due_age_ms;
     int64_t unconfirmed_ms = problem_unconfirmed_ms(r);
@@ -136,9 +138,10 @@ static void check_messages(struct check *c, const struct report *r)
     c->bulk_waits |= report_bulk_waits(r);
 }
 
-/* Whether the file system that holds `path` is read-only itself, and not only in
- * this mount.  A relay cannot report that condition if its state file (in
- * run_dir) is on the same file system. */
+/* Returns 1 if the whole file system that holds `path` is read-only.  A read-only
+ * mount of a writable file system does not count.  We cannot rely on the relay to
+ * report this: its state file may be on the same file system, and then cannot be
+ * written. */
 static int is_file_system_read_only(const char *path)
 {
     FILE *mounts = fopen("/proc/self/mountinfo", "re");
@@ -215,10 +218,11 @@ static void check_dest(struct check *c, const struct report *r)
     check_messages(c, r);
 }
 
-/* Whether the database is on a RAM file system although its path does not show
- * that the user chose one.  The path that a running relay uses can show that
- * choice too, since it may differ in a container.  For a relative path, the
- * shell's name for the current folder is examined. */
+/* Returns 1 if the database is on a RAM file system, and nothing shows that the
+ * user intended this.  Either of two paths can show the intent: the one given to
+ * this command, or the one that a running relay uses.  The two may differ if the
+ * relay runs in a container.  If the given path is relative, the current folder's
+ * path is examined instead, as the shell spells it. */
 static int is_in_ram_by_mistake(const struct report *r)
 {
     const char *path = r->args->words[0];
@@ -350,9 +354,9 @@ static void print_json(const struct check *c, struct json *j, const char *name)
 
 /* ---- the command ------------------------------------------------------- */
 
-/* Return the thresholds to use: `warn` and `crit`, or the default from `usual`
- * where one of them is 0.  If `warn` reaches the default critical threshold,
- * that default is raised to twice `warn`. */
+/* Return the thresholds `warn` and `crit`.  A threshold that is 0 gets its default
+ * from `usual`.  But if `warn` is at least usual.crit, the default for `crit` is
+ * twice `warn`. */
 static struct bounds bounds_of(int64_t warn, int64_t crit, struct bounds usual)
 {
     if (warn >= usual.crit)

@@ -14,7 +14,8 @@ enum delivery {
     /* `postbag check` has findings, so the relay may be stalled. */
     DELIVERY_DOUBTFUL,
     DELIVERY_STALLED,
-    DELIVERY_REFUSED /* a step of --end-to-end has failed */
+    /* A step of `postbag doctor --end-to-end` has failed. */
+    DELIVERY_REFUSED
 };
 
 /* Verify the database, and print the findings in the output format of `args`.

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands on destinations: dest ls, dest add, dest remove. */
+/* The subcommands `dest ls`, `dest add` and `dest remove`. */
 #include <stdio.h>
 #include <string.h>
 

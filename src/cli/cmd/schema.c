@@ -45,8 +45,9 @@ int cli_init(const struct args *args)
     if (args->dest != NULL && args->profile == NULL)
         return cli_error(CLI_USAGE, "--dest needs --profile; to add a "
                                     "destination, use postbag dest add");
-    /* An unmounted partition is only a warning, since a system image may be
-     * built before its partitions exist. */
+    /* A database on a partition that is not mounted causes only a warning, not an
+     * error.  The user may be building a system image, whose partitions do not
+     * exist yet. */
     if (fstab_is_unmounted(config.db_path, point))
         (void)cli_error(CLI_OK,
             "warning: %s is not mounted, and its mount will hide this database",
@@ -76,8 +77,9 @@ static int print_schema(const struct args *args, const char *done)
     if (code != CLI_OK)
         return code;
     int err = postbag_admin_schema(a, &s);
-    /* The database can have a higher schema version than s.known, for example
-     * because it uses receipts.  Such a schema is left unchanged. */
+    /* The database's schema version can be higher than s.known, for example if
+     * receipts are in use.  The schema was then left unchanged, so print "nothing
+     * to do". */
     if (err == POSTBAG_OK)
         (void)printf("schema %jd: %s\n", s.version,
             s.version > s.known ? "nothing to do" : done);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The commands show and inbox show, which print all fields of one message or
- * command.  The payload is printed only with --payload. */
+/* The subcommands `show` and `inbox show`.  They print all fields of one outbox
+ * message or one inbox command.  The payload is printed only with --payload. */
 #include <stdlib.h>
 #include <string.h>
 

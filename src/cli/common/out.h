@@ -87,7 +87,7 @@ const char *words_id(struct words *buf, const struct postbag_id *id);
 #define AS_RATE(n) words_rate(&(struct words){""}, n)
 #define AS_ID(id) words_id(&(struct words){""}, id)
 
-/* Whether stdout is a terminal and the format is not for scripts. */
+/* Returns 1 if stdout is a terminal and the output format is meant for people. */
 int out_is_for_terminal(const struct args *args);
 /* Whether to use colours on stdout. */
 int out_has_color(const struct args *args);

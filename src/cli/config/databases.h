@@ -21,9 +21,9 @@ struct databases {
     char names[DATABASES_MOST][DATABASE_NAME];
 };
 
-/* If option `db` has a *, check that the pattern is valid, and that options such
- * as client_id contain %n, so that each database gets its own value.  Returns an
- * exit code. */
+/* Check a configuration whose option `db` has a *.  The pattern must be valid.
+ * Options such as client_id must contain %n, so that each database gets its own
+ * value.  Returns an exit code. */
 int databases_check(const struct config *c);
 
 /* Find the existing databases that option `db` matches.  With a *, a matching
@@ -31,8 +31,8 @@ int databases_check(const struct config *c);
  * it.  Returns an exit code. */
 int databases_find(const struct config *c, struct databases *out);
 
-/* Copy `c` to `out`, with * and %n filled in for the database at `path`.
- * Returns an exit code, which is an error if `c` is not for that database. */
+/* Copy `c` to `out`, and replace * and %n with the name of the database at `path`.
+ * Returns an exit code.  It fails if option `db` does not match `path`. */
 int databases_pick(
     const struct config *c, const char *path, struct config *out);
 

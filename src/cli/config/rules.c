@@ -122,9 +122,10 @@ static const char *parse(struct span line, struct parsed *out)
         return "has a QoS other than 0, 1 or 2";
     out->is_qos0 = !has_qos || *words[at].text == '0';
     at += has_qos;
-    /* If the QoS is omitted, a mistyped direction could be taken for a prefix.
-     * So in that case there must be both prefixes or none.  If the direction is
-     * omitted too, the first prefix must be empty or end in a slash. */
+    /* Without a QoS, a mistyped direction could be mistaken for a prefix.  To catch
+     * that, a line without a QoS must give either two prefixes or none.  If the
+     * line has no direction either, its first prefix must be empty or end in a
+     * slash. */
     if (count - at > 2 ||
         (!has_qos && at < count &&
             (count - at != 2 || (at == 1 && !looks_like_prefix(words[at])))))

@@ -201,8 +201,9 @@ int steps_exit_code(const struct steps *s)
 
     if (step == STEP_COUNT)
         return CLI_OK;
-    /* A terminal already shows the step's line, but a script may keep only
-     * stderr. */
+    /* If a terminal already shows the failed step's line, the error only names the
+     * step.  Otherwise the error gives the details too, because a script may keep
+     * only stderr. */
     if (s->prints && mark_is_shown())
         return cli_error(
             CLI_REFUSED, "the step \"%s\" failed", names[step].label);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* See consumers.h.  A consumer's `exec` program runs outside any transaction, as
- * the slow function of postbag_on_slow.  The handler that follows it, inside a
- * transaction, only queues the program's output as the reply. */
+/* See consumers.h.  Each command is handled in two phases, through postbag_on_slow.
+ * First the consumer's `exec` program runs, outside any transaction.  Then a
+ * handler queues the program's output as the reply, inside a transaction. */
 #include "relay/consumers.h"
 
 #include <errno.h>
@@ -29,7 +29,8 @@ struct exec_handler {
     struct exec_handler *next;
     const struct consumer_keys *keys;
     char **argv;
-    /* Also holds the database's path and name. */
+    /* Prevents two runs of the program at once.  The database's path and name are
+     * read from this struct too. */
     struct run_lock lock;
     /* The program's standard output, kept until the command's result is stored. */
     char *output;
@@ -83,9 +84,9 @@ static void put_id(
     (void)fputc('\0', to);
 }
 
-/* Build the program's environment.  It has the command's attributes, and
- * inherits only a few of the relay's variables, which cannot hold a secret.
- * Returns 0 or ENOMEM. */
+/* Build the program's environment.  It contains the command's attributes.  Of the
+ * relay's own variables, it gets only a few that never hold a secret.  Returns 0 or
+ * ENOMEM. */
 static int make_environment(struct environment *out,
     const struct postbag_command *cmd, const char *db_path, const char *run_id)
 {
@@ -130,7 +131,8 @@ static int make_environment(struct environment *out,
 
 /* ---- running the program ----------------------------------------------- */
 
-/* Log only the last lines of standard error, since the log may be on flash. */
+/* Log the program's standard error.  The log may be on flash, so only the last
+ * lines are logged, to limit the writes. */
 static void log_errors(const struct exec_handler *h,
     const struct postbag_command *cmd, const struct program_result *r)
 {
@@ -328,9 +330,9 @@ static int subscribe(
 int consumers_subscribe(struct exec_handler **list, struct postbag *p,
     const struct config *c, const char *name)
 {
-    /* Replies that found no room in the outbox wait in the inbox.  Have the
-     * engine queue them even if their [consumer] section has since been
-     * removed. */
+    /* Replies that found no room in the outbox wait in the inbox.  Tell the engine
+     * to move them to the outbox later, even if their [consumer] section is no
+     * longer in the configuration. */
     if (postbag_queue_kept_replies(p) != POSTBAG_OK)
         return cli_error(CLI_ERROR, "the engine is running already");
     for (int i = 0; i < c->section_count; i++) {

@@ -124,8 +124,8 @@ static int catch_signals(struct relay *r)
     (void)sigaddset(&set, SIGCHLD);
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGXFSZ, SIG_IGN);
-    /* If SIGCHLD were inherited as ignored, waitpid could not return the exit
-     * codes of programs. */
+    /* Reset SIGCHLD, in case the parent process left it ignored.  While it is
+     * ignored, waitpid cannot return the exit codes of the consumers' programs. */
     (void)signal(SIGCHLD, SIG_DFL);
     if (pthread_sigmask(SIG_BLOCK, &set, NULL) == 0)
         r->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
@@ -148,18 +148,18 @@ static int wait_for_signal(struct relay *r, int timeout_ms)
     while (read(r->signals, &info, sizeof(info)) == (ssize_t)sizeof(info))
         has_come[info.ssi_signo] = 1;
 
-    /* Reap orphaned processes.  The relay inherits them if it is a container's
-     * first process or a subreaper, and the kernel makes them children of the
-     * main thread. __WNOTHREAD skips the children of other threads, which are
-     * the consumers' programs.  Those threads need the exit codes. */
+    /* Reap orphaned processes.  If the relay is a container's first process or a
+     * subreaper, the kernel makes orphans children of the main thread.  The
+     * consumers' programs are children of other threads, which need their exit
+     * codes.  __WNOTHREAD keeps this call from reaping those programs. */
     while (waitpid(-1, NULL, WNOHANG | __WNOTHREAD) > 0)
         continue;
 
     r->must_end = has_come[SIGTERM] || has_come[SIGINT];
     if (r->must_end) {
-        /* Reading the signal has consumed it.  Raise SIGTERM again and leave it
-         * pending, because that tells the consumers' threads to stop their
-         * programs. */
+        /* The consumers' threads stop their programs when they see that SIGTERM is
+         * pending.  But the read above has consumed the signal.  So raise SIGTERM
+         * again, and leave it pending. */
         (void)kill(getpid(), SIGTERM);
         return 1;
     }
@@ -219,7 +219,8 @@ static struct served *slot_for(struct relay *r, const char *name)
         else if (strcmp(r->slots[i].name, name) == 0)
             return &r->slots[i];
     }
-    /* A slot is free, because start() first releases those of removed databases. */
+    /* There is always a free slot, because start() has already released the slots
+     * of the databases that were removed. */
     assert(unused != NULL);
     unused->args = r->args;
     (void)snprintf(unused->name, sizeof(unused->name), "%s", name);

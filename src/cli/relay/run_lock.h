@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Ensures that a consumer's `exec` program runs only once at a time, even with
- * several relays or after a crash.  For each run, the relay locks the file
- * <db>-exec-<hash of the consumer>, and records the run in it.  The record is
- * cleared when the program exits by itself.  So a relay that finds a record
- * knows that a run was interrupted, and ends that run's remaining processes
- * before it starts the program again.  The file is never synced, since no
- * process survives a power cut. */
+/* Ensures that only one instance of a consumer's `exec` program runs at a time,
+ * even with several relays or after a crash.  For each run, the relay locks the
+ * file <db>-exec-<hash of the consumer>, and records the run in it.  The record is
+ * cleared when the program exits by itself.  So a relay that finds a record knows
+ * that a run was interrupted, and ends that run's remaining processes before it
+ * starts the program again.  The file is never synced: no process survives a power
+ * cut, so the record is not needed after one. */
 #ifndef POSTBAG_CLI_RUN_LOCK_H
 #define POSTBAG_CLI_RUN_LOCK_H
 
@@ -16,8 +16,8 @@
 /* The boot and the PID namespace within which process ids are valid. */
 struct pid_space {
     uint8_t boot[16];
-    /* The PID namespace's inode.  It is not unique, because a later namespace
-     * can reuse it. */
+    /* The inode of the PID namespace.  It does not identify the namespace by
+     * itself, because a later namespace can get the same inode. */
     uint64_t inode;
     /* When process 1 started, or 0 if /proc hides that process. */
     int64_t init_started_ms;
@@ -39,14 +39,14 @@ struct run_lock {
     const char *db_path, *db_name, *consumer;
     int fd;
     struct run run; /* the run that is prepared or in progress */
-    /* When the wait for the processes of an interrupted run began, or 0 if there
-     * is no such wait. */
+    /* The time at which the relay began to wait for an interrupted run's processes
+     * to end.  0 if it is not waiting. */
     int64_t waiting_since_ms;
     int logged_error;
 };
 
-/* Try to take the lock, without blocking.  Returns 1 if the consumer's program
- * may start.  After 0, call it again later. */
+/* Try to take the lock, without blocking.  Returns 1 if the consumer's program may
+ * start.  If it returns 0, call it again later. */
 int run_lock_try(struct run_lock *l);
 /* Call this before the fork.  Returns the value for RUN_VARIABLE. */
 const char *run_lock_prepare(struct run_lock *l, uint32_t timeout_ms);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Reads a relay's state file, and tests its lock file.  A killed relay leaves
- * its state file behind.  So only the lock, which the kernel releases, shows
- * whether a relay runs. */
+/* Reads a relay's state file, and tests the relay's lock file.  Only the lock shows
+ * whether the relay is running: a killed relay leaves its state file behind, but
+ * the kernel releases its lock. */
 #include "state/live.h"
 
 #include <dirent.h>

@@ -46,8 +46,9 @@ static void set_time(
     postbag__rfc3339(put_ms, out->when);
     out->time = put_ms == 0 ? NULL : out->when;
     out->time_quality = put_ms == 0 ? "unset" : NULL;
-    /* A time that was corrected afterwards is not flagged as "unsynced", because
-     * it does not come from the clock at the time of the put. */
+    /* Flag the time as "unsynced" only if it was read from an unsynchronized clock
+     * at the put.  If the clock was not set at all then, the time was computed
+     * later, and does not get this flag. */
     if (row->is_unsynced && row->created_ms >= POSTBAG_CLOCK_IS_SET_MS)
         out->time_quality = "unsynced";
 }
@@ -218,7 +219,7 @@ static int add_headers(struct envelope *e, const char *headers)
 }
 
 /* Adds Postbag's own attributes as user properties.  Call it after add_headers,
- * because a header may replace the event's time. */
+ * because a header may supply a time that replaces the time of the put. */
 static int add_attributes(
     struct envelope *e, const struct row *row, const struct moment *now)
 {
@@ -325,7 +326,8 @@ static int check_texts(struct envelope *e, const struct row *row)
     if (strlen(row->topic) != row->topic_len ||
         !postbag_is_mqtt_text(row->topic, row->topic_len))
         return refuse(e, "topic is not UTF-8, or has a control character");
-    /* a broker would disconnect; only a damaged row has such a topic */
+    /* A broker would disconnect on such a topic.  Only a damaged row can have
+     * one. */
     if (row->topic_len == 0 || strpbrk(row->topic, "+#") != NULL)
         return refuse(e, "topic is empty, or has + or #");
     if (type == NULL)
@@ -339,7 +341,8 @@ static int check_texts(struct envelope *e, const struct row *row)
 
 /* ---- the id in the topic ---- */
 
-/* What follows the first `level` slashes; NULL if the topic has fewer. */
+/* Returns the part of the topic after its first `level` slashes, or NULL if the
+ * topic has fewer slashes. */
 static const char *find_query(const char *topic, unsigned level)
 {
     for (; level > 0 && topic != NULL; level--) {
@@ -385,7 +388,7 @@ static int add_id_to_topic(struct envelope *e, const struct row *row,
     if (has_parameter(query, rule->id_parameter))
         return POSTBAG_OK;
     if (query != NULL && query[0] != '\0') {
-        /* A trailing slash is put back after the id. */
+        /* If the topic ends in a slash, insert the id before that slash. */
         kept -= row->topic[kept - 1] == '/';
         separator = row->topic[kept - 1] == '&' ? "" : "&";
     }
@@ -457,8 +460,9 @@ int postbag__envelope_build(struct envelope *e, const struct row *row,
 
     if (err != POSTBAG_ESCHEMA && err != POSTBAG_ETOOBIG)
         return err;
-    /* The SQL in build() reads only the row's own texts.  So these errors mean
-     * that the row is malformed, and it must not block other rows. */
+    /* The SQL in build() reads only the row's own texts, so ESCHEMA and ETOOBIG
+     * mean that the row is malformed.  Report it as malformed, so that it does not
+     * block other rows. */
     (void)snprintf(text, sizeof(text), "%s", e->db->fault.text);
     return refuse(e, text);
 }

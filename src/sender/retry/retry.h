@@ -18,8 +18,9 @@
 
 /* ---- before a send (message.c): an attempt_result or an error ---- */
 
-/* Checks a reserved row of the log before it is read.  Is an older row of its key
- * held, or has the row crashed the process? */
+/* Checks a reserved row of the log before it is read.  The row may not be sent now
+ * if an older row of its key is held, or if it is suspected of crashing the
+ * process. */
 POSTBAG_CHECK int postbag__retry_check_entry(
     struct retry *r, int lane, struct entry *e);
 /* The last check before a row of the log is sent.  The row must wait if the
@@ -27,8 +28,8 @@ POSTBAG_CHECK int postbag__retry_check_entry(
  * a batch. */
 POSTBAG_CHECK int postbag__retry_admit(struct retry *r, int lane,
     struct entry *e, const struct row *row, int *may_batch);
-/* Checks a held row for a blocked topic, for being a suspect, and for room in the
- * window. */
+/* Checks whether a held row may be sent now.  It considers whether the row is a
+ * suspect, whether the window has room, and whether the row's topic is blocked. */
 POSTBAG_CHECK int postbag__retry_admit_held(struct retry *r,
     const struct turn *t, const struct row *row, int *is_alone);
 
@@ -38,8 +39,9 @@ POSTBAG_CHECK int postbag__retry_admit_held(struct retry *r,
  * once for the result of each send, including a batch. */
 void postbag__retry_note_result(struct retry *r, const struct slot *slot,
     const struct settled *result, int64_t now_us);
-/* Records any result of a held row, or a failure of a row of the log.  It may be
- * called again after an error. */
+/* Stores the result of a send.  For a held row, pass every result.  For a row of
+ * the log, pass only failures.  If this returns an error, it may be called
+ * again. */
 POSTBAG_CHECK int postbag__retry_record(
     struct retry *r, const struct slot *slot, const struct settled *result);
 
@@ -55,11 +57,13 @@ POSTBAG_CHECK int postbag__retry_next_parked(
     struct retry *r, int lane, struct row *out);
 void postbag__retry_note_tried(struct retry *r, int lane, int64_t seq);
 POSTBAG_CHECK int postbag__retry_end_sends(struct retry *r, int64_t now_us);
-/* Moves waiting rows from the log to the held queue if they block other
- * messages.  It may wait for a larger group of rows, unless `force` is set. */
+/* Some refused rows wait in the log.  This moves them to the held queue if they
+ * block other messages.  Unless `force` is set, it may postpone the move until more
+ * rows can be moved together. */
 POSTBAG_CHECK int postbag__retry_save(
     struct retry *r, int64_t now_us, int force);
-/* Returns when _save is due, and sets *send_us to the time of the next send. */
+/* Returns the time at which postbag__retry_save is due.  Sets *send_us to the time
+ * of the next send. */
 int64_t postbag__retry_deadline(
     const struct retry *r, int64_t now_us, int64_t *send_us);
 
@@ -69,7 +73,8 @@ int64_t postbag__retry_deadline(
  * postbag__held_queue_refresh. */
 POSTBAG_CHECK int postbag__retry_load(struct retry *r);
 void postbag__retry_link_up(struct retry *r);
-/* The connection has ended, and every send on it has its result. */
+/* Call this when the connection has ended, after the results of all its sends have
+ * been reported. */
 POSTBAG_CHECK int postbag__retry_link_ended(
     struct retry *r, enum suspicion_end end);
 
