@@ -67,10 +67,10 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_open(struct postbag_app **out,
  * `postbag relay --check`, and are logged.  `[forward]`, `exec` and a `*` in
  * `db` are refused.
  *
- * Commands of a `[consumer NAME]` section wait to be pulled, unless setup gives
- * the section a handler with postbag_app_on().  If setup calls postbag_on() or
- * postbag_on_slow(), only the sections that it passes to postbag_app_on() are
- * used.  Otherwise the other sections would collect copies of commands that
+ * Your setup function can give a `[consumer NAME]` section a handler with
+ * postbag_app_on().  The commands of the other sections wait until you pull
+ * them.  But if setup calls postbag_on() or postbag_on_slow(), those other
+ * sections are ignored, so that they do not collect copies of commands that
  * nobody handles.
  * @param out     release it with postbag_app_close(); NULL on failure
  * @param config  optional; copied.  Its structs may set callbacks and the port.
@@ -101,8 +101,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_on(struct postbag_app *app,
  * cause of any result but POSTBAG_OK is logged.  Accepts NULL.
  * @param timeout_ms  longest wait for the backlog
  * @return as postbag_drain(); ESTATE (a transaction was not committed)
- * @note The thread that opened it.  Blocks up to a second longer for PUBACKs,
- *       and until a running handler returns.
+ * @note Call it on the thread that opened `app`.  After timeout_ms, it may wait
+ *       up to another second for PUBACKs.  It also waits until a running
+ *       handler returns.
  */
 POSTBAG_API int postbag_app_close(struct postbag_app *app, uint32_t timeout_ms);
 

@@ -14,10 +14,11 @@ extern "C" {
 /** Return the port's table, which is static.  Any thread. */
 POSTBAG_API const struct postbag_port *postbag_linux_port(void);
 
-/** Do not call the numbered functions by name; use postbag_linux_port().  A
-    program may copy the port's table, including struct_size, in order to
-    replace one function.  The copy must have the size that the program was
-    compiled for, so each size of the table has its own symbol. */
+/** Do not call the numbered functions by name; use postbag_linux_port().  They
+    exist because the port's table grows between releases.  A program may copy
+    the table in order to replace one function, and the copied struct_size must
+    match the struct that the program was compiled with.  So each size of the
+    table has its own function. */
 POSTBAG_API const struct postbag_port *postbag_linux_port_v2(void);
 /** @copydoc postbag_linux_port_v2 */
 POSTBAG_API const struct postbag_port *postbag_linux_port_v3(void);

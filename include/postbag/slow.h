@@ -1,3 +1,4 @@
 /* SPDX-License-Identifier: MIT */
-/* Kept for compatibility. */
+/* This header exists only so that older programs that include it still
+ * compile. */
 #include "postbag/inbox.h"

@@ -40,10 +40,11 @@ struct postbag_pressure {
         measured by the time since boot, or by the wall clock across a
         reboot. */
     int64_t oldest_age_ms;
-    /** The space for new rows, or -1 if unknown.  It is what an unprivileged
-        process may use on the file system, plus the database's free pages.  On
-        a copy-on-write file system the free pages do not count, and a margin is
-        subtracted until the database has free pages of that size. */
+    /** The space for new rows, or -1 if unknown.  It is the free space that an
+        unprivileged process may use, plus the database's free pages.  On a
+        copy-on-write file system, the free pages are not added.  A safety
+        margin is also subtracted there, unless the database's free pages add up
+        to that margin. */
     int64_t free_bytes;
     int64_t size_bytes;     /**< the total size of the file system */
     int64_t min_free_bytes; /**< as stored in the database */
@@ -70,7 +71,7 @@ enum postbag_pressure_level {
     POSTBAG_PRESSURE_HALF = 50,
     POSTBAG_PRESSURE_HIGH = 80,
     POSTBAG_PRESSURE_CRITICAL = 95,
-    POSTBAG_PRESSURE_FULL = 100 /**< puts are refused, urgent ones last */
+    POSTBAG_PRESSURE_FULL = 100 /**< only urgent puts may still fit */
 };
 
 /* ---- The engine -------------------------------------------------------- */
@@ -333,10 +334,10 @@ struct postbag_backlog {
     int64_t rows[POSTBAG_LANES]; /**< pending messages, by priority */
     /** Their topic and payload bytes, by priority. */
     int64_t bytes[POSTBAG_LANES];
-    /** The distance in seqs from the oldest stored row to the cursor of
-        priority 0.  Rows in that range are still stored because the purge has
-        not reached them, or because keep_s, keep_rows or a slower destination
-        needs them.  Up to 255 of the newest rows also stay. */
+    /** How far the purge lags: the cursor of priority 0 minus the oldest stored
+        seq.  The rows in between are still stored because the purge has not
+        reached them, or because keep_s, keep_rows or a slower destination needs
+        them.  The purge also leaves up to 255 of the newest rows. */
     int64_t purge_lag;
     /** The age of the oldest waiting message of priority 1 to 3, measured like
         postbag_status::oldest_age_ms. */
@@ -379,7 +380,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_consumers(struct postbag_admin *a,
 
 /**
  * Tell whether a consumer is known.  It is known if it has inbox rows, or if an
- * engine registered it the last time that engine started with any consumers.
+ * engine registered it at that engine's latest start.  Starts without any
+ * consumers are ignored.
  * @return POSTBAG_OK, ENOTFOUND (the fault lists the known ones), EINVAL
  *         (NULL), EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
  */

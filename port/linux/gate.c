@@ -29,7 +29,8 @@ struct waiter {
 struct postbag_gate {
     pthread_mutex_t mutex;
     struct waiter *first;
-    struct waiter **end; /* the `next` of the last waiter, or `first` */
+    /* Points to the last waiter's `next`, or to `first` if nobody waits. */
+    struct waiter **end;
     bool held;
 };
 
@@ -75,7 +76,8 @@ static void leave_queue(struct postbag_gate *g, struct waiter *me)
         g->end = at;
 }
 
-/* Sleeps until it is signalled, or for left_us.  The caller holds the mutex. */
+/* Sleeps until the waiter `me` is signalled, or for at most left_us.  The caller
+ * holds the mutex. */
 static void sleep_for(
     struct postbag_gate *g, struct waiter *me, int64_t left_us)
 {

@@ -167,8 +167,9 @@ bool postbag__linux_watch_drain(struct watch *w)
 
     if (w->path == NULL)
         return false;
-    /* Read until a short read shows that the queue was empty.  Reading until EAGAIN
-     * might never end while another process writes fast. */
+    /* Stop after a read that does not fill the buffer, since that read has
+     * emptied the queue.  Reading until EAGAIN might never end while another
+     * process writes fast. */
     do {
         ssize_t at = 0;
 

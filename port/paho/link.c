@@ -94,9 +94,9 @@ static void keep_id(struct paho *t, char *id)
 }
 
 /* Stores the client ID that the broker assigned, for the next CONNECT.  Paho does
- * not reuse it, so each connection would start a new session.  An ID that is not
- * valid MQTT text is ignored, because Paho could not send it; that only costs a new
- * session. */
+ * not reuse that ID by itself, so each connection would otherwise start a new
+ * session.  If the ID is not valid MQTT text, Paho could not send it.  It is then
+ * ignored, and the next connection starts a new session. */
 static void keep_assigned_id(struct paho *t, const MQTTProperties *p)
 {
     MQTTProperties *props = (MQTTProperties *)(uintptr_t)p;
@@ -135,9 +135,10 @@ static void connected(
     postbag__paho_tls_forget(t);
     postbag__paho_tls_report(t, link);
     postbag__paho_target_worked(t);
-    /* The checks below may drop this connection, but the broker has already created
-     * an empty session for it.  Remember that, so that the next connection does not
-     * report that session as present. */
+    /* If the broker had no session for us, it has now created an empty one.  The
+     * checks below may still drop this connection.  The next CONNACK would then
+     * say "session present", and hide that the old session is lost.  So remember
+     * the loss until a connection has reported it. */
     if (t->sessionless_server == link->server + 1)
         link->session_present = 0;
     if (!link->session_present)
@@ -207,10 +208,11 @@ static void on_connected5(void *ctx, MQTTAsync_successData5 *d)
 
 /* ---- the connection fails or is lost ---- */
 
-/* Replaces Paho's two generic failure messages by their likely causes.  A TLS port
- * closes the connection after an unencrypted CONNECT.  So may a broker without MQTT
- * 5, such as RabbitMQ 3.10; other such brokers answer with a 3.1.1 CONNACK (Paho
- * issue 1543). */
+/* Replaces Paho's two generic failure messages by their likely causes.  If the
+ * connection closes right after our CONNECT, there are two likely causes.  One is
+ * that the port expects TLS.  The other is a broker without MQTT 5, such as
+ * RabbitMQ 3.10.  Some brokers without MQTT 5 answer with a 3.1.1 CONNACK instead
+ * (Paho issue 1543). */
 static const char *explain(const struct paho *t, const char *message)
 {
     if (message == NULL)
@@ -253,9 +255,9 @@ static void refused_by(struct paho *t, int code, const char *where)
     unsigned is_v5 = postbag__paho_is_v5(t);
     if (code == CLIENT_ID_NOT_VALID || code == CLIENT_ID_REJECTED)
         keep_id(t, NULL);
-    /* The broker may have refused because we lengthened the keep alive.  MQTT 3.1.1
-     * has no code that says so, so return to the original keep alive after any
-     * refusal. */
+    /* We may have asked for a longer keep alive than this broker allows.  MQTT
+     * 3.1.1 has no CONNACK code for that cause.  So after any refusal, go back to
+     * the original keep alive. */
     if (!is_v5)
         (void)postbag__paho_adopt_keepalive(
             t, t->servers.list[t->server].keepalive_s);
@@ -451,12 +453,13 @@ static void fill_v5(
     o->onFailure5 = on_failed5;
 }
 
-/* Sets the connect options that all MQTT versions share.  The engine limits the
- * messages in flight, retries and reconnects, so Paho's own features stay off:
+/* Sets the connect options that all MQTT versions share.  The engine itself
+ * limits the messages in flight, retries and reconnects.  Paho's features for
+ * those tasks stay off, because they have bugs:
  * - At its in-flight limit, Paho sends only one window a second (issue 1457).
  * - Its automatic reconnect has a race (issue 496).
- * - Its server list stays at the last URI (issue 1661), and newer versions print
- *   while they use it. */
+ * - With a list of servers, Paho gets stuck on the last URI (issue 1661).  Newer
+ *   versions also print messages while they use the list. */
 static void fill_common(MQTTAsync_connectOptions *o, struct paho *t,
     const struct postbag_connect *c)
 {

@@ -24,8 +24,8 @@ enum {
     /* After this many doublings of TCP's retransmission timeout, a new connection
      * is likely to be faster than waiting. */
     LONG_BACKOFF = 4,
-    /* More bytes than this are messages, not just a few PUBACKs and a
-     * DISCONNECT. */
+    /* If more bytes than this are queued, they must include messages.  A few
+     * PUBACKs and a DISCONNECT would be smaller. */
     BACKLOG_BYTES = 1024,
     SLOW_TRIP_US = 1000000,
     STALL_MS = 1000,  /* shortest silence that counts as a stall */
@@ -40,8 +40,9 @@ struct sample {
     int fd;
     unsigned is_up; /* the CONNACK has come */
     unsigned is_lost;
-    /* We wait for a SUBACK, or for a PUBACK on a connection that also receives.
-     * That answer may be queued behind an incoming message. */
+    /* Set while we wait for an answer that may be queued behind an incoming
+     * message.  That answer is a SUBACK, or a PUBACK on a connection that also
+     * receives messages. */
     unsigned is_awaiting;
     int64_t incoming; /* bytes of a message that is still arriving */
     union {
@@ -84,9 +85,10 @@ static void restart_download(struct paho *t, const struct sample *s)
 /* Fills *s with the socket's current state.  The caller must hold the resolver's
  * lock, or run in a callback of Paho.
  *
- * Paho does not show a partly read message, so its size is estimated as the growth
- * of bytes received minus bytes sent.  That works because no answer of the broker
- * is much larger than our request. */
+ * Paho does not tell us how much of an incoming message it has read.  We estimate
+ * that from the surplus of received bytes over sent bytes.  The broker's answers
+ * are never much larger than our requests, so only an incoming message makes that
+ * surplus grow. */
 static void take_sample(struct paho *t, struct sample *s)
 {
     pthread_mutex_lock(&t->lock);
@@ -131,8 +133,8 @@ static void add_bytes(
     *received += i->tcpi_bytes_received + headers * i->tcpi_segs_in;
 }
 
-/* Scales TCP_USER_TIMEOUT with the round-trip time.  On a slow link, a
- * retransmission waits in the modem's queue like any other packet. */
+/* Scales TCP_USER_TIMEOUT with the round-trip time.  A slow link needs a longer
+ * timeout, because even a retransmission must wait in the modem's queue. */
 static void adapt_user_timeout(struct paho *t, const struct sample *s)
 {
     uint32_t ms = round_trip_ms(s) * TIMEOUT_TRIPS;
@@ -161,10 +163,13 @@ static unsigned is_downloading(const struct paho *t, const struct sample *s)
            s->tcp.tcpi_last_data_recv < t->keepalive_s * 1000;
 }
 
-/* Records that a whole packet has arrived, and whether it took so long that the
- * broker will disconnect.  Paho sends no second ping while the first PINGRESP waits
- * behind a large incoming message, so the broker gives up.  The rest of the message
- * may still arrive, but our PUBACK is then too late. */
+/* Records that a whole packet has arrived.  Also records whether its download
+ * took so long that the broker will disconnect.
+ *
+ * During a long download, the PINGRESP is stuck behind the message, and Paho
+ * sends no further ping.  The broker hears nothing from us and closes the
+ * connection.  The rest of the message may still arrive, but our PUBACK is then
+ * too late. */
 void postbag__paho_path_note_packet(struct paho *t)
 {
     struct sample s;
@@ -204,9 +209,9 @@ static unsigned has_seen_gap(const struct sample *s)
 }
 
 /* Classifies how the connection ended, to detect a network that drops large
- * packets.  If outgoing data has stalled, TCP retransmits a large segment without
- * success.  If incoming data has stalled, the peer's TCP acknowledges our packets,
- * but no answer arrives. */
+ * packets.  Such a network shows one of two signs.  When it drops our packets,
+ * TCP retransmits a large segment without success.  When it drops the broker's
+ * packets, our own are acknowledged by TCP, but no MQTT answer arrives. */
 enum ending postbag__paho_path_ending(struct paho *t)
 {
     struct sample s;
@@ -285,9 +290,9 @@ int postbag__paho_is_stranded(struct postbag_transport *base)
 }
 
 /* Returns 1 if a transfer is under way, and sets *taken to a counter that grows
- * with its progress.  Segments that the peer received after a lost one count as
- * progress.  So do the bytes of an incoming message, since our PUBACKs wait behind
- * it. */
+ * with its progress.  The counter includes segments that the peer has received
+ * out of order.  It also includes the bytes of an incoming message, because the
+ * broker's PUBACKs are queued behind that message. */
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
 {
     struct paho *t = postbag__paho_of(base);
@@ -304,10 +309,12 @@ int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
     return 1;
 }
 
-/* Adds the connection's traffic to the totals, and chooses the next keep alive.  If
- * the link is stalled, or slow with much data waiting, also makes the close a TCP
- * reset.  After an ordinary close, the kernel would go on sending that data, while
- * the next connection sends the same messages again. */
+/* Adds the connection's traffic to the totals, and chooses the next keep alive.
+ *
+ * If the link is stalled, or is slow and has much unsent data, this also makes
+ * close() reset the TCP connection.  After an ordinary close, the kernel would go
+ * on sending the unsent data.  That would waste the link, since the next
+ * connection sends the same messages again. */
 void postbag__paho_path_end(struct paho *t)
 {
     static const struct linger reset = {.l_onoff = 1};

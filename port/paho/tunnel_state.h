@@ -19,7 +19,7 @@
 struct stream {
     int fd;
     SSL *ssl;
-    short events; /* the poll events to wait for after a call would block */
+    short events; /* the poll events that a blocked call must wait for */
 };
 
 /* The bytes from index `at` up to `end` are still to be written. */
@@ -82,8 +82,9 @@ unsigned postbag__paho_stream_wait(const struct tunnel *n, struct stream *s);
 unsigned postbag__paho_tunnel_fail(struct tunnel *n, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* tunnel_setup.c.  These accept Paho's connection, and connect to the broker.  They
- * block, and return 0 if they fail or the tunnel is stopped. */
+/* Defined in tunnel_setup.c.  The first accepts Paho's connection to the tunnel,
+ * and the second connects to the broker.  Both block, and return 0 if they fail
+ * or the tunnel is stopped. */
 unsigned postbag__paho_tunnel_accept(struct tunnel *n);
 unsigned postbag__paho_tunnel_connect(struct tunnel *n);
 

@@ -60,8 +60,9 @@ static int take_u32(
         after_name(o));
 }
 
-/* Replaces the caller's string in *value by a copy.  After an error *value is
- * NULL, so that the caller's string is never freed. */
+/* Replaces the caller's string in *value by a copy that we own.  After an error,
+ * *value is set to NULL.  Otherwise our cleanup would free the caller's
+ * string. */
 static int take_str(
     const struct option *o, const char **value, struct postbag_fault *why)
 {

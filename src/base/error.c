@@ -50,7 +50,8 @@ int postbag__fail(struct postbag_fault *why, int code, const char *format, ...)
         return code;
     why->code = code;
     why->cause = 0;
-    /* Clear the flag that postbag__fault_set_old keeps in the last byte. */
+    /* Mark the fault as new.  postbag__fault_set_old marks a fault as old by
+     * setting the last byte of its text buffer. */
     why->text[sizeof(why->text) - 1] = '\0';
     va_start(args, format);
     (void)vsnprintf(why->text, sizeof(why->text), format, args);
@@ -96,8 +97,9 @@ int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from)
     return from->code;
 }
 
-/* The public struct has no field for the "old" flag.  So the flag is the last byte
- * of the text buffer, after the terminating NUL. */
+/* Marks the fault as left over from an earlier failure.  The public struct has no
+ * field for this flag.  So the flag is kept in the last byte of the text buffer,
+ * after the terminating NUL. */
 void postbag__fault_set_old(struct postbag_fault *fault)
 {
     fault->text[sizeof(fault->text) - 2] = '\0';

@@ -17,8 +17,8 @@ __attribute__((format(printf, 4, 5)))
 void postbag__log(
     const struct log *log, int level, int code, const char *format, ...);
 
-/* Logs a fault after the operation that failed, as in "save the cursor: disk
- * full". */
+/* Logs "WHAT: FAULT", where `what` names the operation that failed.  An example
+ * is "save the cursor: disk full". */
 void postbag__log_fault(const struct log *log, int level, const char *what,
     const struct postbag_fault *fault);
 
@@ -28,7 +28,8 @@ struct log_limit {
     int64_t next_us; /* monotonic time from which a line is allowed */
 };
 
-/* Returns 1 if a line may be logged now, and then 0 for interval_us. */
+/* Returns 1 if a line may be logged now.  After that, calls return 0 until
+ * interval_us has passed. */
 int postbag__log_allow(
     struct log_limit *limit, int64_t now_us, int64_t interval_us);
 

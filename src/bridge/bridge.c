@@ -159,8 +159,8 @@ static void route_free(const struct bridge *b, struct route *r)
 }
 
 /* Stops a [forward] section and replaces its route with `now`, which may be NULL.
- * The list of routes changes in one step, so that no message from the remote
- * broker misses a rule that both the old and the new route have. */
+ * The old route is swapped for the new one atomically.  Otherwise a message from
+ * the remote broker could arrive in between, and match neither route. */
 static void replace(struct bridge *b, struct running *one, struct route *now)
 {
     struct route **at = &b->ctx.routes.first;
@@ -275,8 +275,9 @@ void bridge_expect_restart(struct bridge *b)
     host_expect_restart(&b->ctx.host);
 }
 
-/* Stops the connections to the local brokers.  The forwarding rules stay, because
- * messages from the remote broker are stored until the engine disconnects. */
+/* Stops the connections to the local brokers.  The forwarding rules are kept.
+ * They are needed to store the messages that the remote broker still sends until
+ * the engine disconnects. */
 void bridge_stop(struct bridge *b)
 {
     for (size_t i = 0; b != NULL && i < SLOTS; i++) {

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* The state that all parts of one database's bridge share.  Take locks in this
- * order: the transport's lock, store.lock, an intake's queue_lock or routes.lock,
- * the lock of a struct direct, host.lock. */
+/* The state that all parts of one database's bridge share.
+ *
+ * Take locks in this order:
+ * 1. the transport's lock
+ * 2. store.lock
+ * 3. an intake's queue_lock, or routes.lock
+ * 4. the lock of a struct direct
+ * 5. host.lock */
 #ifndef POSTBAG_SRC_BRIDGE_CONTEXT_H
 #define POSTBAG_SRC_BRIDGE_CONTEXT_H
 
@@ -19,8 +24,9 @@ struct bridge_context {
     struct peer remote;
 };
 
-/* A parameter `broker` identifies a broker.  For a local broker it is the route of
- * its [forward] section.  For the remote broker it is NULL. */
+/* Many functions of the bridge have a parameter `broker`.  For a local broker, it
+ * points to the route of that broker's [forward] section.  For the remote broker,
+ * it is NULL. */
 static inline enum side side_of(const struct route *broker)
 {
     return broker != NULL ? LOCAL : REMOTE;

@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Decides whether a retained value is forwarded to the other broker.  The rule is
- * the same in both directions, and needs no I/O.
+ * Decides whether a retained value is forwarded to the other broker.  The rule
+ * is the same in both directions, and needs no I/O.
  *
- * A newly published message is always forwarded.  A broker also replays, or
- * repeats, its retained values after each SUBSCRIBE.  A replayed value is never
- * forwarded while a value of ours is on its way to replace it.  Otherwise it is
- * forwarded if it has changed since we last saw it.  An unchanged value is
- * forwarded only if the other broker may lack it, and only after we have read that
- * broker's values and found nothing newer.
+ * A newly published message is always forwarded.
  *
- * A message that may be either new or replayed counts as new.  But it counts as
- * replayed if forwarding it could undo a newer value, send one of our values back,
- * or fill the outbox or inbox again.
+ * After each SUBSCRIBE, a broker also repeats its retained values.  For such a
+ * *replay*, the first matching rule applies:
+ * - If a value of ours is on its way to replace it, it is not forwarded.
+ * - If it has changed since we last saw it, it is forwarded.
+ * - Otherwise it is forwarded only if the other broker may lack it.  We first
+ *   read that broker's values, to be sure that it has no newer one.
+ *
+ * Sometimes we cannot tell whether a message is new or a replay.  It then
+ * normally counts as new.  It counts as a replay if forwarding it could undo a
+ * newer value, send one of our own values back, or overflow the outbox or inbox
+ * a second time.
  */
 #ifndef POSTBAG_SRC_BRIDGE_RETAINED_H
 #define POSTBAG_SRC_BRIDGE_RETAINED_H
@@ -44,22 +47,22 @@ struct retained_facts {
     enum origin origin;
     enum { VALUE_UNKNOWN, VALUE_SAME, VALUE_CHANGED } value;
     int is_redelivered;
-    /* Set if a full outbox or inbox cut off the retained values that the broker
-     * sent last time. */
+    /* Set if the outbox or inbox became full during this broker's last replay, so
+     * that the replay was cut short. */
     int has_overflowed;
     int is_own;       /* the message has our envelope or user property */
     int expects_ours; /* we forwarded the recorded value to this broker */
-    /* The value that we forward to this broker had not arrived when we
-     * subscribed. */
+    /* Set if a value that we forward to this broker was still on its way there
+     * when we subscribed. */
     int is_awaited;
-    /* Set if this message may be the old value that our forwarded value
-     * replaces. */
+    /* Set if this message may be the broker's old value, which a value that we
+     * forward is about to replace. */
     int is_replaced;
-    /* Set if we may have sent this message ourselves, with nothing that identifies
-     * it as ours. */
+    /* Set if this message may be one that we sent without our envelope or user
+     * property. */
     int may_be_ours;
-    /* Set if the recorded value was forwarded to where the current rules send
-     * it. */
+    /* Set if we have already forwarded the recorded value, and the current rules
+     * still map it to the same place. */
     int has_crossed;
     enum target target;
 };
@@ -72,8 +75,8 @@ enum retained_action {
     RETAINED_RECORD, /* record the value, but do not forward it */
     /* Fetch the value again once the other broker's retained values are known. */
     RETAINED_WAIT,
-    /* The broker has gone back to an older value from us, so forward our values
-     * again. */
+    /* The broker has lost our latest value and has an older one of ours.  Forward
+     * our values to it again. */
     RETAINED_RESEND
 };
 

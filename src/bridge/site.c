@@ -26,9 +26,9 @@ static const struct link_options link_options = {.name = "local",
     .start_jitter_ms = 1,
     .ack_timeout_ms = 60000,
     .session_expiry_s = UINT32_MAX,
-    /* mosquitto keeps this many messages in flight in addition to its
-     * max_queued_messages.  They wait in the broker and in TCP's buffers, not in
-     * our memory. */
+    /* A large value lets mosquitto keep more messages for us, because messages in
+     * flight do not count against its max_queued_messages.  Those messages wait
+     * in the broker and in TCP's buffers, so they cost us no memory. */
     .receive_max = 10000,
     .will_payload = "0"};
 
@@ -49,7 +49,7 @@ struct site {
     /* The deadline for closing the connection, or 0 if it is not being closed. */
     int64_t close_us;
     int64_t lease_pause_us;
-    int is_broken;   /* we are not ending the connection ourselves */
+    int is_broken;   /* the connection was lost, not closed by us */
     int has_hung_up; /* the broker disconnected over a refused message */
     int is_down;
     int published_state; /* the last value sent on state_topic; -1 if none */
@@ -155,9 +155,9 @@ static void step_link(struct site *s, int64_t now_us)
 
 /* Closes the connection gracefully, over several calls.  Closing a socket with
  * unread data resets it, and the broker may then miss our last PUBACKs.  So we
- * send a dummy UNSUBSCRIBE first.  Its answer shows that the broker has read our
- * PUBACKs, and comes after the broker's own.  We also wait for a pending
- * CONNACK. */
+ * first send a dummy UNSUBSCRIBE and wait for the UNSUBACK.  When it arrives, the
+ * broker has read our PUBACKs, and we have read the broker's.  If we are still
+ * connecting, we wait for the CONNACK instead. */
 static int64_t step_close(struct site *s, int64_t now_us)
 {
     struct intake *in = &s->endpoint.reader.intake;
@@ -193,8 +193,9 @@ static int64_t serve(struct site *s, int64_t now_us)
         s->published_state = state;
     int64_t at_us = endpoint_step(
         &s->endpoint, now_us, s->is_down || s->route->local.has_blocked_topics);
-    /* Publish only after the SUBACK.  Otherwise we could not tell whether a filter
-     * or a message made the broker disconnect. */
+    /* Publish only after the SUBACK.  A broker may disconnect to refuse a
+     * subscription or a message.  With both unanswered, we could not tell which
+     * one it refused. */
     if (postbag__link_may_send(&s->link))
         at_ms = delivery_step(
             &s->delivery, atomic_exchange(&s->route->local.has_new_rows, 0));

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * From 3.42 on SQLite reads JSON5, so a writer with such a version gets headers
- * like {a:1,} past the insert trigger.  Readers pass headers through the SQL
- * function postbag_json(), which gives the same result on every version.
+ * SQLite 3.42 and later accept JSON5.  With such a version, a writer can insert
+ * headers like {a:1,}, and the insert trigger takes them for valid JSON.  An
+ * older SQLite cannot parse them.  So readers convert headers to plain JSON with
+ * our SQL function postbag_json(), which works on every version.
  */
 #ifndef POSTBAG_SRC_DB_JSON5_H
 #define POSTBAG_SRC_DB_JSON5_H

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * One broker connection: a link and the transport's callbacks.  The callbacks
- * run on the transport's threads and pass each event to the direction that is
- * attached for it.  With a single connection, both directions are attached.
+ * run on the transport's threads.  They pass the results of sends to the
+ * outbound side of the engine, and incoming commands to the inbound side.  If
+ * the engine has only one connection, both sides are attached to it.
  */
 #ifndef POSTBAG_SRC_CONNECTION_H
 #define POSTBAG_SRC_CONNECTION_H
@@ -33,13 +34,14 @@ struct listener {
 };
 
 /* The callbacks of the bridge, which forwards messages between two brokers.  The
- * bridge is outside the engine, but shares the outbound connection.  It subscribes
- * through the link, and is the link's observer. */
+ * bridge is outside the engine, but shares the engine's outbound connection.  It
+ * makes its own subscriptions on that connection, and is registered as
+ * link.observer. */
 struct subscriber {
-    /* `claims` returns whether an incoming message is for the subscriber, in which
-     * case the engine ignores the message.  `receive` also gets the unclaimed
-     * messages, because PUBACKs must be sent in order.  Both run on the transport's
-     * thread. */
+    /* `claims` returns 1 if an incoming message is for the subscriber.  The
+     * engine then ignores that message.  `receive` gets every message, claimed or
+     * not.  The subscriber must know of them all, because PUBACKs must be sent in
+     * the order of arrival.  Both run on the transport's thread. */
     int (*claims)(void *arg, const struct postbag_frame *f);
     int (*receive)(void *arg, const struct postbag_frame *f, int is_claimed);
     /* Gets the results of the subscriber's own sends.  Their tokens are at
@@ -50,9 +52,9 @@ struct subscriber {
 };
 
 enum {
-    /* The MQTT Receive Maximum that we announce.  The broker FlashMQ queues no more
-     * messages than this for us.  Commands that cannot be stored yet wait in TCP's
-     * buffers, not in our memory. */
+    /* The MQTT Receive Maximum that we announce.  It is large because the broker
+     * FlashMQ also uses it as the limit of its queue for us.  A large value costs
+     * us no memory: commands that cannot be stored yet wait in TCP's buffers. */
     RECEIVE_MAX = 512,
     SUBSCRIBER_TOKEN = 0x1000
 };

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The inbound direction: steps the subscribing connection and its session, and
- * owns the receiver, which stores commands, and the workers, which run them.
+ * The inbound side of the engine.  It drives the subscribing connection and its
+ * MQTT session.  It owns the receiver, which stores commands, and the workers,
+ * which run them.
  *
- * The inbox is called only through `ops`, which reception.c fills.  A direct
- * call would link it into every program that has an engine.
+ * The inbox's code is called only through the table `ops`, which reception.c
+ * fills.  Direct calls would link that code even into programs that handle no
+ * commands.
  */
 #ifndef POSTBAG_SRC_INBOUND_H
 #define POSTBAG_SRC_INBOUND_H
@@ -69,9 +71,9 @@ void postbag__inbound_poll(struct inbound *in, int64_t now_us);
 /* Stores the QoS 0 commands that wait in memory, and logs rejected commands.  A
  * standby calls this too. */
 void postbag__inbound_flush(struct inbound *in, int64_t now_us);
-/* Moves replies that were kept in the inbox, for lack of room, to the outbox.  Does
- * nothing unless the lease is held.  Returns the number of moved replies, or an
- * error. */
+/* Moves waiting replies from the inbox to the outbox.  A reply waits in the inbox
+ * if the outbox had no room for it.  Does nothing unless this engine holds the
+ * lease.  Returns the number of moved replies, or an error. */
 POSTBAG_CHECK int postbag__inbound_queue_replies(
     struct inbound *in, int64_t now_us, int did_change);
 int64_t postbag__inbound_deadline(const struct inbound *in);

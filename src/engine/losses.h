@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /* Keeps the all-time counts of lost messages and commands in the database, by
- * adding this run's metrics to the stored totals.  The first loss is saved at once,
- * and further losses in batches.  While a loss is recent its age is saved too, so
- * that the alarm about it also ends on a device that reboots without a clock.  This
- * code runs on the engine's thread.
+ * adding this run's metrics to the stored totals.  The first loss is saved at
+ * once, and further losses in batches.  This code runs on the engine's thread.
  *
- * After a reboot, the age of a loss comes from the wall clock, if that is set when
- * the engine starts.  Otherwise the age is a sum of uptimes, of which a power cut
- * can lose up to an hour. */
+ * An alarm is reported while a loss is recent, so the age of the loss must
+ * survive a reboot.  If the wall clock is set when the engine starts, it gives
+ * that age.  For a device without a clock, the age is also saved from time to
+ * time, and the next boot counts on from it.  A power cut can make that age up to
+ * an hour too low. */
 #ifndef POSTBAG_SRC_LOSSES_H
 #define POSTBAG_SRC_LOSSES_H
 
 #include "engine/context.h"
 #include "query/loss_store.h"
 
-/* Set ctx; zeros for the rest.  Times are seconds since boot. */
+/* To initialise, set ctx and zero the other fields.  Times are seconds since
+ * boot. */
 struct losses {
     const struct engine_context *ctx;
     /* The totals in the database, as last read. */
@@ -28,9 +29,10 @@ struct losses {
     uint32_t age_s;   /* when to save the age of recent losses again */
 };
 
-/* Reads or saves the loss totals if that is due.  It needs no deadline, and a later
- * call retries after an error.  Set has_changed if there was a commit.  Set is_last
- * at shutdown, to save at once.  No transaction may be open. */
+/* Reads or saves the loss totals if that is due.  The engine need not schedule a
+ * wake-up for this.  After an error, a later call tries again.  Set has_changed
+ * if the database has had a commit.  Set is_last at shutdown, to save at once.
+ * No transaction may be open. */
 void postbag__losses_step(
     struct losses *l, int64_t now_us, int has_changed, int is_last);
 /* Reads the metrics, with the all-time totals in place of this run's loss

@@ -18,11 +18,13 @@
 /* Start with all zeros. */
 struct bookmark {
     int64_t after; /* no command up to this arrival number was ready to run */
-    /* The newest unfinished arrival number when the search began. */
+    /* The arrival number of the newest unfinished command when the search
+     * began. */
     int64_t newest;
-    /* The arrival number of the last command with a key that was skipped and
-       later became ready.  When that command is finished, the search goes back to
-       it, since later commands of its key may then be ready. */
+    /* The arrival number of the command that the search last went back for: one
+     * that it had skipped, and that became ready later.  It is recorded if the
+     * command has a key.  Once the command is finished, the search restarts from
+     * here, because later commands of its key may then be ready. */
     int64_t retried;
     int64_t repairs;
     int64_t until_ms;

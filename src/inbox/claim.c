@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Deduplicates requests that do not arrive by MQTT.  They are inbox rows that
- * no worker handles.  The calls run in the caller's transaction, on the
- * caller's connection and thread.
+ * Deduplicates requests that do not arrive by MQTT.  Each such request is stored
+ * as an inbox row that no worker handles.  The functions run in the caller's
+ * transaction, on the caller's connection and thread.
  *
  *     claim --> claimed --> done         (deleted by inbox_retention.h)
  *
- * A single statement both claims a request and detects an earlier claim, so no
- * other writer can come in between.  The table's UNIQUE constraint decides.
+ * A single INSERT claims a request.  If the request was claimed earlier, the
+ * table's UNIQUE constraint makes that same statement detect it.  So no other
+ * writer can come between the check and the claim.
  */
 #include "postbag/inbox.h"
 

@@ -12,9 +12,10 @@ int postbag__has_kept_table(struct db *db)
     return postbag__has_column(db, "inbox_reply", "is_allowed");
 }
 
-/* The totals are computed from the first and last rows of inbox_reply, which
- * avoids a scan.  So they still include urgent replies that have left from
- * between those rows. */
+/* Adds the number and size of the replies in inbox_reply to *to.  To avoid a
+ * scan, they are computed from the running totals in the first and last row.  The
+ * result can be too high, because an urgent reply can leave from the middle of
+ * the table and is then still counted. */
 int postbag__add_kept_replies(struct db *db, struct inbox_fill *to)
 {
     int64_t rows = 0;

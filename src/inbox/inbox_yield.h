@@ -17,14 +17,15 @@ struct inbox_yield {
     /* A checksum of the dead commands' arrival numbers, to notice when the set
        changes. */
     int64_t dead_mark;
-    /* Dead commands up to this arrival number exceed the space that dead commands
-       may use. 0 if none do. */
+    /* The dead commands up to this arrival number are to be discarded, because
+     * dead commands use more than their share of the disk.  0 if there is no
+     * excess. */
     int64_t dead_upto;
     struct log_limit log_limit;
 };
 
-/* Frees space by deleting the oldest large result of a done command.  `with`
- * provides the connection and the options. */
+/* Frees space by deleting the oldest large result of a done command.  The
+ * argument `with` provides the database connection and the options. */
 POSTBAG_CHECK int postbag__yield_result(
     struct inbox_yield *y, const struct inbox_retention *with);
 /* Discard up to `most` of the oldest dead commands, if the dead commands use

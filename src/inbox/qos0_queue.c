@@ -141,8 +141,8 @@ static void pop(struct qos0_queue *q)
     postbag__free(e);
 }
 
-/* Would this error recur on each retry?  Such a command is dropped, or it would
- * block the rest of the queue. */
+/* Returns 1 if this error would recur on each retry.  A command that fails with
+ * it is dropped, so that it does not block the rest of the queue. */
 static int is_permanent(int err)
 {
     return err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG;

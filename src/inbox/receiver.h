@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Stores incoming commands: each is on disk before its PUBACK, or is not
- * acknowledged.  duplicates.h tells new commands from redelivered ones.
+ * Stores incoming commands.  A command is acknowledged only after it is on disk.
+ * duplicates.h tells new commands from redelivered ones.
  *
  * postbag__receiver_accept runs on the transport's callback thread, one call at
- * a time, with its own database connection.  It first queues behind this
- * process's other writers, or a worker that commits back to back would starve
- * it.  Then it waits for SQLite's lock.  Both waits together last at most
- * accept_ms, because the transport may hold a lock of its own.
+ * a time, with its own database connection.  It first takes its turn in a queue
+ * with this process's other writers.  Without that queue, a worker that commits
+ * without a pause could keep it from ever writing.  Then it waits for SQLite's
+ * lock.  Both waits together last at most accept_ms, because the transport may
+ * hold a lock of its own during the callback.
  *
- * A command that can never be handled is stored as dead and acknowledged, or the
- * broker would deliver it for ever.  For the same reason a repeated command is
- * acknowledged even if its reply cannot be queued.
+ * The broker redelivers a command until it is acknowledged.  So a command that
+ * can never be handled is stored as dead and acknowledged.  Likewise, a
+ * duplicate command is acknowledged even if its reply cannot be queued.
  */
 #ifndef POSTBAG_SRC_RECEIVER_H
 #define POSTBAG_SRC_RECEIVER_H
@@ -24,11 +25,13 @@ struct receiver;
 /* `nacks` and `unmatched` count messages.  The other fields count rows, so a
  * message for two consumers counts twice.  All wrap at 2^32. */
 struct receiver_counts {
-    uint32_t accepted; /* new rows that are due, or wait for a version */
+    /* New rows that are due, or that wait for a command with an earlier
+     * `keyversion`. */
+    uint32_t accepted;
     uint32_t duplicates;
     uint32_t conflicts; /* commands that reused a known id with other content */
-    /* New rows that no handler will see, because they have no id, are too large
-       or have a refused version. */
+    /* New rows that no handler will see, because they have no id, are too large,
+     * or have a `keyversion` that is refused. */
     uint32_t dead;
     uint32_t nacks;
     uint32_t unmatched;
@@ -49,9 +52,11 @@ POSTBAG_CHECK int postbag__receiver_open(struct receiver **out,
 POSTBAG_CHECK int postbag__receiver_accept(
     struct receiver *r, uint32_t generation, const struct postbag_frame *f);
 
-/* The two halves of postbag__receiver_accept, for qos0_queue.c, which calls them
- * from one thread at a time.  The first stores a message.  It waits up to wait_ms
- * for the lock, and its failure has no effect on later messages.  The second
+/* qos0_queue.c calls these two parts of postbag__receiver_accept separately, from
+ * one thread at a time.
+ *
+ * postbag__receiver_store stores a message, and waits up to wait_ms for the lock.
+ * If it fails, later messages are still accepted.  postbag__receiver_refuse
  * records that a message is not acknowledged, and returns err. */
 POSTBAG_CHECK int postbag__receiver_store(
     struct receiver *r, const struct postbag_frame *f, uint32_t wait_ms);

@@ -22,10 +22,10 @@ POSTBAG_CHECK int postbag__reply_again(
     struct postbag_writer *w, const struct inbox_arrival *a);
 
 /*
- * Answer a dead command with an empty reply that has the user properties
- * `status` and, unless it is "", `reason`.  The reply is not stored, because
- * an operator may requeue the command.  Does nothing if the command has no
- * response topic.
+ * Answer a dead command with an empty reply.  The reply has the user property
+ * `status`, and also `reason` if that is not "".  It is not saved as the
+ * command's result, because an operator may requeue the command to run it again.
+ * Does nothing if the command has no response topic.
  */
 POSTBAG_CHECK int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
     const char *status, const char *reason);
@@ -35,7 +35,7 @@ POSTBAG_CHECK int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
 void postbag__reply_report_unsent(const struct inbox_config *c,
     const char *what, const struct postbag_fault *why);
 
-/* Would the same reply fail with this error at any later time? */
+/* Returns 1 if this error is permanent, so that retrying the reply is useless. */
 static inline int reply_error_is_permanent(int err)
 {
     return err == POSTBAG_EREFUSED || err == POSTBAG_ETOOBIG ||

@@ -4,7 +4,8 @@
 
 #include <string.h>
 
-/* Do the first `len` bytes of the topic end in the whole levels `levels`? */
+/* Returns 1 if the first `len` bytes of `topic` end with the text `levels`.  That
+ * text must begin at the start of a topic level. */
 static int ends_in(const char *topic, size_t len, const char *levels)
 {
     size_t n = strlen(levels);
@@ -49,8 +50,8 @@ const char *postbag__rpc_response_topic(struct arena *out, const char *topic)
     postbag__arena_reset(out);
     if (!ends_in(topic, len, "rpc/request/"))
         return NULL;
-    /* The copy includes the NUL, which leaves space for the one extra character
-     * of "response/". */
+    /* "response/" is one character longer than "request/".  `size` counts the
+     * topic's NUL as well, so the copy has room for that extra character. */
     text = postbag__arena_at(out, postbag__arena_add(out, topic, size));
     if (text == NULL)
         return NULL;

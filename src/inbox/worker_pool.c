@@ -26,8 +26,9 @@ enum {
 };
 
 struct progress {
-    /* The handler has returned from a first attempt in this process.  First
-       attempts then need not be counted on disk in advance. */
+    /* Set once the handler has survived a command's first attempt in this
+     * process.  An attempt is normally counted on disk before it runs, in case it
+     * crashes.  With this flag set, first attempts skip that write. */
     unsigned char is_proven;
     struct bookmark bookmark;
 };
@@ -61,8 +62,9 @@ struct worker_pool {
 
 /* ---- one worker -------------------------------------------------------- */
 
-/* Releases the lock that the consumer's try_lock took.  The lock is kept as long
- * as the result of an effect outside the database is not committed. */
+/* Releases the lock that the consumer's try_lock took.  Exception: the lock is
+ * kept if a handler has done work outside the database, and its result is not yet
+ * committed. */
 static void unlock(const struct worker *w, const struct consumer *consumer)
 {
     if (consumer->unlock != NULL && w->handling.unrecorded.consumer == NULL)
@@ -277,8 +279,9 @@ static int add_worker(struct worker_pool *pool, const struct inbox_config *c,
     return POSTBAG_OK;
 }
 
-/* Creates one worker for all consumers without a `slow` function, and one for
- * each of the others, which come last in the list. */
+/* Creates the workers.  Each consumer with a `slow` function gets a worker of its
+ * own.  All other consumers share one worker.  The slow consumers come last in
+ * the list. */
 static int add_workers(struct worker_pool *pool, const struct inbox_config *c,
     struct postbag_fault *why)
 {

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A cell's `turn` says which operation may use it next.  A write at position p
- * needs turn p, and sets it to p + 1.  A read needs p + 1, and sets it to p
- * plus the queue's size.  All counters wrap modulo 2^32.
+ * Each cell of the ring has a counter `turn`, which says whether a write or a
+ * read comes next.  The write at position p may proceed if turn is p, and sets
+ * turn to p + 1.  The read at position p may proceed if turn is p + 1.  It sets
+ * turn to p plus the queue's size, which is the position of the cell's next
+ * write.  All counters wrap modulo 2^32.
  */
 #include "mqtt/result_queue.h"
 

@@ -75,7 +75,8 @@ static int cursors_differ(struct anchor *a, struct stmt *s)
     int64_t acked = postbag__col_i64(s, ACKED);
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
-        /* a cursor beyond the log's end would skip the next put */
+        /* A cursor beyond the log's end is wrong: it would skip the next message
+         * that is put. */
         if (a->lanes[i].saved > newest)
             return 1;
         acked -= a->lanes[i].saved & low_bits;
@@ -106,8 +107,9 @@ static enum anchor_change compare(
                                                      : ANCHOR_SAME;
 }
 
-/* Detects a corrupt log.  Returns 1 if reading the last row and looking up the
- * newest seq find rows with different ids. */
+/* Detects a corrupt log.  The query reads the newest row in two ways: as the
+ * log's last row, and by its seq.  Returns 1 if the two rows have different
+ * ids. */
 static int has_two_newest(struct anchor *a, struct stmt *s)
 {
     uint8_t scanned[16];
@@ -205,8 +207,9 @@ static int find_known_row(struct anchor *a, struct stmt *tail)
            memcmp(id, a->newest_id, 16) == 0;
 }
 
-/* Returns 1 and remembers the newest row if a few rows were appended and the
- * cursors are unchanged.  Any other change is left to the full check. */
+/* The quick check.  Returns 1 if the only change is that a few rows were appended
+ * to the log, and then remembers the newest row.  Any other change is left to the
+ * full check. */
 static int accept_puts(struct anchor *a)
 {
     uint8_t id[16];

@@ -44,9 +44,9 @@ int postbag__dest_from(const char *word, enum postbag_from *out)
 
 /*
  * Adds a destination that gets only future messages.  Its ledger counts all
- * earlier rows and bytes as passed; the newest seq equals the number of those
- * rows.  They are all counted in the bulk lane, since only the sum over the lanes
- * matters.
+ * earlier rows and bytes as passed.  The number of earlier rows equals the
+ * newest seq.  The bulk lane gets the whole count, since only the sum over the
+ * lanes matters.
  */
 static int add_from_now(struct db *db, const char *name)
 {

@@ -10,8 +10,8 @@
 #include "db/db.h"
 #include "mqtt/profile.h"
 
-/* The packet's size is not known at a put, so this much of max_packet is
- * reserved for the envelope on MQTT 5. */
+/* The size of the final packet is not known when a message is put.  So on MQTT 5,
+ * this many bytes of the profile's max_packet are reserved for the envelope. */
 enum { POSTBAG__ENVELOPE_BYTES = 1024 };
 
 /* Reads the destination's broker profile, which is "any" if none was ever set.

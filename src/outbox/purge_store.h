@@ -23,8 +23,9 @@ struct purge {
     int64_t keep_ms;
     int64_t keep_rows;
     uint32_t max_rows; /* maximum number of rows that one call examines */
-    /* Rows above the newest running total of bytes in outbox_sum cannot be
-     * deleted.  If this is set, a new total is written first, so that they can. */
+    /* The purge cannot delete rows that are newer than the last running total in
+     * outbox_sum.  Set this flag to write a new total first, so that those rows
+     * can be deleted too. */
     int takes_newest;
     /* For each lane, the seq up to which its rows are already deleted.  Zero it at
      * first, and keep it between calls.  The next search starts there, so it need

@@ -29,8 +29,9 @@ static void set_end(struct stream *s, int64_t seq)
         s->upto[i] = (uint8_t)seq;
 }
 
-/* Turns the previous stream id into the next one by adding a random number.  Ids
- * thus only grow, so the attribute `sequence` ascends as text from run to run. */
+/* Turns the previous stream id into the next one by adding a random number.  So
+ * each id is larger than the one before.  The attribute `sequence` contains the
+ * id, and therefore keeps ascending in text order from one run to the next. */
 static void add_random(uint8_t id[16], const uint8_t *random)
 {
     unsigned sum = 0;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See inspect_store.h.  Any thread, on its own connection. */
+/* See inspect_store.h.  Any thread may call these functions, on its own
+ * connection. */
 #include "query/inspect_store.h"
 
 #include "base/error.h"

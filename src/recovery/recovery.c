@@ -71,14 +71,16 @@ struct job {
 };
 
 /*
- * Inserts a marker row after the log has lost its newest rows, because the
- * newest row determines the next seq.  The marker is for no destination.  Its
- * seq is above every seq known to be used, and leaves a gap for at least one
- * lost row.  Its topic and payload are unique, since the application may have a
- * UNIQUE index on them.
+ * Appends a marker row to a log that has lost its newest rows.  The next put
+ * gets the seq after the newest row, so without the marker it would get a seq
+ * that is known to be used.  The marker's seq is above all such seqs, and leaves
+ * a gap for at least one lost row.  The marker is addressed to no destination.
+ * Its topic and payload are unique, since the application may have a UNIQUE
+ * index on them.
  *
- * The lost seqs may have been sent already and may now be reused, so the stream
- * id changes in the same commit.
+ * Lost rows with even higher seqs may have been sent, and those seqs will be
+ * reused.  To keep the old and new messages apart, the same commit changes the
+ * stream id.
  */
 static int mark_end(struct job *j)
 {
@@ -101,9 +103,12 @@ static int mark_end(struct job *j)
 
 /*
  * Saves the auto-vacuum mode in outbox_meta, so that a later vacuum can restore
- * it.  By now, header_mask.h should have switched auto-vacuum off and emptied a
- * damaged freelist, by altering the file's header as it is read.  This function
- * fails if that had no effect, as under a VFS that encrypts the header.
+ * it.
+ *
+ * First checks that auto-vacuum is now off, and that a damaged freelist now
+ * appears empty.  The code in header_mask.h arranges both, by altering the
+ * file's header as SQLite reads it.  That cannot work under a VFS that encrypts
+ * the header, for example, and this function then fails.
  */
 static int note_auto_vacuum(struct job *j)
 {
@@ -187,8 +192,9 @@ static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
 }
 
 /* Records the lost unconfirmed messages of one destination in outbox_lost.  The
- * ledger has already counted them as delivered.  To keep it balanced, they are
- * added to both `replayed` and `dropped`. */
+ * ledger has already counted them as delivered, and now also counts them as
+ * `dropped`.  They are added to `replayed` as well, so that the ledger balances
+ * although it counts them twice. */
 static int record_unconfirmed(
     struct job *j, const char *dest, struct ledger_fix *fix)
 {

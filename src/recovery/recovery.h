@@ -24,7 +24,8 @@ struct recovery {
     int64_t due_us;   /* time of the next check, or 0 if none is planned */
     int64_t last_us;  /* time of the last check */
     int64_t pause_us; /* minimum pause after the last check */
-    /* The engine dropped a damaged row, so the next check must record damage. */
+    /* Set if the engine has dropped a damaged row.  The next check then records
+     * that the file was damaged, even if it finds no damaged table. */
     int has_dropped;
     /* Rows are missing, so fix the counters even if no table is damaged. */
     int is_unbalanced;
@@ -38,8 +39,8 @@ struct recovered {
 };
 
 void postbag__recovery_suspect(struct recovery *r, int64_t now_us);
-/* Stores the two flags in `r`, and plans a damage check if either is set now or
- * was set since the last check. */
+/* Adds the two flags to those that `r` has collected since the last check.  If
+ * either flag is then set, schedules a damage check. */
 void postbag__recovery_note(
     struct recovery *r, int has_dropped, int is_unbalanced, int64_t now_us);
 void postbag__recovery_postpone(struct recovery *r, int64_t due_us);

@@ -75,14 +75,14 @@ static int copy_opaque(struct salvage *s, const struct line *l, int *whole_out)
                : POSTBAG_ENOTFOUND;
 }
 
-/* Creates an object in the new database and, for a table, copies its rows.  The
- * definition may need a collation or function that only the application has.
- * Then the stored data is copied without evaluating the definition.  If that is
- * impossible too, the object is reported as left out. */
+/* Creates an object in the new database and, for a table, copies its rows.  This
+ * fails if the definition needs a collation or function that only the application
+ * has.  In that case, the stored data is copied without evaluating the
+ * definition.  If that fails too, the object is reported as left out. */
 static int create(struct salvage *s, const struct line *l, int *whole_out)
 {
-    /* The text may be damaged.  SQL_RUN is safe here, because it runs only the
-     * first statement. */
+    /* l->sql comes from the damaged file, so other text may follow the CREATE
+     * statement.  SQL_RUN runs only the first statement, and ignores the rest. */
     int err = SQL_RUN(s->to, l->sql);
     const struct postbag_fault why = s->to->fault;
 
@@ -97,9 +97,9 @@ static int create(struct salvage *s, const struct line *l, int *whole_out)
                : err;
 }
 
-/* Copies any object but a virtual table.  A table that has lost rows is listed
- * in `spoilt`, because it may hold the data of a virtual table, which must then
- * be left out. */
+/* Copies any object except a virtual table.  If a table has lost rows, its name
+ * is added to the table `spoilt`.  take_virtual later leaves out each virtual
+ * table that keeps its data in a spoilt table. */
 static int take_plain(struct salvage *s, const struct line *l)
 {
     int is_whole = 1;
@@ -166,9 +166,9 @@ static int try_line(struct db *to, const struct line *l)
     return undone == POSTBAG_OK ? err : undone;
 }
 
-/* A virtual table whose shadow tables lost rows is left out, because its module
- * might not even be able to drop it.  The shadow tables stay as ordinary,
- * readable tables. */
+/* Copies a virtual table.  Its data is stored in ordinary "shadow" tables.  If
+ * one of those has lost rows, the virtual table is left out, because even DROP
+ * TABLE might fail on it.  The shadow tables are kept, and can still be read. */
 static int take_virtual(struct salvage *s, const struct line *l)
 {
     int err = SQL_FIND(&s->lines,

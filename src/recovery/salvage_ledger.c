@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Makes our salvaged tables consistent with each other.  Of the old counters,
- * only the delivered count is carried over, as far as the other counts allow.
- * Any other settled row that is neither held nor recorded as lost counts as
- * passed, even if it had been dropped.  A missing cursor restarts at the
- * destination's first row, so messages may be sent again, with the same ids.
+ * Makes our salvaged tables consistent with each other.
+ *
+ * The counters are recomputed.  Only the old count of delivered messages is
+ * carried over, and it is reduced if it exceeds what the other counts leave.
+ * All remaining settled rows count as passed, even rows that had been dropped,
+ * unless they are held or recorded as lost.
+ *
+ * A missing cursor restarts at the destination's first row.  So messages may be
+ * sent again, with the same ids.
  */
 #include "recovery/salvage_ledger.h"
 
@@ -244,9 +248,10 @@ static int read_known(struct salvage *s)
 }
 
 /* Adds the seqs that are missing from the log to temp.gone, as lost.  Seqs are
- * consecutive, so a missing one was lost unless it is recorded as dropped.
- * Seqs up to `floor` are ignored, because they may have been settled and
- * purged.  If a cursor is lost, `floor` is at least the first stored seq. */
+ * consecutive, so a missing one was lost unless it is recorded as dropped.  Seqs
+ * up to `floor` are ignored, because they may have been settled and purged.
+ * `floor` comes from the cursors.  If a cursor is lost, `floor` is raised to at
+ * least the log's first stored seq. */
 static int find_gaps(struct salvage *s)
 {
     int err = read_known(s);
@@ -349,10 +354,10 @@ static int note_lost_held_rows(struct salvage *s, const struct dest *d)
     return note_each(s, d, &x, found);
 }
 
-/* Carries one entry of the old outbox_lost over to the new database.  The
- * current row of `old` has its lo, hi, n, reason and at_ms.  Only the dropped
- * rows that are still stored are recorded, since they would otherwise be listed
- * as published. */
+/* Carries one entry of the old outbox_lost over to the new database.  The current
+ * row of `old` has the entry's lo, hi, n, reason and at_ms.  The new entry covers
+ * only those dropped rows that are still in the log.  Without an entry, `postbag
+ * ls` would show them as published. */
 static int keep_drop(struct salvage *s, const struct dest *d, struct stmt *old)
 {
     const char *reason = postbag__col_string(old, 3);
@@ -432,8 +437,8 @@ static int report_loss(struct salvage *s)
         SQL_INT(s->now_ms), SQL_BLOB(NULL, 0), SQL_INT(0));
 }
 
-/* Restores the delivered count, up to the number of settled rows that are
- * neither held nor lost. */
+/* Restores the old count of delivered messages.  The count is capped at the
+ * number of settled rows that are neither held nor lost. */
 static const char delivered[] =
     "UPDATE outbox_cursor AS c SET delivered = n, passed = passed - n"
     " FROM (SELECT dest, max(0, min(passed, (SELECT sum(delivered)"

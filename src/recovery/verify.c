@@ -104,9 +104,9 @@ static int copy_dests(
                    : err;
 }
 
-/* Reports a finding unless the database `other` has a certain object with the
- * same definition.  The current row of `wanted` gives that object's type, name
- * and SQL.  With names_only, any definition is accepted. */
+/* The current row of `wanted` gives an object's type, name and SQL.  Reports a
+ * finding if the database `other` lacks that object, or defines it differently.
+ * With names_only, a different definition is accepted. */
 static int compare(const struct postbag_verify *v, struct stmt *wanted,
     struct db *other, int names_only, const char *missing)
 {
@@ -312,9 +312,9 @@ static const struct verify_rule rules[] = {
         "  FROM (SELECT seq, bytes, lag(seq) OVER w AS was,"
         "   lag(bytes) OVER w AS had FROM outbox_sum"
         "   WINDOW w AS (ORDER BY seq)) s WHERE was IS NOT NULL)"
-        /* If rows of the range were deleted, the running total may or may not
-         * include them.  So it must match exactly only if all rows are still
-         * stored. */
+        /* The rows of this range must add up to the difference of its two running
+         * totals.  If some rows were deleted, the totals may still include them,
+         * so a smaller sum is allowed. */
         " WHERE got > bytes - had OR (n = seq - was AND got <> bytes - had)"},
     {"total",
         "SELECT NULL, printf('of the totals at each 256th row from %lld to"
@@ -476,10 +476,10 @@ static int check_table(
 }
 
 /*
- * Reports SQLite's findings about pages, unless they are only about unused
- * pages.  Those are expected after a damaged table was rebuilt, until the next
- * vacuum.  SQLite lists unused pages last, so if the first finding is an unused
- * page, there is no other kind.
+ * Reports SQLite's findings about pages, except when all of them are about
+ * unused pages.  Rebuilding a damaged table leaves unused pages until the next
+ * vacuum.  It is enough to look at the first finding, because SQLite lists
+ * unused pages last.
  */
 static int report_pages_after_repair(void *ctx, const char *text)
 {

@@ -8,9 +8,9 @@
 POSTBAG_CHECK int postbag__verify_values(
     struct db *db, const struct postbag_verify *v);
 
-/* postbag__verify_no_message writes an SQL condition that is true if a row of
- * outbox or outbox_held is not a valid message.  The condition raises an error
- * if the row's headers are not JSON.  This is the size of its buffer. */
+/* Writes an SQL condition to `sql`, a buffer of VERIFY_NO_MESSAGE bytes.  The
+ * condition is true for a row of outbox or outbox_held that is an invalid
+ * message.  Evaluating it raises an error if the row's headers are not JSON. */
 enum { VERIFY_NO_MESSAGE = 3000 };
 void postbag__verify_no_message(char sql[VERIFY_NO_MESSAGE]);
 

@@ -26,11 +26,13 @@ static const char add[] =
     " PRIMARY KEY(dest, seq)"
     ") STRICT;"
 
-    /* This trigger keeps the purge of an older release from deleting
-     * unconfirmed rows.  It skips the DELETE silently, because after an error
-     * that purge would retry at every step.  That purge never returns to a
-     * skipped row.  So purge_upto records the row, which is then purged when
-     * its receipt is saved. */
+    /* The purge of an older release knows nothing of receipts.  This trigger
+     * keeps it from deleting unconfirmed rows.  The trigger skips the DELETE
+     * silently, because an error would make the old purge retry at every step.
+     *
+     * The old purge never comes back to a skipped row.  So the trigger records
+     * the row's seq in purge_upto, and the row is deleted when its receipt is
+     * saved. */
     "CREATE TRIGGER outbox_receipt_keep BEFORE DELETE ON outbox BEGIN"
     " UPDATE outbox_receipt SET purge_upto = max(purge_upto, OLD.seq)"
     " WHERE lane = OLD.priority AND confirmed < OLD.seq AND OLD.seq <="
@@ -52,9 +54,9 @@ static const char add[] =
     /*
      * If a relay without receipts runs on this database, the rows that it
      * settles stay unconfirmed.  No limit counts them, so they could fill the
-     * disk.  The next two triggers recognize such a relay by its epoch, and
-     * count its rows.  They pause the destination when those rows reach
-     * max_rows or max_bytes.
+     * disk.  The next two triggers count those rows, and pause the destination
+     * when they reach max_rows or max_bytes.  Such a relay is recognized because
+     * its lease epoch differs from the epoch in outbox_receipt.
      */
     "CREATE TRIGGER outbox_receipt_extra AFTER UPDATE OF acked ON outbox_cursor"
     " BEGIN UPDATE outbox_receipt SET"
@@ -93,7 +95,8 @@ static const char drop[] =
     " WHERE key = '" META_SCHEMA_OLDEST "' AND NOT EXISTS"
     " (SELECT 1 FROM outbox_meta WHERE key = '" META_SCHEMA_FILLED "')";
 
-/* Checks for a column, since an application may have a table of this name. */
+/* Checks for one of our columns.  The table's name alone would prove nothing,
+ * since an application may have its own table named outbox_receipt. */
 int postbag__has_receipts(struct db *db)
 {
     return postbag__has_column(db, "outbox_receipt", "purge_upto");

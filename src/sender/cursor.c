@@ -215,9 +215,10 @@ static int write_lane(struct cursor *c, int lane, int64_t wanted)
     return postbag__outbox_note_ack(&ctx->dest, lane, l->acked, &now);
 }
 
-/* Does the lane's cursor need saving?  The bulk cursor is also saved when it has
- * only skipped a long run of urgent rows.  No index selects bulk rows, so
- * readers would otherwise have to scan that run. */
+/* Does the lane's cursor need saving?  It does if the lane has settled rows since
+ * the last save.  The bulk cursor also needs saving after it has skipped many
+ * urgent rows.  Bulk rows have no index, so each search from the old cursor would
+ * have to scan those urgent rows. */
 static int has_moved(const struct cursor *c, int lane)
 {
     enum { LONG_RUN = 64 };
@@ -271,10 +272,10 @@ static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
             "window");
 }
 
-/* Saves the cursors in one commit.  The commit is synced if it stores a crash
- * mark, which blames the next crash on a row.  It is also synced while rows are
- * sent one at a time after crashes.  In both cases it must survive a crash
- * during the next send. */
+/* Saves the cursors in one commit.  In two cases the commit is synced, because it
+ * must survive a crash during the next send:
+ * - It stores a crash mark, which blames the next crash on a row.
+ * - Rows are being sent one at a time because of earlier crashes. */
 static int save_all(struct cursor *c, int wanted_lane, int64_t wanted)
 {
     struct lease *lease = c->ctx->lease;
@@ -424,7 +425,8 @@ void postbag__cursor_settle(
     assert(postbag__lane_find(l, e->seq) == e);
     assert(e->state != ENTRY_SETTLED); /* no row is settled twice */
     postbag__lane_settle(l, e, outcome);
-    /* The cursor only moves forwards, and never stops before a settled row. */
+    /* The cursor only moves forwards.  It passes settled rows at once, so the
+     * lane's first row is always unsettled. */
     assert(l->saved <= l->acked && l->acked <= l->scanned);
     assert(l->count == 0 || postbag__lane_at(l, 0)->state != ENTRY_SETTLED);
     start_save_timer(c);
@@ -481,17 +483,17 @@ static int add_scanned(struct cursor *c, struct lane *l,
     return is_held < 0 ? is_held : POSTBAG_OK;
 }
 
-/* Should the scan wait until half of the lane's list of next rows is free?  With
- * batches it does, because rows that are read a few at a time make small
- * batches. */
+/* Returns 1 if the scan should wait until the lane's list of next rows is half
+ * empty.  The scan waits only if batching is on.  Reading a few rows at a time
+ * would then produce small batches. */
 static int awaits_room(const struct cursor *c, struct lane *l)
 {
     return c->ctx->config->batch_max > 1 && l->count > l->size / 2 &&
            postbag__lane_at(l, 0)->state == ENTRY_FLYING;
 }
 
-/* Returns an error if the scan's next seq shows that the table's b-tree is
- * damaged.  Going on would then skip rows or send them twice. */
+/* Returns an error if the next seq of the scan shows that the log's b-tree is
+ * damaged.  A scan of a damaged tree could skip rows or send them twice. */
 static int check_order(const struct cursor *c, int lane, int64_t seq)
 {
     int64_t scanned = c->lanes[lane].scanned;

@@ -86,9 +86,9 @@ static int mark_log(
     return found;
 }
 
-/* Clears RETAIN on the held rows that are older than `seq` and have its topic.
- * The index for that is created on first need, so that other databases do not
- * pay for it. */
+/* Clears RETAIN on the held rows that are older than row `seq` and have the same
+ * topic.  The index for this update is created only when it is first needed, so
+ * databases without held retained rows do not have to maintain it. */
 static int clear_held(struct sender_context *ctx, int64_t seq, int needs_index)
 {
     int err = postbag__lease_begin(ctx->lease, DB_NORMAL);
@@ -110,8 +110,8 @@ static int clear_held(struct sender_context *ctx, int64_t seq, int needs_index)
 
 /* ---- rows of other lanes ---- */
 
-/* Returns the seq up to which no row of the lane will be sent from the log
- * again. */
+/* Returns a seq such that the lane's rows up to it will never again be sent from
+ * the log. */
 static int64_t settled_to(struct lane *l, int even_after_crash)
 {
     if (even_after_crash && l->gain.rows != 0)
@@ -119,10 +119,13 @@ static int64_t settled_to(struct lane *l, int even_after_crash)
     return l->count > 0 ? postbag__lane_at(l, 0)->seq - 1 : l->acked;
 }
 
-/* Returns 1 if an older retained row of the same topic may wait in another lane,
- * 0 if not, or an error.  If the accepted row is a held row, only the saved
- * cursors count.  After a crash, the older rows would be sent again, but the
- * held row would not.  An accepted row of the log would be sent again with them. */
+/* `slot` is a retained row that the broker has accepted.  Returns 1 if an older
+ * retained row of the same topic may still be sent from another lane, 0 if not,
+ * or an error.
+ *
+ * A crash makes the relay resend the log from the saved cursors.  If `slot` is a
+ * row of the log, it is then resent too.  If it is a held row, only the older
+ * rows are resent.  So for a held row, the search starts at the saved cursors. */
 static int may_have_overtaken(struct cursor *c, const struct slot *slot)
 {
     int64_t from = slot->seq;
@@ -140,9 +143,10 @@ static int may_have_overtaken(struct cursor *c, const struct slot *slot)
         SQL_INT(slot->lane));
 }
 
-/* May the rows of outbox_overtaken be deleted?  All saved cursors must have
- * passed them.  No row may be held or dead either, since an overtaken row may
- * have moved from the log to outbox_held. */
+/* Returns 1 if the records in outbox_overtaken may be deleted.  That is so if all
+ * saved cursors have passed the recorded seqs, and outbox_held is empty.  The
+ * second condition is needed because an overtaken row may have moved from the log
+ * to outbox_held. */
 static int are_records_obsolete(const struct held_queue *held)
 {
     struct cursor *c = held->cursor;
@@ -175,8 +179,9 @@ static int write_record(const struct held_queue *held, int64_t seq)
 }
 
 /* Records in outbox_overtaken that this retained row may have overtaken an older
- * one.  A full disk is not reported, so that the row is still settled, which
- * frees space. */
+ * one.  If the disk is full, this skips the record and returns OK.  An error
+ * would keep the row from being settled, and only settled rows can be purged to
+ * free space. */
 static int note_overtaking(
     const struct held_queue *held, const struct slot *slot)
 {

@@ -24,7 +24,8 @@ struct slot {
     uint32_t flight;   /* bytes of all packets in flight just after this send */
     uint32_t generation;
     uint32_t topic; /* hash of the topic */
-    /* Number of further rows in the batch; `seq` is its first row. */
+    /* For a batch, the number of its rows after the first.  `seq` names the
+     * first. */
     uint16_t more;
     uint8_t used;
     uint8_t lane;
@@ -48,7 +49,7 @@ struct window {
 
 POSTBAG_CHECK int postbag__window_init(struct window *w, uint32_t size);
 void postbag__window_free(struct window *w);
-/* A new connection: nothing is in flight on it. */
+/* Empties the window for a new connection. */
 void postbag__window_restart(struct window *w, uint32_t generation);
 /* Takes a free slot and sets *token_out to its token.  Returns NULL if none is
  * free. */
@@ -57,7 +58,8 @@ struct slot *postbag__window_take(struct window *w, uint32_t *token_out);
  * is from another connection. */
 struct slot *postbag__window_of(struct window *w, uint32_t token);
 void postbag__window_give_back(struct window *w, struct slot *slot);
-/* Returns `nth` of the oldest message in flight, or 0 if there is none. */
+/* Returns the send number (slot.nth) of the oldest message in flight, or 0 if
+ * there is none. */
 uint64_t postbag__window_oldest(const struct window *w);
 /* Is this row of outbox_held in flight? */
 int postbag__window_has_held(const struct window *w, int64_t seq);

@@ -12,7 +12,7 @@
 
 #define OPTION_ONE(kind, name, def, min, max, unit, help) +1
 enum {
-    /* The X-macros lack two options: `db` and `inbound_client_id`. */
+    /* The 2 stands for `db` and `inbound_client_id`, which the X-macros lack. */
     OPTION_COUNT =
         2 POSTBAG_OPTION_MAP(OPTION_ONE) POSTBAG_PAHO_OPTION_MAP(OPTION_ONE)
 };

@@ -49,7 +49,8 @@ struct reading {
     /* The current [consumer NAME] or [forward NAME] section, or NULL. */
     struct section *named;
     struct variables *variables; /* NULL until [variables] is reached */
-    /* The first line that has a ${ before the section [variables], or 0. */
+    /* The number of the first line that uses "${" before any [variables] section
+     * has begun, or 0.  In such a line, nothing is expanded. */
     int literal_use_line;
     int has_secret;
     int has_no_will; /* the file says "will_topic = none" */
@@ -520,7 +521,8 @@ static void check_section(struct reading *r, const struct section *s)
     }
 }
 
-/* Check the options that depend on each other, and who can read the secrets. */
+/* Checks the options that depend on each other.  Also checks the permissions of
+ * the files that contain secrets. */
 static void check_values(struct reading *r)
 {
     struct config *c = r->out;
@@ -573,8 +575,9 @@ static void read_file(struct reading *r)
      * passwords still in it. */
     (void)setvbuf(r->file, r->buffers->stream, _IOFBF, BUFSIZ);
     take_lines(r);
-    /* Wipe the buffers for variables only if they were used, because pages that are
-     * never written cost no memory. */
+    /* Wipe the buffers for variables only if they were used.  Wiping unused
+     * buffers would touch their pages, and so make the kernel allocate memory for
+     * them. */
     if (r->variables != NULL) {
         explicit_bzero(r->variables, sizeof(*r->variables));
         explicit_bzero(r->buffers->expanded, LINE_BYTES);
@@ -588,8 +591,9 @@ static void read_file(struct reading *r)
     explicit_bzero(r->buffers->stream, BUFSIZ);
 }
 
-/* Clears *out, except for its large arrays `sections` and `texts`.  Their pages
- * cost no memory as long as they are not written. */
+/* Clears *out, except for its large arrays `sections` and `texts`.  Clearing
+ * those would make the kernel allocate memory for pages that are mostly never
+ * used. */
 void ini_begin(
     struct config *out, const char *path, const struct ini_reader *reader)
 {

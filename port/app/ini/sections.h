@@ -55,7 +55,8 @@ struct section_kind {
     /* The section's keys.  Their offsets are relative to `section.keys`. */
     const struct option_row *rows;
     int row_count;
-    int required_count; /* the first this many rows are required keys */
+    /* The number of leading `rows` that are required keys. */
+    int required_count;
 };
 
 extern const struct section_kind section_kinds[SECTION_TYPES];

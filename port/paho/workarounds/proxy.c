@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.12 to 1.3.16: it takes a web proxy from the
+ * Workaround for Paho 1.3.12 to 1.3.16.  Paho takes a web proxy from the
  * environment and would send MQTT there (issues 1283, 1344, 1473).  No option
- * turns that off, and a library must not change the environment, so we refuse
- * to start.  With a tunnel we can start, by naming it as Paho's proxy.
+ * turns that off, and a library must not change the environment, so we refuse to
+ * start.  The exception is a connection through our own tunnel (tunnel.c).  We
+ * can then override the environment, by giving Paho the tunnel as its proxy.
  *
- * Up to 1.3.13 Paho always uses http_proxy or https_proxy, even an empty one,
- * and ignores no_proxy.  From 1.3.14 it does so only on request; then it uses
- * http_proxy for TLS too, and matches no_proxy against the address that we give
- * it instead of the broker's name.
+ * Up to 1.3.13, Paho always uses http_proxy or https_proxy, even an empty one,
+ * and ignores no_proxy.  From 1.3.14, Paho uses those variables only if another
+ * environment variable (REQUEST below) asks for it.  Paho then uses http_proxy
+ * for TLS too.  It matches no_proxy against the address that we pass, instead of
+ * the broker's name.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -59,7 +61,8 @@ int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why)
 
 unsigned postbag__paho_proxy_needs_override(void)
 {
-    /* Name the tunnel as Paho's proxy only if the environment sets another proxy,
-     * because Paho sleeps 250 ms whenever it waits for one. */
+    /* Paho sleeps 250 ms whenever it waits for a proxy's answer.  To avoid that
+     * delay, give Paho the tunnel as its proxy only if we must override a proxy
+     * in the environment. */
     return proxy_variable(0) != NULL;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands that list: ls, tail, dead ls, lost ls, inbox ls. */
+/* The subcommands that print lists: `ls`, `tail`, `dead ls`, `lost ls` and `inbox
+ * ls`. */
 #include <poll.h>
 #include <string.h>
 
@@ -10,8 +11,8 @@
 #include "state/report.h"
 
 /* Finish printing a list, and close `a`.  `err` is the result of the library's
- * list call.  It is 1, which is no failure, if rows_add stopped that call at the
- * row limit.  Returns an exit code. */
+ * list call.  The value 1 is not an error: it means that rows_add stopped the
+ * listing at the row limit.  Returns an exit code. */
 static int finish(struct rows *rows, struct postbag_admin *a,
     const struct args *args, int err)
 {
@@ -124,8 +125,8 @@ struct tail {
     struct postbag_row_filter filter;
     /* The newest seq when the command started. */
     int64_t start_seq;
-    /* How many messages that were put after the start are missing from this page
-     * of rows. */
+    /* The number of messages that this page of rows has skipped because they are
+     * no longer stored.  Only messages after start_seq count. */
     int64_t missed;
     int read; /* rows read in this page */
 };

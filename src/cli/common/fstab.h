@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Detects unmounted partitions.  A partition that is mounted later hides
- * whatever was created under its mount point. */
+/* Detects that a path is on a partition that is not mounted yet.  A file that is
+ * created there would be hidden as soon as the partition is mounted. */
 #ifndef POSTBAG_CLI_FSTAB_H
 #define POSTBAG_CLI_FSTAB_H
 

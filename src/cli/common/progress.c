@@ -30,9 +30,9 @@ static struct {
     int is_drawn;
 } bar;
 
-/* Whether the bar may be drawn now.  It may not if the write would block, as on
- * a terminal stopped with Ctrl-S.  Nor may a background job draw over the
- * shell's prompt. */
+/* Whether the bar may be drawn now.  Returns 0 if the write would block, as on a
+ * terminal that was stopped with Ctrl-S.  Also returns 0 in a background job,
+ * which would draw over the shell's prompt. */
 static int can_draw(void)
 {
     struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};

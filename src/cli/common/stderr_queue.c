@@ -29,7 +29,8 @@ static atomic_uint unwritten; /* bytes in both buffers */
 /* Set when stderr_queue_sync times out, and cleared once the queue is empty. */
 static atomic_bool is_behind;
 
-/* A write error loses the line, since there is nowhere to report it. */
+/* If the write fails, the line is silently dropped.  With stderr broken, there is
+ * nowhere to report the error. */
 static void write_line(const char *text, size_t len)
 {
     struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};

@@ -66,8 +66,9 @@ static void on_subscribed(void *ctx, uint32_t generation)
     note(ctx, SUBSCRIBED);
 }
 
-/* Note whether the awaited message has arrived.  No message may be acknowledged.
- * If the transport cannot withhold the PUBACK, return an error, which closes the
+/* Note whether the awaited message has arrived.  This test client must never
+ * acknowledge a message, because the message may be a command for the relay.  If
+ * the transport cannot withhold the PUBACK, return an error.  That closes the
  * connection before a PUBACK is sent. */
 static int on_arrived(
     void *ctx, uint32_t generation, const struct postbag_frame *f)
@@ -165,9 +166,9 @@ static int try_connect(struct client *c, const struct postbag_connect *options)
     return result;
 }
 
-/* Ends a connection attempt that has timed out.  Returns whether the transport
- * has raised a new warning about the network path.  If so, it will connect
- * differently next time, so another attempt is worthwhile. */
+/* Ends a connection attempt that has timed out.  Returns 1 if the transport has
+ * raised a new warning about the network path.  After such a warning the
+ * transport changes how it connects, so another attempt may succeed. */
 static int has_stalled(struct client *c)
 {
     struct postbag_transport *t = c->transport;

@@ -12,8 +12,9 @@
 #define OFFLINE "{\"state\":\"offline\"}"
 
 /* The test asks the back end for a receipt up to QUESTIONS times, and waits
- * ANSWER_MS for each answer.  If the broker reports no subscriber, it gives up
- * after UNHEARD_QUESTIONS, which leaves a back end 4 s to start. */
+ * ANSWER_MS for each answer.  If the broker reports that nobody subscribes, the
+ * test asks only UNHEARD_QUESTIONS times.  The two waits between those three
+ * requests give a back end 4 s to start. */
 enum { QUESTIONS = 5, UNHEARD_QUESTIONS = 3, ANSWER_MS = 2000 };
 /* The test's messages expire, so that the broker does not keep a receipt request
  * for a back end that is offline. */
@@ -42,18 +43,18 @@ static struct postbag_connect outbound_options(const struct config *c)
         .timeout_ms = c->engine.connect_timeout_ms};
 
     /* Keep the session if the relay may use it, because a clean start would
-     * delete the messages that the broker keeps for the relay.  This does not
-     * depend on [consumer] sections, since firmware can add consumers in its
-     * code. */
+     * delete the messages that the broker keeps for the relay.  The relay may use
+     * it even if the file has no [consumer] section, since firmware can add
+     * consumers in its code. */
     if (forwards_keep_session(c) ||
         (config_has_single_connection(c) && c->mqtt.client_id != NULL))
         options.session_expiry_s = config_session_expiry_s(&c->engine);
     return options;
 }
 
-/* Of all test connections, only this one sets the relay's will, to find out
- * whether the broker accepts it.  The broker may close the later connections
- * over a refusal, and would then publish their will. */
+/* Tests the login, including whether the broker accepts the relay's last will.
+ * The later test connections set no will.  The broker may close one of them to
+ * refuse a request, and would then publish its will. */
 void probe_login(const struct config *c, struct login *out)
 {
     struct postbag_connect options = outbound_options(c);
@@ -72,10 +73,10 @@ void probe_login(const struct config *c, struct login *out)
     client_close(&client);
 }
 
-/* Returns whether the broker granted a publish or subscription on `topic`.  If
- * not, it marks `step` as failed.  `reason` is the broker's reason code, or
- * CLIENT_FAILED.  That counts as a refusal, because many brokers refuse by
- * closing the connection. */
+/* Returns 1 if the broker granted a publish or subscription on `topic`.
+ * Otherwise marks `step` as failed and returns 0.  `reason` is the broker's
+ * reason code, or CLIENT_FAILED.  CLIENT_FAILED counts as a refusal, because many
+ * brokers refuse by closing the connection. */
 static int is_granted(struct probe *p, const struct client *client,
     enum step step, const char *topic, int reason)
 {

@@ -13,7 +13,8 @@
 #include "config/config_read.h"
 #include "setup/plan.h"
 
-/* Write to `out` why the folder does not have exactly one configuration file. */
+/* The search for a configuration file has failed.  Write the cause to `out`: the
+ * folder is unreadable, has no such file, or has several. */
 static void explain(char *out, size_t size, const glob_t *found)
 {
     enum { NAMED = 8 };
@@ -65,9 +66,9 @@ int locate_config(struct args *args, const char *words)
 int locate_database(struct args *args)
 {
     static struct config c; /* static, because `args` will point into it */
-    /* Most commands take their default for --dest from the file.  `put` does
-     * not, since a message goes to all destinations by default.  `init` does so
-     * only with --profile. */
+    /* Most subcommands take their default for --dest from the configuration file.
+     * `postbag put` does not, since a message goes to all destinations by
+     * default.  `postbag init` takes that default only if --profile is given. */
     int takes_dest = strcmp(args->command, "init") == 0
                          ? args->profile != NULL
                          : strcmp(args->command, "put") != 0;

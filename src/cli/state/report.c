@@ -55,10 +55,11 @@ int64_t report_unsaved(const struct report *r)
 {
     const struct live *l = &r->live;
     int64_t put_since = r->reserved.new_bulk + r->reserved.new_urgent;
-    /* The count in the state file is out of date once the relay has saved those
-     * deliveries in the database.  That is so if the time for saving has passed,
-     * or if the count exceeds the pending messages that were put before the file
-     * was written. */
+    /* l->unsaved counts the deliveries that the relay had not yet saved when it
+     * wrote its state file.  The count is stale if the relay has saved them
+     * since.  There are two signs of that.  Either the time of the planned save
+     * has passed, or too few of the messages from before the file are still
+     * pending. */
     int is_stale = when_boot_ms() >= l->save_ms ||
                    l->unsaved > r->status.pending - put_since;
 
@@ -93,15 +94,13 @@ static int can_send(const struct report *r)
 }
 
 /* Whether the relay is keeping bulk messages back to fill a batch
- * (batch_wait_ms).  The state file does not say so.  It is inferred if the relay
+ * (batch_wait_ms).  The state file does not say so.  We infer it if the relay
  * could send, only bulk messages are unsent, and none of them is overdue.
  *
- * The state file says how many messages are in flight or delivered, but not
- * which.  So the code below compares counts.  More messages in flight than there
- * are urgent ones means that some bulk is in flight.  More urgent messages than
- * are delivered or in flight means that an urgent one is unsent.  Undelivered
- * messages beyond those in flight and the newly put urgent ones are taken for
- * unsent bulk. */
+ * The state file says how many messages are in flight or delivered, but not which
+ * ones.  So the code below can only compare counts.  For example, if five
+ * messages are in flight and only three are urgent, some bulk must be in
+ * flight. */
 static int waits_for_batch(const struct report *r)
 {
     const struct live *l = &r->live;
@@ -117,15 +116,14 @@ static int waits_for_batch(const struct report *r)
         return 0;
     if (has_bulk_in_flight || has_unsent_urgent || !has_unsent_bulk)
         return 0;
-    /* What remains is to check that no unsent bulk message is overdue.  That is
-     * certain if due_age_ms is 0.  But due_age_ms can also be the age of a
-     * message that is already sent, and is then ignored.  There are two such
-     * cases:
-     * - It is the age of the previous batch, which is delivered but not yet
-     *   saved.  More messages are unsaved than are urgent, and there is no
-     *   backlog.
-     * - It is the age of an urgent message, which is due from its put.  Even the
-     *   oldest message is still within batch_wait_ms. */
+    /* Finally, check that no unsent bulk message is overdue.  None is overdue if
+     * due_age_ms is 0.  A larger due_age_ms is ignored in two cases, in which it
+     * belongs to a message that is already sent:
+     * - It belongs to the previous batch, whose delivery is not yet saved.  We
+     *   assume so if some unsaved deliveries are bulk and there is no backlog.
+     * - It belongs to an urgent message, which is due as soon as it is put.  We
+     *   assume so if an urgent message is reserved, and even the oldest message
+     *   has waited no longer than batch_wait_ms. */
     int is_age_of_last_batch = unsaved > urgent && is_all_reserved(r);
     int is_age_of_urgent =
         urgent + new_urgent > 0 && r->status.oldest_age_ms <= l->batch_wait_ms;
@@ -138,9 +136,9 @@ int64_t report_in_flight(const struct report *r)
     int keeps_up = can_send(r) && r->status.sending >= r->status.pending;
     int may_delay_bulk = r->live.batch_wait_ms != 0 || r->live.stats.bulk_waits;
 
-    /* The state file can be a second old.  If the relay has reserved every
-     * pending message, assume that it has also sent those put since then, except
-     * for bulk that it may delay. */
+    /* The state file can be a second old, so its count lacks the newest messages.
+     * If the relay has reserved every pending message, count those newest
+     * messages as in flight too.  Leave out bulk if the relay may delay it. */
     if (!keeps_up)
         return reported;
     return reported + r->reserved.new_urgent +
@@ -161,9 +159,10 @@ struct postbag_status report_shown_status(const struct report *r)
 
     s.pending -= unsaved;
     s.delivered += unsaved;
-    /* s.oldest_ms may belong to a message that is delivered but not yet saved,
-     * and is corrected below.  With held messages, it may belong to one of those
-     * instead, so it is left alone. */
+    /* s.oldest_ms may be the put time of a message whose delivery is not yet
+     * saved.  The code below corrects that.  Skip the correction if any message
+     * is held, because s.oldest_ms may then rightly be the put time of a held
+     * message. */
     if (unsaved == 0 || s.held > 0)
         return s;
     /* Show the oldest undelivered message instead, if its put time is plausible. */
@@ -286,8 +285,8 @@ static int note_result(
     s->is_full = err == POSTBAG_ENOSPC;
     if (!is_damage)
         return cli_fail(s->args->words[0], why);
-    /* ESQLITE gets here only if its text says "not a database".  The library
-     * returns that instead of ECORRUPT if the file looks encrypted. */
+    /* The library reports a file that looks encrypted as ESQLITE, with the text
+     * "not a database".  Every other ESQLITE error has returned above. */
     s->may_be_encrypted = err == POSTBAG_ESQLITE;
     if (s->damage[0] == '\0')
         (void)snprintf(
@@ -302,9 +301,9 @@ int survey_note(struct survey *s, int err)
     return note_result(s, err, postbag_admin_fault(s->admin));
 }
 
-/* Fill r->due_age_ms and r->unconfirmed_due_ms: the ages of the oldest messages,
- * less the time for which the relay may delay bulk.  Without the relay's state
- * file, they are the full times since the put. */
+/* Fill r->due_age_ms and r->unconfirmed_due_ms.  They are the ages of the oldest
+ * pending and the oldest unconfirmed message, minus the time for which the relay
+ * may delay bulk.  Without the relay's state file, nothing is subtracted. */
 static int read_due_ages(struct survey *s, struct report *r)
 {
     const struct live *l = &r->live;
@@ -322,19 +321,20 @@ static int read_due_ages(struct survey *s, struct report *r)
         l->stats.bulk_began_s, l->stats.bulk_waits != 0, l->batch_wait_ms);
     if (bulk_ms == r->status.oldest_age_ms)
         return POSTBAG_OK;
-    /* bulk_ms treats the oldest message as bulk.  Urgent messages are never
-     * delayed on purpose, so a younger urgent message may have been due for
-     * longer. */
+    /* bulk_ms assumes that the oldest message is bulk, and excludes its
+     * deliberate delay.  An urgent message has no such delay.  So it may have
+     * been due for longer than bulk_ms, even if it is younger. */
     int err = postbag_admin_backlog(s->admin, r->dest, &b);
     r->due_age_ms = greater(b.urgent_age_ms, bulk_ms);
     return err;
 }
 
-/* Read a relay's state file from `folder` into r->live.  `owner` is the id of
- * the relay to look for.  If it is NULL, read the file whose name is derived
- * from the database's path.  r->live is kept if it is valid and the file is
- * invalid or not newer, since an earlier relay may have left that file
- * behind. */
+/* Read a relay's state file from `folder` into r->live.  `owner` is the id of the
+ * relay to look for.  If `owner` is NULL, the file's name is derived from the
+ * database's path.
+ *
+ * An earlier relay may have left an old file in `folder`.  So a valid r->live is
+ * replaced only by a valid file that is newer. */
 static int read_live_in(
     struct survey *s, struct report *r, const char *owner, const char *folder)
 {
@@ -455,10 +455,10 @@ struct reserved_rows {
  * which stops the iteration, if the list is full or the lane is invalid. */
 static int add_reserved(void *ctx, const struct postbag_row *row)
 {
-    /* A message that is newer than the state file counts as just sent only if it
-     * was put within NEW_MS.  The relay rewrites the file within a second, and
-     * the rest is a margin.  If the file still lacks an older message, the relay
-     * is lagging and may not have sent it. */
+    /* The state file does not cover messages that were put after it was written.
+     * Assume that such a message is sent if it is at most NEW_MS old.  NEW_MS is
+     * the second within which the relay rewrites the file, plus a margin.  If the
+     * message is older, the relay is lagging and may not have sent it. */
     enum { NEW_MS = 3000 };
     struct reserved_rows *rows = ctx;
     struct reserved *out = &rows->report->reserved;
@@ -495,10 +495,10 @@ static void find_delivered(struct report *r, const struct reserved_rows *rows)
     int64_t delivered = report_unsaved(r);
     int64_t others = rows->count - delivered;
     int64_t in_flight = r->live.stats.in_flight;
-    /* While a backlog drains, the state file's count of delivered messages is
-     * out of date at once.  So use it only if the undelivered messages
-     * (`others`) are few and all in flight, or if they wait for a fuller
-     * batch. */
+    /* While a backlog drains, the state file's count of delivered messages is out
+     * of date at once.  So the count is used in only two cases.  In the first,
+     * the undelivered messages (`others`) are few and all in flight.  In the
+     * second, they wait for a fuller batch. */
     int has_bulk_backlog = !is_all_reserved(r) && r->reserved.bulk != 0;
     int keeps_up =
         others <= in_flight && in_flight < delivered && !has_bulk_backlog;
@@ -512,9 +512,9 @@ static void find_delivered(struct report *r, const struct reserved_rows *rows)
      * therefore ends with the oldest of them. */
     for (int i = rows->count - 1; i >= 0; i--) {
         const struct reserved_row *row = &rows->at[i];
-        /* How many of this lane's newest messages may be undelivered.  An urgent
-         * message is sent without waiting, so in an urgent lane these are at
-         * most the messages in flight. */
+        /* How many of this lane's newest messages may be undelivered.  Urgent
+         * messages are sent at once, so an undelivered one must be in flight.  An
+         * urgent lane therefore has at most in_flight of them. */
         int64_t in_doubt = row->lane == 0 ? others : lesser(others, in_flight);
 
         assert(row->lane < REPORT_LANES);
@@ -564,9 +564,9 @@ static int note_local_refusal(void *ctx, const struct postbag_inbox_row *row)
  * error. */
 static int read_report(struct survey *s, struct report *r)
 {
-    /* A message for the local broker waits in the inbox until that broker
-     * accepts it.  So a refused message is soon among the oldest due rows, and
-     * searching the first 1000 is enough. */
+    /* Used to find a forwarded message that the local broker has refused.  Such a
+     * message stays in the inbox, while accepted ones are finished.  So it is
+     * soon among the oldest due rows, and searching the first 1000 is enough. */
     const struct postbag_inbox_filter oldest_due = {
         .struct_size = sizeof(oldest_due), .state = "due", .limit = 1000};
 
@@ -655,9 +655,10 @@ int survey_take(struct survey *s, const struct args *args)
 
     if (code != CLI_OK || !s->has_adopted_boot)
         return code;
-    /* The relay sees another boot id than this process, as in some containers.
-     * The ages and the lease's state were computed with our id, so read
-     * everything again with the relay's id. */
+    /* The relay's state file has a different boot id from ours, as happens in
+     * some containers.  We computed the ages and the lease's state with our own
+     * boot id, so they are wrong.  Read everything again with the relay's boot
+     * id. */
     survey_end(s);
     return take_once(s, args);
 }

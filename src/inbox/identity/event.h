@@ -16,11 +16,12 @@
 #include "db/db.h"
 #include "postbag/transport.h"
 
-/* Set db, and zero the rest. */
+/* To initialise, set db and zero the other fields. */
 struct event {
     struct db *db;
-    /* The message, with the event's attributes as user properties.  It is valid
-       until the next read, and no longer than the original frame. */
+    /* The message, with the event's attributes as user properties.  It points
+     * into the original frame.  So it becomes invalid when that frame does, or at
+     * the next postbag__event_read. */
     struct postbag_frame frame;
     /* The JSON of a structured CloudEvent, without the attributes that may change
        from one delivery to the next.  NULL for any other message. */
@@ -41,9 +42,9 @@ POSTBAG_CHECK int postbag__event_read(
 /* Does the content type say that the payload is a structured event? */
 int postbag__frame_is_structured(const struct postbag_frame *f);
 /*
- * The part of the payload that may be a JSON object or array, without what
- * tools put around it: byte order marks, white space, control characters, and
- * a terminating NUL with the rest of its buffer.  NULL if there is none.
+ * Returns the part of the payload that may be a JSON object or array, or NULL if
+ * there is none.  Padding that some tools add is left out: byte order marks,
+ * white space, control characters, and everything from a terminating NUL on.
  */
 const char *postbag__frame_json(const struct postbag_frame *f, size_t *len);
 

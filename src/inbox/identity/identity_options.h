@@ -20,7 +20,8 @@ struct id_location {
     const char *path; /* JSON path, query name or template; borrowed */
     size_t path_len;
     uint32_t segment; /* ID_IN_TOPIC: 1 is the first level */
-    /* This location's name in the option's text.  It ends at a comma or NUL. */
+    /* Points to where this location is written in the option's value.  The word
+     * ends at a comma or NUL. */
     const char *word;
 };
 
@@ -33,10 +34,13 @@ struct id_locations {
 
 enum no_id_policy { NO_ID_DEAD, NO_ID_HASH, NO_ID_UNPROTECTED };
 
-/* Parse option identity or option no_identity.  OK or EINVAL.
+/* These two functions parse the options `identity` and `no_identity`.  They
+ * return OK or EINVAL.
+ *
  * A JSON path is $ followed by one or more of .member, ."member" and [number].
- * It is checked here because SQLite would report a mistake only for a command
- * that has the preceding members, and then refuse that command for ever. */
+ * Its syntax is checked here, because SQLite parses a path only as far as a
+ * payload matches it.  A mistake could thus stay hidden until a matching command
+ * arrived, and that command would then be refused for ever. */
 POSTBAG_CHECK int postbag__id_locations_parse(
     struct id_locations *out, const char *text, struct postbag_fault *why);
 POSTBAG_CHECK int postbag__no_id_parse(

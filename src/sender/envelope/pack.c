@@ -87,9 +87,9 @@ static int is_same_text(const char *a, const char *b)
     return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
 }
 
-/* Can message `f` share the batch's single set of MQTT 5 properties?  The batch
- * expires with its longest-lived message.  So the TTLs must be close: no message
- * may outlive its own TTL at the broker by more than an eighth. */
+/* Can message `f` share the batch's single set of MQTT 5 properties?  The whole
+ * batch gets the longest TTL of its messages, so the broker may keep the others
+ * too long.  To limit that, the TTLs may differ by at most an eighth. */
 static int shares_properties(
     const struct pack *p, const struct postbag_frame *f)
 {
@@ -129,8 +129,9 @@ int postbag__envelope_pack_add(
     struct envelope *e, const struct row *row, const struct moment *now)
 {
     struct pack *p = &e->pack;
-    /* In a batch, each event is one JSON object.  So it is encoded as for MQTT
-     * 3.1.1 (version 4), whatever the connection uses. */
+    /* Each event in a JSON batch must be one JSON object, with its attributes
+     * inside.  The encoding for MQTT 3.1.1 (version 4) has that form, so it is
+     * used on MQTT 5 too. */
     unsigned version = p->is_raw ? p->ctx->link->info.mqtt_version : 4;
     struct postbag_frame f;
 

@@ -31,9 +31,9 @@ struct first_seen {
 /* Records that the rows up to seq exist now. */
 void postbag__first_seen_add(
     struct first_seen *s, int64_t seq, const struct moment *now);
-/* The rows whose age is still needed.  Those are all rows after the seq
- * `settled`, and the held rows, which lie from first_held to last_held.  Both of
- * these are 0 if no row is held. */
+/* The rows whose age is still needed: all rows after the seq `settled`, and the
+ * held rows.  The held rows have seqs from first_held to last_held.  If no row is
+ * held, first_held and last_held are 0. */
 struct live_rows {
     int64_t settled, first_held, last_held;
 };
@@ -50,9 +50,10 @@ int postbag__first_seen_fix_clock(
 int64_t postbag__first_seen_newest(
     const struct first_seen *s, const struct moment *now);
 /*
- * Returns a lower bound on the row's age.  A mark of this boot is compared by
- * CLOCK_BOOTTIME.  A mark of another boot is compared by the wall clock, if that
- * was set then and is set now.
+ * Returns a lower bound on the row's age: the time since its first-seen mark.
+ * For a mark of this boot, that time is measured by CLOCK_BOOTTIME.  For a mark
+ * of an earlier boot, it is measured by the wall clock, which must have been set
+ * at both moments.
  */
 int64_t postbag__first_seen_age_ms(
     const struct first_seen *s, int64_t seq, const struct moment *now);

@@ -17,12 +17,13 @@ static int restart_lane(struct retry *r, int err)
     return err == POSTBAG_OK ? ATTEMPT_END_LANE : err;
 }
 
-/* Keeps a row from overtaking the held rows of its key.  Normally the row is
- * then held too, behind them.  It waits in the log instead in three cases:
+/* Keeps a row from overtaking the held rows of its key.  Normally the row is then
+ * held too, behind them.  It waits in the log instead in three cases:
  * - The key has reached held_max_per_key.
  * - The key has few held rows and none was refused, so they will be sent soon.
- * - The held rows may wait for long.  pass.c then moves the row to the held
- *   queue only when it blocks other messages. */
+ * - The wait may be long, because many rows are held or the lane waits for a
+ *   probe.  pass.c moves the row to the held queue later, if it blocks other
+ *   messages. */
 static int keep_key_order(struct retry *r, int lane, struct entry *e)
 {
     uint32_t most = r->held->limit.max_per_key;
@@ -95,9 +96,9 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
         return restart_lane(
             r, postbag__held_queue_add(r->held, lane, e, HOLD_PARKED, error));
     }
-    /* After repeated crashes, the rows that may have been in flight are not
-     * batched.  Only one window of them is sent singly, but batches may have
-     * held more rows than that. */
+    /* After repeated crashes, do not batch any row that may have been in flight.
+     * postbag__flow_isolates covers only one send window of rows.  Batches may
+     * have had more rows in flight, so the crash mark's range is checked too. */
     *may_batch = r->ctx->config->batch_max > 1 && admission == MAY_SEND &&
                  !postbag__flow_isolates(r->flow) &&
                  !(marks->did_isolate && e->seq <= marks->marks[lane].upto);
@@ -106,8 +107,9 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
 }
 
 /* Checks whether the broker keeps refusing the topic of a held row that is due.
- * If so, the row is not sent, but is "parked" to wait for a probe.  Such a row
- * can become due because the previous row of its key has left the queue. */
+ * If so, the row is not sent, but is "parked" to wait for a probe.  A row can be
+ * due despite its blocked topic, because a held row becomes due when the previous
+ * row of its key leaves the queue. */
 static int check_topic(struct retry *r, int lane, const struct row *row)
 {
     uint32_t topic = postbag__outbox_hash(row->topic);
@@ -147,8 +149,8 @@ int postbag__retry_admit_held(
 
 /* ---- results ---- */
 
-/* Was the message refused because of the rate or the connection, and not because
- * of the message itself? */
+/* Returns 1 if the broker's reason for the refusal blames the send rate or the
+ * connection, rather than the message. */
 static int is_turned_down(const struct settled *result)
 {
     return result->err == POSTBAG_EREFUSED &&
@@ -167,8 +169,9 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
     int is_turned = is_turned_down(result);
 
     if (slot->is_resend) {
-        /* A resend for a missing receipt never becomes a suspect, because
-         * max_attempts limits resends anyway. */
+        /* A resend for a missing receipt is not tracked as a possible suspect.
+         * It cannot cause disconnects for ever, since max_attempts limits the
+         * resends. */
     } else if (is_answer(result)) {
         postbag__marks_note_answer(&r->cursor->marks,
             slot->is_held ? MARK_HELD : slot->lane, slot->seq);
@@ -209,10 +212,10 @@ static int is_the_cause(const struct flow *f, struct entry *e)
     return e->turned_down >= SUSPICION_FAILURES;
 }
 
-/* Records that the send of a row of the log has failed.  A refused row may wait
- * in the log, but the first ones are held at once, with the broker's Reason
- * String.  Tools can then show that error, and the next relay learns of the
- * refusals. */
+/* Records that the send of a row of the log has failed.  The first few refused
+ * rows are moved to the held queue at once, with the broker's Reason String.
+ * There, tools can show the error, and the next relay can see the refusals.
+ * Later refused rows may wait in the log. */
 static int record_log_row(
     struct retry *r, const struct slot *slot, const struct settled *result)
 {
@@ -222,8 +225,9 @@ static int record_log_row(
     enum hold_kind kind;
     char error[HELD_ERROR_MAX + 1];
 
-    /* A row has no entry if pass.c sent it out of turn, as a probe.  Its refusal
-     * only updates what is known about its topic. */
+    /* `e` is NULL if pass.c sent the row out of turn, as a probe.  Such a row is
+     * not held.  hold_kind_of is called only to record that its topic was
+     * refused. */
     if (e == NULL && result->err == POSTBAG_EREFUSED && !is_turned_down(result))
         (void)hold_kind_of(r, slot, result->reason, 1, 1);
     if (e == NULL || e->state != ENTRY_FLYING)
@@ -298,8 +302,9 @@ int postbag__retry_record(
     found = postbag__held_info(&r->ctx->dest, slot->seq, &row);
     if (found != 1)
         return found; /* `found` is 0 if an operator has removed the row */
-    /* A refusal that blames the rate or the connection uses an attempt only if
-     * the row itself is the cause. */
+    /* Some refusals blame the send rate or the connection.  Such a refusal counts
+     * as an attempt only if the broker keeps refusing this row while it accepts
+     * others. */
     if (is_turned_down(result) && !row.was_turned_down) {
         int is_cause = watch(r, slot->seq);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The state of this folder's files, and the calls between them.  Each file writes
- * only its own struct. */
+/* The structs and functions that the files in this folder share.  Each file
+ * changes only its own struct: probe.c changes struct probe, and so on. */
 #ifndef POSTBAG_SRC_SENDER_RETRY_PARTS_H
 #define POSTBAG_SRC_SENDER_RETRY_PARTS_H
 
@@ -21,8 +21,8 @@ struct topic {
     uint8_t is_blocked;
     /* Bit i is set if lane i has probed this topic since its last backoff. */
     uint8_t probed;
-    /* No message was refused since the last periodic check.  The next check
-     * unblocks the topic. */
+    /* Set if no message of this topic was refused since the last periodic check.
+     * If it is still set at the next check, the topic is unblocked. */
     uint8_t is_idle;
 };
 
@@ -32,8 +32,8 @@ struct probe_round {
     int64_t due_ms;
     /* Only rows after this seq are used as probes in this round. */
     int64_t from;
-    /* The round walks through the parked rows, which are the held rows that wait
-     * for a probe.  This is the seq of the last one that it has tried or
+    /* A round goes through the held rows that wait for a probe ("parked" rows),
+     * in seq order.  This is the seq of the last one that it has tried or
      * skipped. */
     int64_t after;
     int64_t offered; /* seq of the parked row that is being tried */
@@ -52,21 +52,24 @@ struct probe {
     uint32_t changes;  /* increases when topics may have been unblocked */
     uint32_t refusals; /* refused messages, up to FIRST_REFUSALS + 1 */
     int reason;        /* reason code of the last refusal */
-    int accepts; /* a message was accepted since a topic began to be refused */
-    /* The broker has refused messages, and has accepted no held row since. */
+    /* Set if the broker has accepted any message since it last began to refuse a
+     * topic. */
+    int accepts;
+    /* Set if the broker keeps refusing messages.  It is cleared when the broker
+     * accepts a held row. */
     int is_refusing;
     /* The broker ended the last connection because it refuses a topic. */
     int has_hung_up;
-    /* When `topics` is cleared, provided that no row is held by then. */
+    /* The time at which `topics` will be cleared, if no row is held by then. */
     int64_t end_ms;
     struct probe_round rounds[POSTBAG__LANES];
 };
 
 struct pass_lane {
-    /* When rows began to wait in the log, or 0 if none waits.  The copy to the
-     * held queue is delayed by up to ack_delay_ms from then.  Each copied group
-     * restarts this time.  A try that copies no row clears it, and the next row
-     * that has to wait sets it again. */
+    /* The start of the wait before rows are copied to the held queue, or 0 if no
+     * row waits.  The wait lasts up to ack_delay_ms, and restarts after each
+     * copied group.  If an attempt copies no row, this field is 0 until another
+     * row has to wait. */
     int64_t since_us;
     /* Copying a group to the held queue has failed, so rows up to this seq are
      * copied one at a time. */
@@ -83,8 +86,8 @@ struct pass_lane {
 struct passing {
     struct pass_lane lanes[POSTBAG__LANES];
     uint32_t changes; /* probe.changes when the searches began */
-    /* The sum of the counters of held queue refreshes and cursor saves, when
-     * is_filling was last read. */
+    /* held->refreshes + cursor->saves at the time when is_filling was last
+     * computed.  A different sum means that is_filling may be out of date. */
     uint32_t refreshes;
     int is_filling; /* a size limit is half used */
     int64_t due_us;
@@ -128,11 +131,12 @@ struct retry {
 /* ---- probe.c ---- */
 
 POSTBAG_CHECK int postbag__probe_load(struct retry *r);
-/* Is the reason "not authorized", while option max_attempts is unset? */
+/* Returns 1 if the reason is "not authorized" and option max_attempts is
+ * unset. */
 int postbag__probe_is_denial(const struct retry *r, int reason);
-/* Records a refusal that may be temporary. is_new is 0 for a retry of a message
- * that uses up its attempts.  Returns 1 if the row is to wait for a probe, which
- * uses no attempt. */
+/* Records a refusal that may be temporary.  Pass is_new = 0 if the send was an
+ * ordinary retry, which counts towards max_attempts.  Returns 1 if the row is to
+ * wait for a probe.  That wait costs no attempt. */
 int postbag__probe_note_refusal(
     struct retry *r, const struct slot *slot, int reason, int is_new);
 /* Call when the broker has hung up because it refuses this message's topic.
@@ -153,8 +157,9 @@ int postbag__probe_is_refusing(const struct retry *r);
 /* Does this refused message wait for a probe instead of using its attempts? */
 int postbag__probe_is_waiting(struct retry *r, const struct slot *slot);
 int postbag__probe_is_blocked(struct retry *r, uint32_t topic);
-/* Did the broker accept the last message of this topic, and has it begun to
- * refuse no other topic since? */
+/* Returns 1 if this topic is known to be accepted.  The broker must have accepted
+ * the topic's last message.  That knowledge ends when the broker begins to refuse
+ * another topic. */
 int postbag__probe_is_accepted(struct retry *r, uint32_t topic);
 /* May this row be sent?  A probe must be sent by itself, not in a batch. */
 enum admission { MUST_WAIT, MAY_SEND, MAY_PROBE };
@@ -166,8 +171,9 @@ int postbag__probe_take(struct retry *r, int lane);
 
 /* ---- pass.c ---- */
 
-/* Notes that the row waits in the log, to be moved to the held queue with a
- * group if necessary.  Returns 0 if the caller must move the row now instead. */
+/* Notes that the row waits in the log.  If necessary, it is later moved to the
+ * held queue together with other waiting rows.  Returns 0 if the row cannot wait,
+ * in which case the caller must move it now. */
 int postbag__pass_wait(struct retry *r, int lane, const struct entry *e);
 void postbag__pass_note_puback(struct retry *r, const struct slot *slot);
 
@@ -183,12 +189,14 @@ void postbag__poison_note_lost(struct retry *r, const struct slot *slot);
  * and postpones its next attempt. */
 POSTBAG_CHECK int postbag__poison_set_aside(
     struct retry *r, int lane, int64_t seq, const char *error);
-/* Call before a held row is sent.  Makes a suspect wait, or makes the row dead
- * after too many crashes.  Returns an attempt_result or an error. */
+/* Call before a held row is sent.  If the row is a suspect, this may postpone its
+ * send.  If too many crashes are blamed on the row, this makes it dead.  Returns
+ * an attempt_result or an error. */
 POSTBAG_CHECK int postbag__poison_check_held(
     struct retry *r, int64_t seq, int64_t now_us, struct held_info *out);
-/* Call right before a row is sent.  After earlier crashes, this commits a mark
- * that blames the next crash on the row (crash_marks.h). */
+/* Call right before a row is sent.  If the relay has crashed before, this commits
+ * a crash mark, so that another crash will be blamed on this row
+ * (crash_marks.h). */
 POSTBAG_CHECK int postbag__poison_mark(
     struct retry *r, int which, int64_t seq, const struct held_info *against);
 

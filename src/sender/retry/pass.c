@@ -1,29 +1,34 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lets other messages pass those that wait in the log for a probe or for a held
- * row of their key.
+ * Lets other messages pass the *waiting rows*.  These are rows in the log that
+ * wait for a probe, or for a held row of their key.
  *
- * The cursor cannot skip an unsettled row.  So a waiting row can be passed only
- * by copying it to the held queue, where it takes over twice the space.  The
- * *look-ahead* is the list in RAM of a lane's next rows.  Its waiting rows are
- * copied in groups, with one commit each, and only for one of these reasons:
+ * The cursor cannot skip an unsettled row.  So it can pass a waiting row only
+ * after that row is copied to the held queue.  A copy takes over twice the space
+ * of the original, so rows are copied only when necessary.
  *
- * - a later row of the look-ahead is delivered or held, or blocks its key until
- *   it can be dropped;
- * - the broker has refused the row itself, or a later row of the look-ahead, as
- *   opposed to only blocking its topic;
- * - the look-ahead is full, and a row beyond it need not wait;
+ * The *look-ahead* is the list in RAM of a lane's next rows.  Its waiting rows
+ * are copied in groups, with one commit per group.  A row is copied only for one
+ * of these reasons:
+ *
+ * - A later row of the look-ahead is delivered or held.
+ * - A later row of the look-ahead awaits its drop, and blocks its key meanwhile.
+ * - The broker has refused this very row, or a later row of the look-ahead.
+ * - The look-ahead is full, and a row beyond it could be sent.
  * - max_rows or max_bytes is half used.
  *
- * The first row beyond the look-ahead that need not wait is the *candidate*.
+ * The *candidate* is the first row beyond the look-ahead that could be sent.
  * postbag__retry_save searches for it and makes the copies.
  *
- * Unless the broker is known to accept the candidate's topic, the copies stop
- * while the held queue is still small (held_limit.h).  postbag__retry_end_sends
- * then sends the candidate out of turn, as a probe.  It is sent again when the
- * cursor reaches it.  If the broker accepts the probe, the queue may fill its
- * share of the disk.  Beyond that, dead letters are dropped, and then the oldest
- * waiting messages, bulk first.
+ * The copies are useless if the broker refuses the candidate too.  So until the
+ * broker is known to accept the candidate's topic, the held queue is kept small
+ * (held_limit.h).  To test that topic, postbag__retry_end_sends sends the
+ * candidate out of turn, as a probe.  The candidate is sent again when the
+ * cursor reaches it.
+ *
+ * If the broker accepts the probe, the held queue may fill its share of the
+ * disk.  Beyond that share, dead letters are dropped first.  Then the oldest
+ * waiting messages are dropped, starting with bulk.
  */
 #include "sender/retry/retry.h"
 
@@ -71,12 +76,13 @@ static int copy_row(struct retry *r, int lane, uint32_t k)
      * never have been sent.  e->was_refused means that the broker has refused
      * this very row. */
     int is_refused = e->state == ENTRY_REFUSED;
-    /* A coalescing row is not copied to wait behind its key.  Its own attempt
-     * (attempt.c) must first drop the held rows that it replaces, or drop this
-     * row if a newer one replaces it. */
+    /* A row with a `coalesce` value is not copied here to wait behind its key.
+     * It may replace held rows, or a newer row may replace it.  attempt.c must
+     * first drop the replaced rows. */
     int is_next_of_key = e->state == ENTRY_READY && !e->coalesces &&
                          e->key != 0 && !postbag__lane_has_older(l, k);
-    /* Held rows of the same key, counted only as far as needed. */
+    /* The number of older held rows of the same key.  Counting stops at
+     * held_max_per_key, or at 1 if there is no such limit. */
     int older_held = 0;
     int err;
 
@@ -89,7 +95,8 @@ static int copy_row(struct retry *r, int lane, uint32_t k)
         return older_held;
     if (!is_refused && older_held == 0)
         return 0; /* the row does not wait at all */
-    /* At held_max_per_key, only a row that was itself refused is still copied. */
+    /* Once the key has held_max_per_key held rows, a further row is copied only
+     * if the broker has refused that very row. */
     if ((uint32_t)older_held >= max_per_key && !e->was_refused)
         return 0;
     if (is_refused)
@@ -251,10 +258,10 @@ static int find_candidate(struct retry *r, int lane)
     postbag__finish(&s);
     if (found < 0 || waits < 0)
         return found < 0 ? found : waits;
-    /* Unless the search has reached the end of the log, ask for another step.
-     * That step continues the search, or sends the row that was found.  For the
-     * send, this is needed only if nothing is in flight, since a PUBACK starts a
-     * step anyway. */
+    /* If the search has not reached the end of the log, ask for another step.
+     * That step continues the search, or sends the candidate that was found.  One
+     * case needs no request: a candidate was found while messages are in flight.
+     * Their next PUBACK starts a step anyway. */
     if (found == 0)
         w->searched_to = greater(w->searched_to, r->cursor->newest);
     else if (waits == 1 || r->flow->window.used == 0)
@@ -267,8 +274,9 @@ static int has_candidate(const struct retry *r, int lane)
     return r->passing.lanes[lane].candidate > r->cursor->lanes[lane].scanned;
 }
 
-/* May waiting rows be copied to the held queue, even if it is not certain that
- * this lets another message through? */
+/* Returns 1 if waiting rows may be copied to the held queue without proof that
+ * the broker will accept a later row.  That is so if the queue has ample room, or
+ * if the broker is not refusing messages. */
 static int may_copy(const struct retry *r)
 {
     return r->held->limit.is_ample || !postbag__probe_is_refusing(r);
@@ -320,9 +328,9 @@ void postbag__pass_note_puback(struct retry *r, const struct slot *slot)
         r->passing.lanes[slot->lane].accepted = slot->seq;
 }
 
-/* A lane's candidate is a later row that the waiting rows keep from being sent.
- * While nothing is in flight, this sends the candidate as a probe.  The result
- * shows whether it is worth copying the waiting rows to the held queue. */
+/* Sends each lane's candidate (see the top of this file) as a probe, provided
+ * that nothing is in flight.  If the broker accepts the candidate, it is worth
+ * copying the waiting rows before it to the held queue. */
 int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 {
     int first_lane = r->held->pauses->bulk_waits ? 1 : 0;
@@ -351,8 +359,8 @@ int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 
 /* ---- when to copy ---- */
 
-/* Is this row a reason to copy the waiting rows up to it to the held queue, so
- * that the cursor can pass it? */
+/* Returns 1 if the cursor should move past this row.  All waiting rows up to this
+ * row must then be copied to the held queue. */
 static int justifies_copies(const struct retry *r, const struct entry *e)
 {
     int blocks_its_key = e->awaits_drop && e->key != 0;
@@ -364,9 +372,9 @@ static int justifies_copies(const struct retry *r, const struct entry *e)
            (e->outcome == OUTCOME_HELD && may_copy(r));
 }
 
-/* Returns how many rows at the front of the lane the cursor should pass.  They
- * end with the last row for which justifies_copies is true.  Adds the number of
- * such rows to *reasons. */
+/* Returns how many rows at the front of the lane the cursor should pass.  The
+ * count runs up to the last row for which justifies_copies is true.  Also adds 1
+ * to *reasons for each row for which justifies_copies is true. */
 static uint32_t rows_in_the_way(
     const struct retry *r, struct lane *l, uint32_t *reasons)
 {
@@ -382,8 +390,8 @@ static uint32_t rows_in_the_way(
 }
 
 /* Updates is_filling, which says that max_rows or max_bytes is half used.  The
- * sum of the two counters is only a change stamp: if it is the same as last
- * time, there was no refresh and no save, so the database is not read. */
+ * database is read only if the held queue was refreshed or the cursor was saved
+ * since the last read.  The sum of their two counters detects either event. */
 static int read_fill(struct retry *r)
 {
     uint32_t refreshes = r->held->refreshes + r->cursor->saves;
@@ -399,9 +407,10 @@ static int read_fill(struct retry *r)
     return err;
 }
 
-/* Must all waiting rows be copied to the held queue?  They must if a later row,
- * the candidate, should pass them.  They also must if a size limit is half used,
- * so that it does not come to refuse puts. */
+/* Returns 1 if all waiting rows must be copied to the held queue.  One reason is
+ * to let the lane's candidate pass them.  The other is that max_rows or max_bytes
+ * is half used.  Waiting rows that stayed in the log could then reach that limit,
+ * and puts would be refused. */
 static int must_all_leave(struct retry *r, int lane)
 {
     if (has_candidate(r, lane) && is_worth_passing(r, &r->passing.lanes[lane]))
@@ -423,7 +432,8 @@ static int step_lane(struct retry *r, int lane, int64_t now_us, int force)
     int moved;
 
     if (r->ctx->link->state == LINK_UP) {
-        /* While offline, no later row could be sent anyway. */
+        /* Look for further reasons to copy only while the link is up.  While it
+         * is down, copying would let no later row be sent. */
         int err = read_fill(r);
 
         if (err == POSTBAG_OK && count == 0 && postbag__lane_is_full(l))
@@ -443,9 +453,10 @@ static int step_lane(struct retry *r, int lane, int64_t now_us, int force)
         return POSTBAG_OK;
     }
     moved = hold_group(r, lane, count);
-    /* A moved group restarts the wait (since_us) for the next group.  If no row
-     * was moved, the wait ends until postbag__pass_wait starts it again.  A busy
-     * database leaves since_us as it is. */
+    /* since_us is the start of the wait for a larger group.  If rows were moved,
+     * a new wait starts now.  If none was moved, since_us is cleared, and
+     * postbag__pass_wait sets it again later.  If the database was busy, since_us
+     * is kept and the move is retried soon. */
     if (moved == POSTBAG_EBUSY)
         r->passing.due_us = lesser(r->passing.due_us, now_us + RETRY_US);
     else
@@ -461,11 +472,14 @@ int postbag__retry_save(struct retry *r, int64_t now_us, int force)
     int err;
 
     r->passing.due_us = INT64_MAX;
-    /* Rows that exceed the held queue's share of the disk are dropped only if
-     * the broker refuses some messages and accepts others (probe.accepts).
-     * drops_excess depends on the refusals alone.  It only keeps the default
-     * limits from applying, which would stop the sends that can show that other
-     * messages are accepted. */
+    /* The held queue may have exceeded its share of the disk.  The excess rows
+     * are dropped only if the broker refuses some messages and accepts others
+     * (probe.accepts).
+     *
+     * drops_excess is set as soon as the broker refuses, even if it has accepted
+     * nothing yet.  Without that flag, the default held_max_* limits would apply
+     * and stop all sends.  We could then never learn that the broker accepts
+     * other messages. */
     postbag__held_queue_set_drops_excess(r->held, is_refusing);
     if (r->held->limit.excess > 0 && is_refusing && r->probe.accepts)
         dropped = postbag__held_queue_shed(r->held);

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Distinguishes a message that ends connections from a bad link.  Pure.
+ * Decides whether disconnects are caused by one message or by a bad link.  This
+ * module does no I/O.
  *
- * The rule: an outage never kills a message.
+ * An outage must never make a message dead.  There are three stages:
  *
  * 1. Isolate.  After repeated disconnects, send one message at a time.
- * 2. Set aside.  A message that fails alone three times becomes a suspect, so
- *    that others can pass.  Outages count here, because nothing is lost.
+ * 2. Set aside.  A message that fails alone three times becomes a suspect.  It
+ *    is held, so that others can pass.  Failures in an outage count too, because
+ *    holding a message does not lose it.
  * 3. Dead-letter.  A suspect's failure counts only if the broker has accepted
- *    another message on that connection, and no outage can explain it.  If the
- *    suspect may ever have met an outage, it must fail that way several times
- *    in a row.
+ *    another message on that connection, and no outage can explain the failure.
+ *    If an outage may have interrupted the suspect earlier, it becomes dead only
+ *    after several such failures in a row.
  *
  * With the default options, a message that is never acknowledged delays the
  * others by 3 to 7 times ack_timeout_ms.
@@ -37,11 +39,11 @@ enum suspicion_verdict {
     SUSPICION_SET_ASIDE,
     SUSPICION_RETRY,  /* retry later, without counting an attempt */
     SUSPICION_OUTAGE, /* retry later, and reset the attempts to zero */
-    SUSPICION_COUNT,  /* count an attempt; it is dead after a few */
+    SUSPICION_COUNT,  /* count an attempt; a few make the message dead */
     SUSPICION_DEAD
 };
 
-/* What else is known about a disconnect, and the oldest message in flight. */
+/* Facts about a disconnect, and about the oldest message that was in flight. */
 struct disconnect {
     int64_t now_us;
     int is_outage; /* the transport reports that the network failed */
@@ -50,15 +52,15 @@ struct disconnect {
     /* An outage has interrupted the message while it was a suspect. */
     int has_met_outage;
     int is_slow; /* the message is so large that it takes several round trips */
-    /* Other messages waited for it, for room in the send window or because of
-     * their key. */
+    /* Other messages waited for this one, because the send window was full or
+     * because they have the same key. */
     int blocks_others;
 };
 
 struct suspicion_record {
     int64_t seq; /* 0 if this record is unused */
-    /* Failures while it was the only message in flight, or after the broker
-     * skipped it. */
+    /* Failures while this message was the only one in flight, or after the broker
+     * had answered a later message but not this one. */
     uint32_t failures;
     /* Failures while it was the oldest of several messages in flight. */
     uint32_t shared_failures;
@@ -66,14 +68,16 @@ struct suspicion_record {
 };
 
 struct suspicion {
-    /* Consecutive disconnects with messages in flight and none accepted. */
+    /* The number of disconnects in a row at which messages were in flight.  An
+     * accepted message resets it. */
     uint32_t disconnects;
     uint32_t to_isolate; /* messages still to be sent one at a time */
     uint32_t set_aside;  /* suspects set aside since the last success */
     /* Until this time, the link counts as unreliable because of a recent outage. */
     int64_t unreliable_until_us;
-    /* The last verdict was SUSPICION_COUNT, but it is withdrawn if the reconnect
-     * fails, since that shows an outage. */
+    /* Set if the last verdict was SUSPICION_COUNT and may still be withdrawn.  It
+     * is withdrawn if the reconnect fails, because the disconnect was then an
+     * outage. */
     int is_provisional;
     struct suspicion_record records[SUSPICION_ROWS];
     uint32_t recorded; /* records created since the start */
@@ -89,8 +93,8 @@ struct suspicion {
 };
 
 void postbag__suspicion_link_up(struct suspicion *s);
-/* Records an answer.  A refusal does not prove that the connection works, since
- * some brokers hang up after one. */
+/* Records the broker's answer to send number `nth`.  Only a success proves that
+ * the connection works, since some brokers hang up after a refusal. */
 void postbag__suspicion_answered(
     struct suspicion *s, uint64_t nth, int is_success);
 /* The broker has answered this message, so it is not the cause of disconnects. */
