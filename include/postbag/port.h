@@ -2,7 +2,7 @@
 /**
  * @file
  * The port: everything that Postbag needs from the operating system, as a table
- * of functions, so that one process can use several ports.  port/linux
+ * of functions.  One process can use several such tables.  port/linux
  * implements it, and port/template is the starting point for a new one.
  *
  * Every function receives the table's ctx.  Unless noted, it may be called on
@@ -99,9 +99,9 @@ struct postbag_port {
     int (*gate_new)(void *ctx, struct postbag_gate **out);
     void (*gate_free)(void *ctx, struct postbag_gate *g);
     /** Acquire the gate, waiting at most until until_us.  Returns POSTBAG_OK
-        once it is acquired; a free gate is acquired even after until_us.
-        Returns POSTBAG_EBUSY if until_us has passed, and the caller then no
-        longer waits in the queue. */
+        once it is acquired.  A free gate is acquired even if until_us has
+        passed.  On a timeout, remove the caller from the gate's queue and
+        return POSTBAG_EBUSY. */
     int (*gate_enter)(void *ctx, struct postbag_gate *g, int64_t until_us);
     /** Release the gate.  Any thread may do so for the holder. */
     void (*gate_leave)(void *ctx, struct postbag_gate *g);
@@ -146,10 +146,10 @@ struct postbag_port {
     /** OPTIONAL.  Lets tests stop the process at named points. */
     void (*hook)(void *ctx, const char *point);
     /** OPTIONAL.  Allocate disk blocks for len bytes of a shared, page-aligned
-        file mapping, without changing its content while others write to it.
-        Must not write to the pages, not even the same bytes.  Return
-        POSTBAG_ENOSPC if there is no space; a write to these pages may then
-        raise SIGBUS. */
+        file mapping.  Others may be writing to these pages, so this function
+        must never write to them, not even to store the bytes that they already
+        hold.  Return POSTBAG_ENOSPC if there is no space; a write to these
+        pages may then raise SIGBUS. */
     int (*reserve_pages)(void *ctx, volatile void *at, size_t len);
     /** OPTIONAL.  Report the space available to an unprivileged process on the
         file system of path, which need not exist. */
@@ -172,8 +172,8 @@ struct postbag_port {
     /** OPTIONAL.  Return 1 if the wall clock is known not to be synchronized;
         0 if it is, or if that is unknown.  Called for each put. */
     int (*is_clock_unsynced)(void *ctx);
-    /** OPTIONAL.  Return a number for this process, which differs in a forked
-        child. */
+    /** OPTIONAL.  Return a number that identifies this process.  A forked child
+        must get a different number. */
     int64_t (*process_id)(void *ctx);
     /** OPTIONAL, together with guard_check and guard_free, for systems where a
         process can lose SQLite's file locks.  Create a *guard*, which keeps
@@ -185,25 +185,28 @@ struct postbag_port {
     /** Check before each commit that SQLite still has its files and locks.
         Return POSTBAG_ESTORAGE if they are lost for good.  In a write
         transaction, `version` is not NULL, and points to a word that each
-        commit changes.  If the write lock was lost and that word still equals
-        `expected`, take the lock again.  If the word has changed, return
-        POSTBAG_EBUSY. */
+        commit changes.  If the write lock was lost, compare that word with
+        `expected`.  If they are equal, nobody has committed meanwhile, so take
+        the lock again.  If they differ, return POSTBAG_EBUSY. */
     int (*guard_check)(void *ctx, struct postbag_guard *g,
         const volatile uint32_t *version, uint32_t expected);
     void (*guard_free)(void *ctx, struct postbag_guard *g);
-    /** OPTIONAL.  Called with 1 before a command's handler or slow part runs,
-        and with 0 afterwards, on the thread that runs it.  In between, a
-        POSTBAG_WORKER_THREAD should block only the signals that the application
-        blocks.  On a thread of the application, this function does nothing. */
+    /** OPTIONAL.  Called with 1 before the application's code for a command
+        runs (its handler or its `slow` function), and with 0 afterwards.  Both
+        calls are made on the thread that runs that code.  If that is a
+        POSTBAG_WORKER_THREAD, it should meanwhile block only the signals that
+        the application blocks.  If the application created the thread, do
+        nothing. */
     void (*in_handler)(void *ctx, int is_inside);
     /** OPTIONAL.  Resize the *spare file*, which lies beside the database at
         `path` and only reserves disk space.  A size of 0 deletes the file, and
         a negative size changes nothing.  Allocate the blocks without writing
         them.  Return the file's size afterwards, also after a failure. */
     int64_t (*resize_spare)(void *ctx, const char *path, int64_t bytes);
-    /** OPTIONAL.  Get a file's size, without opening the file.  Provide this on
-        systems where SQLite's own way to get the size makes the next write more
-        expensive, as stat() does since Linux 6.13. */
+    /** OPTIONAL.  Get a file's size, without opening the file.  SQLite gets the
+        size with stat(), which since Linux 6.13 makes the next write to the
+        file more expensive.  Provide this function on systems that have such a
+        cost. */
     int (*file_size)(void *ctx, const char *path, int64_t *out);
     /** OPTIONAL, and used only together with is_copy_on_write.  Create the -shm
         file of the database at `path` so that it is overwritten in place, if

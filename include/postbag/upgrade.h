@@ -1,3 +1,3 @@
 /* SPDX-License-Identifier: MIT */
-/* Kept for compatibility. */
+/* This header remains so that programs which include it still compile. */
 #include "postbag/admin.h"

@@ -36,8 +36,9 @@ static int is_set(const struct app_settings *s, const struct option_row *o)
                       : *(const uint32_t *)field != 0;
 }
 
-/* Reads the configuration file and checks it as `postbag relay --check` does.  It
- * is an error if the program has also set an option itself. */
+/* Reads the configuration file and checks it as `postbag relay --check` does.  All
+ * options must come from the file, so this fails if the program has set one in
+ * `s`. */
 static int read_and_check(
     struct config *c, const char *path, const struct app_settings *s)
 {
@@ -113,10 +114,11 @@ int postbag_app_on(struct postbag_app *app, const char *consumer,
         consumer, names);
 }
 
-/* Subscribes each [consumer] section that got no handler, so that its commands can
- * be pulled.  If the firmware has added consumers with postbag_on, this only warns:
- * each consumer gets its own copy of a command, so such a section could collect
- * copies that nobody pulls. */
+/* Subscribes each [consumer] section that got no handler, so that the firmware can
+ * pull its commands.  If the firmware has added consumers with postbag_on, this
+ * logs a warning instead of subscribing.  Those consumers probably handle the
+ * commands already, and the section would collect second copies that nobody
+ * pulls. */
 static int subscribe_rest(struct app *a)
 {
     const struct config *c = &a->file->config;
@@ -194,9 +196,9 @@ static int open_parts(struct app *a, struct app_settings *s, const char *path)
     return err == POSTBAG_OK ? subscribe_rest(a) : err;
 }
 
-/* Opens the engine, the connection and the writer from the file at `path`.  The
- * file's contents can then be freed, because the engine and the transports copy
- * their options. */
+/* Opens the engine, the database connection and the writer, as the configuration
+ * file at `path` describes them.  The engine and the transports copy their
+ * options, so the parsed file can be freed afterwards. */
 static int open_with_file(
     struct app *a, struct app_settings *s, const char *path)
 {

@@ -30,9 +30,10 @@ static int try_call(void *unused)
     return adjtimex(&state) < 0;
 }
 
-/* Returns 1 if a child process can call adjtimex without an error and without being
- * killed.  The child sends no SIGCHLD, so the application cannot see or reap it.
- * Its stack starts in the middle of the array, so it may grow up or down. */
+/* Returns 1 if a child process can call adjtimex without an error and without
+ * being killed.  The child sends no SIGCHLD, so the application cannot see or reap
+ * it.  Its stack starts in the middle of the array, which works whether the CPU's
+ * stack grows up or down. */
 static int child_survives(void)
 {
     static _Alignas(16) char stack[2 * STACK_BYTES];
@@ -46,10 +47,11 @@ static int child_survives(void)
     return ended > 0 && status == 0;
 }
 
-/* Returns 1 if BusyBox's ntpd seems to keep the clock, in which case STA_UNSYNC is
- * misleading.  That daemon sets STA_PLL once it follows a server, but sets no error
- * estimate.  So the kernel sets STA_UNSYNC again a second after each update.  Other
- * daemons that set STA_PLL also set STA_NANO or an estimate. */
+/* Returns 1 if BusyBox's ntpd seems to be synchronizing the clock.  With that
+ * daemon, STA_UNSYNC is misleading: it gives the kernel no error estimate, so the
+ * kernel sets the flag again a second after each update.  We recognise the daemon
+ * by STA_PLL without STA_NANO and without an estimate.  Other daemons that set
+ * STA_PLL also set one of those two. */
 static int is_kept_by_busybox(const struct timex *state)
 {
     return (state->status & (STA_PLL | STA_NANO)) == STA_PLL &&

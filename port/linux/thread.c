@@ -62,7 +62,7 @@ static void *run_thread(void *arg)
         set_policy(SCHED_OTHER);
         postbag__linux_worker_signals(t->starter, &t->starter_mask);
     } else {
-        /* Linux takes PRIO_PROCESS with 0 as the calling thread alone. */
+        /* On Linux, PRIO_PROCESS with id 0 affects only the calling thread. */
         (void)setpriority(PRIO_PROCESS, 0, t->niceness);
         set_policy(SCHED_BATCH);
     }
@@ -95,7 +95,8 @@ static int map_stack(struct postbag_thread *t, pthread_attr_t *attr)
     size_t bytes = default_stack_bytes(attr);
     char *mapping = mmap(NULL, GUARD_BYTES + bytes, PROT_NONE,
         MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
-    /* A low RLIMIT_MEMLOCK can refuse the mapping.  Use a small stack then. */
+    /* After mlockall(), the mapping fails if RLIMIT_MEMLOCK is low.  Use a small
+     * stack then. */
     if (mapping == MAP_FAILED)
         return pthread_attr_setstacksize(attr, STACK_BYTES);
     t->mapping = mapping;
@@ -115,8 +116,8 @@ static int create(struct postbag_thread *t)
     int failed = is_worker(t) ? map_stack(t, &attr)
                               : pthread_attr_setstacksize(&attr, STACK_BYTES);
     if (!failed) {
-        /* The new thread inherits the mask, so there is no moment in which a
-           signal could reach it. */
+        /* Block signals before creating the thread.  It inherits the signal mask,
+         * so no signal can reach it even at its start. */
         postbag__linux_block_signals(&t->starter_mask);
         failed = pthread_create(&t->id, &attr, run_thread, t);
         (void)pthread_sigmask(SIG_SETMASK, &t->starter_mask, NULL);
@@ -158,8 +159,8 @@ int postbag__linux_thread_start(void *ctx, struct postbag_thread **out,
 void postbag__linux_thread_join(void *ctx, struct postbag_thread *t)
 {
     (void)ctx;
-    /* A thread cannot join itself.  It gets here if a command handler calls exit()
-     * and a destructor then stops the engine. */
+    /* A thread cannot join itself.  A worker would try to if its command handler
+     * calls exit(), and a destructor then stops the engine. */
     if (pthread_equal(t->id, pthread_self()))
         return;
     (void)pthread_join(t->id, NULL);

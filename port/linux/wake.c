@@ -73,14 +73,16 @@ void postbag__linux_wake(void *ctx, struct postbag_wake *w)
     (void)ctx;
     if (atomic_exchange(&w->has_rung, 1))
         return;
-    /* This fails only if the counter is full, and then a wake-up is pending. */
+    /* The write fails only if the eventfd's counter is full.  A wake-up is then
+     * already pending, so the failure is harmless. */
     put = write(w->bell, &one, sizeof(one));
     (void)put;
 }
 
-/* Clears a pending wake-up, and returns true if there was one.  The eventfd is read
- * before has_rung is cleared.  In the other order, the read could consume the write
- * of a new wake-up. */
+/* Clears a pending wake-up, and returns true if there was one.  The eventfd must
+ * be read before has_rung is cleared.  Otherwise a wake() could come between the
+ * two steps.  The read would consume its write to the eventfd and leave has_rung
+ * set, so later calls of wake() would write nothing. */
 static bool silence(struct postbag_wake *w, bool is_readable)
 {
     uint64_t rings;

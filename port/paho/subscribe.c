@@ -46,9 +46,10 @@ static void refused(struct paho *t, int reason)
 }
 
 /* Handles a SUBACK or UNSUBACK, and tells the engine once all requests are
- * answered.  The requests of postbag__paho_subscribe all share t->plain, which
- * cannot return a result.  So for them, a refusal ends the connection.  So does a
- * grant of QoS 0, which can lose commands. */
+ * answered.  The requests of postbag__paho_subscribe all share the struct
+ * t->plain, so they have no place for a result per filter.  A refusal of such a
+ * request is reported by ending the connection.  A grant of only QoS 0 ends it
+ * too, because QoS 0 can lose commands. */
 static void answered(struct postbag_subscription *request, int reason)
 {
     struct paho *t = request->transport_data;
@@ -71,7 +72,8 @@ static void answered(struct postbag_subscription *request, int reason)
         t->up->subscribed(t->up->ctx, t->generation);
 }
 
-/* An UNSUBACK of MQTT 3.1.1 has no code. */
+/* Handles a SUBACK or UNSUBACK of MQTT 3.1.1.  An UNSUBACK has no reason code, so
+ * 0 is used. */
 static void on_granted(void *ctx, MQTTAsync_successData *d)
 {
     struct postbag_subscription *request = ctx;
@@ -83,8 +85,8 @@ static void on_granted5(void *ctx, MQTTAsync_successData5 *d)
     answered(ctx, (int)d->reasonCode);
 }
 
-/* Handles a failed request only if the broker refused it.  A lower code means that
- * the connection died, which another callback reports. */
+/* Handles a failed request only if the broker refused it.  A code below
+ * SUBACK_REFUSED means that the connection died, which another callback reports. */
 static void on_refused(void *ctx, MQTTAsync_failureData *d)
 {
     if (d->code >= SUBACK_REFUSED)
@@ -110,8 +112,9 @@ static int expect_answers(struct paho *t, size_t count)
 }
 
 /* Returns the filter's part of its Subscription Identifier, an even number.  It is
- * a hash of the filter's text and not a position in the list, because messages in
- * the broker's session outlive a change of that list. */
+ * a hash of the filter's text, so it stays the same when the list of filters
+ * changes.  That matters because messages that wait in the broker's session keep
+ * their identifiers. */
 static unsigned even_id(const char *filter)
 {
     uint32_t hash = 2166136261u; /* FNV-1a */
@@ -145,8 +148,8 @@ unsigned postbag__paho_replay_hints(
     if (t->round_state == ROUND_ANSWERED)
         hints |= POSTBAG_HINT_ANSWERED;
     /* Flag a message whose Subscription Identifier is from an earlier round of
-     * subscribing.  Round 0 proves nothing: such an identifier comes from an older
-     * release or from the broker. */
+     * subscribing.  An identifier with round 0 is never flagged.  Our rounds start
+     * at 1, so it was chosen by an older release or by the broker. */
     unsigned round = t->arrived_filter_id / IDS_PER_ROUND;
     if (round != 0 && (round != t->round || t->round_state == ROUND_NONE))
         hints |= POSTBAG_HINT_OLD_ID;
@@ -173,10 +176,10 @@ static void on_first_granted(void *ctx, MQTTAsync_successData5 *d)
     note_answer(ctx);
 }
 
-/* Subscribes to the filter twice: first with retained messages and an odd
- * Subscription Identifier, then without them and with the next even one.  An odd
- * identifier thus marks a replayed message.  The engine gets only the second
- * SUBACK. */
+/* Subscribes to the filter twice.  The first SUBSCRIBE asks for the stored
+ * retained messages, and has an odd Subscription Identifier.  The second asks for
+ * none, and has the next even identifier.  So a message with an odd identifier is
+ * a replay of a stored one.  The engine gets only the second SUBACK. */
 static int subscribe_twice(struct paho *t, const char *filter, int qos,
     MQTTAsync_responseOptions *second)
 {
@@ -198,9 +201,9 @@ static int subscribe_twice(struct paho *t, const char *filter, int qos,
     return MQTTAsync_subscribe(t->handle, filter, qos, second);
 }
 
-/* Sends a SUBSCRIBE or UNSUBSCRIBE for a single filter.  With several filters in
- * one packet, Paho reports a refusal as success, and leaks the options if the
- * connection dies. */
+/* Sends a SUBSCRIBE or UNSUBSCRIBE for a single filter.  If a packet had several
+ * filters, Paho would report a refusal as success, and would leak the subscribe
+ * options if the connection died. */
 static int send_request(
     struct paho *t, const char *filter, struct postbag_subscription *request)
 {
@@ -213,7 +216,8 @@ static int send_request(
         r.subscribeOptions.retainAsPublished = request->is_bridge != 0;
         r.subscribeOptions.retainHandling =
             request->is_bridge ? SEND_RETAINED_IF_NEW : SEND_RETAINED;
-        /* No Local is a protocol error for a shared subscription. */
+        /* Omit No Local for a shared subscription, where it would be a protocol
+         * error. */
         r.subscribeOptions.noLocal =
             is_two_way && strncmp(filter, "$share/", strlen("$share/")) != 0;
     } else {

@@ -2,9 +2,10 @@
 /*
  * Choosing the server and the address for a connection attempt.
  *
- * The first attempt takes the address that worked last, or else the resolver's
- * first (RFC 6724).  Further ones alternate between IPv6 and IPv4, because a
- * whole family is often broken.  (Paho would try one address per name.)
+ * The first attempt takes the address that worked last, or else the first address
+ * that the resolver returned (RFC 6724).  Further attempts alternate between IPv6
+ * and IPv4, because a whole family is often broken.  (Paho would try one address
+ * per name.)
  *
  * Call these with the resolver's lock held.  target_worked and target_text may
  * also be called from the connection's callbacks.

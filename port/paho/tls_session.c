@@ -105,8 +105,8 @@ void postbag__paho_session_prepare(struct paho *t)
 }
 
 /* OpenSSL calls this with each new TLS session, which we store for the next
- * attempt.  We store and offer only copies, because OpenSSL invalidates the session
- * of a connection that breaks. */
+ * attempt.  OpenSSL invalidates a connection's session object when the connection
+ * breaks.  So we store a copy, and give each attempt a copy of that. */
 static int on_session(SSL *ssl, SSL_SESSION *session)
 {
     struct tls_session *kept = postbag__paho_tls_of(ssl)->session;

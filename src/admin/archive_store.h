@@ -12,10 +12,9 @@ struct archive_batch {
     int64_t gone; /* rows that were purged before they could be exported */
 };
 
-/* Passes the next settled rows that are not archived yet to the callback `row`,
- * at most `most` of them.  Call this in a read transaction.  Returns OK,
- * ENOTFOUND (no such destination), an error, or the callback's nonzero
- * result. */
+/* Calls `row` for each of the next settled rows that are not archived yet.  `most`
+ * limits their number.  Call this in a read transaction.  Returns OK, ENOTFOUND
+ * (no such destination), an error, or the callback's nonzero result. */
 POSTBAG_CHECK int postbag__archive_next(struct db *db, const char *dest,
     int64_t most, int (*row)(void *ctx, const struct postbag_row *row),
     void *ctx, struct archive_batch *out);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Backoff uses full jitter.  When a site gets its power back, all its gateways
- * retry at once, and only a random delay from the whole range spreads them
- * evenly. */
+/* Backoff uses full jitter: each delay is random between 0 and this ceiling.  When
+ * a site gets its power back, all its gateways retry at once, and only full jitter
+ * spreads them evenly. */
 #include "base/backoff.h"
 
 static uint32_t ceiling(uint32_t failures, uint32_t base_ms, uint32_t cap_ms)

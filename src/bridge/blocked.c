@@ -9,8 +9,9 @@
 #include "postbag/postbag.h"
 
 /* After a refused probe, a later row of the topic is sent as a second probe, but
- * only within this time.  The time allows for a reconnect.  It is short, because
- * the second probe overtakes older rows if the ACL is corrected in between. */
+ * only within this time.  The time is long enough for a reconnect.  It is kept
+ * short because the ACL might be corrected between the two probes, and the second
+ * would then be delivered ahead of older rows. */
 enum { SECOND_PROBE_MS = 5000 };
 
 /* Returns the topic's index in the sorted list, or the index at which to insert

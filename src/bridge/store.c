@@ -9,9 +9,9 @@
 #include "engine/postbag.h"
 #include "schema/meta_keys.h"
 
-/* How long to wait for SQLite's write lock, in total and per try.  The wait may
- * stall Paho's other connections.  But giving up costs a reconnect, or loses a QoS
- * 0 message. */
+/* How long to wait for SQLite's write lock, in total and per try.  This is a
+ * compromise.  A long wait may stall Paho's other connections.  Giving up costs a
+ * reconnect, or loses the message if it has QoS 0. */
 enum { WAIT_MS = 2000, TRY_MS = 150 };
 
 static int open_database(struct store *s, const struct postbag_config *c)
@@ -113,9 +113,9 @@ int store_explain(struct store *s, int err)
     return err;
 }
 
-/* Begins a write transaction, and retries while the database is busy.  Both a
- * count and a deadline limit the retries, since a try can take longer than TRY_MS
- * on a busy machine. */
+/* Begins a write transaction, and retries while the database is busy.  The retries
+ * have a deadline as well as a maximum count, because on a busy machine one try
+ * can take longer than TRY_MS. */
 int store_begin(struct store *s)
 {
     const struct postbag_port *port = s->lock.port;

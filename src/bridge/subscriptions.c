@@ -90,9 +90,9 @@ static int add_recorded(struct subscriptions *s, const char *text,
         postbag__filters_forget_stale(&s->filters);
         return POSTBAG_OK;
     }
-    /* Our own messages may come back if release 0.2.0 has used this session.  It
-     * subscribed without No Local, and mosquitto 2.0 keeps that setting when we
-     * subscribe again. */
+    /* Our own messages may come back if release 0.2.0 has used this session.  That
+     * release subscribed without the option No Local, and mosquitto 2.0 keeps the
+     * old options when we subscribe again. */
     peer_of(s->ctx, s->broker)->may_echo |=
         text[0] == '1' || (legacy != NULL && strcmp(legacy, s->earlier) != 0);
     if (legacy != NULL && legacy[0] != '\0')
@@ -181,11 +181,13 @@ static int save(const struct subscriptions *s, const char *session)
     return err;
 }
 
-/* Warns if a filter has moved here from another [forward] section, because
- * messages that the broker queued for the old session are lost.  A filter has
- * moved if it is new to this session, and more other sessions have stored it than
- * other sections want it now.  Call this before save(), which would make the
- * filter no longer new. */
+/* Warns if a filter has moved here from another [forward] section.  The messages
+ * that the broker queued for that section's session are then lost.
+ *
+ * A filter counts as moved if two things hold.  This session has not stored it
+ * yet.  And the other sessions that have stored it outnumber the other sections
+ * that still want it.  Call this before save(), which stores the filter for this
+ * session. */
 static void report_moved_filter(
     const struct subscriptions *s, const char *session)
 {
@@ -219,9 +221,9 @@ int subscriptions_prepare(
     if (found < 0)
         return found;
     report_moved_filter(s, session);
-    /* A failure to save the filters is only logged.  We may then fail to
-     * unsubscribe from an old filter later, which costs traffic, but its messages
-     * are not forwarded. */
+    /* A failure to save the filters is only logged.  At worst, we later forget to
+     * unsubscribe from an old filter.  That only costs traffic, because messages
+     * that match no current rule are not forwarded. */
     if (save(s, session) != POSTBAG_OK)
         host_log(&ctx->host, POSTBAG_LOG_WARNING, s->log_name,
             "cannot record the subscriptions: %s", ctx->store.db.fault.text);

@@ -57,13 +57,14 @@ static void set_options(struct uplink *u, struct link_options *o)
         o->will_topic = u->state_topic;
         o->will_payload = "0";
     }
-    /* The SUBACKs for forwarding can be late, behind the session's backlog and the
-     * retained values.  Do not let sending wait for them, or an urgent message
-     * would be delayed. */
+    /* The SUBACKs for forwarding can arrive late, because the broker first sends
+     * the session's backlog and the retained messages.  Waiting for them would
+     * delay urgent messages.  So send at once if the link has only forwarding
+     * subscriptions. */
     u->engine->out.link.sends_early = u->engine->out.receive == NULL &&
                                       u->engine->out.listener.deliver == NULL;
-    /* The connection also receives commands, so its session options are already
-     * set. */
+    /* If this connection also receives commands, keep the session options that
+     * were set for them. */
     if (u->engine->out.receive != NULL)
         return;
     o->session_expiry_s =
@@ -79,8 +80,9 @@ static void observe(void *arg, enum link_phase phase)
 
     if (phase == LINK_OPENING)
         set_options(u, &c->link.options);
-    /* This connection predates a reload whose rules need a session, so it may have
-     * no session.  Mark it as prepared, so that no session is recorded for it. */
+    /* A reload after this connection was opened has added rules that need a broker
+     * session.  This connection may have none.  Mark it as already prepared, which
+     * skips the step that records its session in the database. */
     else if (!u->current.has_session && read_needs(u, NULL).has_session)
         u->endpoint.prepared = c->link.generation;
     /* Defer PUBACKs only if the connection receives no commands, because a command
@@ -90,8 +92,9 @@ static void observe(void *arg, enum link_phase phase)
             &u->endpoint, phase, u->current.has_way_in && c->receive == NULL);
     if (phase == LINK_OPENED && u->state_topic[0] != '\0')
         (void)endpoint_send_state(&u->endpoint, u->state_topic, 1);
-    /* Mark the link as subscribed, or it would log the SUBACKs for forwarding as
-     * subscriptions to commands. */
+    /* On a connection without commands, mark the link as already subscribed.
+     * Otherwise it would log the SUBACKs of the forwarding rules as subscriptions
+     * to commands. */
     c->link.is_subscribed |= u->current.has_session && c->receive == NULL;
     ctx->remote.is_up = phase == LINK_OPENED;
     ctx->remote.is_refetching &= phase != LINK_OPENED;
@@ -134,8 +137,9 @@ static int64_t step(void *arg, int64_t now_us)
     const struct reader *r = &u->endpoint.reader;
     int is_up = l->state == LINK_UP && !l->is_leaving;
 
-    /* The reconnect to fetch unstored messages has failed, so this is now an
-     * ordinary outage. */
+    /* We may have reconnected on purpose, so that the broker resends messages that
+     * we could not store.  If a connection or attempt has failed since then, treat
+     * that as an ordinary outage. */
     if (l->ends != u->refetch_ends)
         u->ctx->remote.is_refetching = 0;
     if ((atomic_exchange(&u->may_differ, 0) ||

@@ -13,8 +13,8 @@ struct command {
     /* The names of the accepted flags, each with a space on both sides. */
     const char *flags;
     /* The exit codes that the command can return besides 0, 1 and 2, as a string
-     * of digits such as "34".  NULL means that it returns enum check_code
-     * instead. */
+     * of digits such as "34".  NULL means that the command's exit codes are those
+     * of enum check_code. */
     const char *exits;
     const char *example; /* a shell command line */
     const char *help;    /* its first line is the summary */

@@ -28,9 +28,11 @@ static int is_zero(const unsigned char field[4])
  * Recovery stops at a frame that has no page number, or whose salts differ from the
  * header's.
  *
- * With may_erase, this erases the first commit frame that it finds, and no later
- * one.  After a failed restart of the WAL, the frames that it sees are already
- * checkpointed, and recovery must apply either all of them or none. */
+ * With may_erase, this erases the first commit frame that it finds, so that
+ * recovery applies none of these frames.  Erasing a later commit frame would be
+ * unsafe.  After a failed restart of the WAL, the frames are old ones that are
+ * already checkpointed, and applying only some of them would bring back outdated
+ * pages. */
 static int clear_tail(sqlite3_file *wal, int64_t frames, int may_erase)
 {
     unsigned char header[WAL_HEADER_BYTES];

@@ -2,11 +2,12 @@
 /*
  * Switches auto-vacuum off and empties the freelist, as part of a transaction.
  *
- * SQL can do either only by a VACUUM.  Both are fields of the file's header, so
- * the connection's reads of page 1 are filtered to return them as zero.  A
- * transaction that changes the schema then commits page 1 as it has read it.
- * The result is a valid database in which the pointer maps and the formerly
- * free pages are unused.  Nothing is written outside SQLite.
+ * In SQL, both changes would need a VACUUM.  But both depend only on fields of the
+ * file's header, on page 1.  So this module intercepts the connection's reads of
+ * page 1, and returns those fields as zero.  A transaction that changes the schema
+ * then writes page 1 back, with the zeros.  The result is a valid database in
+ * which the pointer maps and the formerly free pages are unused.  Nothing is
+ * written outside SQLite.
  */
 #ifndef POSTBAG_SRC_DB_HEADER_MASK_H
 #define POSTBAG_SRC_DB_HEADER_MASK_H

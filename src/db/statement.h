@@ -3,10 +3,10 @@
  * A running statement, and the connection's cache of compiled ones.  query.h
  * starts statements.
  *
- * The cache holds only idle statements, reset and without bindings, and finds
- * them by their text and its address.  A running statement is not in it, so the
- * same text can run twice at a time.  When the cache is full, the statement that
- * was used longest ago is freed.
+ * The cache holds only idle statements, reset and without bindings, and looks them
+ * up by their SQL text and that text's address.  A running statement is taken out
+ * of the cache, so two statements with the same text can run at once.  When the
+ * cache is full, the statement that was used longest ago is freed.
  */
 #ifndef POSTBAG_SRC_DB_STATEMENT_H
 #define POSTBAG_SRC_DB_STATEMENT_H
@@ -54,9 +54,9 @@ POSTBAG_CHECK int postbag__exec_all(
     postbag__exec_all(db, list, sizeof(list) / sizeof((list)[0]))
 /* Puts a statement into the cache before its first use. */
 POSTBAG_CHECK int postbag__precompile(struct db *db, const char *sql);
-/* Compiles a statement anew, without running it.  A caller that takes a statement's
- * error for a sign of a damaged row uses this to rule out that the SQL or the
- * schema is at fault. */
+/* Compiles a statement anew, without running it.  Success shows that the SQL and
+ * the schema are sound.  A caller can then blame the statement's errors on a
+ * damaged row. */
 POSTBAG_CHECK int postbag__check_compiles(struct db *db, const char *sql);
 /* Returns 1 if the table in "main" has this column, according to the schema that
  * the connection last loaded. */
@@ -73,7 +73,8 @@ int postbag__reset_all(struct db *db);
 /* Takes the statement from the cache, or compiles it. */
 POSTBAG_CHECK int postbag__stmt_open(
     struct db *db, struct stmt *out, const char *sql);
-/* Frees the cached statements, which would keep the connection open. */
+/* Frees the cached statements.  SQLite cannot close a connection that still has
+ * statements. */
 void postbag__stmt_cache_clear(struct db *db);
 
 #endif

@@ -28,9 +28,12 @@ int postbag__begin(struct db *db, enum db_sync sync)
 }
 
 /* Returns the error to report for a failed COMMIT: `err`, or EIO if the outcome is
- * unknown.  A commit reaches the WAL before the WAL index.  If the index then lacks
- * memory or space, the commit may be on disk and reappear after a crash.  So may a
- * commit that ran out of space in the WAL, unless its commit frame is erased. */
+ * unknown.
+ *
+ * SQLite writes a commit to the WAL first, and then updates the WAL index.  If
+ * that update fails for lack of memory or space, the commit may already be on
+ * disk, and could reappear after a crash.  A commit that ran out of space in the
+ * WAL itself could reappear too, unless we can erase its commit frame. */
 static int commit_error(struct db *db, int err)
 {
     struct postbag_fault first;
@@ -106,7 +109,8 @@ int postbag__in_transaction(const struct db *db)
     return db->handle != NULL && sqlite3_get_autocommit(db->handle) == 0;
 }
 
-/* Would this PRAGMA change the shared connection beyond the transaction? */
+/* Returns 1 if this PRAGMA would change the shared connection in a way that
+ * outlasts the transaction. */
 static int is_lasting_pragma(const char *name, const char *value)
 {
     static const char harmless[][24] = {"table_info", "table_xinfo",
@@ -138,9 +142,9 @@ static int authorize(void *arg, int action, const char *a, const char *b,
                : SQLITE_OK;
 }
 
-/* The commit hook.  A nonzero result turns a commit into a rollback.  Without this,
- * once an error has ended a command handler's transaction, each further statement
- * of the handler would commit on its own. */
+/* The commit hook.  A nonzero result turns a commit into a rollback.  The hook is
+ * needed when an error ends a command handler's transaction early.  Without it,
+ * each further statement of the handler would commit on its own. */
 static int veto_commit(void *arg)
 {
     return *(const int *)arg;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Measures the room, and decides whether postbag_put may store a message.
- * disk.h explains how the disk budget's parts work together.  max_page_count is
- * no alternative: it is per connection, ignores the WAL and rolls back the
- * whole transaction.
+ * Measures the *room*, the space that is left for messages, and decides whether
+ * postbag_put may store a message.  disk.h explains how the disk budget's parts
+ * work together.  SQLite's PRAGMA max_page_count cannot do this job: it is per
+ * connection, ignores the WAL and rolls back the whole transaction.
  *
  * The room (`bytes`) is at most the file system's free space plus the
  * database's free pages.  A copy-on-write file system needs new space to reuse
@@ -12,13 +12,13 @@
  *     bytes > min_free_bytes + reserve     for priority 0 (bulk)
  *     bytes > min_free_bytes               for priority 1 to 3
  *
- * where 0 <= reserve <= 1 MiB.  On a nearly full disk, the message must also
- * fit into both the WAL and the database file, and within put_bytes.  That
- * bound leaves the relay space to copy the largest message to outbox_held and
- * to write it to the WAL, or a fixed fraction of a disk too small for that; it
- * does not apply on a copy-on-write system.  Without these rules, a bulk
- * backlog would shut out alarms, and a full outbox could not drain, because
- * recording a delivery is a write too.
+ * where 0 <= reserve <= 1 MiB.  On a nearly full disk, the message must also fit
+ * into both the WAL and the database file, and within put_bytes.  put_bytes leaves
+ * the relay enough space to copy the largest message to outbox_held, including its
+ * write to the WAL.  On a disk that is too small for that, it leaves a fixed
+ * fraction of the disk.  put_bytes does not apply on a copy-on-write file system.
+ * Without these rules, a bulk backlog would shut out alarms, and a full outbox
+ * could not drain, because recording a delivery is a write too.
  *
  * The room is compared before the put, so the last put may cross its limit.
  * Other writers can take the room at any time.  Nothing is refused if the free
@@ -33,13 +33,14 @@
 
 #include "disk/disk.h"
 
-/* Returns the size of the part of the spare file that messages never get.  That
- * part lets a DELETE run on a full disk. */
+/* Returns how many bytes of the spare file are never released for storing
+ * messages.  Those bytes are kept so that a DELETE can run on a full disk. */
 int64_t postbag__room_last_spare(const struct room *r);
 /* Returns how much extra free space is needed before inserts by plain SQL are
  * accepted again after a refusal. */
 int64_t postbag__room_hysteresis(const struct room *r);
-/* Is less than ROOM_AMPLE_BYTES of the disk free, beyond min_free_bytes? */
+/* Returns 1 if the free disk space is less than min_free_bytes plus
+ * ROOM_AMPLE_BYTES. */
 int postbag__room_is_short(const struct room *r);
 
 #endif

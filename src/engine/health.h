@@ -3,10 +3,11 @@
  * Publishes the relay's state as a retained message, since a device behind NAT
  * cannot be scraped.  See "Health message" in docs/wire-format.md.
  *
- * It bypasses the outbox, so it costs no flash and waits behind no backlog.  If
- * a connection ends while its first health message is in flight, no queued
- * message is suspected.  The health message is then retried with backoff, so
- * that queued messages are sent in between.  Engine thread.
+ * It bypasses the outbox, so it costs no flash and waits behind no backlog.  If a
+ * connection ends while its first health message is in flight, that message is
+ * blamed, and outbox messages are not.  It is retried after a backoff, so that
+ * outbox messages can be sent meanwhile.  All functions run on the engine's
+ * thread.
  */
 #ifndef POSTBAG_SRC_HEALTH_H
 #define POSTBAG_SRC_HEALTH_H
@@ -21,7 +22,8 @@ enum { HEALTH_BASE_BYTES = 512 };
 /* If one of these values changes, a health message is sent without waiting for
  * health_interval_s. */
 struct health_news {
-    /* After a reconnect, the will may have replaced the retained health message. */
+    /* A reconnect counts as a change, because the broker may have replaced the
+     * retained health message with our will. */
     uint32_t connects;
     int is_paused, bulk_waits, has_held;
     int64_t dead;
@@ -45,12 +47,13 @@ struct health {
     int64_t rest_us; /* earliest time for the next message */
     /* PUBACK deadline; 0 if no health message is in flight */
     int64_t answer_us;
-    /* The sender's count of sends when the health message was sent.  It is 0 once
-     * all those earlier sends are acknowledged. */
+    /* The sender's count of sends at the time when the health message was sent.
+     * It identifies the outbox messages that are in flight ahead of the health
+     * message, and becomes 0 once they are all acknowledged. */
     uint64_t behind;
     uint32_t failures; /* consecutive failures */
-    /* The number of the last connection that a health message may have caused to
-     * end. */
+    /* The number of the last connection whose end may have been caused by a health
+     * message. */
     uint32_t cut;
     /* The number of the last connection on which a health message was accepted. */
     uint32_t accepted;

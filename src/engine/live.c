@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See live.h.  Engine thread. */
+/* Implements live.h.  It runs on the engine's thread. */
 #include "engine/live.h"
 
 #include <stdarg.h>
@@ -112,8 +112,8 @@ static void describe(struct live *l, struct live_facts *f)
     append(l, FORMAT_AND_ARGS(LIVE_LAST_VALUES));
 }
 
-/* Writes the state file.  This runs on the writer thread if there is one, because
- * the file system may hang. */
+/* Writes the state file.  If there is a writer thread, this runs on it, so that a
+ * hanging file system does not stall the engine. */
 static void write_file(struct live *l)
 {
     const struct postbag_port *port = l->port;
@@ -230,8 +230,9 @@ void postbag__live_hurry(struct live *l)
     l->next_us = 0;
 }
 
-/* Facts are not compared during the pause, so a step must run at its end to
- * find out whether they have changed. */
+/* The relay's state is compared with the state file only at intervals, next at
+ * l->next_us.  A step must run at that time, in case the state has changed
+ * meanwhile. */
 int64_t postbag__live_deadline(const struct live *l, int64_t now_us)
 {
     return !l->is_off && l->next_us > now_us ? l->next_us : INT64_MAX;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The half of the inbound direction that needs the inbox: it receives commands
- * and steps the session.  The engine reaches it only through struct
+ * The part of the inbound side that depends on the inbox: it receives commands and
+ * runs the steps of their MQTT session.  The engine calls it only through struct
  * inbound_ops, so a program without consumers does not link it.
  */
 #ifndef POSTBAG_SRC_RECEPTION_H

@@ -3,9 +3,9 @@
  * Frees space when the disk runs out.  The least valuable data is deleted first:
  *
  *   1. delivered messages (maintenance/purger.h)
- *   2. expired messages, which also go before max_rows or max_bytes is reached
+ *   2. expired messages (also deleted when the outbox nears a size limit)
  *   3. the copies of replies that are kept to answer a repeated command
- *   4. dead messages and dead commands, each beyond an eighth of the database
+ *   4. dead messages and dead commands, if a kind takes over 1/8 of the database
  *   5. with drop_oldest, the oldest bulk messages
  *
  * Nothing else is deleted.  This runs in each engine that holds its lease.

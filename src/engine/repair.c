@@ -41,8 +41,9 @@ static void log_change(struct repair *r, int64_t now_us)
         what[r->ctx->lease->anchor.change]);
 }
 
-/* Release our own lease, or one that came with another device's database, so
- * that acquiring it again does not look like a crash. */
+/* Releases the lease if it is our own, or if it came with another device's
+ * database.  If it stayed owned, the relay would assume a crash of the previous
+ * owner when it acquires the lease again. */
 static int free_lease(const struct lease *l)
 {
     return SQL_RUN(l->db,
@@ -80,8 +81,9 @@ static int adopt_database(struct repair *r)
             postbag__witness_recheck(r->witness, anchor->change == ANCHOR_LOG);
     if (err != POSTBAG_OK)
         return err;
-    /* Downgrade the recorded change now.  If a later call fails, the retry then
-     * does not create a second new stream id. */
+    /* The database now has a new stream id if it needed one.  Lower the change to
+     * ANCHOR_CURSORS, so that a retry after a failure below does not replace the
+     * stream id again. */
     postbag__anchor_set_change(anchor, ANCHOR_CURSORS);
     err = postbag__settings_restore(r->settings);
     return err == POSTBAG_OK ? fix_tables(r) : err;
@@ -138,10 +140,13 @@ static int is_unbalanced(const struct lease *lease)
     return 1;
 }
 
-/* Sets r->has_gap if outbox rows seem to be missing: every lane has scanned up to a
- * seq that exceeds the number of settled and waiting messages.  That is also
- * briefly true after another connection has dropped rows.  So this returns 1 only
- * once a saved cursor has passed the gap, because saving reads the ledger again. */
+/* Looks for missing outbox rows.  Each seq that the lanes have scanned should
+ * belong to a settled or a waiting message.  If there are too few such messages,
+ * this sets r->has_gap.
+ *
+ * A gap also appears briefly after another connection has dropped rows, until a
+ * save of the cursors reads the ledger again.  So this returns 1 only if the gap
+ * remains after a cursor has been saved beyond it. */
 static int check_for_gap(struct repair *r)
 {
     const struct anchor *anchor = &r->ctx->lease->anchor;
@@ -182,8 +187,9 @@ static void after_rebuild(struct repair *r, const struct recovered *done)
     postbag__storage_note_rebuild(r->storage);
     if (!done->is_end_lost)
         return;
-    /* The newest rows are lost, so their seqs will be used again.  They may have
-     * been sent already, so force a new stream id. */
+    /* The newest rows are lost, so new messages will reuse their seqs.  The lost
+     * rows may already have been sent under those seqs.  Force a new stream id, so
+     * that the back end can tell the old and new messages apart. */
     if (r->ctx->lease->anchor.change < ANCHOR_LOG)
         postbag__anchor_set_change(&r->ctx->lease->anchor, ANCHOR_LOG);
     r->is_reload_logged = 1;
@@ -208,8 +214,8 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
         check_for_gap(r) || is_unbalanced(r->ctx->lease), now_us);
     if (check->due_us == 0 || now_us < check->due_us)
         return POSTBAG_OK;
-    /* Save first, so that delivered messages do not count as lost.  The damage
-       itself may prevent this save. */
+    /* Save the cursors before the repair, so that it does not count delivered
+     * messages as lost.  The save may fail because of the damage. */
     if (r->ctx->lease->is_owner)
         err = postbag__sender_save(r->sender, now_us, 1);
     if (err == POSTBAG_EBUSY) {
@@ -232,8 +238,9 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
         log_discarded(r, done.lost);
     }
     postbag__sender_refresh_after_commit(r->sender);
-    /* The ledger is correct by now.  If it still counts unsettled messages, the
-     * lanes have missed rows, so make the relay reload. */
+    /* The ledger is correct by now.  If it counts unsettled messages although the
+     * lanes have nothing to send, the lanes have missed rows.  Make the relay
+     * reload them. */
     if (r->ctx->lease->anchor.change == ANCHOR_SAME &&
         is_unbalanced(r->ctx->lease))
         postbag__anchor_set_change(&r->ctx->lease->anchor, ANCHOR_CURSORS);

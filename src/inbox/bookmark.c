@@ -7,9 +7,9 @@
 
 enum { VALID_MS = 60 * 1000 };
 
-/* Sets *from to the arrival number at which the search for a command starts.
- * With up to 64 unfinished commands, the bookmark is cleared and all are
- * searched. */
+/* Sets *from to the arrival number at which the search for a command starts.  If
+ * the inbox has at most 64 unfinished commands, searching them all is cheap, so
+ * the bookmark is cleared. */
 static int find_start(struct bookmark *b, struct db *db, const char *consumer,
     const struct inbox_now *now, int64_t *from)
 {

@@ -12,7 +12,7 @@
 #define SAVED_NAMES "SELECT j.key AS name" CONSUMER_KINDS
 
 /* Stores the JSON object *j in outbox_meta if it has changed, and frees it.  An
- * empty object is stored only to replace an earlier value. */
+ * empty object is written only if the key already has a value. */
 static int save_if_changed(
     struct lease *lease, const char *prefix, struct jsonobject *j)
 {

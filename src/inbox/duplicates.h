@@ -12,8 +12,8 @@
  *
  * Every call is part of the caller's write transaction.
  *
- * A duplicate increments the column `seen`, because an empty transaction would
- * not sync.  Its PUBACK could then leave before the first copy was on disk.
+ * A duplicate increments the column `seen`, so that its commit syncs.  Without
+ * that sync, the duplicate's PUBACK could leave before the first copy is on disk.
  */
 #ifndef POSTBAG_SRC_DUPLICATES_H
 #define POSTBAG_SRC_DUPLICATES_H
@@ -37,11 +37,11 @@ POSTBAG_CHECK int postbag__store_unless_duplicate(struct db *db,
 
 /*
  * The first step of postbag__store_unless_duplicate.  It inserts the row, or
- * counts a duplicate in the column `seen`.  A known id with other content changes
- * nothing.
+ * counts a duplicate in the column `seen`.  If the id is known but the content
+ * differs, nothing is written.
  *
- * A duplicate must change its row, because an empty commit does not sync.  The
- * duplicate would then be acknowledged while the first copy may not be on disk.
+ * The count makes the commit sync, which an empty commit would not do.  Without
+ * that sync, the duplicate could be acknowledged before the first copy is on disk.
  */
 POSTBAG_CHECK int postbag__inbox_accept(
     struct db *db, const struct inbox_arrival *a, enum inbox_accepted *out);

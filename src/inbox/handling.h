@@ -4,21 +4,22 @@
  * struct handling, with a database connection of its own, used by one thread.
  *
  * The command is chosen under the write lock, so two workers never run the same
- * one.  A storage error can end the transaction inside SQLite, after which each
- * statement would commit alone; a commit hook turns those into rollbacks.
+ * one.  A storage error can make SQLite end the transaction early.  Each further
+ * statement would then commit on its own, so a commit hook turns those commits
+ * into rollbacks.
  *
  * A handler that crashes cannot record its attempt.  So the attempt is counted
- * before the handler runs, in a synced commit.  To save syncs, this happens only
- * for retries, and until the consumer's handler has returned once.  A storage
- * error undoes the count.
+ * before the handler runs, in a synced commit.  To save syncs, a first attempt
+ * skips this once the consumer's handler has returned at least once.  Retries are
+ * always counted in advance.  A storage error undoes the count.
  *
  * A consumer's "slow part" is work that runs before its handler, outside any
- * transaction.  It gets a copy of the command, since an open statement would
- * keep the WAL from restarting.  Afterwards the worker checks that the command
- * is still due.  It does not check the expiry, since the work is done.  There is
- * no "running" mark, which a crash would leave behind.  If the slow part has an
- * effect outside the database, its attempt is always counted first, and its
- * result stays in memory until it is committed.
+ * transaction.  It gets a copy of the command, since an open statement would keep
+ * the WAL from restarting.  Afterwards the worker checks that the command is still
+ * due.  It does not check the expiry, since the work is done.  The command is not
+ * marked as running, because a crash would leave that mark behind.  If the slow
+ * part has an effect outside the database, its attempt is always counted first,
+ * and its result stays in memory until it is committed.
  */
 #ifndef POSTBAG_SRC_HANDLING_H
 #define POSTBAG_SRC_HANDLING_H
@@ -29,8 +30,8 @@
 #include "inbox/inbox_store.h"
 #include "inbox/loops/loops.h"
 
-/* How long to wait for this process's other writers, and then again for SQLite's
- * write lock. */
+/* The time limit for each of two waits: first for this process's other writers,
+ * then for SQLite's write lock. */
 enum { HANDLING_LOCK_WAIT_MS = 1000 };
 
 /* The result of one attempt. */
@@ -46,9 +47,9 @@ struct outcome {
     char reason[POSTBAG_REASON_MAX + 1];
 };
 
-/* The result of a consumer's `slow` function that has had an effect outside the
- * database.  It stays in memory until it is committed, so that the effect is not
- * repeated. */
+/* A consumer's `slow` function may have an effect outside the database.  Its
+ * result is then kept here until it is committed, so that a failed commit does not
+ * make the function run again. */
 struct unrecorded {
     const struct consumer *consumer; /* NULL if no result is waiting */
     /* Identifies the command, so that its row can be read again. */
@@ -82,7 +83,8 @@ struct handling {
     int may_use_reserve;
 };
 
-/* On an error see h->db.fault.  Call close in either case. */
+/* Call postbag__handling_close afterwards, even if this fails.  h->db.fault
+ * describes a failure. */
 POSTBAG_CHECK int postbag__handling_open(
     struct handling *h, const struct inbox_config *config);
 void postbag__handling_close(struct handling *h);
@@ -105,7 +107,8 @@ POSTBAG_CHECK int postbag__handling_run(struct handling *h,
  * After an error the result is kept, unless is_last_try is set. */
 POSTBAG_CHECK int postbag__handling_record(struct handling *h, int is_last_try);
 
-/* Release a deferred command whose wait for a missing version has timed out. */
+/* Releases a command that has waited too long for an earlier version of its key to
+ * arrive, so that it can be handled. */
 POSTBAG_CHECK int postbag__handling_release_overdue(
     struct handling *h, const struct consumer *consumer);
 

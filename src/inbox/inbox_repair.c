@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A requeued row keeps its arrival and id.  So it is handled in its old place
- * among the commands of its key, and a redelivery is still a duplicate.  A
- * discarded row becomes a done row, so it too keeps its id to detect
- * duplicates.
+ * Requeues and discards inbox commands.  A requeued row keeps its arrival number
+ * and id.  So it is handled in its old place among the commands of its key, and a
+ * redelivery is still a duplicate.  A discarded row becomes a done row, so it too
+ * keeps its id to detect duplicates.
  */
 #include "inbox/inbox_repair.h"
 
@@ -11,9 +11,10 @@
 #include "inbox/bookmark.h"
 #include "inbox/inbox_store.h"
 
-/* A WHERE clause for the dead commands that an operator has chosen.  A command
- * that is named by its arrival number or id need not be dead, if it meets the
- * condition `named`.  Bind ?1 to ?4 with CHOICE_ARGS. */
+/* A WHERE clause for the commands that an operator has chosen.  It normally
+ * matches only dead commands.  If the operator gave an arrival number or id, it
+ * also matches a command that meets the SQL condition `named`.  Bind ?1 to ?4 with
+ * CHOICE_ARGS. */
 #define CHOSEN(named) \
     " WHERE (?1 = 0 OR arrival = ?1) AND (?2 IS NULL OR consumer = ?2)" \
     " AND (?3 IS NULL OR CAST(id AS BLOB) = ?3)" \
@@ -44,9 +45,10 @@ static int count_changes(struct db *db, int err, int64_t *count_out)
     return *count_out > 0 ? postbag__bookmarks_reset(db) : err;
 }
 
-/* Records the versions of the requeued commands as accepted, if those commands
- * were refused on arrival (they have no processed_ms).  Otherwise the later
- * versions of their keys would be refused for ever. */
+/* A command that was refused on arrival (it has no processed_ms) never had its
+ * version recorded as accepted.  This records the version when such a command is
+ * requeued.  Otherwise later commands with the same key would be refused for ever,
+ * because that version is missing. */
 static int take_versions(
     struct db *db, const struct postbag_inbox_choice *which)
 {

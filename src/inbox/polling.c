@@ -12,7 +12,8 @@
 
 enum { PUT_AGAIN_US = 1000 * 1000, ANSWER_MS = 30000, ANSWER_CAP_MS = 3600000 };
 
-/* The index of the first consumer with exactly this filter, or their count. */
+/* Returns the index of the first consumer with exactly this filter, or c->count if
+ * there is none. */
 static size_t find_filter(const struct consumers *c, const char *filter)
 {
     size_t i = 0;
@@ -23,7 +24,8 @@ static size_t find_filter(const struct consumers *c, const char *filter)
 }
 
 /* Finds the topic on which to ask the cloud service for the next job of this
- * filter.  Returns 0 if there is none, or if reply_topics does not allow it. */
+ * filter.  Returns 0 if there is no such topic, or if the option reply_topics
+ * forbids publishing to it. */
 static int find_topic(
     const struct polling *p, const char *filter, char out[TEMPLATE_RESULT_SIZE])
 {
@@ -37,10 +39,11 @@ static int find_topic(
 
 /* ---- the transport's thread ---- */
 
-/* A service announces a new job on the topic `announcement`.  If we then request
- * the job, will the answer reach the announcement's consumers?  It will not if a
- * consumer's filter matches the answer's own topic, because the answer then keeps
- * that topic. */
+/* Returns 1 if a request for the next job would get its answer to the consumers of
+ * the topic `announcement`, on which the service announces new jobs.  An answer is
+ * normally handled as if it had arrived on that topic.  But if a consumer's filter
+ * matches the answer's real topic, the answer keeps that topic, and the result is
+ * 0. */
 static int answer_replaces(const struct polling *p, const char *announcement)
 {
     const struct consumers *c = p->consumers;
@@ -59,9 +62,9 @@ int postbag__polling_take(struct polling *p, const char *topic)
     const struct request_rule *rule =
         postbag__request_rule(p->consumers->profile, topic);
 
-    /* Count the answers to our requests.  After a rejection, at least one request
-       is open: an answer that was already counted belonged to an earlier
-       request. */
+    /* Count the answers to our requests.  A rejection shows that a request is
+     * still unanswered.  If the count says otherwise, it has included a late
+     * answer to an earlier request, so correct it to 1. */
     if (rule->alias != NULL)
         p->unanswered--;
     else if (rule->rejects_poll && p->unanswered <= 0)

@@ -6,11 +6,12 @@
 #include "db/write_turn.h"
 
 enum {
-    /* Tries while another checkpoint is running.  Each takes only microseconds. */
+    /* How often to try a checkpoint while another one is running.  Each failed try
+     * takes only microseconds. */
     COPY_TRIES = 50,
-    /* From this many uncopied frames on, a first checkpoint runs without the
-       write lock.  That costs two more syncs, but blocks writers for less
-       time. */
+    /* If at least this many frames are uncopied, an extra checkpoint runs first,
+     * without the write lock.  It costs two more syncs, but leaves less to copy
+     * while writers are blocked. */
     LONG_COPY_FRAMES = 1000
 };
 
@@ -95,10 +96,10 @@ static int copy(struct checkpointer *c, int *left_out)
  * the WAL-reset bug.
  *
  * Another program's checkpoint that began before the last WAL restart still works
- * with the old WAL's header.  The old pin keeps it from copying anything, but a
- * new pin might not.  So the old pin is released only after a checkpoint of ours
- * has succeeded, which shows that no other is running.  A checkpoint that begins
- * later sees the current WAL.
+ * with the old WAL's header.  Our old pin keeps that checkpoint from copying
+ * anything, but a new pin might let it copy.  So the old pin is released only
+ * after a checkpoint of ours has succeeded, which shows that no other is running.
+ * A checkpoint that begins later sees the current WAL.
  */
 static int copy_and_move_pin(struct checkpointer *c, int *left_out)
 {
@@ -154,9 +155,10 @@ static int is_due(const struct checkpointer *c, const struct checkpoint_plan *p)
            (c->is_requested && c->frames > 0);
 }
 
-/* On SQLite versions without the WAL-reset bug, a long WAL is first copied while
- * writers run.  The checkpoint under the write lock must still follow, because
- * the WAL restarts only if nothing was committed meanwhile. */
+/* Copies a long WAL to the database while writers keep running.  This is done only
+ * on SQLite versions without the WAL-reset bug.  A second checkpoint must follow
+ * under the write lock, because the WAL can restart only when all its frames are
+ * copied, including those committed meanwhile. */
 static int precopy(struct checkpointer *c)
 {
     int left = 0;

@@ -2,15 +2,15 @@
 /*
  * Detects a database that was restored from a backup, copied or cloned.
  *
- * Such a database is consistent in itself, so it is compared with a separate
+ * Such a database looks normal from the inside, so it is compared with a separate
  * file, <db>-witness.  The machine id and file id that the database records are
- * checked too.  On a mismatch the database gets a new stream id, so that no
- * value of the `sequence` attribute names two messages.  Nothing else changes.
- * Runs on the engine's thread.
+ * checked too.  On a mismatch the database gets a new stream id, so that no value
+ * of the `sequence` attribute names two messages.  Nothing else changes.  Runs on
+ * the engine's thread.
  *
- * The inode alone would not do, since some file systems renumber inodes at each
- * mount.  The witness file is written after a WAL sync, so it is never ahead of
- * the database.
+ * A changed inode number alone does not prove a copy, since some file systems
+ * renumber inodes at each mount.  The witness file is written after a WAL sync, so
+ * it is never ahead of the database.
  */
 #ifndef POSTBAG_SRC_WITNESS_H
 #define POSTBAG_SRC_WITNESS_H
@@ -46,13 +46,14 @@ struct file_witness {
     struct db *db;
     const struct postbag_port *port;
     const struct log *log;
-    /* The path of <db>-witness.  NULL turns the check off, because the port lacks
-       the functions for it. */
+    /* The path of <db>-witness.  It is NULL if the port lacks the necessary file
+     * functions, and the check is then off. */
     char *path;
     struct witness_note current;
     int64_t next_us; /* earliest time to write that file again */
     int is_failure_logged;
-    /* The newest seq in <db>-witness, when that file last matched the database. */
+    /* The value of `newest` in <db>-witness at the last time that the file matched
+     * the database. */
     int64_t noted;
     /* The database had lost rows when it was opened, and that is not reported
        yet. */
@@ -65,8 +66,8 @@ struct file_witness {
 POSTBAG_CHECK int postbag__witness_open(struct file_witness *w, struct db *db,
     const struct postbag_port *port, const struct log *log);
 /* Checks again for a restore or a copy, after the database was replaced while the
- * relay ran.  is_older says that it has the same stream id, but has lost rows
- * that the relay saw. */
+ * relay ran.  Set is_older if the database has the same stream id as before, but
+ * lacks rows that the relay has seen. */
 POSTBAG_CHECK int postbag__witness_recheck(
     struct file_witness *w, int is_older);
 /* Returns 1, once, if the database had lost rows when it was opened. */

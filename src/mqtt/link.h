@@ -10,17 +10,19 @@
  * generation number, so events of an earlier one are ignored.  Everything else
  * runs on the engine thread.  A link failure never counts against a message.
  *
- * Delays use full jitter, since plain doubling would keep a fleet in step after
- * a power cut.  The backoff resets after a stable connection.  That needs a
- * PUBACK only if something was sent, or a quiet device would back off further
- * with each outage.
+ * Delays use full jitter, since plain doubling would keep a fleet in step after a
+ * power cut.  The backoff resets after a stable connection.  A connection that has
+ * sent a message counts as stable only after a PUBACK.  An idle connection needs
+ * no PUBACK, because a quiet device would otherwise back off further with each
+ * outage.
  *
  * - A redirect is followed at once, but only once in a row.
  * - A stable connection that breaks is retried at the same server, because the
  *   fault is probably local. "Session taken over" neither resets the backoff
  *   nor changes the server.
- * - A network hint or a clock change ends a wait, but not the first one after
- *   the start: a fleet gets power, network and time together.
+ * - A network hint or a clock change ends a wait early.  The first wait after the
+ *   start is an exception: after a power cut, a whole fleet gets these events at
+ *   the same time, and would connect all at once.
  * - A hint that the network is gone lasts for reconnect_cap_ms at most, since
  *   the opposite hint may be lost.
  * - A planned reconnect waits for open PUBACKs, and counts as no failure.
@@ -69,13 +71,13 @@ struct link {
     uint32_t server; /* the server to try next, modulo the number of servers */
     /* Consecutive failures; the status shows them as link_attempts. */
     uint32_t failures;
-    /* When waiting, the time of the next attempt.  When connecting or leaving,
-     * the deadline for that. */
+    /* While the link waits, the time of the next attempt.  While it connects or
+     * disconnects, the time by which that must finish. */
     int64_t next_us;
     /* No attempt is made before this time, because the network was reported
      * gone. */
     int64_t hold_us;
-    int holds;        /* number of log lines about that pause */
+    int holds;        /* how often that wait for the network has been logged */
     int64_t clock_ms; /* wall clock minus monotonic clock */
     int64_t up_us;    /* when the connection came up */
     /* The link is waiting for its first attempt since the start. */
@@ -84,15 +86,16 @@ struct link {
     /* The last attempt ended with EAGAIN, and was retried without delay. */
     int has_learned;
     int is_leaving; /* planned disconnect: send nothing new */
-    /* The application asked for the reconnect, so it goes to the same server and
-     * not back to the first. */
+    /* The application asked for this reconnect.  The link then stays with the
+     * current server, instead of returning to the first one in the list. */
     int is_renewing;
     int64_t suback_us;      /* deadline for the SUBACK; 0 if none is awaited */
     int is_subscribed;      /* the initial subscriptions are answered */
     unsigned seen_arrivals; /* the value of `arrivals` when suback_us was set */
     int proved;             /* this connection got a PUBACK or its SUBACKs */
-    int was_used;       /* this connection has sent a message or a SUBSCRIBE */
-    unsigned owes_will; /* omit DISCONNECT so that the will is sent */
+    int was_used; /* this connection has sent a message or a SUBSCRIBE */
+    /* Close without DISCONNECT, so that the broker sends the will. */
+    unsigned owes_will;
     /* Totals since the start.  `ends` counts failed attempts and lost
      * connections, and includes `refusals` and `timeouts`. */
     uint32_t connects, ends, refusals, timeouts;
@@ -114,8 +117,8 @@ struct link {
     unsigned news;
     int64_t news_us;
     struct early_tries early;
-    /* The server was reached but turned us away, so a new route is no reason to
-     * retry early. */
+    /* The server was reached but refused the connection.  A new network route
+     * would not help, so it causes no early retry. */
     int is_rejected;
 
     /* The transport's callbacks write the fields below, and the engine thread
@@ -130,19 +133,19 @@ struct link {
     atomic_int hint, renew;
 };
 
-/* transport is borrowed.  With NULL the link stays off. */
+/* The link borrows `transport`.  If it is NULL, the link stays off. */
 void postbag__link_init(struct link *l, const struct postbag_port *port,
     const struct log *log, struct postbag_transport *transport,
     const struct postbag_transport_events *events,
     const struct link_options *options);
-/* Returns 1 if start_jitter_ms is in use and the link has not got beyond its
- * first attempt or connection.  Returns 0 after a failure, and while the network
- * is reported gone. */
+/* Returns 1 while a link that uses start_jitter_ms is still starting: it waits for
+ * its first attempt, makes that attempt, or is on its first connection.  Returns 0
+ * after any failure, and while the network is reported gone. */
 int postbag__link_is_starting(const struct link *l, int64_t now_us);
 /* Starts the link.  Its first attempt comes after a random part of
  * start_jitter_ms. */
 void postbag__link_start(struct link *l, int64_t now_us);
-/* Connects, or handles events and timeouts, as due.  When it returns
+/* Does whatever is due: connects, or handles events and timeouts.  When it returns
  * LINK_WENT_DOWN, the transport has reported a result for every send. */
 enum link_change postbag__link_step(struct link *l, int64_t now_us);
 /* Records changes of the network.  `reasons` is the result of the port's `wait`;
@@ -173,9 +176,9 @@ void postbag__link_update(struct link *l, int64_t now_us,
 /* Turn the link off, with a DISCONNECT unless owes_will is set. */
 void postbag__link_stop(struct link *l);
 
-/* May messages be sent now?  They normally wait for a pending SUBACK.  A broker
- * may disconnect because of a filter or because of a message, and the wait makes
- * it clear which was the cause. */
+/* Returns 1 if messages may be sent now.  They normally wait for a pending SUBACK.
+ * If a subscription and a message were pending together and the broker hung up, we
+ * could not tell which of them was the cause. */
 static inline int postbag__link_may_send(const struct link *l)
 {
     return l->state == LINK_UP && !l->is_leaving &&
@@ -190,9 +193,11 @@ void postbag__link_note_lost(
     struct link *l, uint32_t generation, int err, int reason, const char *text);
 void postbag__link_note_subscribed(struct link *l, uint32_t generation);
 void postbag__link_note_arrived(struct link *l);
-/* The network is back (1) or gone (0).  Any thread, signal handlers too. */
+/* Reports that the network is back (1) or gone (0).  Any thread or signal handler
+ * may call this. */
 void postbag__link_note_hint(struct link *l, int is_up);
-/* Reconnect, to pick up new credentials.  Any thread, signal handlers too. */
+/* Asks for a reconnect, to pick up new credentials.  Any thread or signal handler
+ * may call this. */
 void postbag__link_note_renewal(struct link *l);
 
 #endif

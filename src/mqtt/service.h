@@ -5,11 +5,11 @@
 
 #include "postbag/transport.h"
 
-/* Which parts of two commands with the same id must be equal for the second to
- * be a redelivery.  If those parts differ, the commands conflict. */
+/* A second command with a known id is a redelivery if it matches the first, and a
+ * conflict if not.  This enum says which parts are compared. */
 enum request_match { MATCH_ALL, MATCH_PAYLOAD, MATCH_ID };
 
-/* The messages that a service sends on some of its topics. */
+/* Describes the messages that a cloud service sends on the topics of `filter`. */
 struct request_rule {
     const char *profile;
     const char *filter;
@@ -18,7 +18,8 @@ struct request_rule {
     const char *identity;
     /* Template for the reply's topic (inbox/template.h), or NULL. */
     const char *reply_topic;
-    const char *expiry; /* the topic's query parameter with an expiry time */
+    /* The name of the query parameter in the topic that holds the expiry time. */
+    const char *expiry;
     /* How long the service waits for the result; 0 for no limit. */
     uint16_t ttl_s;
     uint8_t match; /* enum request_match */
@@ -30,13 +31,16 @@ struct request_rule {
     /* `filter` ends in #, and the service refuses a subscription to a narrower
      * filter. */
     uint8_t is_only_filter;
-    uint8_t is_receipt;   /* not a command: it says that a reply was accepted */
-    uint8_t is_rejection; /* not a command: it says that a reply was rejected */
-    /* What was rejected is a request for a waiting command, and not a reply. */
+    /* The message reports that the service accepted our reply. */
+    uint8_t is_receipt;
+    /* The message reports that the service rejected our reply or poll. */
+    uint8_t is_rejection;
+    /* Set together with is_rejection if the service rejected a poll. */
     uint8_t rejects_poll;
-    /* Set if the service announces only changes, so that waiting commands must
-     * be polled.  To get and start one, publish to the command's topic with its
-     * last level replaced by this text (inbox/polling.h). */
+    /* Set if the service announces only changes, so that we must poll for a
+     * command that is already waiting.  A poll fetches and starts that command.
+     * The poll's topic is the command's topic, with the last level replaced by
+     * this text (inbox/polling.h). */
     const char *poll;
     /* Set if the message answers a poll for a waiting command.  It is then
      * handled as if the last two levels of its topic were replaced by `alias`. */
@@ -46,8 +50,8 @@ struct request_rule {
 /* The replies that a service expects on a topic. */
 struct reply_rule {
     const char *filter;
-    /* The reply expires after this time, since the service might take a later
-     * reply for the answer to another request. */
+    /* The reply expires after this time.  If it were sent later, the service might
+     * mistake it for the answer to another request. */
     uint16_t ttl_s;
     /* The topic level, from 1, that holds an HTTP status. */
     uint8_t status_level;
@@ -66,8 +70,9 @@ const struct request_rule *postbag__request_rule(
  * rule that has the filter to use instead.  Otherwise returns NULL. */
 const struct request_rule *postbag__subscription_rule(
     const struct postbag_profile *p, const char *filter);
-/* Returns the rule for replies on this topic, or NULL for an ordinary topic.  It
- * goes by the topic alone, so that a writer in another process needs no profile. */
+/* Returns the rule for replies on this topic, or NULL for an ordinary topic.  The
+ * lookup uses only the topic, so it also works for a writer in another process
+ * that does not know the profile. */
 const struct reply_rule *postbag__reply_rule(const char *topic);
 
 #endif

@@ -3,16 +3,17 @@
 #include "mqtt/timing.h"
 
 enum {
-    /* How long a connection attempt may get no packet.  It allows for a round
-     * trip of 10 s. */
+    /* How long a connection attempt waits for a packet before it gives up.  This
+     * allows for a round trip of 10 s. */
     QUIET_MS = 13000,
-    /* The longer limit for every second round of attempts, in case the radio
-     * wakes slowly. */
+    /* Every second round of connection attempts waits this long instead of
+     * QUIET_MS, in case the radio is slow to wake up. */
     QUIET_AGAIN_MS = 30000,
     QUIET_MAX_MS = 120000,
-    /* On a slow link, an attempt may get no packet for this many round trips.
-     * The number is high because the round trip is measured with a 60-byte
-     * packet, while a whole certificate chain may be queued on the link. */
+    /* On a slow link, a connection attempt waits this many round trips for a
+     * packet.  The number is high because the round trip is measured with a
+     * 60-byte packet, while a whole certificate chain takes far longer to
+     * arrive. */
     QUIET_TRIPS = 60,
     QUIET_OTHER_TRIPS = 4,
     EARLY_TRIES = 3,

@@ -6,8 +6,9 @@
  * The anchor is the remembered state: the stream id and the newest row.  The
  * newest row and the cursors are compared after every commit of another
  * connection.  The stream id and the lease's epoch matter only when the relay
- * sends or writes.  So after a plain put, they are not read before the relay next
- * sends or writes.  Only the engine's thread uses an anchor.
+ * sends or writes.  So if the other connection has only put a message, these two
+ * are checked later, just before the relay's next send or write.  Only the
+ * engine's thread uses an anchor.
  */
 #ifndef POSTBAG_SRC_ANCHOR_H
 #define POSTBAG_SRC_ANCHOR_H
@@ -18,9 +19,11 @@
 /* How the database differs from what the relay remembers, least severe first. */
 enum anchor_change {
     ANCHOR_SAME,
-    ANCHOR_CURSORS, /* the same log, but other cursors or an older lease */
-    ANCHOR_LOG,     /* sequence numbers that we have seen are used again */
-    ANCHOR_STREAM   /* another stream id */
+    /* The same log, but the cursors differ or the lease is older. */
+    ANCHOR_CURSORS,
+    /* Rows that we have seen are gone, so new rows reuse their seqs. */
+    ANCHOR_LOG,
+    ANCHOR_STREAM /* another stream id */
 };
 
 struct anchor {
@@ -51,8 +54,8 @@ POSTBAG_CHECK int postbag__anchor_check_all(struct anchor *a, int64_t epoch);
  * has committed.  It may skip the stream id and the epoch, and then sets
  * a->is_partial.  In that case, call postbag__anchor_check_all before sending. */
 POSTBAG_CHECK int postbag__anchor_check(struct anchor *a, int64_t epoch);
-/* Sets the lanes that later checks compare the cursors with.  NULL turns that
- * comparison off. */
+/* Sets the in-memory lanes.  Later checks compare their cursors with those in the
+ * database.  NULL turns that comparison off. */
 void postbag__anchor_watch(struct anchor *a, const struct lane *lanes);
 /* Records that our own commit has settled `rows` more rows. */
 void postbag__anchor_note_settled(struct anchor *a, int64_t rows);

@@ -28,7 +28,7 @@ struct ledger_fix {
     const char *reason;      /* the reason to record in outbox_lost */
     const struct gaps *gaps; /* where rows are missing; NULL: unknown */
     int64_t wall_ms;
-    /* Output: the fix adds the number of messages that it records as lost. */
+    /* Output: increased by the number of messages that are recorded as lost. */
     int64_t lost;
 };
 
@@ -36,9 +36,11 @@ struct ledger_fix {
  * lost.  Call it in a write transaction.  It reads every pending row. */
 POSTBAG_CHECK int postbag__ledger_fix(
     struct db *db, const char *name, struct ledger_fix *fix);
-/* Call this after the end of the log was lost.  The table outbox_overtaken has the
- * seq of each topic's newest accepted retained value, and older rows lose RETAIN.
- * This lowers the seqs beyond the log's end, so that new rows keep RETAIN. */
+/* Call this after the newest rows of the log were lost.  The table
+ * outbox_overtaken holds, for each topic, the seq of the newest retained message
+ * that was delivered.  A row with a lower seq is sent without RETAIN.  New rows
+ * will reuse the lost seqs, and would wrongly lose RETAIN.  So this lowers each
+ * stored seq that lies beyond the log's end. */
 POSTBAG_CHECK int postbag__ledger_limit_overtaken(struct db *db);
 /* Calls postbag__ledger_fix for every destination. */
 POSTBAG_CHECK int postbag__ledger_fix_all(

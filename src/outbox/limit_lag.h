@@ -3,9 +3,10 @@
  * With overflow = drop_oldest, finds a destination whose backlog fills the outbox.
  *
  * The triggers that enforce the limits drop only rows that no destination has
- * sent.  So an offline destination would make puts fail, and an online destination
- * would get no new messages.  To prevent that, the online destination's relay
- * drops rows of the offline one shortly before the limit (maintenance/detach.h).
+ * sent.  If one destination is online and another is offline, the outbox fills
+ * with rows that the online one has sent.  The triggers cannot drop those, so puts
+ * would fail.  To prevent that, the online destination's relay drops rows of the
+ * offline one shortly before the limit (maintenance/detach.h).
  */
 #ifndef POSTBAG_SRC_OUTBOX_LIMIT_LAG_H
 #define POSTBAG_SRC_OUTBOX_LIMIT_LAG_H
@@ -21,8 +22,9 @@ struct limit_lag {
 };
 
 /* Looks for a destination that has bulk rows to drop and lags far behind the
- * destination `ours`.  Far means by 7/8 of what max_rows or max_bytes allows for
- * bulk messages.  Returns 1 and fills in *out, or returns 0 or an error. */
+ * destination `ours`.  The lag must be at least 7/8 of the rows or bytes that the
+ * size limits allow for bulk messages.  Returns 1 and fills in *out, or returns 0
+ * or an error. */
 POSTBAG_CHECK int postbag__limit_find_lag(
     struct db *db, const char *ours, struct limit_lag *out);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* SQL of the log and its cursors, and nothing else. */
+/* The SQL statements that read the log, and read and write its cursors. */
 #ifndef POSTBAG_SRC_OUTBOX_STORE_H
 #define POSTBAG_SRC_OUTBOX_STORE_H
 
@@ -34,20 +34,20 @@ void postbag__scan_begin(struct scan *s, const struct dest *d, int lane,
     int64_t after, uint32_t limit);
 POSTBAG_CHECK int postbag__scan_next(struct scan *s, struct scanned *out);
 void postbag__scan_end(struct scan *s);
-/* Call this when a scan of the bulk lane has skipped from the seq `after` to
- * `seq`.  It searches backwards from `seq` for a bulk row in between.  Returns
- * ECORRUPT if it finds one, since a misplaced page must have hidden that row from
- * the scan. */
+/* Checks a gap that a scan of the bulk lane found between the seqs `after` and
+ * `seq`.  It searches that gap backwards for a bulk row.  If there is one, the
+ * scan missed it because a page is misplaced, and the result is ECORRUPT. */
 POSTBAG_CHECK int postbag__outbox_check_jump(
     const struct dest *d, int64_t after, int64_t seq);
 /* Reads all columns of the log row `seq`.  Returns OK, ENOTFOUND or another
  * error. */
 POSTBAG_CHECK int postbag__outbox_fetch(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out);
-/* Clears row->retain if a newer retained value of its topic may have been sent
- * first.  That is possible if the newer value has another priority, or if the row
- * is being retried.  Only forwarded values are checked, because only forwarding
- * records each topic's newest value in outbox_meta. */
+/* Clears row->retain if a newer retained message on the same topic may already
+ * have been sent.  The newer message can overtake this row if their priorities
+ * differ, or if this row is being retried.  The check covers only forwarded
+ * messages, because only forwarding records each topic's newest message in
+ * outbox_meta. */
 POSTBAG_CHECK int postbag__outbox_clear_stale_retain(
     const struct dest *d, struct row *row, int is_retry);
 /* Reads the four cursors, and restarts each lane from its cursor. */

@@ -20,7 +20,7 @@ enum {
     ENTRIES = 256
 };
 
-/* Finds the highest seq that may be deleted in any lane. */
+/* Finds an upper bound for all lanes: no row above the seq *end may be deleted. */
 static int find_end(struct db *db, int64_t *end)
 {
     int64_t newest;
@@ -106,8 +106,9 @@ static int find_limit(struct db *db, const struct purge *p, int lane,
     return err;
 }
 
-/* The index of urgent rows is used only with a literal "priority > 0".  Bulk rows
- * have no index, so their statements walk the log. */
+/* SQLite uses the partial index of urgent rows only if the query contains the
+ * literal text "priority > 0".  Bulk rows have no index, so their statements walk
+ * the log. */
 #define IN_URGENT_LANE " AND priority > 0 AND priority = ?4"
 
 /* Counts the next rows to examine, up to the seq `limit`, and sets *last to the
@@ -192,8 +193,9 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
 
     if (limit <= p->from[lane])
         return POSTBAG_OK;
-    /* With keep_ms, `limit` was computed from only the oldest entries of
-     * outbox_acks, so another call may find more rows to delete. */
+    /* Ask for another call if the budget is used up, or if keep_ms is set.  With
+     * keep_ms, `limit` covers only the oldest entries of outbox_acks, so more rows
+     * may be old enough to delete. */
     p->more = p->more || p->keep_ms > 0 || budget <= 0;
     if (budget <= 0)
         return POSTBAG_OK;
@@ -226,9 +228,9 @@ static int delete_sums(struct db *db, struct purge *p)
     return err;
 }
 
-/* Rows above the newest running total of bytes in outbox_sum must not be deleted.
- * If that would keep a row up to the seq `wanted`, this writes a new total, as the
- * trigger outbox_total does. */
+/* The purge may delete rows only up to the seq of the newest running total in
+ * outbox_sum.  If that is too low to delete up to the seq `wanted`, this writes a
+ * new total, as the trigger outbox_total does. */
 static int write_total(struct db *db, int64_t wanted)
 {
     /* clang-format off */

@@ -46,9 +46,9 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
         last = parse(old, &since);
     else
         len = 0;
-    /* If release 0.3.0 ran last, its source replaces that of the newest entry.
-     * That release ignores the history, and has resent the entry's rows with its
-     * own source. */
+    /* Release 0.3.0 ignores the history, and resends rows with its own source.  So
+     * if that release ran last, its source replaces the one in the history's
+     * newest entry. */
     if (unlisted[0] != '\0')
         last = unlisted;
     int64_t upto = strcmp(last, source) != 0 && since < sent ? sent : since;
@@ -68,10 +68,13 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
     return len == 0 || out->len != len || memcmp(out->list, old, len) != 0;
 }
 
-/* Selects four columns: the stored history of sources, the highest seq that may
- * have been sent, the newest seq, and the source that release 0.3.0 used if it ran
- * last with receipts.  After a crash, any row may have been sent: sent_hi is not
- * synced, so it may be too low. */
+/* Selects four columns.  The first three are the stored history of sources, the
+ * highest seq that may have been sent, and the newest seq.  The fourth is set only
+ * if the last relay was release 0.3.0 with receipts on, and is that relay's
+ * source.
+ *
+ * After a crash, sent_hi may be too low, because it is not synced.  The second
+ * column is then the newest seq, since any row may have been sent. */
 static int select_state(struct lease *lease, struct stmt *s, int has_receipts)
 {
     return SQL_SELECT(lease->db, s,
@@ -112,8 +115,8 @@ int postbag__sources_load(
     if (postbag__in_transaction(lease->db))
         return store(out, lease);
     /* A changed source must be synced to disk before a message is sent with it.
-     * If the newest entry starts at seq 0, no earlier source applies, so no sync
-     * is needed. */
+     * The sync is skipped if the history's newest entry starts at seq 0, because
+     * no message was then sent with an earlier source. */
     result =
         postbag__lease_begin(lease, out->list[0] == '0' ? DB_NORMAL : DB_FULL);
     if (result != POSTBAG_OK)

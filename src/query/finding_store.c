@@ -10,8 +10,9 @@
 #include "schema/names.h"
 #include "schema/recreated_sql.h"
 
-/* A WAL up to this size counts as available space, because it shrinks when the disk
- * fills.  A larger WAL is not being checkpointed. */
+/* A WAL up to this size counts as available space, because it is truncated when
+ * the disk fills.  A larger WAL suggests that checkpoints are not working, so we
+ * cannot count on getting its space back. */
 enum { USUAL_WAL_BYTES = 4 << 20 };
 /* Puts are refused while some disk space is still free (room.c).  That reserve is
  * about this size plus two maximum payloads. */
@@ -58,9 +59,9 @@ int postbag__disk_read(struct db *db, const struct postbag_port *port,
     return err == POSTBAG_EFULL ? POSTBAG_OK : err;
 }
 
-/* A table that was created again is reported only for a while.  After a reboot,
- * only the wall clock can tell how long ago that was.  If that clock is not set,
- * the table is no longer reported. */
+/* Reads which of our tables are missing, and which were recently recreated.  If a
+ * table was recreated before the last reboot, only the wall clock can tell how
+ * long ago that was.  While that clock is not set, such a table is left out. */
 int postbag__dropped_tables_read(
     struct db *db, const struct moment *now, struct postbag_database *out)
 {
@@ -81,8 +82,8 @@ int postbag__dropped_tables_read(
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* The "+" in "+state" keeps SQLite from using the index of retries, whose order
- * would read the same table page many times. */
+/* The "+" in "+state" keeps SQLite from using the index of retries.  Visiting the
+ * rows in that index's order would read the same table page many times. */
 int postbag__refused_read(
     struct db *db, const char *dest, int64_t most, struct postbag_status *out)
 {

@@ -14,8 +14,8 @@
 /* ---- the file ---- */
 
 /* Each of these conditions has a partial index, so its rows are cheap to count.
- * The number of done commands comes from the table inbox_sum.  Claimed commands are
- * its open_rows minus the UNFINISHED rows. */
+ * The number of done commands comes from the table inbox_sum.  The number of
+ * claimed commands is inbox_sum.open_rows minus the number of UNFINISHED rows. */
 #define UNFINISHED " FROM inbox WHERE state IN ('due', 'deferred')"
 #define DEFERRED " FROM inbox WHERE state = 'deferred'"
 #define DEAD " FROM inbox WHERE state = 'dead'"
@@ -215,8 +215,8 @@ int postbag__held_states_read(
 }
 
 /* Selects the pending rows of an urgent lane.  The caller merges the lanes in seq
- * order, so that each page is read once.  SQLite uses the partial index of urgent
- * rows only with a literal "priority > 0". */
+ * order, so that each page is read once.  "priority > 0" looks redundant, but
+ * without it SQLite would not use the partial index of urgent rows. */
 #define PENDING(lane) \
     "SELECT seq, " lane ", " DROP_BYTES \
     " FROM outbox o WHERE priority = " lane \
@@ -275,9 +275,10 @@ int postbag__urgent_age_read(
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* The query reads no row of a done command: it subtracts the other states from the
- * consumer's total, which comes from the index of ids.  Claimed commands have no
- * index, so they are searched for from the newest row back, until all are found. */
+/* The query counts done commands without reading their rows.  It takes each
+ * consumer's total from the index of ids, and subtracts the commands in other
+ * states.  Claimed commands have no index, but their total is known.  So the query
+ * scans back from the newest row until it has found that many. */
 int postbag__consumers_read(struct db *db, const struct moment *now,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx)
 {

@@ -44,10 +44,11 @@ static int is_recreated(const struct job *j, const char *table)
 
 /* ---- detecting dropped objects ---- */
 
-/* For a database that has none of our tables: returns 1 if it once had an
- * outbox, 0 if not, or an error.  The evidence is the "-witness" file that a
- * relay creates beside the database.  That file may be left from a deleted
- * database, so this database must also have had enough schema changes. */
+/* Call this for a database that has none of our tables.  Returns 1 if it once had
+ * an outbox, 0 if not, or an error.  The evidence is the "-witness" file that a
+ * relay creates beside the database.  But that file could be left from a deleted
+ * database of the same name.  So PRAGMA schema_version must also be high enough
+ * for an outbox to have been created. */
 static int had_outbox(struct job *j)
 {
     char path[4096];
@@ -210,8 +211,8 @@ static int next_dest(struct db *db, char *dest, size_t size)
 }
 
 /*
- * Restores the triggers that enforce limits and profiles. Each missing trigger
- * takes its own transaction.
+ * Restores the triggers that enforce limits and profiles.  Each missing trigger is
+ * created in a separate transaction.
  */
 static int restore_options(struct db *db)
 {
@@ -227,7 +228,8 @@ static int restore_options(struct db *db)
         err = postbag__profile_read(db, dest, &profile);
         if (err == POSTBAG_OK)
             err = postbag__profile_set(db, dest, profile);
-        if (err == POSTBAG_EINVAL) /* a later release stored this profile */
+        /* Ignore a profile that only a later release knows. */
+        if (err == POSTBAG_EINVAL)
             err = POSTBAG_OK;
     }
     return err;
@@ -263,9 +265,9 @@ static int restore_options(struct db *db)
     " UNION SELECT dest FROM outbox)" \
     " WHERE dest <> '' AND NOT EXISTS (SELECT 1 FROM outbox_cursor)"
 
-/* Inserts a marker row for no destination, with a seq above all that other
- * tables mention.  New messages then get seqs above every cursor, even if the
- * log's newest rows are lost. */
+/* Inserts a marker row into the log.  It is addressed to no destination, and its
+ * seq is above every seq that our other tables mention.  New messages then get
+ * seqs above every cursor, even if the log's newest rows are lost. */
 #define MARK_END(marks) \
     "INSERT INTO outbox(seq, topic, payload, dest)" \
     " SELECT n, 'postbag/end/' || n, '{\"postbag_end\":' || n || '}', ''" \
@@ -284,9 +286,9 @@ static int restore_options(struct db *db)
     " FROM outbox_dest, (VALUES (0), (1), (2), (3))"
 
 static const struct step {
-    /* The step runs only if this table was recreated.  The value is searched
-     * for in a list like " outbox, inbox,".  So "" always matches, and ","
-     * matches if any table was recreated. */
+    /* The step runs only if this table was recreated.  The test is a substring
+     * search in a list like " outbox, inbox,".  So a step with "" always runs, and
+     * a step with "," runs if any table was recreated. */
     const char *table;
     /* The step's SQL.  ?1 is the destination to add if all destinations are
      * lost. */
@@ -424,9 +426,10 @@ static int reconcile_rows(struct job *j)
 
 /* ---- the loss ---- */
 
-/* A recreated outbox_lost has only the total of the earlier drops, not their
- * seqs.  Dropped rows that are still stored would then be listed as published.
- * This adds an entry that spans them, so that they are listed as dropped. */
+/* A recreated outbox_lost knows how many rows were dropped earlier, but not their
+ * seqs.  Dropped rows that are still in the log would therefore be listed as
+ * published.  This adds an entry whose range of seqs covers them, so that they are
+ * listed as dropped. */
 static int cover_earlier_drops(struct db *db)
 {
     struct stmt s;
@@ -547,7 +550,7 @@ int postbag__recreate(struct db *db, const struct postbag_port *port,
         log_loss(&j, log);
     else if (dest != NULL || j.names.is_newer || j.names.found[0] == '\0')
         return POSTBAG_OK;
-    /* Fails if the outbox is damaged. */
+    /* Check that the outbox is readable before its options are restored. */
     err = postbag__version_read(db, &version);
     return err == POSTBAG_OK ? restore_options(db) : err;
 }

@@ -12,8 +12,9 @@
 
 #include "recovery/salvage_copy.h"
 
-/* Returns 1 if the definition of the table or index `name` could give another
- * result here than it gave in the application, 0 if not, or ENOMEM. */
+/* Returns 1 if the table or index `name` must be copied without evaluating its
+ * definition, because our SQLite might compute other values than the application's
+ * did.  Otherwise returns 0, or ENOMEM. */
 POSTBAG_CHECK int postbag__salvage_is_opaque(
     struct salvage *s, const char *name);
 

@@ -18,11 +18,12 @@ POSTBAG_CHECK int postbag__schema_check_finished(struct db *db);
  * this library can use. */
 POSTBAG_CHECK int postbag__schema_check(struct db *db);
 
-/* Fails with ESCHEMA, because the application uses this name. */
+/* Fails with ESCHEMA, and reports that the application already uses `name`, which
+ * Postbag needs for one of its own objects. */
 int postbag__schema_refuse_name(struct db *db, const char *name);
 /*
- * Fails with an error that explains why there is no outbox_meta. `taken` is one
- * of our names that is in use, or NULL.
+ * Fails with an error that explains why the table outbox_meta is missing.  `taken`
+ * is the name of a Postbag object that already exists in the database, or NULL.
  */
 int postbag__schema_explain_missing(struct db *db, const char *taken);
 
@@ -33,9 +34,9 @@ POSTBAG_CHECK int postbag__schema_read(
 /* Reads the outbox's schema version into *version, which is 0 if there is no
  * outbox. */
 POSTBAG_CHECK int postbag__version_read(struct db *db, int64_t *version);
-/* Returns ESCHEMA unless this library can use tables of `version`, which must
- * not be 0.  It can use the tables of a newer version, unless their
- * schema_oldest is above the library's own version. */
+/* Returns OK if this library can use tables of `version`, and otherwise ESCHEMA.
+ * `version` must not be 0.  Tables of a newer version are usable if their
+ * schema_oldest is at most the library's own schema version. */
 POSTBAG_CHECK int postbag__version_check(struct db *db, int64_t version);
 
 #endif

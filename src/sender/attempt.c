@@ -22,9 +22,9 @@ static int restart_lane(struct sender *s, int err)
 
 /* ---- a row of the log: coalescing and key order ---- */
 
-/* Drops the older held rows that this row replaces by coalescing.  The row must
- * wait if one of them cannot be dropped yet ("is pinned"), because it is in
- * flight or ahead of the saved cursor.  Returns an attempt_result or an error. */
+/* Drops the older held rows that this row replaces by coalescing.  A held row
+ * cannot be dropped while it is in flight or ahead of the saved cursor.  This row
+ * must then wait.  Returns an attempt_result or an error. */
 static int drop_older_held(struct sender *s, int lane, const struct entry *e)
 {
     struct row row;
@@ -47,10 +47,11 @@ static int drop_older_held(struct sender *s, int lane, const struct entry *e)
     return found;
 }
 
-/* Coalesces reserved and held rows, which the outbox's SQL trigger may not drop.
- * Drops this row if a newer row replaces it, or else the held rows that it
- * replaces.  Rows with the same `coalesce` value wait for each other like the
- * rows of a key, so an older value never arrives after a newer one. */
+/* Applies coalescing to reserved and held rows, since the outbox's SQL trigger
+ * leaves those alone.  If a newer row replaces this row, this row is dropped.
+ * Otherwise the held rows that it replaces are dropped.  Rows with the same
+ * `coalesce` value are sent in order, like the rows of a key, so an older value
+ * never arrives after a newer one. */
 static int coalesce(struct sender *s, int lane, struct entry *e)
 {
     int is_replaced = postbag__coalesce_newer(&s->ctx.dest, e->seq);
@@ -130,8 +131,8 @@ static int send_log_row(
     return err;
 }
 
-/* Reads the row into *out.  Also reads the next rows in advance, as many as the
- * send window has room for.  With batches it does not, since batch.c reads them. */
+/* Reads the row into *out.  Also reads ahead as many rows as the send window has
+ * room for.  With batches on, batch.c reads the further rows instead. */
 static int fetch(struct sender *s, int lane, int64_t seq, struct row *out)
 {
     int64_t room = (int64_t)s->flow.allowed - s->flow.window.used;
@@ -192,8 +193,8 @@ static int fetch_and_send(
     return result == POSTBAG_EINVAL ? dead_letter(s, t->lane, e) : result;
 }
 
-/* Tries to send a row of the log.  The checks that need only `e`, which is in
- * RAM, come before the row is read from the database. */
+/* Tries to send a row of the log.  It first makes the checks that need only the
+ * in-memory entry `e`, and reads the row from the database only if they pass. */
 int postbag__attempt_log_row(
     struct sender *s, const struct turn *t, struct entry *e)
 {

@@ -1,24 +1,25 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * How much the held queue may take.
+ * Limits the size of the held queue.
  *
  * If the user has set held_max_rows or held_max_bytes, those are the limit, and
  * new messages stay in the log when it is reached.
  *
  * Otherwise the queue has a share of the disk: three quarters of the sum of its
- * own size and the free space.  The share is at least an eighth of the disk or
- * 16 MiB, whichever is less.  The options max_rows and max_bytes cap the share,
- * but not below the default limits.  When the queue exceeds its share, refused
- * messages are dropped (retry/pass.c).  If they may not be dropped, the default
- * limits stop the queue's growth.
+ * own size and the free space.  The share is at least an eighth of the disk or 16
+ * MiB, whichever is less.  The options max_rows and max_bytes can lower the share,
+ * at most down to the defaults of held_max_rows and held_max_bytes.  When the
+ * queue exceeds its share, refused messages are dropped (retry/pass.c).  If they
+ * may not be dropped, those defaults stop the queue's growth.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_LIMIT_H
 #define POSTBAG_SRC_SENDER_HELD_LIMIT_H
 
 #include "sender/context.h"
 
-/* A held queue of up to this many rows counts as small.  Each of its rows gets a
- * commit of its own, and it is assumed to fit on any disk. */
+/* A held queue of up to this many rows counts as small.  Rows enter and leave a
+ * small queue with one commit each, and such a queue is assumed to fit on any
+ * disk. */
 enum { HELD_FEW = 100 };
 
 struct held_limit {
@@ -36,14 +37,15 @@ struct held_limit {
      * it could use. */
     int is_ample;
     /* The number of rows by which the queue exceeds its share of the disk.  It
-     * stays 0 if only the share has shrunk, until the queue grows. */
+     * rises above 0 only when the queue grows.  So no row is dropped merely
+     * because other files fill the disk. */
     int64_t excess;
     int64_t measured_rows; /* held and dead rows at the last update */
 };
 
 /* Recomputes the limits.  Set `drops_excess` if the caller drops the rows that
- * exceed the held queue's share of the disk.  Otherwise the default limits apply
- * once that share is exceeded. */
+ * exceed the held queue's share of the disk.  Without it, a queue that exceeds its
+ * share is limited by the defaults of held_max_rows and held_max_bytes. */
 POSTBAG_CHECK int postbag__held_limit_update(struct held_limit *l,
     struct sender_context *ctx, const struct held_stats *held,
     int drops_excess);

@@ -5,12 +5,12 @@
  * behind an older row of its key, or is a dead letter.  When the queue is full,
  * new messages stay in the log.
  *
- * A commit that delivers, drops or dead-letters a row is synced (DB_FULL),
- * because it lets the next row of the key be sent.  After each commit, the
- * queue's state is read again ("refreshed").  An SQL trigger chooses the key's
- * next row.  It takes the oldest, because after a crash rows can enter the queue
- * out of order.  A message that an operator replays is a held row too, and
- * follows the same rules.
+ * A commit that delivers, drops or dead-letters a row is synced (DB_FULL), because
+ * it lets the next row of the key be sent.  After each commit, the queue's state
+ * is read again ("refreshed").  An SQL trigger chooses the key's next row.  It
+ * takes the oldest message and not the one that was held first, because after a
+ * crash rows can enter the queue out of order.  A message that an operator replays
+ * is a held row too, and follows the same rules.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_QUEUE_H
 #define POSTBAG_SRC_SENDER_HELD_QUEUE_H
@@ -46,10 +46,11 @@ struct held_queue {
     int is_stale; /* the queue's state must be read from the database again */
     /* Counts those reads, so that other modules can notice one. */
     uint32_t refreshes;
-    /* Dead letters beyond the dead_max_* limits may be ready to drop. */
+    /* Set if there may be dead letters to drop because of the dead_max_* limits. */
     int may_trim;
-    /* The value of cursor->saves when dead letters were last dropped.  After
-     * another save of the cursors, more of them may be ready to drop. */
+    /* The value of cursor->saves when dead letters were last dropped.  A dead
+     * letter can be dropped only once the saved cursor has passed it, so each
+     * later save may allow more drops. */
     uint32_t trim_saves;
 };
 
@@ -61,7 +62,8 @@ POSTBAG_CHECK int postbag__held_queue_refresh(struct held_queue *h);
  * and is not returned, because the commit itself has succeeded. */
 void postbag__held_queue_try_refresh(struct held_queue *h);
 void postbag__held_queue_invalidate(struct held_queue *h);
-/* Is anything held, unsettled in the log, or settled but not saved? */
+/* Returns 1 if work remains: a held row that is not dead, an unsettled row in the
+ * log, or a cursor that has yet to be saved. */
 int postbag__held_queue_has_work(const struct held_queue *h);
 
 /* Sets whether the rows that exceed the queue's share of the disk are dropped. */
@@ -73,7 +75,7 @@ struct due postbag__held_queue_backoff(
 
 /* ---- rows of the log ---- */
 
-/* Is there room for this row, should it have to be held? */
+/* Returns 1 if the held queue has room for this row. */
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e);
 enum hold_kind {
@@ -90,16 +92,17 @@ POSTBAG_CHECK int postbag__held_queue_add(struct held_queue *h, int lane,
 /* Copies the row in the caller's transaction, but does not settle it. */
 POSTBAG_CHECK int postbag__held_queue_copy(struct held_queue *h, int lane,
     const struct entry *e, enum hold_kind kind, const char *error);
-/* Call at a clean stop.  Moves unsettled rows to the held queue if later rows of
- * their lane are delivered, as far as there is room.  The cursor can then pass
- * the delivered rows, so they are not sent again after the restart. */
+/* Call at a clean stop.  An unsettled row keeps the cursor from passing later rows
+ * that are already delivered, and those would be sent again after the restart.  So
+ * this moves such unsettled rows to the held queue, as far as there is room. */
 POSTBAG_CHECK int postbag__held_queue_add_overtaken(struct held_queue *h);
 
 /* ---- held rows ---- */
 
-/* Must this held row stay in the table for now?  It must while it is in flight.
- * It also must while it is ahead of the saved cursor: after a crash it would be
- * found in the log again, and counted twice. */
+/* Returns 1 if this held row must stay in the table for now.  That is so while it
+ * is in flight, and while it is ahead of the saved cursor.  In the second case, a
+ * crash would make the relay find the row in the log again, and a removed row
+ * would be counted twice. */
 int postbag__held_queue_is_pinned(
     const struct held_queue *h, int lane, int64_t seq);
 /* Fetches the lane's next due row, skipping the first `skip`.  Returns 1, 0 if

@@ -40,8 +40,9 @@ static const struct variable *find(const struct variables *v, struct span name)
     return NULL;
 }
 
-/* Finds the variable with exactly this name, or else the only one that differs in
- * case.  Otherwise returns NULL and sets `objection`. */
+/* Finds the variable with exactly this name.  If there is none, a name that
+ * differs only in case is accepted, provided that just one variable matches.
+ * Otherwise returns NULL and sets `objection`. */
 static const struct variable *resolve(
     struct variables *v, const char *key, struct span name)
 {

@@ -2,17 +2,18 @@
 /*
  * Workaround for Paho 1.3.12 to 1.3.16: no call returns a handle's socket.
  *
- * Paho acknowledges an incoming message whatever its callback returns.  Without
- * the socket to shut down, a message that we cannot store would be lost.
+ * Paho acknowledges an incoming message whatever its callback returns.  So a
+ * message that we cannot store would be lost.  To stop its PUBACK, we need to shut
+ * down the socket.
  *
  * So we read the descriptor from Paho's trace.  At the level PROTOCOL it logs
  * "<date> <time> <fd> <client id> <- CONNACK rc: 0" and then calls onSuccess on
  * the same thread, without releasing its mutex.  The last descriptor logged on
  * this thread thus belongs to the handle whose onSuccess is running.
  *
- * The trace level and callback are per process and cannot be read back, so the
- * application's own are lost.  Ours are set only while a transport connects,
- * and on a connection that has withheld a PUBACK (withhold.c).
+ * The trace level and callback are per process and cannot be read back, so setting
+ * ours overwrites the application's for good.  Ours are set only while a transport
+ * connects, and on a connection that has withheld a PUBACK (withhold.c).
  */
 #include <stdlib.h>
 #include <string.h>
@@ -28,10 +29,11 @@ static _Thread_local void (*listener)(void);
 static pthread_mutex_t list_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct paho *traced; /* linked by next_traced */
 
-/* If this trace line reports a transport's CONNECT, measures that transport's round
- * trip.  Over plain TCP, nothing else shows that the TCP handshake is done.  The
- * line is matched by client ID, which two transports may share, so the result is
- * used only for timeouts. */
+/* If this trace line shows that a transport has sent its CONNECT, measures the
+ * round trip of that transport's TCP handshake.  Without TLS, this line is the
+ * only sign that the handshake is done.  The line is matched by client ID, and two
+ * transports may share one.  So the result may be wrong, and is used only for
+ * timeouts. */
 static void note_connect(const char *text)
 {
     pthread_mutex_lock(&list_lock);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.12 to 1.3.16: it hides its SSL object.  Without that
- * we could not check a server name of our choice or say why a handshake failed.
+ * Workaround for Paho 1.3.12 to 1.3.16: it hides its SSL object.  We need that
+ * object to check a server name of our choice, and to say why a handshake failed.
  *
- * OpenSSL calls the constructor of an ex_data index within every SSL_new.
- * While one of our transports is connecting, ours sets an info callback on each
- * new object, on whichever thread creates it.
+ * OpenSSL calls the constructor of an ex_data index within every SSL_new.  While
+ * one of our transports is connecting, our constructor sets an info callback on
+ * each new object, on whichever thread creates it.
  *
  * To tell our handshakes from others, each attempt gives Paho an alias: its IP
  * address in a spelling that encodes the attempt's number.  Paho puts that into
@@ -31,9 +31,10 @@ static struct paho *connecting;     /* linked by next_tls */
 static uint32_t attempts;
 
 /* Sets t->tls_alias to a spelling of the broker's IP address that encodes the
- * attempt's `number`.  For IPv4, the count of leading zeros in each octet is one
- * base-32 digit: glibc and musl read "0x7f.0x00.0x0000.0x01" as 127.0.0.1.  For
- * IPv6, the number is the zone ID, which matters only for link-local addresses. */
+ * attempt's `number`.  For IPv4, each octet gets as many leading zeros as one
+ * base-32 digit of `number` says.  The zeros do not change the address: glibc and
+ * musl read "0x7f.0x00.0x0000.0x01" as 127.0.0.1.  For IPv6, `number` becomes the
+ * zone ID, which is ignored except in link-local addresses. */
 static void set_alias(struct paho *t, uint32_t number)
 {
     unsigned char octets[sizeof(struct in_addr)];
@@ -84,8 +85,8 @@ static struct tls *find_attempt(const SSL *ssl)
     const char *name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
     if (name == NULL || SSL_is_server(ssl))
         return NULL;
-    /* Paho sends an IPv6 address with its opening bracket, as in "[::1%1".  Skip
-     * it. */
+    /* Paho puts an IPv6 address into SNI with its opening bracket, as in "[::1%1".
+     * Skip the bracket. */
     name += name[0] == '[';
     pthread_mutex_lock(&hook_lock);
     for (struct paho *t = connecting; t != NULL; t = t->next_tls) {
@@ -101,8 +102,8 @@ static struct tls *find_attempt(const SSL *ssl)
     return found;
 }
 
-/* Links `s` to the SSL object, which takes over the caller's reference, and applies
- * our TLS settings.  Does nothing if `s` is NULL. */
+/* Attaches `s` to the SSL object, and applies our TLS settings.  The SSL object
+ * takes over the caller's reference to `s`.  Does nothing if `s` is NULL. */
 static void attach(SSL *ssl, struct tls *s)
 {
     if (s == NULL)

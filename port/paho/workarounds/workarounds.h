@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workarounds for Paho 1.3.12 to 1.3.16; those of a few lines are inline here.
- * "Issue" numbers in port/paho refer to eclipse-paho/paho.mqtt.c.  Debian 12's
- * 1.3.12 reports itself as 1.3.11.
+ * Workarounds for Paho 1.3.12 to 1.3.16; the shortest ones are inline functions in
+ * this file.  "Issue" numbers in port/paho refer to eclipse-paho/paho.mqtt.c.
+ * Debian 12's 1.3.12 reports itself as 1.3.11.
  *
  * Never use these parts of Paho (tests/lint checks it):
  * - MQTTClient: like libmosquitto, it acknowledges a message before the
@@ -15,14 +15,15 @@
  *
  * The engine copes with these faults, all seen in 1.3.12:
  * - The send thread can miss a signal and sleep for a second (issue 1039).  The
- *   window is at least 16, so that another send wakes it.
+ *   engine's send window is at least 16 messages, so a further send can wake that
+ *   thread.
  * - A missing PUBACK or SUBACK goes unnoticed while pings are answered.  Timers
  *   are up to 3 s late and keep alive can fail silently (issues 1027, 1276,
  *   1505).  They also stall when the wall clock steps back (issues 284, 647,
  *   920).  The engine has its own timeouts, on CLOCK_BOOTTIME.
- * - A closed connection is looked up by its descriptor number, which the next
- *   one may have by then.  About 1 in 240 immediate reconnects fails that way
- *   on a busy machine.  The engine tries again.
+ * - Paho looks up a closed connection by its descriptor number, which the next
+ *   connection may already have reused.  About 1 in 240 immediate reconnects fails
+ *   that way on a busy machine.  The engine tries again.
  * - Concurrent sends can crash (issues 880, 1070, 1494).  Only one thread of
  *   the engine sends, and never in a transaction that a callback may wait for.
  */
@@ -62,9 +63,10 @@ void postbag__paho_handles_unlock(const struct sigpipe *s);
 int postbag__paho_idle_handle_acquire(struct paho *t);
 void postbag__paho_idle_handle_release(struct paho *t);
 
-/* keepalive.c.  is_short returns 1 if we should reconnect with a longer keep alive
- * before sending `bytes`.  adopt_keepalive returns 1 if the broker demands a
- * shorter keep alive, so that we must reconnect. */
+/* keepalive.c.  keepalive_is_short returns 1 if the keep alive is too short for
+ * sending `bytes`, so that we should first reconnect with a longer one.
+ * adopt_keepalive returns 1 if we must reconnect because the broker demands a
+ * shorter keep alive. */
 unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes);
 unsigned postbag__paho_keepalive_can_grow(const struct paho *t);
 unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds);
@@ -76,8 +78,9 @@ void postbag__paho_keepalive_plan(
 /* proxy.c.  Returns EINVAL if an environment variable would make Paho connect to a
  * proxy instead of the broker. */
 int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why);
-/* Returns 1 if Paho would use a proxy from the environment.  Our tunnel must then
- * be set as Paho's httpProxy, or Paho would not connect to it. */
+/* Returns 1 if Paho would use a proxy from the environment.  The caller must then
+ * set Paho's httpProxy to our tunnel (tunnel.c).  Otherwise Paho would connect to
+ * that proxy instead of the tunnel. */
 unsigned postbag__paho_proxy_needs_override(void);
 
 /* puback_reason.c.  Returns the reason code of a successful PUBACK.  Call it in
@@ -96,10 +99,10 @@ struct resolver *postbag__paho_resolver_new(void);
 void postbag__paho_resolver_free(struct resolver *r);
 void postbag__paho_resolver_lock(struct resolver *r);
 void postbag__paho_resolver_unlock(struct resolver *r);
-/* The caller of these must hold the resolver's lock.  If a lookup of a different
- * host is still running, `busy` returns that host, else NULL.  Call `ask` only
- * after NULL: it starts a lookup, or joins a running one for the same host.
- * `forget` cancels the callback. */
+/* Hold the resolver's lock for the next three functions.  resolver_busy returns
+ * the host of a running lookup if that differs from `host`, and otherwise NULL.
+ * Call resolver_ask only if resolver_busy returned NULL.  It starts a lookup, or
+ * joins the running one.  resolver_forget cancels the callback. */
 const char *postbag__paho_resolver_busy(
     const struct resolver *r, const char *host);
 int postbag__paho_resolver_ask(
@@ -115,31 +118,36 @@ void postbag__paho_trace_end(struct paho *t);
 /* Call on_line for each line that Paho traces on this thread. */
 void postbag__paho_trace_listen(void (*on_line)(void));
 
-/* tls_hook.c, or tls_none.c.  tls_expect sets t->tls_alias, by which the coming
- * handshake with t->target_host is recognized as ours.  Call tls_forget once the
- * attempt has succeeded or failed. */
+/* Defined in tls_hook.c, or in tls_none.c for a build without TLS.  tls_expect
+ * sets t->tls_alias, a name that identifies the coming handshake with
+ * t->target_host as ours.  Call tls_forget once the attempt has succeeded or
+ * failed. */
 void postbag__paho_tls_expect(struct paho *t);
 void postbag__paho_tls_forget(struct paho *t);
 
 /* withhold.c suppresses the PUBACK for the message that is arriving.  With TLS it
- * uses tls_replace_write, which returns 1 if Paho's next write will send `bytes`
- * instead.  That write must have `len` bytes. */
+ * uses tls_replace_write, which substitutes `bytes` for the data of Paho's next
+ * write.  That write must be `len` bytes long.  tls_replace_write returns 1 if it
+ * could set up the substitution. */
 int postbag__paho_withhold_puback(struct postbag_transport *base);
 int postbag__paho_tls_replace_write(
     struct paho *t, const void *bytes, size_t len);
 
-/* write_guard.c.  Marks the socket, so that postbag_paho_writev hides its failed
- * writes from Paho.  Paho would free memory twice after one. */
+/* write_guard.c.  Marks the socket as ours.  postbag_paho_writev then hides the
+ * socket's failed writes from Paho, which would free memory twice after a failed
+ * write. */
 void postbag__paho_write_guard_mark(int fd);
 /* write_guard_divert makes postbag_paho_writev pass the socket's writes to the
  * function `to`, which must be the same for all sockets.  It returns OK or
  * ELINK. */
 typedef ssize_t writev_function(int fd, const struct iovec *parts, int count);
 int postbag__paho_write_guard_divert(int fd, writev_function *to);
-/* Does the program's writev call postbag_paho_writev? */
+/* Returns 1 if calls to writev in this program are routed to
+ * postbag_paho_writev. */
 unsigned postbag__paho_write_guard_is_installed(void);
-/* Makes the writev system call.  If that fails on one of our sockets, shuts the
- * socket down and reports success, because Paho would free memory twice. */
+/* Makes the writev system call.  If that fails on one of our sockets, this
+ * function shuts the socket down and reports success.  If Paho saw the failure, it
+ * would free memory twice. */
 ssize_t postbag__paho_guarded_writev(
     int fd, const struct iovec *parts, int count);
 const char *postbag__paho_write_guard_warning(struct postbag_transport *base);
@@ -152,9 +160,9 @@ static inline uint32_t postbag__paho_clamp_u32(uint32_t value)
     return value < INT32_MAX ? value : INT32_MAX;
 }
 
-/* The value to give Paho so that it writes 0xFFFFFFFF.  Up to 1.3.12 it splits
-   the value into bytes by signed division, and for -0x01010101 each of the four
-   bytes is -1. */
+/* Returns the value to give Paho so that it sends 0xFFFFFFFF.  Paho up to 1.3.12
+ * splits a value into bytes by signed division.  For -0x01010101, that gives -1
+ * (0xFF) for each of the four bytes. */
 static inline uint32_t postbag__paho_all_ones(void)
 {
     return strverscmp(postbag_paho_version(NULL), "1.3.13") < 0

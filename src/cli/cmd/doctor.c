@@ -150,8 +150,9 @@ static int examine_configured(struct doctor *d, const struct args *args)
     config_wipe(&read);
     if (code != CLI_OK)
         return code;
-    /* The test login uses the relay's client id, so the broker would disconnect
-     * a running relay.  Log in only if the relay is certainly stopped. */
+    /* The test login uses the relay's client id, which would make the broker
+     * disconnect a running relay.  So log in only if the relay is certainly
+     * stopped. */
     if (r->relay == RELAY_STOPPED)
         probe_login(c, d->brokers);
     if (r->relay == RELAY_STOPPED || r->live.is_known)
@@ -170,7 +171,8 @@ static void test_end_to_end(struct doctor *d)
         probe_steps(&d->steps, d->brokers, 1);
     else
         relay_steps(&d->steps, r);
-    d->is_refused = 0; /* the steps supersede the earlier login test */
+    /* The result of the steps replaces that of the earlier login test. */
+    d->is_refused = 0;
 }
 
 static enum delivery delivery_of(const struct doctor *d)

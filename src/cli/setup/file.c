@@ -275,9 +275,9 @@ static void put_file(FILE *to, const struct plan *p)
 
 /* ---- the draft ---------------------------------------------------------- */
 
-/* Whether the configuration file may contain a secret.  A URL's query may be a
- * token, and so may a user name without a password or certificate.  A PKCS#11
- * key may include its PIN. */
+/* Whether the configuration file may contain a secret.  The URL's query may hold a
+ * token.  A user name may be a token too, if it comes with neither a password nor
+ * a certificate.  The URI of a PKCS#11 key may include its PIN. */
 static int may_hold_secret(const struct plan *p)
 {
     return strchr(p->url, '?') != NULL ||
@@ -290,9 +290,9 @@ static int fill(FILE *to, const struct plan *p)
 {
     int fd = fileno(to);
 
-    /* A failure of fchmod is ignored, since some file systems have no
-     * permissions.  On those, the configuration parser refuses a file that holds
-     * a secret. */
+    /* A failure of fchmod is ignored, since some file systems have no permissions.
+     * That exposes no secret, because the configuration parser refuses a file with
+     * a secret on such a file system. */
     if (!may_hold_secret(p))
         (void)fchmod(fd, 0644);
     else if (p->owner.uid != geteuid() &&

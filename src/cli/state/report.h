@@ -18,8 +18,8 @@ struct reserved {
     /* The numbers of reserved messages that the relay had seen when it wrote
      * that file. */
     int64_t bulk, urgent;
-    /* The numbers of reserved messages that were put after the file was written,
-     * and within the last 3 s. */
+    /* The numbers of reserved messages that were put in the last 3 s and are newer
+     * than the relay's state file. */
     int64_t new_bulk, new_urgent;
     /* For each lane, the highest seq that is certainly delivered, or 0. */
     int64_t delivered_to[REPORT_LANES];
@@ -44,8 +44,8 @@ struct report {
     struct postbag_stats losses;
     struct live live;
     struct reserved reserved;
-    /* The topic of a forwarded message that the local broker refused, and the
-     * reason.  It is "" if there is no such message. */
+    /* The topic and the reason, if the local broker refused a forwarded message.
+     * Otherwise "". */
     char local_refusal[200];
     /* The relay runs, but no longer rewrites its state file. */
     int is_hung;
@@ -68,8 +68,9 @@ struct survey {
     char damage[280];
     struct report dests[SURVEY_DESTS];
     int count, has_more;
-    /* Set if live_adopt_boot switched to a relay's boot id after `admin` was
-     * opened.  The survey must then be taken again. */
+    /* Set if live_adopt_boot replaced this process's boot id with a relay's after
+     * `admin` was opened.  `admin` still uses the old id, so the survey must be
+     * taken again. */
     int has_adopted_boot;
     /* The arrival number, consumer and error of the newest failed command.
      * survey_take_failed sets them.  failed_arrival is 0 if no command has
@@ -132,7 +133,7 @@ struct postbag_status report_shown_status(const struct report *r);
 /* Estimate the number of messages in flight, including those that were put after
  * the relay last wrote its state file. */
 int64_t report_in_flight(const struct report *r);
-/* Whether some messages are not delivered yet, but the relay has sent them all. */
+/* Returns 1 if there are undelivered messages and all of them are in flight. */
 int report_is_all_in_flight(const struct report *r);
 /* Messages delivered per 1000 s; -1 if unknown. */
 int64_t report_drain_rate(const struct report *r);

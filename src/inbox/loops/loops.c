@@ -10,8 +10,8 @@
 #include "schema/meta_keys.h"
 
 enum {
-    /* A command that puts the same message again counts this many times towards
-       inbox_loop_limit. */
+    /* If a handler puts the same message that it has received, that step of the
+     * loop counts this many times towards inbox_loop_limit. */
     REPEAT_COST = 8,
     ECHOES_MAX = 16384,
     TRIM_EVERY = 256
@@ -60,9 +60,9 @@ static void hash_column(struct stmt *s, int col, uint8_t out[SHA256_BYTES])
 
 /* ---- a command is received --------------------------------------------- */
 
-/* The stored value is the budget (10 digits), followed by the filter.  When it
- * changes, the entries of consumers that have no rows in the inbox are
- * removed. */
+/* The stored value is the budget (10 digits), followed by the filter.  Whenever a
+ * value is written, the entries of consumers without rows in the inbox are
+ * deleted. */
 int postbag__loops_register(
     struct db *db, const struct consumer *who, uint32_t budget)
 {
@@ -93,8 +93,9 @@ static int is_own_sequence(struct db *db, const char *sequence)
         SQL_TEXT(sequence));
 }
 
-/* A feedback loop that passes through another thread or program cannot be told
- * from intended commands.  So this function only warns, and does not stop it. */
+/* Warns if many of our own messages come back as commands.  They may be a feedback
+ * loop through another thread or program, but they may also be intended.  We
+ * cannot tell which, so nothing is stopped. */
 void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
     const struct inbox_config *config, const struct postbag_frame *f)
 {
@@ -126,9 +127,9 @@ void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
  * contains "specversion". */
 static int find_echo(struct db *db, struct stmt *command, struct echo *out)
 {
-    /* A command without an id is matched by its payload.  So is a CloudEvent,
-       because the raw envelope may have sent it with an id of its own.  Any other
-       command is ours only if its id matches. */
+    /* A command is normally matched by its id.  It is also matched by its payload
+     * in two cases: it has no id, or its payload is a CloudEvent.  A CloudEvent
+     * that was sent with the raw envelope may carry its own id instead of ours. */
     int may_match_payload =
         postbag__col_is_null(command, 3) || postbag__col_i64(command, 4);
     uint8_t payload[SHA256_BYTES];
@@ -159,8 +160,8 @@ static int find_echo(struct db *db, struct stmt *command, struct echo *out)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* The query returns no row if none of our messages is expected to come back.
- * That is the usual case, and it then costs no hashing. */
+/* Usually none of our messages is expected to come back.  The query then returns
+ * no row, so nothing needs to be hashed. */
 int postbag__loops_trace(struct db *db, int64_t arrival, struct echo *out)
 {
     struct stmt command;

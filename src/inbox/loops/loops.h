@@ -4,16 +4,17 @@
  * subscribes to, the message comes back as a command, and so on.
  *
  * Programs may send commands to themselves on purpose, so such a message is
- * handled like any other, but it is traced.  A message that a handler puts, and
- * that one of our own filters matches, is recorded in outbox_meta, in the
- * handler's transaction, and found again by its id or payload, whatever the
+ * handled like any other, but it is traced.  If a handler puts a message that one
+ * of our own filters matches, the handler's transaction records it in outbox_meta.
+ * When the message comes back, it is recognised by its id or payload, whatever the
  * envelope.  The commands that descend from one such message are a chain.  Each
  * command that extends the chain uses some of the chain's budget, which is
  * inbox_loop_limit.  A message beyond the budget is still published, but it is
  * dead-lettered when it comes back.
  *
- * Nothing is written for handlers that publish to other topics, and messages
- * that are put outside handlers are never limited.  Keys, all bounded:
+ * Nothing is written for handlers that publish to other topics, and messages that
+ * are put outside handlers are never limited.  These keys of outbox_meta are used,
+ * and the number of each kind is bounded:
  *
  *   consumer:*  the filter of each consumer, for workers in any process
  *   echo:*      the messages that are expected back
@@ -73,9 +74,10 @@ POSTBAG_CHECK int postbag__loops_trace(
     struct db *db, int64_t arrival, struct echo *out);
 /* Call before the handler, to get the lowest seq that its messages can have. */
 POSTBAG_CHECK int postbag__loops_next_seq(struct db *db, int64_t *out);
-/* Call this when a command is finished.  Its messages are those from first_seq
- * on, or none if first_seq is 0.  Each one that will come back as a command is
- * recorded, to detect feedback loops.  The record of `cause` is deleted. */
+/* Call this when a command is finished.  Its handler put the messages from
+ * first_seq on, or none if first_seq is 0.  This function records those that will
+ * come back as commands, to detect feedback loops.  `cause` is the finished
+ * command's own echo, whose record is deleted. */
 POSTBAG_CHECK int postbag__loops_note_finished(
     struct db *db, const struct echo *cause, int64_t first_seq);
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The SQL of expiry: the rows that may expire, and the first-seen times. */
+/* The SQL for expiry.  It finds the rows that may expire, and stores the times at
+ * which the relay first saw rows without a usable timestamp. */
 #ifndef POSTBAG_SRC_TTL_STORE_H
 #define POSTBAG_SRC_TTL_STORE_H
 
@@ -15,23 +16,25 @@ struct ageing {
     int is_ours; /* addressed to this destination, or to all */
 };
 
-/* Like SQL_SELECT, for at most `limit` rows of a lane after seq `after`, in
- * order.  postbag__ttl_read reads the current row. */
+/* Starts the statement `s`, and returns as SQL_SELECT does.  It selects at most
+ * `limit` rows of a lane after the seq `after`, in order.  postbag__ttl_read reads
+ * the current row. */
 POSTBAG_CHECK int postbag__ttl_select_ahead(const struct dest *d,
     struct stmt *s, int lane, int64_t after, uint32_t limit);
 void postbag__ttl_read(struct stmt *s, struct ageing *out);
 
-/* The next held row after seq `after` that has a ttl_ms and is not dead: 1, 0
- * or an error. */
+/* Finds the next held row after the seq `after` that has a ttl_ms and is not dead.
+ * Returns 1 if there is one, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__ttl_held(
     const struct dest *d, int64_t after, struct ageing *out);
 
-/* Finds the rows whose age must be counted from when they were first seen.  They
- * have a ttl_ms, but their timestamps may not give their age in this boot or the
- * next.  Sets *newest to the last such row in the log, or to 0.  Sets the range
- * of such held rows in *live.  The range includes dead rows and copies of
- * unconfirmed rows, since both may be sent again.  Also lowers live->settled to
- * below the unconfirmed rows. */
+/* Finds the rows that have a ttl_ms but may lack a usable timestamp, now or after
+ * a reboot.  Their age is counted from when the relay first saw them.
+ *
+ * *newest gets the seq of the last such row in the log, or 0.  *live gets the
+ * range of seqs of such held rows.  That range includes dead rows and copies of
+ * unconfirmed rows, since both may be sent again.  live->settled is also lowered,
+ * to below the oldest unconfirmed row. */
 POSTBAG_CHECK int postbag__ttl_unstamped(
     const struct dest *d, int64_t *newest, struct live_rows *live);
 /* postbag__ttl_load reads the times at which rows were first seen.

@@ -32,9 +32,9 @@ int postbag__receipts_check_options(
     return POSTBAG_OK;
 }
 
-/* Loads the receipt options that the last relay stored into r->inherited, and
- * returns 1.  Returns 0 if the destination uses no receipts, ENOTFOUND if it
- * does but no options are stored, or another error. */
+/* Reads the receipt options of the last relay from the database into r->inherited,
+ * and returns 1.  Returns 0 if the destination uses no receipts.  Returns
+ * ENOTFOUND if it uses receipts but the options are missing, or another error. */
 static int inherit(struct receipts *r)
 {
     struct db *db = r->ctx->db;
@@ -74,8 +74,8 @@ int postbag__receipts_choose_config(struct receipts *r)
     if (own->receipt_topic[0] == '\0' &&
         (own->receipt_inherit || r->ctx->lease->has_stood_by))
         inherits = inherit(r);
-    /* A standby must take over even without the stored options, so it uses its
-     * own. */
+    /* A standby must be able to take over even if the last relay's options are
+     * missing from the database.  It then uses its own options. */
     if (inherits == POSTBAG_ENOTFOUND && !own->receipt_inherit)
         inherits = 0;
     r->ctx->config = inherits == 1 ? &r->inherited : own;

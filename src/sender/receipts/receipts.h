@@ -5,11 +5,11 @@
  *
  * Each lane has a second cursor, `confirmed`.  Rows after it are not purged from
  * the log.  Each lane also has a window, which limits its unconfirmed rows.  If
- * `confirmed` must pass an unconfirmed row, the row is copied to outbox_owed,
- * and is then called *owed*.  The relay sends *questions* that ask the consumer
- * which rows it has.  Only an answer causes a resend, never silence.  The state
- * of each row is kept in RAM, so after a restart the consumer is simply asked
- * again.
+ * `confirmed` must pass an unconfirmed row, the row is copied to outbox_owed, and
+ * is then called *owed*.  The relay sends *questions* that ask the consumer which
+ * rows it has.  A row is resent only if an answer shows that it is missing.  The
+ * state of each row is kept in RAM, so after a restart the consumer is simply
+ * asked again.
  *
  * - receipts.c: the windows, when to ask, the effect of an answer, and saving
  * - resend.c: sends a lost row again
@@ -18,11 +18,11 @@
  * - options.c: checks the options, and inherits those of the last relay
  * - setup.c: switches receipts on and off in the database
  *
- * Lost rows are resent straight from the log, since a held copy would write far
- * more to the flash.  Saving `confirmed` writes a page, so the save waits for a
- * window of rows or for a pause.  A row does not count as lost while older
- * missing rows are still being confirmed, because the consumer is then catching
- * up.
+ * Lost rows are resent straight from the log, since copying them to the held queue
+ * would write far more to the flash.  Saving `confirmed` writes a page, so it is
+ * saved only after a window's worth of rows, or when deliveries pause.  While the
+ * consumer keeps confirming older rows, it is only catching up, so the newer rows
+ * that it lacks do not count as lost yet.
  */
 #ifndef POSTBAG_SRC_SENDER_RECEIPTS_H
 #define POSTBAG_SRC_SENDER_RECEIPTS_H
@@ -54,7 +54,7 @@ struct receipts {
     const struct expiry *expiry;
     struct transmit *transmit;
 
-    /* ctx->config is one of these two: */
+    /* ctx->config points to either own_config or `inherited`. */
     const struct postbag_config *own_config;
     /* A copy of own_config with the last relay's receipt options. */
     struct postbag_config inherited;
@@ -62,8 +62,8 @@ struct receipts {
     char answer_topic[QUESTION_TOPIC_SIZE]; /* the topic to subscribe to */
 
     int is_on; /* receipts are on, and their state is loaded */
-    /* This relay's receipt options are stored in the database.  No message is
-     * sent before that. */
+    /* Set once this relay's receipt options are stored in the database.  Until
+     * then, no message is sent. */
     int is_adopted;
     /* Receipts are being switched off, and messages wait meanwhile. */
     int is_ending;
@@ -81,8 +81,8 @@ struct receipts {
     /* In the receipt window, a row counts as 1 + its bytes / unit_bytes rows. */
     uint32_t unit_bytes;
     int64_t delivered_us;
-    /* The relay asks for receipts when deliveries pause, but not before this
-     * time. */
+    /* The earliest time at which a pause in deliveries makes the relay ask for
+     * receipts. */
     int64_t pause_ask_us;
     /* When this relay first asked for receipts; 0 if it has not yet. */
     int64_t first_ask_us;
@@ -98,8 +98,8 @@ struct receipts {
 /* Does the lane's limit on unconfirmed rows allow the first send of this row? */
 int postbag__receipts_admit(
     const struct receipts *r, int lane, const struct row *row);
-/* Does the lane's limit on unconfirmed rows allow one more row in this batch,
- * which is not in flight yet? */
+/* Returns 1 if one more row may be added to `batch`, which is still being built,
+ * without exceeding the lane's limit on unconfirmed rows. */
 int postbag__receipts_admit_batch(
     const struct receipts *r, int lane, const struct slot *batch);
 /* Allocates room for one more unconfirmed row, so that
@@ -150,12 +150,12 @@ void postbag__receipts_report(
 /* ---- the connection ---- */
 
 void postbag__receipts_link_up(struct receipts *r);
-/* Takes a message on answer_topic; `receipts` is the struct.  Any thread; never
- * blocks. */
+/* Handles a message that arrived on answer_topic.  `receipts` points to a struct
+ * receipts.  Any thread may call this, and it never blocks. */
 void postbag__receipts_take_answer(
     void *receipts, const struct postbag_frame *f);
-/* Takes the send result of a frame that is not a row.  That frame may be a
- * request for receipts. */
+/* Handles the result of sending a frame that is not an outbox row, in case that
+ * frame was our request for receipts. */
 void postbag__receipts_settle_aside(
     struct receipts *r, const struct settled *result);
 /* Returns why the connection must be closed, or NULL if it may stay open. */

@@ -6,8 +6,8 @@
  * It can become dead only if it fails on a connection that has accepted another
  * message.
  *
- * A broker may also hang up because it refuses a topic.  That blocks the topic
- * (probe.c), and counts against no message.
+ * A broker may also hang up because it refuses a topic.  The topic is then blocked
+ * (probe.c), and none of its messages is blamed.
  */
 #include "sender/retry/retry.h"
 
@@ -98,8 +98,9 @@ void postbag__poison_note_answer(
 
 /* ---- after a disconnect ---- */
 
-/* If err is OK, shortens the reconnect backoff that the suspect caused.  Each
- * further suspect shortens it less, since the link may be at fault. */
+/* If err is OK, shortens the reconnect backoff, because the suspect that caused
+ * the disconnects is now set aside.  The more suspects have been set aside, the
+ * longer the backoff stays, since the real cause may be the link.  Returns err. */
 static int ease_link(struct retry *r, int err)
 {
     uint32_t aside = r->poison.suspicion.set_aside;
@@ -110,8 +111,8 @@ static int ease_link(struct retry *r, int err)
     return err;
 }
 
-/* Did other messages have to wait for this one, because the send window was full
- * or because they have the same key? */
+/* Returns 1 if other messages had to wait for this one, either because the send
+ * window was full or because they have the same key. */
 static int blocks_others(struct retry *r, const struct slot *slot)
 {
     struct lane *l = &r->cursor->lanes[slot->lane];
@@ -168,8 +169,9 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
         return postbag__held_queue_reschedule(
             r->held, seq, NULL, HELD_OUTAGE_SUSPECT, ATTEMPTS_RESET);
     case SUSPICION_COUNT:
-        /* Reconnect soon.  If the cause was an outage, the reconnect then fails,
-         * and this attempt is not counted against the suspect. */
+        /* This failure may have been an outage.  Reconnect soon to find out: if
+         * the reconnect fails too, the failure is not counted against the
+         * suspect. */
         if (s->is_provisional)
             (void)ease_link(r, POSTBAG_OK);
         if (row.attempts >= SUSPICION_FAILURES - (end == SUSPICION_QUOTA))
@@ -259,11 +261,11 @@ int postbag__retry_link_ended(struct retry *r, enum suspicion_end end)
 
 /* ---- before a send ---- */
 
-/* May a suspect be sent on a connection of this age?  Other messages go first,
- * since only their PUBACK proves that the connection works.  The suspect does
- * not wait for them if they cannot be sent, because the held queue or their key
- * is at its limit.  Nor does it wait if one connection after another ends before
- * its turn. */
+/* Returns 1 if a suspect may be sent on a connection of this age.  Normally the
+ * suspect waits for another message's PUBACK, which proves that the connection
+ * works.  It is sent without that proof in three cases.  The held queue is at its
+ * limit.  Or no other message is being sent after YOUNG_US.  Or there is no
+ * backlog, and several connections in a row have ended while the suspect waited. */
 static int may_try_suspect(struct retry *r, int64_t age_us)
 {
     if (r->poison.suspicion.was_acked || r->held->limit.is_reached)
@@ -283,8 +285,9 @@ int postbag__poison_check_held(
 
     if (found < 0)
         return found;
-    /* If an earlier try prepared this row but did not send it, the stored count
-     * includes one crash that was counted in advance.  Use the true count. */
+    /* A crash is counted in the database before the row is sent, in case the send
+     * crashes.  If an earlier try did that and then sent nothing, the stored count
+     * is one too high.  So take the true count from the crash marks. */
     if (marks->marks[MARK_HELD].seq == seq)
         out->crashes = postbag__marks_crashes(marks, MARK_HELD, seq);
     if (out->crashes - CRASHES_SUSPECT >=
@@ -303,8 +306,9 @@ int postbag__poison_check_held(
         return ATTEMPT_SKIPPED;
     }
     /* A row that is suspected of crashes waits until the connection is stable_ms
-     * old.  Other causes, such as a failing power supply, usually strike soon
-     * after the start, so a later crash is better evidence against the row. */
+     * old.  Crashes with other causes, such as a failing power supply, usually
+     * come soon after the start.  A crash after this wait is more likely the row's
+     * fault. */
     if (out->crashes >= CRASHES_SUSPECT &&
         (age_us < (int64_t)config->stable_ms * 1000 ||
             !may_try_suspect(r, age_us)))
@@ -312,8 +316,9 @@ int postbag__poison_check_held(
     return ATTEMPT_PROCEED;
 }
 
-/* The next crash will count against a row that is already suspected of crashes
- * only if the broker has accepted another message on this connection. */
+/* Records that the row is about to be sent, so that a crash can be counted against
+ * it.  If the row is already suspected of crashes, the crash counts only if the
+ * broker has accepted another message on this connection. */
 int postbag__poison_mark(
     struct retry *r, int which, int64_t seq, const struct held_info *against)
 {

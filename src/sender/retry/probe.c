@@ -2,10 +2,9 @@
 /*
  * Keeps the messages of refused topics from being sent, and probes those topics.
  *
- * A topic is *blocked* when the broker has refused three of its messages in a
- * row, and the topic is blamed and not the messages.  A small table holds the
- * topics' hashes.  If a topic drops out of the table, its next message is simply
- * sent.
+ * A topic is *blocked* when the broker has refused three of its messages in a row,
+ * and the fault seems to lie with the topic.  A small table holds the topics'
+ * hashes.  If a topic drops out of the table, its next message is simply sent.
  *
  * A message of a blocked topic waits in the log, as ENTRY_REFUSED, or in the
  * held queue.  There it is *parked*, which means that it has no retry time of
@@ -20,8 +19,9 @@
 
 enum {
     IN_A_ROW = 3,
-    /* Up to this many refused messages use their attempts.  After more refusals
-     * the broker is taken to be at fault, and messages wait for a probe. */
+    /* The first FIRST_REFUSALS refused messages are retried one by one, and each
+     * retry counts towards max_attempts.  If more are refused, the broker is taken
+     * to be at fault, and messages wait for a probe. */
     FIRST_REFUSALS = 100,
     UNSPECIFIED_ERROR = 0x80,
     DAY_MS = 86400000,
@@ -31,16 +31,16 @@ enum {
     /* The most held rows that one search for probes may skip. */
     ROUND_SKIPS = 16384,
     STEP_SKIPS = 1024,
-    /* After the broker hangs up over a topic, the backoff between probes starts
-     * at this step, which is 13 to 128 s by default. */
+    /* After the broker has hung up because it refuses a topic, probes back off as
+     * if this many rounds had failed.  By default that is a wait of 13 to 128 s. */
     HANG_UP_ROUND = 7,
     IDLE_ROUNDS = 16,
     POLL_US = 200 * 1000
 };
 
-/* Returns how many refused rows wait for a retry or have died within a day, or
- * an error.  If any row waits for a probe (is "parked"), returns FIRST_REFUSALS
- * + 1. */
+/* Counts the refused rows that wait for a retry or became dead in the last day.
+ * Returns that count or an error.  If any row waits for a probe, the result is
+ * FIRST_REFUSALS + 1, which means that the broker is taken to be at fault. */
 static int count_refused(const struct sender_context *ctx)
 {
     int64_t count = 0;
@@ -74,9 +74,10 @@ int postbag__probe_load(struct retry *r)
     return POSTBAG_OK;
 }
 
-/* May refused rows wait for a probe ("park") without using attempts?  Not if a
- * fixed limit of the held queue is reached or is very low.  They would then keep
- * all other rows in the log for ever, so they use their attempts instead. */
+/* Returns 1 if refused rows may "park": wait for a probe without using attempts.
+ * Parking is off if the held queue has a fixed limit that is reached or is very
+ * low.  Parked rows never die, so they would keep that queue full and block all
+ * other rows for ever. */
 static int may_park(const struct retry *r)
 {
     const struct held_limit *limit = &r->held->limit;
@@ -109,8 +110,9 @@ static struct topic *find(struct probe *p, uint32_t hash)
     return NULL;
 }
 
-/* Returns the topic's entry, and adds one if there is none.  In a full table it
- * replaces another entry, but a blocked topic's only if all topics are blocked. */
+/* Returns the topic's entry, and adds one if there is none.  If the table is full,
+ * the new entry replaces that of an unblocked topic.  If all topics are blocked,
+ * it replaces one of those. */
 static struct topic *find_or_add(struct probe *p, uint32_t hash)
 {
     struct topic *topic = find(p, hash);
@@ -174,12 +176,14 @@ int postbag__probe_is_denial(const struct retry *r, int reason)
     return reason == REASON_NOT_AUTHORIZED && r->ctx->config->max_attempts == 0;
 }
 
-/* Returns 1 if the topic is blamed for the refusal, so that the message uses no
- * attempt.  May also block the topic.  After "not authorized" (is_denial), the
- * topic is normally blamed.  The message is blamed instead if a later message of
- * its topic was accepted.  It is also blamed for its first refusal if the topic
- * was accepted until now.  After other refusals, the topic is blamed only once
- * very many messages have been refused. */
+/* Returns 1 if the topic is blamed for the refusal, or 0 if the message is.  Only
+ * a blamed message uses an attempt.  This function may also block the topic.
+ *
+ * "Not authorized" (is_denial) is blamed on the topic, with two exceptions.  One
+ * is that the broker has accepted a later message of the topic.  The other is that
+ * this is the message's first refusal, and the broker has accepted the topic
+ * before.  Other refusals are blamed on the topic only after more than
+ * FIRST_REFUSALS messages were refused.  A blocked topic is always blamed. */
 static int is_topics_fault(
     struct retry *r, struct topic *topic, int is_denial, int is_new)
 {
@@ -215,8 +219,9 @@ int postbag__probe_note_refusal(
                                postbag__probe_is_denial(r, reason), is_new);
     p->end_ms = sender_now_us(r->ctx) / 1000 + DAY_MS;
     p->reason = reason;
-    /* One refused message that uses its attempts does not count as the broker
-     * refusing messages, because that message will soon be dead. */
+    /* Report the broker as refusing if this message waits for a probe, or if
+     * several were refused.  A single refusal is probably a bad message, which
+     * will soon be dead. */
     p->is_refusing = waits || p->refusals > 1;
     if (waits)
         postbag__probe_note_waiting(r, slot->lane);
@@ -230,10 +235,11 @@ void postbag__probe_note_hang_up(struct retry *r, const struct slot *slot)
     r->probe.has_hung_up = 1;
 }
 
-/* If the broker hung up because it refuses a topic, each probe costs a
- * connection.  So the probes wait for one long backoff, while other topics use
- * the new connection.  The first probe comes sooner if there is no backlog to
- * disturb, since the cause may only have been an expired token. */
+/* If the broker hung up because it refuses a topic, each refused probe would end
+ * the connection again.  So the probes wait for a long backoff, and other topics
+ * use the new connection meanwhile.  If there is no backlog, the first probe comes
+ * sooner: a disconnect then does little harm, and the cause may only have been an
+ * expired token. */
 void postbag__probe_link_up(struct retry *r)
 {
     for (int i = 0; r->probe.has_hung_up && i < POSTBAG__LANES; i++) {
@@ -322,11 +328,13 @@ int postbag__probe_is_waiting(struct retry *r, const struct slot *slot)
                    slot->seq > known->accepted));
 }
 
-/* Decides whether a row is sent normally, is sent as a probe, or waits.  `known`
- * is NULL if nothing is known about its topic.  Such a row is sent normally,
- * except where trying all such rows would be expensive (is_dear).  It then needs
- * one of the lane's few probes.  That applies to a held row that waits for a
- * probe (is_parked), and when more refused rows could fill the disk. */
+/* Decides whether a row is sent normally, is sent as a probe, or waits.
+ *
+ * `known` is NULL if nothing is known about the row's topic.  Such a row is
+ * usually sent normally.  In two cases (is_dear), sending all such rows would cost
+ * too much, so the row may go only as a probe.  The first is a held row that waits
+ * for a probe (is_parked).  The second is that more refused rows could fill the
+ * disk. */
 static enum admission admission_of(
     struct retry *r, int lane, const struct topic *known, int is_parked)
 {
@@ -372,9 +380,9 @@ int postbag__probe_take(struct retry *r, int lane)
 
 /* ---- rounds ---- */
 
-/* Allows the lane another probe of each topic.  Also unblocks a topic that has
- * had no refusal for many rounds.  Such a topic's messages may lie so far back
- * in the log that it never gets a probe. */
+/* Allows the lane another probe of each topic.  Also unblocks a topic that has had
+ * no refusal for many rounds.  That topic's messages may be too deep in the
+ * backlog to be chosen as probes, and it would then stay blocked for ever. */
 static void renew_topics(struct probe *p, int lane)
 {
     int forgets = p->rounds[lane].number % IDLE_ROUNDS == 0;
@@ -389,8 +397,8 @@ static void renew_topics(struct probe *p, int lane)
 }
 
 /* Begins the lane's next round of probes.  Two rounds in three start at a random
- * waiting row.  Always starting at the first rows could fail for ever: they may
- * be bad messages, and a round does not reach the end of a long backlog. */
+ * waiting row.  A round tries only a few rows, so if every round started at the
+ * oldest row, a few bad messages there could make all probes fail for ever. */
 static int begin_round(struct retry *r, int lane)
 {
     const struct postbag_port *port = r->ctx->port;
