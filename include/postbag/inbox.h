@@ -151,8 +151,8 @@ struct postbag_consumer_options {
         put in `inbox.error` and the log, or NULL for a general reason.  Up to
         199 bytes are copied. */
     const char *(*slow_error)(void *ctx);
-    /** Overrides the option max_attempts; 0 keeps it.  Setting it for a
-        consumer without a handler is an error. */
+    /** Overrides the option max_attempts; 0 keeps the option's value.  Setting
+        this field for a consumer without a handler is an error. */
     uint32_t max_attempts;
     /** Set this to nonzero if every run of the slow part (postbag_on_slow())
         must count as an attempt.  Each run is then counted on disk before it
@@ -201,7 +201,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
  *
  * Subscribe with postbag_on() and a NULL handler in the engine's process, then
  * pull in any process (for plain SQL see docs/commands.md).  Commands that
- * nobody pulls count against inbox_max_rows, beyond which none is accepted.
+ * nobody pulls count against inbox_max_rows.  At that limit, new commands are
+ * refused.
  * @code
  * // Commits the effect, the reply and the done mark, or nothing.
  * int pull(struct postbag_writer *w, const char *sql)
@@ -273,14 +274,16 @@ struct postbag_put_off {
 /**
  * Count an attempt and postpone the command with full-jitter backoff, or
  * dead-letter it after the last attempt.  Uses its own transaction, so roll
- * back first.  Without a reason it sends no reply, even with option reply_dead.
+ * back first.  If how->reason is NULL, no reply is sent, even with option
+ * reply_dead.
  *
  * A crash does not count as an attempt for a pulled command.  If a command
  * might crash the process, or several processes pull for one consumer, call
  * this before the slow work.  Until the retry time nobody gets the command or
- * later ones of its key, but postbag_inbox_done() still accepts it.  A command
- * that keeps crashing is then dead at max_attempts, without that last attempt
- * being run.
+ * later ones of its key, but postbag_inbox_done() still accepts it.  Each
+ * attempt is then counted before it runs.  So a command that keeps crashing
+ * becomes dead when the count reaches max_attempts, and that last attempt does
+ * not run.
  * @param how          copied; NULL: defaults
  * @param is_dead_out  optional; 1 if the command is now dead
  * @return POSTBAG_OK, ESTATE (a transaction is open), ENOTFOUND (not due),
@@ -296,7 +299,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_inbox_put_off(struct postbag_writer *w,
  * Forwarding uses this.
  * @param cmd     copied: consumer, topic, payload, content_type, response_topic,
  *                correlation and headers; the rest is ignored
- * @param ttl_ms  when it expires; 0: never
+ * @param ttl_ms  the time until the message expires; 0: it never expires
  * @return POSTBAG_OK, or with nothing stored: ENOTXN, EINVAL, ETOOBIG (over
  *         max_payload), EFULL (inbox_max_rows or inbox_max_bytes), EVERSION,
  *         ESTORAGE (the database was moved), EBUSY, EIO, ENOSPC, ENOMEM,

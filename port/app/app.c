@@ -157,8 +157,9 @@ int postbag__app_set_up(struct app *a, const struct app_settings *s)
         "the setup function failed");
 }
 
-/* Closes and frees everything.  The engine closes last: its connection keeps the
- * WAL file and its disk blocks, which the application's would delete. */
+/* Closes and frees everything.  The engine closes last, because the last
+ * connection decides what happens to the WAL file.  The engine's connection keeps
+ * the file and its disk blocks.  The application's connection would delete it. */
 static void release(struct app *a)
 {
     postbag_writer_close(a->parts.writer);
@@ -213,7 +214,8 @@ int postbag_app_open(struct postbag_app **out, const char *db_path,
     const struct postbag_app_config *config)
 {
     struct app_settings s = {0};
-    /* If the text does not fit, the engine refuses it as too long anyway. */
+    /* A source that does not fit is cut off.  That is harmless, because the
+     * engine still refuses the shortened text as too long. */
     char source[NAME_BYTES];
 
     if (out == NULL)

@@ -21,7 +21,8 @@
 #define SEARCH_ALL (S_IXUSR | S_IXGRP | S_IXOTH)
 
 /* Tries to give the file the owner and group of `model`.  Returns true if the
- * model's mode then admits the same users on this file. */
+ * mode of `model` would now give the same users access to this file as to
+ * `model`. */
 static bool take_owner(int fd, const struct stat *now, const struct stat *model)
 {
     if (now->st_uid == model->st_uid && now->st_gid == model->st_gid)
@@ -38,8 +39,8 @@ void postbag__linux_copy_access(int fd, const struct stat *model)
 
     if (fstat(fd, &now) != 0)
         return;
-    /* Skip a file with several hard links.  A user could have linked another file
-     * here, so that root would change its owner. */
+    /* Skip a file with several hard links.  A user could have put a hard link to
+     * someone else's file here, to trick root into changing that file's owner. */
     if (!S_ISDIR(now.st_mode) && (!S_ISREG(now.st_mode) || now.st_nlink != 1))
         return;
     /* If the owner could not be copied, keep the file's read permissions.

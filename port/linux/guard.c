@@ -41,9 +41,10 @@ struct postbag_guard {
     /* Its fd is -1 if SQLite locks the database exclusively, without a -shm
      * file. */
     struct descriptor shm;
-    /* The byte of SQLite's shared-lock range that this guard locks.  The guards of
-     * a process use the same descriptor, so each needs its own byte.  Two may still
-     * pick the same byte, and one may unlock it, so every check locks it again. */
+    /* The byte of SQLite's shared-lock range that this guard locks.  All guards
+     * of a process use the same descriptor, so each guard needs its own byte.
+     * Two guards can still happen to pick the same byte, and one of them can then
+     * unlock it for both.  So every check locks the byte again. */
     off_t byte;
     pid_t process;
     /* The value of freed_guards when this guard last locked the -shm file. */
@@ -209,8 +210,8 @@ int postbag__linux_guard_check(void *ctx, struct postbag_guard *g,
 }
 
 /* Releases the guard's locks and frees it.  All guards share one lock on the -shm
- * file.  That lock is kept if others still lock the database, and then ends when
- * SQLite closes the -shm file. */
+ * file.  That shared lock is kept if the database file still has other locks.  In
+ * that case it ends when SQLite closes the -shm file. */
 void postbag__linux_guard_free(void *ctx, struct postbag_guard *g)
 {
     struct flock others = {.l_type = F_WRLCK,

@@ -11,7 +11,8 @@
 
 #include "linux_port.h"
 
-/* A shorter suspend is not reported, because a connection survives it. */
+/* A suspend that is shorter than this is not reported, because a connection
+ * survives it. */
 #define SUSPEND_US 5000000
 #define READS_MAX 64
 
@@ -61,9 +62,9 @@ void postbag__linux_network_close(struct network *n)
         (void)close(n->resumes);
 }
 
-/* Reads the pending netlink events, one datagram each.  A new address is noticed by
- * the local route that the kernel adds for it.  For IPv6, that route appears only
- * once the address is usable. */
+/* Reads the pending netlink events, one datagram each.  To notice a new address,
+ * this watches for the local route that the kernel adds for the address.  For
+ * IPv6, that route appears only once the address is usable. */
 unsigned postbag__linux_network_read(const struct network *n)
 {
     struct {

@@ -4,9 +4,9 @@
 #include "linux_port.h"
 #include "postbag/linux.h"
 
-/* This reference is weak, so that a static link without zlib still works.  Such a
- * link includes deflate.c only if it asks for the symbol, as our CMake target and
- * pkg-config file do. */
+/* This reference is weak, so that a program can be linked statically without
+ * zlib.  A static link then includes deflate.c only if the linker is told to
+ * include this symbol.  Our CMake target and our pkg-config file tell it to. */
 #pragma weak postbag__linux_deflate
 
 #define V1_FUNCTIONS \

@@ -11,9 +11,11 @@
  *
  * Once the socket is shut down, no more messages go to the engine.  Paho may
  * still find messages in its buffers or in OpenSSL's.  These get no PUBACK
- * either, so the broker resends them.  on_message always returns 1: after a 0
- * Paho would keep the message, acknowledge it all the same, and acknowledge
- * later ones before we have seen them (issues 564, 1345).
+ * either, so the broker resends them.
+ *
+ * on_message always returns 1.  If it returned 0, Paho would keep the message
+ * but still acknowledge it.  Paho would also acknowledge later messages before
+ * we have seen them (Paho issues 564 and 1345).
  *
  * The callbacks run on Paho's receiving thread, one message after the other.
  */

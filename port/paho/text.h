@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Byte order marks, blanks and encodings that editors leave in text files.  The
- * transport reads secrets by these rules.  The command uses them for its
- * configuration and for put --lines.  They are inline so that both share them
- * without a symbol in the library's ABI.
+ * Helpers for the byte order marks, blanks and encodings that editors leave in
+ * text files.  The transport uses them to read secrets.  The postbag command uses
+ * them for its configuration file and for `put --lines`.  The functions are
+ * inline, so that both can share them without adding a symbol to the library's
+ * ABI.
  */
 #ifndef POSTBAG_PAHO_TEXT_H
 #define POSTBAG_PAHO_TEXT_H

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The name in a client certificate, which brokers use as the user name. */
+/* Reads the common name from a client certificate.  Brokers use it as the user
+ * name. */
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <string.h>

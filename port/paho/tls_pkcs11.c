@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A pkcs11: URI (RFC 7512), in key_file or in a PEM file.  The PIN is taken out
- * of the URI, which a provider or the engine may print.
+ * Loads a key that is named by a pkcs11: URI (RFC 7512).  The URI is the value of
+ * key_file, or is inside a PEM file.  The PIN is removed from the URI, because an
+ * OpenSSL provider or engine may print the URI.
  */
 #include <openssl/pem.h>
 #include <stdlib.h>
@@ -48,9 +49,9 @@ static int take_pin(
     return err;
 }
 
-/* Copies the URI to r->uri without its PIN attributes, and sets r->pin from them.
- * The copy separates all attributes with ';', which libp11's OpenSSL engine accepts
- * even for those of the query part. */
+/* Copies the URI to r->uri without its PIN attributes, and sets r->pin from
+ * those.  In the copy, ';' separates all attributes.  libp11's OpenSSL engine
+ * accepts that separator even for the attributes of the URI's query part. */
 static int parse(struct request *r, const char *uri, struct postbag_fault *why)
 {
     r->size = strlen(uri) + 1;

@@ -62,7 +62,8 @@ struct tls_hook {
 /* Installs the callbacks in OpenSSL.  It may be called again with the same
  * callbacks.  Returns OK or ENOMEM. */
 int postbag__paho_tls_hook(const struct tls_hook *callbacks);
-/* Makes the tls_hook callbacks run for an SSL object that we created, not Paho. */
+/* Makes the tls_hook callbacks run for an SSL object that our own code has
+ * created instead of Paho. */
 void postbag__paho_tls_attach(SSL *ssl, struct tls *s);
 /* Returns our state for this SSL object, or NULL if the object is not ours. */
 struct tls *postbag__paho_tls_of(const SSL *ssl);
@@ -115,8 +116,9 @@ int postbag__paho_pkcs11_load_pem(EVP_PKEY **out, const struct bytes *file,
  * a->source is the key's URI, without the PIN. */
 int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why);
 
-/* workarounds/tls_write_guard.c.  Hides failed writes on this connection from Paho,
- * which would free memory twice.  Call it when the handshake is done. */
+/* workarounds/tls_write_guard.c.  Hides failed writes on this connection from
+ * Paho, because Paho would free memory twice after such a failure.  Call it when
+ * the handshake is done. */
 void postbag__paho_tls_write_guard(SSL *ssl);
 
 /* tls_files.c.  tls_load reads the certificates and keys that the options name.  It

@@ -6,10 +6,13 @@
  *
  *     Paho --TCP--> tunnel --[CONNECT] [TLS] [WebSocket]--> broker
  *
- * Paho's own support (1.3.12 to 1.3.16) is not usable.  It keeps partly read frames
- * in global buffers, so two connections get each other's bytes.  To put the real
- * name into Host it must resolve that name, under its global mutex.  It waits up to
- * 10 s for a proxy under that mutex, and drops the status code.
+ * Paho's own WebSocket and proxy code (1.3.12 to 1.3.16) is not usable:
+ * - It keeps partly read frames in global buffers, so two connections get each
+ *   other's bytes.
+ * - It puts the broker's name into the HTTP header Host only if it also resolves
+ *   that name, which it does while holding its global mutex.
+ * - It holds that mutex while it waits up to 10 s for a proxy, and it discards the
+ *   proxy's status code.
  *
  * A plain connection uses a tunnel only when it needs small TCP segments after a
  * stall (segments.c).  A tunnel sends a backlog up to a quarter slower, and cannot
@@ -188,8 +191,9 @@ static void *run(void *arg)
     }
     if (n->remote.fd >= 0)
         (void)shutdown(n->remote.fd, SHUT_RDWR);
-    /* Free this thread's OpenSSL state now.  When the thread ends, that could race
-     * with OpenSSL's cleanup at process exit. */
+    /* Free this thread's OpenSSL state now.  Otherwise OpenSSL would free it when
+     * the thread ends, which could race with OpenSSL's cleanup at process
+     * exit. */
     OPENSSL_thread_stop();
     pthread_mutex_lock(&n->lock);
     n->is_closed = 1;

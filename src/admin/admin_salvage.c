@@ -29,9 +29,9 @@ static int refuse_newer_syntax(struct db *db)
                : postbag__exec(db, "PRAGMA writable_schema=ON");
 }
 
-/* Begins a read transaction, so that the salvage sees one snapshot, and checks
- * that there is an outbox.  Any one of our main tables is enough, since the
- * others may be unreadable. */
+/* Begins a read transaction, so that the salvage sees one snapshot.  Then checks
+ * that the database has an outbox.  Finding one of Postbag's main tables is
+ * enough for that, because the others may be unreadable. */
 static int begin_to_read(struct db *db)
 {
     int64_t n = 0;
@@ -64,9 +64,9 @@ static int read_as_copy(struct db *db, const char *path)
 }
 
 /* Refuses to salvage an outbox of another schema version, because the new
- * database's tables could not hold that version's columns.  The salvage goes on
- * if the version number is unreadable, or is one that no upgrade can have
- * written, since that is just more damage. */
+ * database's tables could not hold that version's columns.  A version number that
+ * is unreadable, or that no upgrade can have written, counts as damage.  In that
+ * case the salvage goes on. */
 static int refuse_other_version(struct db *db)
 {
     struct postbag_schema found;
@@ -100,8 +100,8 @@ static int open_from(
             err = begin_to_read(db);
         if (err == POSTBAG_EIO && !is_frozen)
             err = read_as_copy(db, path);
-        /* These errors are not damage, so do not retry without the WAL.  That
-         * would lose the newest commits. */
+        /* Stop after success, or after an error that does not mean damage.  The
+         * next try would leave out the WAL, and so lose the newest commits. */
         if (err == POSTBAG_OK || err == POSTBAG_ENOMEM ||
             err == POSTBAG_EBUSY || err == POSTBAG_ESQLITE)
             break;

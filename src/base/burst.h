@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Detects when puts or PUBACKs arrive so fast that they are better handled in
- * groups.  A separate engine step for each write, commit and PUBACK costs as
- * much CPU time as all other work together.  It does no I/O.
+ * groups.  Running a separate engine step for each write, commit and PUBACK would
+ * cost as much CPU time as all other work together.  This module does no I/O.
  */
 #ifndef POSTBAG_SRC_BURST_H
 #define POSTBAG_SRC_BURST_H

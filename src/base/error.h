@@ -26,9 +26,9 @@ void postbag__fault_set_old(struct postbag_fault *fault);
 int postbag__fault_is_new(const struct postbag_fault *fault);
 
 /*
- * Keeps the most important error of several operations that all run even if one
- * fails, and that overwrite each other's fault.  EFENCED ranks highest, then
- * the first error other than EBUSY, then EBUSY.
+ * Keeps the most important error of a series of operations.  All operations run
+ * even if one fails, so a later one may overwrite the fault of an earlier one.
+ * EFENCED ranks highest, then the first error other than EBUSY, then EBUSY.
  */
 struct worst {
     struct postbag_fault *last; /* the fault that the operations fill */

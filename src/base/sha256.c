@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* SHA-256 as FIPS 180-4 writes it down, one block at a time.  Any thread. */
+/* SHA-256 as specified in FIPS 180-4.  Any thread may call these functions. */
 #include "base/sha256.h"
 
 #include <string.h>

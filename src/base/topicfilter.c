@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Filters and topics are compared level by level, without allocation.  Any
- * thread. */
+/* Filters and topics are compared level by level, without allocating memory.  Any
+ * thread may call these functions. */
 #include "base/topicfilter.h"
 
 #include <string.h>

@@ -18,9 +18,10 @@ int postbag__filter_matches(const char *filter, const char *topic);
 const char *postbag__filter_topics(const char *filter);
 /* Does `filter` match every topic that `other` matches? */
 int postbag__filter_covers(const char *filter, const char *other);
-/* Returns 1 if some topic matches both filters.  `output` describes the topics that
- * a bridge publishes.  The bridge adds a prefix, so a wildcard in `output` may
- * follow other characters in its level. */
+/* Returns 1 if some topic matches both filters.  The filter `output` describes
+ * the topics that a bridge publishes.  It starts with the bridge's prefix, so
+ * unlike a normal filter it may have other characters before a wildcard in the
+ * same level. */
 int postbag__filters_overlap(const char *output, const char *filter);
 /* Does any filter of a comma-separated list select the topic?  Spaces around a
  * filter are ignored.  An invalid filter selects nothing.  1 or 0. */

@@ -19,14 +19,15 @@
 
 struct blocked_topic {
     uint64_t hash;
-    /* 0 if the broker accepts the topic again, but older rows are still unsent. */
+    /* 0 once the broker accepts the topic again.  The entry then remains only
+     * because older rows are still unsent. */
     int is_blocked;
     /* The topic has not yet been probed in this round. */
     int needs_probe;
     /* Arrival number of the oldest refused inbox row. */
     int64_t oldest;
-    /* If a probe is refused, a later row is sent as a second probe.  That is the
-     * topic's first row above this arrival number. */
+    /* If a probe is refused, a later row is sent as a second probe.  The second
+     * probe is the topic's first row with an arrival number above `tried`. */
     int64_t tried;
     int64_t second_until_ms; /* the second probe may be sent until this time */
     /* The arrival number of the accepted row that unblocked the topic. */

@@ -47,22 +47,22 @@ struct record {
     /* The payload's hash.  It is 0, for unknown, in some records that release
      * 0.3.0 wrote. */
     uint32_t payload;
-    /* A hash of the payload and of where it is forwarded to.  0 means that it must
-     * be forwarded again. */
+    /* A hash of the payload and of where it is forwarded to.  It is 0 if the
+     * value must be forwarded again. */
     uint32_t way;
     /* The row that forwards the value.  For an outbox row this is LANES * seq +
      * lane.  For an inbox row it is the negated arrival number.  It is 0 if there
      * is no row. */
     int64_t carrier;
-    /* The hashes of two earlier payloads that the value we forward replaces. [0]
-     * is the last one known to have reached the broker. [1] is the one recorded
-     * just before ours. */
+    /* The hashes of two earlier payloads on this topic.  replaced[0] is the last
+     * payload that is known to have reached the broker.  replaced[1] is the
+     * payload that was recorded just before the current one. */
     uint32_t replaced[2];
 };
 
 /* What has become of a carrier, which is the outbox or inbox row that forwards a
- * retained value.  The first two equal the results of an SQL_FIND that looks for
- * the row among those that still wait. */
+ * retained value.  ARRIVED is 0 and UNDER_WAY is 1, so the result of an SQL_FIND
+ * for a waiting row can be used as the state. */
 enum carrier_state { ARRIVED = 0, UNDER_WAY = 1, LOST };
 
 /* ---- one record ---- */
@@ -150,16 +150,17 @@ static int is_clear(const struct record *r)
     return r->payload == HASH_START >> 32;
 }
 
-/* Does the outbox or inbox row `carrier` take its value to this broker, rather
- * than from it?  Outbox rows are positive, and go to the remote broker (NULL). */
+/* Returns 1 if the row `carrier` takes its value to this broker.  A positive
+ * `carrier` is an outbox row, and goes to the remote broker (`broker` is NULL).
+ * A negative one is an inbox row, and goes to a local broker. */
 static int goes_to(const struct route *broker, int64_t carrier)
 {
     return broker != NULL ? carrier < 0 : carrier > 0;
 }
 
-/* Was the retained value published at this broker, rather than forwarded there by
- * us?  If no row forwarded it (`carrier` is 0), it counts as the remote
- * broker's. */
+/* Returns 1 if the retained value was first published at this broker, and 0 if we
+ * forwarded it there.  A value that no row has forwarded (`carrier` is 0) counts
+ * as first published at the remote broker. */
 static int originates_at(const struct route *broker, int64_t carrier)
 {
     return broker != NULL ? carrier > 0 : carrier <= 0;
@@ -189,8 +190,9 @@ static int save(struct bridge_context *ctx, struct route *broker,
 }
 
 /* Finds out what became of `carrier`, the outbox or inbox row that forwards a
- * retained value.  Returns an enum carrier_state, or an error.  `delivered` has
- * the outbox's cursors at the moment to judge; NULL means now. */
+ * retained value.  Returns an enum carrier_state, or an error.  To get the state
+ * at an earlier time, pass the outbox's cursors from that time in `delivered`.
+ * Pass NULL to get the current state. */
 static int carrier_state(
     struct store *s, int64_t carrier, const int64_t *delivered)
 {
@@ -218,9 +220,9 @@ static int carrier_state(
 
 /* ---- comparing ---- */
 
-/* Loads the record of a broker's retained value.  Returns the enum carrier_state
- * that the outbox row with this value had at our last SUBSCRIBE to the remote
- * broker, or an error.  If the record names no outbox row, returns ARRIVED. */
+/* Loads the record of a broker's retained value.  If an outbox row forwards that
+ * value, returns the enum carrier_state that the row had at our last SUBSCRIBE to
+ * the remote broker.  Otherwise returns ARRIVED.  It can also return an error. */
 static int load_with_state(struct bridge_context *ctx,
     const struct route *broker, const char *topic, struct record *out)
 {
@@ -297,22 +299,23 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
     return POSTBAG_OK;
 }
 
-/* Fills in the facts that say whether the message could be a retained value older
- * than the one recorded in `r`, or a value that we sent to this broker
- * ourselves. */
+/* Fills in the part of `facts` that answers two questions.  Could the message be
+ * a retained value that is older than the one recorded in `r`?  Could it be a
+ * value that we sent to this broker ourselves? */
 static void compare_earlier(struct bridge_context *ctx,
     const struct crossing *c, const struct record *r, uint32_t payload,
     struct retained_facts *facts)
 {
     struct route *broker = broker_at(c, c->from);
     const struct replay *replay = &peer_of(ctx, broker)->replay;
-    /* Any message may be the old value that ours replaces, if we have recorded no
-     * old value and the broker does not let us tell repeated values from new
-     * ones. */
+    /* We may have no record of the value that the broker had before ours.  If the
+     * broker also does not show which messages are repeated, then any message may
+     * be that old value. */
     int may_be_replaced = r->replaced[0] == 0 && !replay->has_ids &&
                           !replay->was_marked && !c->frame->dup;
-    /* The outbox row with our value may have been held at our SUBSCRIBE.  The
-     * cursors pass held rows, so they do not show whether it had arrived. */
+    /* The outbox row with our value may have been in outbox_held when we
+     * subscribed.  A cursor moves past a held row although it is undelivered.  So
+     * the cursors cannot prove that our value had reached the broker by then. */
     int may_be_held = broker == NULL && r->carrier > 0 &&
                       r->carrier / LANES >= ctx->remote.first_held;
 
@@ -330,8 +333,9 @@ static void compare_earlier(struct bridge_context *ctx,
 
     int sends_unmarked = broker != NULL ? !broker->options.mark_incoming
                                         : ctx->store.options.is_raw;
-    /* r->replaced names only two earlier values.  If they differ, we may have sent
-     * further values between them, and this message may be one of those. */
+    /* r->replaced records only two earlier values.  If those two differ, we may
+     * have sent further values between them.  This message may be one of these
+     * unrecorded values. */
     int has_unnamed_values = facts->is_awaited && replay->has_session &&
                              r->replaced[0] != r->replaced[1];
     facts->may_be_ours = sends_unmarked && !replay->was_marked &&
@@ -393,9 +397,10 @@ int records_decide(struct bridge_context *ctx, const struct crossing *c,
     return (int)action;
 }
 
-/* SQL for the records of retained values, with the key prefix ?1, whose value has
- * not yet been sent.  It waits in the inbox if ?3 is set, and otherwise in the
- * outbox for destination ?2. */
+/* The FROM and WHERE clauses that select the records of retained values that
+ * still wait to be sent.  ?1 is the prefix of their keys.  If ?3 is set, the
+ * values wait in the inbox.  Otherwise they wait in the outbox, for destination
+ * ?2. */
 #define AWAITED \
     " FROM outbox_meta" WITH_PREFIX " AND iif(?3, EXISTS (SELECT 1 FROM inbox" \
     " WHERE arrival = -" CARRIER " AND state = 'due'), " CARRIER \
@@ -484,18 +489,25 @@ static int note_sent(
     " AND state IN ('due', 'deferred') AND arrival <= value) AND NOT EXISTS " \
     "(SELECT 1 FROM inbox WHERE consumer = ?3" \
     " AND state = 'dead' AND arrival <= value)"
-/* The start of a DELETE among the four keys that follow `key`.  Each use appends a
- * condition for obsolete entries, and runs with each write, to clean up gradually.
- * The keys are hashes, so the four are a random sample. */
+/* The start of a DELETE that examines the four keys after `key`.  The caller
+ * appends a condition that matches obsolete entries.  This DELETE runs whenever
+ * an entry is written, so obsolete entries disappear gradually.  The keys are
+ * hashes, so the four keys are a random sample. */
 #define DELETE_AFTER(key, end) \
     "DELETE FROM outbox_meta WHERE key IN (SELECT key FROM outbox_meta" \
     " WHERE key > " key " AND key < " end " ORDER BY key LIMIT 4)"
 
-/* The next two functions record a topic's newest row with RETAIN, in the outbox
- * and in the inbox.  Each also makes the topic's retried rows in the other
- * direction lose RETAIN, since their values are older.  An inbox row of a refused
- * topic counts no attempts, so while any topic is refused, all inbox rows count as
- * retried. */
+/*
+ * The next two functions record a topic's newest row with RETAIN.
+ * note_newest_out does so for the outbox, and note_newest_in for the inbox.
+ *
+ * Rows of the same topic may be waiting for a retry in the opposite direction.
+ * Their values are older, so both functions make those rows lose RETAIN.
+ *
+ * An inbox row normally counts as a retry if `attempts` is above 0.  But that
+ * column stays 0 if the broker refuses the row's topic.  So while the broker
+ * refuses any topic, every inbox row counts as a retry.
+ */
 static int note_newest_out(
     struct store *s, const struct crossing *c, int64_t seq)
 {
@@ -577,9 +589,10 @@ int records_note_seen(struct bridge_context *ctx, struct route *broker,
     return err == POSTBAG_OK ? save(ctx, broker, f->topic, &r) : err;
 }
 
-/* A newer row with RETAIN has overtaken this row in two cases: this row is a
- * retry, or the newer row has left the queue, as when this row was requeued
- * later. */
+/* This row counts as overtaken if its topic has a newer row with RETAIN, and one
+ * of two conditions holds.  Either this row is a retry, or the newer row is no
+ * longer due.  The second case occurs, for example, when this row was
+ * requeued. */
 int records_is_overtaken(struct store *s, const struct route *r,
     const char *topic, int64_t arrival, int is_retry)
 {
@@ -685,10 +698,10 @@ int records_prepare(struct bridge_context *ctx, struct route *broker)
     return found < 0 ? found : enforce_limit(s, all.text);
 }
 
-/* Is the record of a retained value in `row` obsolete?  It is if the value was
- * deleted, or if the broker did not send it after our SUBSCRIBE.  But the record
- * stays if our own message may still be on its way to the broker, or if the check
- * fails. */
+/* Returns 1 if the record in `row` is obsolete.  A record is obsolete if its
+ * retained value was deleted, or if the broker did not send that value after our
+ * SUBSCRIBE.  Returns 0 while our own message may still be on its way to the
+ * broker, and also after an error. */
 static int is_obsolete(struct bridge_context *ctx, struct route *broker,
     struct stmt *row, int *has_more)
 {
@@ -777,8 +790,8 @@ static int save_list(struct store *s, const char *list)
 }
 
 /* Stores the list of brokers that this relay forwards for.  Each destination has
- * its own list, since another destination's relay may forward too, and its records
- * of retained values must not be deleted. */
+ * its own list, because the relay of another destination may also forward.  That
+ * relay's list keeps us from deleting its records of retained values. */
 static int list_brokers(struct bridge_context *ctx)
 {
     struct store *s = &ctx->store;
@@ -822,8 +835,8 @@ int records_sweep_orphans(struct bridge_context *ctx)
     if (may_sweep != 1)
         return may_sweep;
     int result = list_brokers(ctx);
-    /* Delete the records of retained values of each broker that is in no
-     * destination's list of brokers. */
+    /* Delete the records of retained values for brokers that no destination lists
+     * any more. */
     if (result >= 0)
         CHANGE(result, s, "DELETE FROM outbox_meta",
             WITH_PREFIX
@@ -833,8 +846,9 @@ int records_sweep_orphans(struct bridge_context *ctx)
             " substr(key, 18, 16))"
             " AND NOT " IS_IN_INBOX,
             META_FORWARD_RETAINED);
-    /* Delete the entries that name a topic's newest row with RETAIN, once no older
-     * row is left to compare with.  The outbox's come first, then the inbox's. */
+    /* Delete each entry that names a topic's newest row with RETAIN, once no
+     * older row is left.  The first statement does this for the outbox, and the
+     * second for the inbox. */
     if (result >= 0)
         CHANGE(result, s, "DELETE FROM outbox_meta", WITH_PREFIX OUT_ENDED,
             META_RETAIN_OUT);

@@ -127,16 +127,18 @@ void replay_asked(struct replay *r, int64_t now_us)
     r->active_us = INT64_MAX;
 }
 
-/* Without filters, the broker sends no retained values.  active_us is then set in
- * the past, so that the wait for them ends at once. */
+/* Records that the SUBACK has arrived.  If we subscribed to no filter, the broker
+ * sends no retained values.  active_us is then set to a time in the past, so that
+ * the wait for retained values ends at once. */
 void replay_answered(struct replay *r, int64_t now_us, int has_filters)
 {
     r->round_trip_us = now_us - r->asked_us;
     r->active_us = has_filters ? now_us : r->asked_us - UNMARKED_QUIET_US;
 }
 
-/* The wait includes one round trip, because the broker may send no more retained
- * values until it gets our PUBACKs. */
+/* Returns when the wait for the broker's retained values ends.  The wait includes
+ * one round trip, because the broker may hold back further values until it gets
+ * our PUBACKs. */
 int64_t replay_end_us(const struct replay *r)
 {
     if (r->active_us == INT64_MAX)
@@ -145,10 +147,10 @@ int64_t replay_end_us(const struct replay *r)
            (r->was_marked ? MARKED_QUIET_US : UNMARKED_QUIET_US);
 }
 
-/* Guesses whether a retained message is new or repeated, when its Subscription
- * Identifier does not mark it as repeated.  The guess uses the broker's behaviour
- * so far.  is_open says that the broker may still be repeating values for our
- * SUBSCRIBE. */
+/* Guesses whether a retained message is newly published, or is an old value that
+ * the broker repeats after our SUBSCRIBE.  It is used for messages that are not
+ * marked as repeated, and relies on the broker's behaviour so far.  is_open is
+ * set while the broker may still be repeating values. */
 static enum origin guess_unmarked(struct replay *r,
     const struct postbag_frame *f, unsigned hints, int is_open)
 {
@@ -158,24 +160,24 @@ static enum origin guess_unmarked(struct replay *r,
      * retained values that it repeats after a SUBSCRIBE. */
     if (r->omits_ids && r->has_ids && !has_id)
         return ORIGIN_REPLAY;
-    /* A disconnect cut the broker's last sending of retained values short, and
-     * this may be one of them, redelivered. */
+    /* The last connection ended while the broker was still sending its retained
+     * values.  This redelivered message may be one of those values. */
     if (f->dup && r->was_cut && !r->was_marked)
         return ORIGIN_UNSURE;
     if (!is_open || !r->is_expected)
         return ORIGIN_NEW;
-    /* A missing Subscription Identifier proves nothing before the SUBACK, or if
-     * the broker supports no identifiers and repeats values only to new
-     * subscriptions. */
+    /* In two cases, a missing Subscription Identifier does not show that the
+     * message is an old value.  Either the SUBACK has not arrived yet, or the
+     * broker supports no identifiers (POSTBAG_HINT_NEW_ONLY). */
     if ((hints & POSTBAG_HINT_ANSWERED) == 0 ||
         (hints & POSTBAG_HINT_NEW_ONLY) != 0)
         return ORIGIN_UNSURE;
     r->omits_ids |= !has_id && !r->was_marked;
     if (r->omits_ids)
         return has_id ? ORIGIN_NEW : ORIGIN_REPLAY;
-    /* EMQX marks only some of the retained values that it repeats.  So right after
-     * a reconnect to an existing session, an unmarked message is not certainly
-     * new. */
+    /* EMQX marks only some of the retained values that it repeats.  So right
+     * after a reconnect to an existing session, an unmarked message may be either
+     * new or repeated. */
     int follows_outage = r->is_first && r->has_session;
     return r->was_marked && !follows_outage ? ORIGIN_NEW : ORIGIN_UNSURE;
 }
@@ -205,9 +207,9 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     if (!is_marked && (is_surplus || (earlier == RULED_OUT && has_id)))
         return ORIGIN_NEW;
     r->was_marked |= is_marked;
-    /* The transport subscribes with two SUBSCRIBE packets.  A new message that is
-     * published between them is also marked as repeated, so this one may be
-     * new. */
+    /* This message may be new even if it is marked as repeated.  The transport
+     * subscribes with two SUBSCRIBE packets, and a message that is published
+     * between the two also gets that mark. */
     if (has_id && is_surplus)
         return ORIGIN_UNSURE;
     if (is_marked)
@@ -215,10 +217,11 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     return guess_unmarked(r, f, hints, is_open && !is_old);
 }
 
-/* The replay, in which the broker sends its retained values, ends after a silence.
- * Returns how long after the SUBSCRIBE a message of this kind still postpones that
- * end.  The session's backlog counts, because it precedes a connection's first
- * replay.  Ordinary traffic must not postpone the end forever. */
+/* The replay is the phase in which the broker sends its retained values.  It ends
+ * after a silence, so an arriving message can prolong it.  Returns for how long
+ * after the SUBSCRIBE this kind of message may do so.  Messages that were queued
+ * in the broker's session prolong it, because they arrive before the retained
+ * values.  New messages do not, or the replay might never end. */
 static int64_t prolongs_us(
     const struct replay *r, unsigned hints, enum origin origin)
 {
@@ -234,8 +237,9 @@ static int64_t prolongs_us(
 enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int64_t at_us)
 {
-    /* Might the broker still be sending retained values for our SUBSCRIBE?  Use
-     * the longer wait, in case it does not mark them. */
+    /* is_open is set if the broker may still be sending retained values for our
+     * SUBSCRIBE.  Use the longer wait, UNMARKED_QUIET_US, because this broker may
+     * not mark those values. */
     int is_open = at_us - r->round_trip_us - UNMARKED_QUIET_US < r->active_us;
 
     /* The message arrived before our latest SUBSCRIBE and waited in our queue, so

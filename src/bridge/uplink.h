@@ -28,8 +28,9 @@ struct uplink {
     atomic_int may_differ;
 
     struct uplink_needs current;
-    /* How many connections had ended when we began to reconnect to fetch unstored
-     * messages. */
+    /* The link's count of ended connections (`ends`) when we asked it to
+     * reconnect.  That reconnect makes the broker resend the messages that we
+     * could not store. */
     uint32_t refetch_ends;
     char state_topic[4096];
 };

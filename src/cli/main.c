@@ -134,10 +134,10 @@ static void consider(struct closest *c, const char *name, int points)
         len == 0 ? "" : " or ", name);
 }
 
-/* Report an unknown command, and suggest the closest names.  `first` and
- * `second` are the words that the user typed; `second` may be "".  `group` is
- * NULL unless `first` names a group such as "dead".  Only then does the message
- * quote `second`. */
+/* Report an unknown command, and suggest the closest names.  `first` and `second`
+ * are the words that the user typed; `second` may be "".  If `first` names a
+ * group of commands such as "dead", then `group` is set and the message quotes
+ * both words.  Otherwise `group` is NULL and the message quotes only `first`. */
 static int reject_command(
     const char *group, const char *first, const char *second)
 {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See db_size.h. This uses the blob API, which reads only the record's header.
- * SQL's length() would load a whole text.
+ * See db_size.h.  This file gets a value's size from SQLite's blob API, which
+ * reads only the record's header.  The SQL function length() would load a text
+ * value completely.
  */
 #include "db/db_size.h"
 

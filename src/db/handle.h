@@ -27,8 +27,8 @@ enum db_trait {
     DB_TRAITS = DB_SINGLE | DB_PADDED
 };
 
-/* The state that is needed to detect, before a commit, that the database files were
- * replaced or their locks were lost.  See guard.h. */
+/* The state for a check that runs before each commit.  The check detects that the
+ * database files were replaced, or that their locks were lost.  See guard.h. */
 struct db_guard {
     const struct postbag_port *port; /* NULL if there is no guard */
     struct postbag_guard *locks;     /* NULL if the port has no guard locks */

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Only SQLite can determine without a race that this is the last connection,
- * and that every frame is checkpointed. If journal_size_limit is set, it then
- * truncates a persistent WAL under its exclusive lock. This file intercepts
- * that truncation, and erases the WAL's header instead.
+ * The WAL may be invalidated only when the last connection closes and every frame
+ * is checkpointed.  Only SQLite can detect that case without a race.  If
+ * journal_size_limit is set, SQLite then truncates a persistent WAL while it
+ * holds its exclusive lock.  This file intercepts that truncation, and erases the
+ * WAL's header instead.
  */
 #include "db/last_close.h"
 
@@ -24,9 +25,10 @@ struct closing {
 };
 
 /*
- * Cuts the preallocated space off the database file. Once the WAL is empty,
- * SQLite would permanently count that space as pages. Its own checkpoint cuts
- * the space off only if it had a frame to copy.
+ * Cuts the preallocated space off the database file.  Otherwise, once the WAL is
+ * empty, SQLite would permanently count that space as database pages.  SQLite's
+ * own checkpoint cannot be relied on for this, because it cuts the space off only
+ * if it has a frame to copy.
  */
 static void trim_database(const struct closing *c)
 {
@@ -55,7 +57,8 @@ static int erase_header(const struct closing *c, sqlite3_file *wal)
     rc = c->database->pMethods->xSync(c->database, SQLITE_SYNC_NORMAL);
     if (rc != SQLITE_OK)
         return rc;
-    /* a full copy-on-write file system cannot overwrite, but can truncate */
+    /* Overwriting fails on a full copy-on-write file system.  Truncating still
+     * works there. */
     if (c->real->xWrite(wal, zeros, sizeof(zeros), 0) != SQLITE_OK)
         rc = c->real->xTruncate(wal, 0);
     return rc == SQLITE_OK ? c->real->xSync(wal, SQLITE_SYNC_NORMAL) : rc;

@@ -29,8 +29,9 @@
 #define SQL_GET(db, ...) postbag__sql_require_row(db, SQL_FIND(db, __VA_ARGS__))
 
 /*
- * For several rows, or columns that are not integers.  It steps to the first
- * row: 1, 0 or an error.  Finish the statement in every case.
+ * SQL_SELECT reads several rows, or columns that are not integers.  It steps to
+ * the first row, and returns 1, 0 if there is no row, or an error.  The caller
+ * must always finish the statement.
  *
  *     struct stmt s;
  *     int err = SQL_SELECT(db, &s, "SELECT name FROM t");
@@ -47,8 +48,9 @@
 
 /* ---- arguments ---- */
 
-/* Texts and blobs are not copied, and must last until the statement ends.
- * Unlike a cast, a compound literal lets the compiler check the value's type. */
+/* Texts and blobs are not copied, so they must stay valid until the statement
+ * ends.  The macros use compound literals instead of casts, so that the compiler
+ * checks each value's type. */
 #define SQL_INT(value) SQL_ARG_INT, ((int64_t){(value)})
 /* A NULL pointer binds NULL. */
 #define SQL_TEXT(text) SQL_ARG_TEXT, ((const char *){(text)})

@@ -19,9 +19,10 @@ enum { SLACK_BYTES = 16 * 1024 };
 /* ---- the trigger; databases store its text, so it must not change ---- */
 
 /* clang-format off */
-/* Two upper bounds for the space that all rows put so far take in the file, with
- * b bytes in n rows.  `small` holds because a row wastes at most its own size.
- * `large` holds because a row wastes at most half a page. */
+/* Two upper bounds for the file space of all rows put so far, where n rows have b
+ * bytes in total.  The bound `small` is valid because a row wastes at most its
+ * own size.  The bound `large` is valid because a row wastes at most half a
+ * page. */
 #define PAGE_BOUNDS \
     "(SELECT 2 * b + 128 * n AS small, b + 2176 * n AS large FROM" \
     " (SELECT " POSTBAG__BYTES_PUT("") " AS b," \
@@ -32,10 +33,11 @@ enum { SLACK_BYTES = 16 * 1024 };
     " FROM " PAGE_BOUNDS " CROSS JOIN outbox_meta" \
     " WHERE key IN ('" META_ROOM_SMALL "', '" META_ROOM_LARGE "'))"
 
-/* The size of a new row's other text columns.  The running total of bytes put
- * covers only topics and payloads, so the trigger subtracts this size from the
- * bytes that it still admits.  That costs a write, so it is skipped up to 64
- * bytes, which PAGE_BOUNDS includes for each row. */
+/* The size of a new row's text columns, other than topic and payload.  The
+ * running total of bytes put leaves these columns out.  So the trigger subtracts
+ * their size from the bytes that plain SQL may still insert.  The subtraction
+ * costs a write, and is skipped for sizes up to 64 bytes.  PAGE_BOUNDS already
+ * includes that much for each row. */
 #define EXTRA_BYTES \
     "length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key, '')" \
     " || ifnull(NEW.type, '') || ifnull(NEW.content_type, '')" \
@@ -56,9 +58,9 @@ enum { SLACK_BYTES = 16 * 1024 };
     " BETWEEN iif(NEW.priority > 0, 8192, 1) + " ALLOWANCE_LEFT \
     " AND (SELECT value FROM outbox_meta WHERE key = '" META_MAX_PAYLOAD "');"
 
-/* The trigger skips rows from postbag_put, which checks the space itself.  Rows
- * from plain SQL have no `boot`, and the Python and Node clients mark theirs with
- * a zero in its ninth byte. */
+/* The trigger skips rows from postbag_put, because that function checks the space
+ * itself.  It recognizes all other rows by their column `boot`.  Plain SQL leaves
+ * `boot` NULL, and the Python and Node clients set its ninth byte to zero. */
 #define CREATE_GUARD \
     "CREATE TRIGGER " POSTBAG__ROOM_GUARD " BEFORE INSERT ON outbox" \
     " WHEN ifnull(substr(NEW.boot, 9, 1) = x'00', 1) BEGIN"
@@ -83,8 +85,9 @@ void postbag__sql_guard_forget(struct disk_space *space)
     space->guard = GUARD_UNKNOWN;
 }
 
-/* Returns the state that the trigger should have.  Leaving GUARD_CLOSED needs
- * some extra free space, because each change of state costs a write. */
+/* Returns the state that the trigger should have.  The trigger leaves
+ * GUARD_CLOSED only when some extra space is free.  That keeps it from switching
+ * back and forth, which would cost a write each time. */
 static enum guard_state wanted_state(const struct disk_space *space)
 {
     const struct room *r = &space->room;
@@ -112,11 +115,15 @@ static int64_t allowance(const struct disk_space *space)
         greater(space->bulk_bytes, 0) + space->room.max_payload + SLACK_BYTES);
 }
 
-/* Must the allowance (the bytes that plain SQL may insert) be stored anew?
- * Returns 1, 0 or an error.  Each renewal is a write, so it waits until half is
- * used, or until a large message would be refused.  What is left for small rows
- * is checked separately.  Large rows use that up first, and a refused batch of
- * small rows would never cause a renewal. */
+/*
+ * Returns 1 if the allowance (the bytes that plain SQL may insert) must be
+ * renewed, 0 if not, or an error.  A renewal costs a write.  So it is put off
+ * until half of the allowance is used, or until a large message would be refused.
+ *
+ * The allowance for small rows is checked separately, because large rows use it
+ * up first.  Without that check, a batch of small rows could be refused again and
+ * again, and never cause a renewal.
+ */
 static int needs_renewal(const struct disk_space *space)
 {
     int64_t wanted = allowance(space);
@@ -155,9 +162,9 @@ static int write_state(
         err = postbag__exec(db, triggers[state]);
     if (err != POSTBAG_OK || !is_metered(state))
         return err;
-    /* The bound `large` assumes pages of the usual size.  With larger pages only
-       `small` holds, which is at most twice `large`.  So `large` then gets half
-       of the allowed bytes. */
+    /* The bound `large` assumes pages of the usual size.  With larger pages, only
+     * the bound `small` is valid, and it can be up to twice `large`.  To stay
+     * safe with such pages, `large` gets only half of the allowed bytes. */
     return SQL_RUN(db,
         "REPLACE INTO outbox_meta SELECT column1,"
         " iif(column1 = '" META_ROOM_SMALL "', ?1 + small, ?2 + large)"
@@ -168,8 +175,9 @@ static int write_state(
                                                             : allowed_bytes));
 }
 
-/* Measures again under the write lock before it stores how many bytes plain SQL
- * may insert.  Otherwise another writer could use that space in between. */
+/* Measures the free space again under the write lock, and only then stores how
+ * many bytes plain SQL may insert.  Without the lock, another writer could use up
+ * the space between these two steps. */
 int postbag__sql_guard_step(
     struct disk_space *space, int64_t now_us, int has_changed)
 {

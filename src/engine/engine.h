@@ -15,9 +15,10 @@
  * Above 1000 puts per second the engine pauses between steps, which saves CPU
  * time per message.
  *
- * A program links whole files.  So the engine calls the inbox only through
- * struct inbound_ops, and the writer calls nothing in the engine; the test
- * package_linked checks both.
+ * The linker includes a whole file as soon as one of its functions is used.  To
+ * keep unused code out of a program, the engine calls the inbox only through
+ * struct inbound_ops, and the writer calls nothing in the engine.  The test
+ * package_linked checks both rules.
  */
 #ifndef POSTBAG_SRC_ENGINE_H
 #define POSTBAG_SRC_ENGINE_H

@@ -40,7 +40,8 @@ struct consumer {
     struct order_rules versions;
     /* These override the engine's settings for this consumer.  Each may be NULL. */
     char *identity, *no_identity, *reply_topic;
-    /* Returns why `slow` has failed.  The pointer may be NULL. */
+    /* A function that returns the reason why `slow` has failed.  This field may
+     * be NULL. */
     const char *(*slow_error)(void *ctx);
     /* The fields below are copied from struct postbag_consumer_options, which
        describes them. */

@@ -41,8 +41,9 @@
 
 /* ---- reading ----------------------------------------------------------- */
 
-/* Returns 0 if the time is missing or invalid.  A time at or before the start
- * of 1970 gives 1. */
+/* Reads an ISO 8601 time from the column, and returns it in milliseconds since
+ * 1970.  Returns 0 if the time is missing or invalid.  So that 0 has only this
+ * meaning, a time at or before the start of 1970 is returned as 1. */
 static int64_t load_time(struct stmt *s, int column)
 {
     int64_t ms = 0;
@@ -153,8 +154,8 @@ int postbag__inbox_reload(struct db *db, struct stmt *s, struct inbox_row *row)
     row->command.attempt = (unsigned)row->attempts + 1;
     row->is_counted = is_counted;
     row->has_acted = has_acted;
-    /* A row that is damaged now counts as not found.  It becomes dead when it is
-       next selected. */
+    /* If the row has become damaged, report it as not found.  It becomes dead the
+     * next time that it is selected. */
     return row->damage.text[0] == '\0';
 }
 
@@ -220,8 +221,9 @@ int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now)
 {
     struct moment at = {.wall_ms = now->wall_ms, .mono_ms = now->mono_ms};
-    /* If the clock is not set now, use the time of arrival.  The clock may have
-     * been set then, and reset by a reboot. */
+    /* If the clock is not set now, check the expiry against the time of arrival.
+     * The clock may have been set when the command arrived, and a reboot may have
+     * reset it since. */
     int64_t wall_ms = now->wall_ms >= POSTBAG_CLOCK_IS_SET_MS
                           ? now->wall_ms
                           : row->received.wall_ms;
@@ -286,9 +288,10 @@ static int require_change(struct db *db, int err)
     ", processed_ms = ?2, boot = ?4, mono_ms = ?5, attempts = attempts + ?3," \
     " error = NULL WHERE arrival = ?1 AND state = 'due'"
 
-/* A row that becomes done shrinks, and POSTBAG__INBOX_REPACK frees that space at
- * the cost of an extra write.  The first UPDATE avoids that cost for a small row,
- * and for the newest row, whose page the next arrival will fill. */
+/* Marking a row as done makes it smaller.  POSTBAG__INBOX_REPACK makes the freed
+ * space reusable, but costs an extra write.  So the first UPDATE leaves it out
+ * for two kinds of row: a small row, and the newest row, whose page the next
+ * command will fill anyway.  The second UPDATE handles all other rows. */
 int postbag__inbox_done(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts)
 {

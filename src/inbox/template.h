@@ -16,7 +16,8 @@
 
 enum { TEMPLATE_VALUE_SIZE = 256, TEMPLATE_RESULT_SIZE = 512 };
 
-/* Store the value of the field `name`, or leave it empty.  OK or an error. */
+/* A callback that stores the value of the field `name` in `value`, or leaves
+ * `value` empty if there is none.  Returns OK or an error. */
 typedef int template_lookup(
     void *ctx, const char *name, size_t len, char value[TEMPLATE_VALUE_SIZE]);
 
@@ -38,8 +39,8 @@ const char *postbag__topic_segment(const char *topic, uint32_t n, size_t *len);
 size_t postbag__topic_query(
     char *out, const char *topic, const char *name, size_t name_len);
 
-/* Replace the last `levels` levels of a topic by `tail`.  Returns 0 if the
- * topic has too few, or the result is too long. */
+/* Copies the topic to `out`, with its last `levels` levels replaced by `tail`.
+ * Returns 0 if the topic has too few levels, or if the result is too long. */
 int postbag__topic_sibling(char out[TEMPLATE_RESULT_SIZE], const char *topic,
     unsigned levels, const char *tail);
 

@@ -17,19 +17,19 @@ enum {
     LOCK_US = 5 * 1000 * 1000,
     RETRY_US = 1000 * 1000,
     FIRST_FULL_RETRY_US = 10 * 1000,
-    /* How long a failure is reported.  It is longer than any pause before a
-       retry. */
+    /* After a job has failed, the failure is reported for this long.  This time
+     * exceeds every pause before a retry. */
     FAILING_US = 7 * 1000 * 1000,
-    /* A WAL of this many times checkpoint_frames makes the checkpoint wait for
-       the write lock. */
+    /* Once the WAL has more than URGENT_WAL * checkpoint_frames frames, the
+     * checkpoint waits for the write lock. */
     URGENT_WAL = 4
 };
 
 enum {
-    /* The file shrinks only if this much is in free pages.  Smaller amounts are
-       soon reused. */
+    /* The file shrinks only if its free pages add up to this many bytes.  A
+     * smaller amount would soon be reused. */
     SHRINK_FROM_BYTES = 1024 * 1024,
-    /* A backlog counts as drained when fewer rows than this wait. */
+    /* A backlog counts as drained when fewer than this many rows are waiting. */
     DRAINED_ROWS = 256,
     SHRINK_STEP_US = 5 * 1000,
     SHRINK_CHECK_US = 4 * 1000 * 1000
@@ -74,8 +74,9 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
 }
 
 /* Moves the space that is preallocated in the database file to the spare file, a
- * placeholder beside it.  With no relay running, the next checkpoint would
- * truncate the database file, and the WAL could then take that space. */
+ * placeholder beside the database.  This keeps the space reserved after the relay
+ * has stopped.  Otherwise the next checkpoint would truncate the database file,
+ * and the WAL could take the freed space. */
 static int move_share_to_spare(struct housekeeper *h)
 {
     int err = postbag__turn_take(h->db, h->shared, TURN_GATE_MS, TURN_POLL_MS);
@@ -160,10 +161,11 @@ static int checkpoint(struct housekeeper *h)
     return POSTBAG_OK;
 }
 
-/* Returns 1 if free pages should go back to the file system, 0 if not, or an
- * error.  They are kept if the disk is down to min_free_bytes, since they are
- * then the only usable space.  During a drain, shrinking would move pages that
- * are about to be freed. */
+/* Returns 1 if the database's free pages should go back to the file system, 0 if
+ * not, or an error.  The pages are kept if the disk is down to min_free_bytes,
+ * because they are then the only usable space.  They are also kept while a
+ * backlog drains, because shrinking would then move pages that are about to be
+ * freed. */
 static int should_shrink(struct housekeeper *h)
 {
     const struct room *r = &h->space.room;
@@ -273,9 +275,9 @@ static int must_wait(int job, const struct housekeeper_news *news)
            (news->is_damaged || news->needs_wal);
 }
 
-/* ENOSPC often means only that the WAL was full, which the next checkpoint
- * fixes.  Puts may be refused until the job has run, so the pause after ENOSPC
- * starts short and then doubles. */
+/* Sets the time of a job's retry.  The pause after ENOSPC starts short and then
+ * doubles, for two reasons.  ENOSPC often means only that the WAL was full, which
+ * the next checkpoint fixes.  And puts may be refused until the job has run. */
 static void plan_retry(
     struct housekeeper *h, int job, int64_t now_us, int result)
 {

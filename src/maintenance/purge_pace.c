@@ -10,9 +10,9 @@ enum {
     LONG_WAL_FRAMES = 500
 };
 
-/* Each new row lets the purge delete two rows at full speed, so that it outpaces
- * any writer.  This credit is capped while there is nothing to purge, as during
- * an outage. */
+/* Each new row gives the purge a credit to delete two rows at full speed.  So the
+ * purge is faster than any writer.  The credit is capped while there is nothing
+ * to purge, as during an outage. */
 void postbag__purge_pace_note_commit(
     struct purge_pace *p, int64_t now_us, int64_t newest)
 {
@@ -54,10 +54,11 @@ void postbag__purge_pace_note_step(
         p->next_us = now_us + STEP_US;
 }
 
-/* A checkpoint delays one commit, for a time that grows with the number of
- * distinct pages in the WAL.  Most of those come from the purge.  So while the
- * purge is slowed, its own frames decide when a checkpoint is due.  The limit for
- * all frames is doubled then, since other writers mostly repeat a few pages. */
+/* A checkpoint delays one commit.  The more distinct pages the WAL has, the
+ * longer the delay is.  Most distinct pages come from the purge, because other
+ * writers mostly rewrite the same few pages.  So while the purge is slowed, a
+ * checkpoint is due when the purge itself has written CHECKPOINT_FRAMES frames.
+ * The usual limit, `frames`, is doubled during that time. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames)
 {

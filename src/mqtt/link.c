@@ -11,15 +11,20 @@
 #include "base/utf8.h"
 
 enum {
-    SLOW_MS = 60000,    /* minimum backoff base if quick retries are futile */
-    STEP_MS = 60000,    /* a larger change of the wall clock means it was set */
-    LEAVE_US = 5000000, /* wait for PUBACKs before a planned disconnect */
-    /* The time limit of an attempt if the transport reports no progress. */
+    /* The backoff's base is at least this after a failure that quick retries
+     * cannot cure. */
+    SLOW_MS = 60000,
+    /* If the wall clock jumps by more than this, it counts as having been set. */
+    STEP_MS = 60000,
+    /* How long a planned disconnect waits for outstanding PUBACKs. */
+    LEAVE_US = 5000000,
+    /* The time limit of a connection attempt if the transport is unable to report
+     * the attempt's progress. */
     BLIND_ATTEMPT_MS = 10000,
     LONGEST_ATTEMPT_MS = 600000,
     SUBACK_MS = 30000,
-    /* If fewer bytes arrive than one in this many ms, they may be only ping
-     * replies. */
+    /* Incoming data that is slower than one byte per this many milliseconds may
+     * consist only of ping replies. */
     PING_MS_PER_BYTE = 16,
     INSPECT_US = 2000000,
     /* The wait before acting on a network change, since such changes come in
@@ -143,9 +148,10 @@ static int64_t next_try(const struct link *l)
     return at_us > l->hold_us ? at_us : l->hold_us;
 }
 
-/* Ends the wait for the next attempt, except for the random wait after the
- * start.  That wait spreads out devices that regain power together, and those
- * also regain their network and their time together. */
+/* Ends the wait for the next attempt.  The random wait before the very first
+ * attempt is not ended, because it spreads out devices that regain power
+ * together.  Those devices also get their network and their clock at the same
+ * moment, so they would otherwise all connect at once. */
 static void retry_now(struct link *l, int64_t now_us)
 {
     if (!l->is_first && l->next_us > now_us)
@@ -345,7 +351,8 @@ static void connect_now(struct link *l, int64_t now_us)
 static void classify_loss(struct link *l, int was_up)
 {
     int reason = l->lost.reason;
-    /* MQTT 5 has no CONNACK codes 1 to 5, so those are from 3.1.1 */
+    /* Before the link is up, the reason is a CONNACK code.  MQTT 5 has no CONNACK
+     * codes 1 to 5, so these are read as codes of MQTT 3.1.1. */
     const char *meaning = postbag_reason_text(reason, !was_up);
 
     set_error(l, l->lost.err, l->lost.text);
@@ -512,8 +519,8 @@ static enum link_change await_suback(struct link *l, int64_t now_us)
 {
     if (atomic_load(&l->subscribed_generation) == l->generation) {
         l->suback_us = 0;
-        /* The SUBACK proves that the connection works.  A command to prove it
-         * may not come for weeks. */
+        /* Count the SUBACK as proof that the connection works.  The first command
+         * would also prove it, but may not come for weeks. */
         l->proved = 1;
         /* A link with a session receives commands, so it is logged as "inbound". */
         if (!l->is_subscribed)
@@ -593,8 +600,9 @@ static enum link_change abandon(struct link *l, int64_t now_us, const char *why)
 
 /* ---- planned disconnects ---- */
 
-/* Returns when to leave a fallback server and return to the first one.  That
- * waits while the network is reported gone, since the new connection would fail. */
+/* Returns when to leave a fallback server and return to the first server.  The
+ * return is put off while the network is reported to be gone, because the new
+ * connection would fail. */
 static int64_t leave_us(const struct link *l)
 {
     int64_t at_us = l->up_us + (int64_t)l->options.first_server_s * 1000000;

@@ -41,7 +41,8 @@ enum { BATCH_ROWS = 128 };
     " SELECT 1 FROM outbox_lost l WHERE dest = ?1" \
     " AND " POSTBAG__LOST_NAMES_ROW ")"
 
-/* The index of urgent rows is used only with a literal "priority > 0". */
+/* The query for urgent rows contains the literal condition "priority > 0".
+ * Without it, SQLite would not use the index of urgent rows. */
 static int select_range(
     const struct dest *d, struct stmt *s, struct lane_range r)
 {
@@ -167,9 +168,9 @@ struct tally {
 static int count_row(void *ctx, const struct row *row)
 {
     const struct tally *t = ctx;
-    /* For a row of another boot, use the wall clock even if it is not set.  A
-     * guessed age is better than missing an alarm about an old unconfirmed
-     * message. */
+    /* If the row was put during another boot, compute its age from the wall
+     * clock, even if that clock is not set.  The age may then be wrong, but that
+     * is better than missing an alarm about an old unconfirmed message. */
     int64_t age = row->mono_ms > 0 && postbag__moment_is_in(t->now, row->boot)
                       ? t->now->mono_ms - row->mono_ms
                       : t->now->wall_ms - row->created_ms;
@@ -227,10 +228,10 @@ int postbag__receipt_fetch(
     return err == POSTBAG_OK ? found : err;
 }
 
-/* The query first checks the flag RECEIPT_IS_REPLACED, which a row of outbox_owed
- * gets before the newer row can be deleted from the log.  It then looks for the
- * newer row in the log.  It also looks in outbox_owed, because release 0.2.0 did
- * not set the flag. */
+/* The query looks for a newer row that replaces this one, in three steps.  First
+ * it checks the flag RECEIPT_IS_REPLACED, which records such a row even after the
+ * log has deleted it.  Then it searches the log.  Last it searches outbox_owed,
+ * because release 0.2.0 did not set the flag. */
 int postbag__receipt_is_replaced(const struct dest *d, int64_t seq)
 {
     /* clang-format off */
@@ -272,10 +273,14 @@ int postbag__receipt_drop(
     return err == POSTBAG_OK ? postbag__receipt_forget(d, seq) : err;
 }
 
-/* The ledger has already counted the message as delivered, so the held copy adds 1
- * to the counter `replayed`.  The late copy must not overwrite a newer value.  So
- * it loses RETAIN, and its flag `revived` lets a newer row replace it by
- * coalescing. */
+/*
+ * Copies the message to outbox_held.  The ledger has already counted the message
+ * as delivered, so the counter `replayed` grows by 1 to keep the ledger balanced.
+ *
+ * The copy is sent late, and must not overwrite a newer value.  So it loses
+ * RETAIN.  It also gets the flag `revived`, which lets a newer row replace it by
+ * coalescing.
+ */
 int postbag__receipt_requeue(
     const struct dest *d, int64_t seq, int is_dead, int64_t wall_ms)
 {
@@ -314,10 +319,14 @@ int postbag__receipt_load(
     return err;
 }
 
-/* Saving the cursor allows log rows to be deleted.  So this first flags each row
- * of outbox_owed that a newer log row replaces by coalescing.  Afterwards it
- * deletes the newly confirmed rows that an earlier cleanup had to skip (up to
- * purge_upto). */
+/*
+ * Once the cursor is saved, rows may be deleted from the log.  Such a row may be
+ * one that replaces a row of outbox_owed by coalescing.  So this function first
+ * flags the replaced rows, and then saves the cursor.
+ *
+ * An earlier cleanup may have skipped unconfirmed rows up to purge_upto.  As its
+ * last step, this function deletes those of them that are now confirmed.
+ */
 int postbag__receipt_save(const struct dest *d, int lane, int64_t confirmed)
 {
     int64_t skipped_after = 0;
@@ -446,9 +455,9 @@ int postbag__receipt_is_used(const struct dest *d)
         SQL_TEXT(d->name));
 }
 
-/* Also returns 1 if outbox_receipt is empty.  That happens when the last
- * destination with receipts was removed, and the tables must then still be
- * dropped. */
+/* Returns 1 if this destination has rows in outbox_receipt, and also if that
+ * table is empty.  It is empty after the last destination with receipts was
+ * removed.  postbag__receipt_off must then still drop the receipt tables. */
 int postbag__receipt_is_on(const struct dest *d)
 {
     if (!postbag__has_receipts(d->db))
@@ -498,8 +507,9 @@ static int change_rows(
     return err;
 }
 
-/* Applies the new rules to one batch of rows.  The rows of outbox_owed come before
- * the lanes, because handling a lane copies more rows to that table. */
+/* Applies the new rules to one batch of rows.  The rows of outbox_owed are
+ * handled before those of the lanes, because handling a lane copies more rows to
+ * outbox_owed. */
 static int change_batch(const struct dest *d, const struct wire_rules *from,
     struct receipt_change *c)
 {

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SQL for an entry of outbox_meta that has the seq and priority of a topic's
- * newest forwarded message with RETAIN.  Forwarding writes the entry.  The sender
- * reads it, and clears RETAIN on an older row of the topic that is retried or has
- * another priority, since that row could arrive after the newest.
+ * SQL for an entry in outbox_meta that stores the seq and priority of a topic's
+ * newest forwarded message with RETAIN.  Forwarding writes the entry, and the
+ * sender reads it.  An older row of the topic could arrive after the newest one
+ * if it is retried or has another priority.  The sender clears RETAIN on such a
+ * row.
  */
 #ifndef POSTBAG_SRC_OUTBOX_RETAIN_SQL_H
 #define POSTBAG_SRC_OUTBOX_RETAIN_SQL_H

@@ -2,12 +2,14 @@
 /*
  * The stream ids that a destination with receipts sends in `sequence`.
  *
- * A receipt names a message by stream and seq.  After the database is restored or
- * copied, a seq is used for a second message, and a relay cannot always notice
- * that.  So each run of a relay starts a new, random stream.  The next run ends
- * that stream at the highest saved cursor.  The rows up to that cursor are the
- * same in every copy of the database that lists the stream.  They keep their
- * stream id, so a restart causes no resend.
+ * A receipt names a message by its stream and seq.  After the database is
+ * restored or copied, the same seq can be given to a different message.  A relay
+ * cannot always notice that.  So each run of a relay starts a new stream with a
+ * random id.
+ *
+ * The next run ends that stream at the highest saved cursor.  The rows up to that
+ * cursor are the same in every copy of the database that lists the stream.  So
+ * these rows can keep their stream id, and a restart causes no resend.
  */
 #ifndef POSTBAG_SRC_OUTBOX_STREAMS_H
 #define POSTBAG_SRC_OUTBOX_STREAMS_H
@@ -34,10 +36,10 @@ struct streams {
     struct stream list[STREAMS_MAX];
 };
 
-/* Starts a new stream for this run of the relay, in the caller's transaction,
- * which must have synchronous = FULL.  Set is_unbroken if no one but the run that
- * started the last stream has moved the cursors since.  Otherwise that stream is
- * forgotten. */
+/* Starts a new stream for this run of the relay.  It runs in the caller's
+ * transaction, which must have synchronous = FULL.  Set is_unbroken if the
+ * cursors have been moved only by the run that started the previous stream.  If
+ * is_unbroken is 0, the previous stream is forgotten. */
 POSTBAG_CHECK int postbag__streams_renew(struct db *db, const char *dest,
     int is_unbroken, const uint8_t random[STREAM_RANDOM_BYTES],
     struct streams *out);

@@ -31,8 +31,9 @@ struct list {
     size_t unconfirmed_count;
 };
 
-/* Adds a field to the row that a callback gets.  The public struct postbag_row
- * cannot grow without breaking compatibility. */
+/* The row that a callback gets, with one extra field.  That field cannot go into
+ * the public struct postbag_row, because a larger struct would break
+ * compatibility. */
 struct listed {
     struct postbag_row row;
     int is_unconfirmed;
@@ -79,8 +80,8 @@ static int state_of(const char *name)
     "NULL, o.state, o.attempts, o.error, o.dead_ms"
 #define SELECT_OWED SELECT_MESSAGE \
     "NULL, 'published', max(o.attempts, 1), NULL, NULL"
-/* The extra columns that postbag__show_row reads.  Each query adds one more, the
- * reason for a drop. */
+/* The extra columns that postbag__show_row reads.  Each query appends one more
+ * column, which is the reason why the message was dropped. */
 #define DETAILS \
     ", o.payload, o.type, o.content_type, o.headers, o.key_version," \
     " o.ttl_ms, o.retain"
@@ -131,7 +132,8 @@ static int read_unconfirmed(struct list *l, int64_t after, int64_t upto)
     return err;
 }
 
-/* Passes the row to `each`, marked if it is unconfirmed. */
+/* Passes the row to `each`, together with a flag that says whether it is
+ * unconfirmed. */
 static int call(const struct list *l, const struct postbag_row *row,
     postbag__each_row each, void *ctx)
 {

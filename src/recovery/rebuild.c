@@ -123,10 +123,12 @@ static int read_rowid(
 }
 
 /*
- * Sets *next to the first rowid from `from` on, or to INT64_MAX at the end of
- * the table.  A valid page in the wrong place can hide rows without any error
- * from SQLite.  So if the result skips rowids, this also searches backwards
- * from it.  If that search does not find the last copied row, it returns
+ * Sets *next to the lowest rowid that is at least `from`, or to INT64_MAX at the
+ * end of the table.
+ *
+ * A valid page in the wrong place can hide rows without any error from SQLite.
+ * So if *next is not `from` itself, this function also looks up the row before
+ * *next.  That must be the last copied row.  If it is not, the result is
  * ECORRUPT.
  */
 static int find_next(struct copy *c, int64_t from, int64_t *next)
@@ -162,8 +164,9 @@ static int copy_row(struct copy *c, int64_t rowid)
 
 /*
  * Chooses the next rowid to try after the rowid `failed` was unreadable.  Far
- * from the last copied row it skips many rowids, so that the search ends in
- * time.  It does not skip if a backward search finds a row among them.
+ * from the last copied row, it skips many rowids at once, so that the search does
+ * not take too long.  But first it searches the skipped range backwards.  If that
+ * finds a row, nothing is skipped.
  */
 static int step_over(struct copy *c, int64_t failed, int64_t *next)
 {
@@ -266,10 +269,10 @@ static int copy_table(struct copy *c, const char *table)
 
 /* ---- the schema ---- */
 
-/* Creates a temporary table with as many indexes as `table` has, to obtain
- * empty B-trees that replace the damaged ones.  An empty B-tree is the same for
- * any columns.  Each index's name ends in the sqlite_schema rowid of the index
- * that it will replace. */
+/* Creates a temporary table with as many indexes as `table` has.  Its empty
+ * B-trees will replace the damaged ones.  The columns need not match, because all
+ * empty B-trees of one kind look the same.  Each index's name ends in the
+ * sqlite_schema rowid of the index that it will replace. */
 static int create_blanks(struct db *db, struct db *reader, const char *table)
 {
     struct stmt s;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Copies single tables during a salvage, and reports the results to the
+/* Copies one table at a time during a salvage, and reports the results to the
  * caller. */
 #include "recovery/salvage_copy.h"
 

@@ -13,10 +13,10 @@
     "REPLACE INTO outbox_meta VALUES ('" META_RECREATED "'," \
     " json_object('text', ?1, 'at_ms', ?2, 'boot', hex(?3), 'mono_ms', ?4))"
 
-/* Selects the report's text if it is less than a day old.  ?1 is the boot id,
- * ?2 the time since boot and ?3 the wall clock.  The wall clock is used only
- * for a report from another boot, and only if it is at least ?4, which shows
- * that it is set. */
+/* Selects the report's text if the report is less than a day old.  ?1 is the boot
+ * id, ?2 the time since boot and ?3 the wall clock.  The age of a report from
+ * another boot is computed from the wall clock, provided that the clock is set.
+ * It counts as set if it is at least ?4. */
 #define RECREATED_SELECT_RECENT \
     "SELECT json_extract(value, '$.text') FROM outbox_meta" \
     " WHERE key = '" META_RECREATED "' AND json_valid(value) AND abs(CASE" \

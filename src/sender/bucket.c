@@ -32,8 +32,9 @@ int64_t postbag__bucket_ready_us(const struct bucket *b, uint32_t tokens)
     return b->since_us + (wanted - b->level) / b->rate;
 }
 
-/* Adds the tokens earned since the last fill.  The test for a full bucket
- * divides, because elapsed * rate could overflow after a long pause. */
+/* Adds the tokens earned since the last fill.  The check for a full bucket uses a
+ * division, because the product elapsed * rate could overflow after a long
+ * pause. */
 static void fill(struct bucket *b, int64_t now_us)
 {
     int64_t elapsed = now_us - b->since_us;

@@ -143,15 +143,18 @@ void postbag__held_queue_invalidate(struct held_queue *h)
     h->is_stale = 1;
 }
 
-/* An unsaved cursor counts as work.  A standby sees only the saved cursors, so
- * it would take this relay for hung if ack_delay_ms were longer than lease_ms. */
+/* An unsaved cursor counts as work, so that the relay keeps renewing its lease.
+ * A standby sees only the saved cursors, so for it the messages still wait.
+ * Without the renewals, it would take this relay for hung if ack_delay_ms were
+ * longer than lease_ms. */
 int postbag__held_queue_has_work(const struct held_queue *h)
 {
     return h->stats.live > 0 || h->cursor->unsaved_us != 0 ||
            postbag__cursor_has_backlog(h->cursor);
 }
 
-/* Ends the transaction, whose work returned err, and refreshes after a commit. */
+/* Commits or rolls back the transaction, depending on `err`.  After a commit, it
+ * refreshes the queue's state from the database. */
 static int finish(struct held_queue *h, int err)
 {
     err = postbag__lease_end(h->ctx->lease, err);
@@ -181,10 +184,15 @@ static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
     return rows;
 }
 
-/* Rows in flight count as held, since they may be refused.  A full queue has one
- * exception.  If nothing is in flight and all held rows wait for the cursor to
- * pass them, the lane's first row may be sent.  Otherwise the lane would be
- * stuck. */
+/*
+ * Rows in flight count against the limit, because they may be refused and then be
+ * held.
+ *
+ * Even if the queue is full, the lane's first row may be sent in one case:
+ * nothing is in flight, and every held row is still ahead of the cursor.  Those
+ * rows cannot be sent until the cursor has passed them, so the lane would
+ * otherwise be stuck.
+ */
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e)
 {
@@ -289,7 +297,8 @@ int postbag__held_queue_add_overtaken(struct held_queue *h)
 
 /* ---- held rows ---- */
 
-/* Has the row been sent, with no result in the table yet? */
+/* Returns 1 if the row was sent and its result is not yet stored in
+ * outbox_held. */
 static int is_unsettled(const struct held_queue *h, int64_t seq)
 {
     for (int i = 0; i < h->delivered_count; i++)
@@ -383,9 +392,9 @@ int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
     return POSTBAG_OK;
 }
 
-/* Returns when the delivered rows must be removed from the table.  With nothing
- * in flight that is at once, because the next rows of their keys may be waiting
- * for it. */
+/* Returns when the delivered rows must be removed from outbox_held.  If nothing
+ * is in flight, they are removed at once, because later rows with the same keys
+ * may be waiting for that removal. */
 int64_t postbag__held_queue_save_deadline(const struct held_queue *h)
 {
     int64_t delay_ms = h->window->used == 0 ? 0 : h->ctx->config->ack_delay_ms;
@@ -477,9 +486,9 @@ int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
     return err;
 }
 
-/* A dead letter can be dropped only once the saved cursor has passed it.  So
- * after a trim that found nothing to drop, the next trim waits for a save or for
- * may_trim. */
+/* A dead letter can be dropped only after the saved cursor has passed it, so a
+ * trim may find nothing to drop.  The next trim then waits until the cursor is
+ * saved again, or until may_trim is set. */
 int postbag__held_queue_must_trim(const struct held_queue *h)
 {
     return (h->may_trim || h->trim_saves != h->cursor->saves) &&
@@ -517,8 +526,9 @@ int postbag__held_queue_trim(struct held_queue *h)
     return dropped < 0 ? dropped : POSTBAG_OK;
 }
 
-/* A replay, which is a delivered message that is queued again, is never dropped
- * here.  Nor is a row that the saved cursor has not passed yet. */
+/* Two kinds of waiting rows are never dropped here: delivered messages that were
+ * queued again (column `replay`), and rows that are still ahead of the saved
+ * cursor. */
 int postbag__held_queue_shed(struct held_queue *h)
 {
     int64_t most = lesser(h->limit.excess, SHED_ROWS);

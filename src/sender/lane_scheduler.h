@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Chooses the lane that sends next.  Normally that is the highest waiting lane.
- * But of every `share` sends by a waiting lane and the lanes above it, that lane
- * gets at least one.  With a share of 8, bulk gets 1 send in 8, lane 1 gets 1 in
- * 8 of the rest, and so on upwards.  This module does no I/O.
+ * But a lower lane that waits is guaranteed one in every `share` sends, counting
+ * its own sends and those of higher lanes.  With a share of 8, bulk gets 1 send
+ * in 8, lane 1 gets 1 in 8 of the remaining sends, and so on upwards.  This
+ * module does no I/O.
  */
 #ifndef POSTBAG_SRC_LANE_SCHEDULER_H
 #define POSTBAG_SRC_LANE_SCHEDULER_H

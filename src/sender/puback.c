@@ -9,8 +9,8 @@
 #include "sender/retain_order.h"
 #include "sender/window.h"
 
-/* EIO is retryable although the failed COMMIT may have taken effect.  Repeating
- * the write then changes nothing. */
+/* A COMMIT that failed with EIO may still have taken effect.  A retry is safe
+ * even then, because repeating the write changes nothing. */
 int postbag__puback_is_retryable(int err)
 {
     return err == POSTBAG_EBUSY || err == POSTBAG_ENOSPC ||
@@ -65,9 +65,9 @@ static int apply(
     if (err == POSTBAG_OK && result->err == POSTBAG_OK && slot->is_retained)
         err = postbag__retain_supersede(
             &s->held, &s->cursor.lanes[slot->lane], slot);
-    /* Return only for an error that a retry may cure, or for a lost lease.
-     * After any other error, such as damage, go on, or the row would stay in
-     * flight for ever. */
+    /* Return the error only if a retry may cure it, or if the lease is lost.
+     * After any other error, such as damage, continue.  Otherwise the row would
+     * stay in flight for ever. */
     if (postbag__puback_is_retryable(err) || err == POSTBAG_EFENCED)
         return err;
     if (!slot->is_held)

@@ -10,8 +10,9 @@ enum {
      * bound. */
     SLACK = 64,
     REACTION_MS = 1500, /* a broker's time to react, beyond two round trips */
-    /* The broker may see the packet's header only after this many bytes, because
-     * it reads whole TLS records of 16 KiB. */
+    /* The broker reads whole TLS records of 16 KiB.  So it may see a packet's
+     * header only when a whole record has arrived.  HEADER_BYTES is that size
+     * plus a margin. */
     HEADER_BYTES = 24 * 1024
 };
 
@@ -31,8 +32,8 @@ void postbag__transfer_start(
     (void)postbag__transfer_is_pending(l, &t->start);
 }
 
-/* Once the whole packet has arrived, later bytes such as a PINGREQ do not count
- * as progress. */
+/* Only the bytes of the tracked packet count as progress.  Bytes that follow it,
+ * such as a PINGREQ, are ignored. */
 void postbag__transfer_update(
     struct transfer *t, const struct link *l, int64_t now_us)
 {

@@ -45,7 +45,8 @@ int config_append(struct config *c, const char *text, size_t len);
 /* Clear all options of the will. */
 void config_drop_will(struct postbag_paho_config *mqtt);
 
-/* A client ID that is cut to this size is still refused as too long. */
+/* The buffer size for the inbound client ID.  A longer ID is cut off.  That is
+ * harmless, because the shortened ID is still refused as too long. */
 enum { INBOUND_ID_BYTES = 512 };
 /* Returns the MQTT options of the connection that receives commands.  The result's
  * client_id may point to the buffer `id`. */
@@ -69,8 +70,8 @@ void config_wipe(struct config *c);
 __attribute__((format(printf, 3, 4))) int config_report(
     const struct config *c, int err, const char *format, ...);
 
-/* Returns the number of the line that sets the option which the fault `why` names.
- * Returns 0 if the file sets no such option. */
+/* Returns the line number in the file of the option that the fault `why` names.
+ * Returns 0 if the file does not set that option. */
 int config_line_of(const struct config *c, const struct postbag_fault *why);
 
 /* Logs the fault `why` and returns its code.  If the fault is about an option in

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho's handle life cycle; seen in 1.3.12, used with all.
+ * Workarounds for faults in how Paho creates and destroys client handles.  The
+ * faults were seen in 1.3.12, and the workarounds are used with every version.
  *
  * A handle that lost its connection keeps acknowledgements, queued commands and
  * packet IDs that would mix with the next session, and it leaks (issues 1383,
  * 1406, 1615).  So each attempt gets a new handle.
  *
- * The last destroy of a process releases Paho's mutex while it stops Paho's
- * threads; a concurrent connect would rely on threads that are ending.  The
- * receive thread can also crash (issues 1219, 1669).  So handles are created
- * and destroyed under one lock, and never within a callback.
+ * When a process destroys its last handle, Paho stops its threads and releases
+ * its mutex meanwhile.  A connect at that moment would rely on threads that are
+ * ending.  The receive thread can also crash (issues 1219, 1669).  So handles
+ * are created and destroyed under one lock, and never within a callback.
  *
  * Some leaks remain.  Each start of Paho's TLS variant takes an OpenSSL ex_data
  * index, 56 bytes, even for tcp://.  Over 500 connections the resident size

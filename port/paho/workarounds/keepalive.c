@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workarounds for Paho's keep alive, which is fixed for a connection.
+ * Workarounds for Paho's keep alive, which cannot change during a connection.
  *
- * A PINGREQ waits behind a large PUBLISH, and Paho 1.3.12 to 1.3.16 ends the
- * connection although the bytes move.  So may the broker, also while a PINGRESP
- * waits behind a download.  Unless the user or the broker has chosen the keep
- * alive, the next connection gets a longer one.
+ * A PINGREQ has to wait behind a large PUBLISH.  Paho 1.3.12 to 1.3.16 then ends
+ * the connection, although data is still flowing.  The broker may end it for the
+ * same reason, or while its PINGRESP waits behind a download.  So the next
+ * connection gets a longer keep alive, unless the user or the broker has chosen
+ * the value.
  */
 #include "workarounds.h"
 
@@ -17,8 +18,9 @@ enum {
     SLOW_TRIP_MS = 3000,
     /* Other bytes, queued or resent, that may be ahead of a message on the link. */
     AHEAD_BYTES = 12000,
-    /* The bytes that a 2 kbit/s link carries in 1.5 s.  A transfer may last 1.5
-     * times the keep alive, so this is its budget per second of keep alive. */
+    /* How many bytes can be transferred for each second of keep alive.  This
+     * assumes a 2 kbit/s link (250 bytes per second), and that a transfer may
+     * last 1.5 times the keep alive. */
     BYTES_PER_SECOND = 375
 };
 
@@ -28,9 +30,10 @@ unsigned postbag__paho_keepalive_can_grow(const struct paho *t)
     return !s->is_keepalive_fixed && s->keepalive_shift < SHIFT_MAX;
 }
 
-/* Chooses the next connection's keep alive.  It grows if it was too short for a
- * transfer.  It also grows once on any slow link, where a ping can wait behind the
- * bytes of another connection. */
+/* Chooses the next connection's keep alive.  The keep alive grows if it was too
+ * short for a transfer.  On a slow link it grows once even without such a
+ * transfer, because a ping can wait there behind the bytes of another
+ * connection. */
 void postbag__paho_keepalive_plan(
     struct paho *t, unsigned has_backlog, unsigned was_short)
 {
@@ -50,9 +53,10 @@ unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes)
            postbag__paho_keepalive_can_grow(t);
 }
 
-/* Adopts the broker's keep alive for later connections if it is shorter than ours,
- * and then returns 1.  Up to 1.3.13, Paho ignores Server Keep Alive, so the broker
- * would drop an idle connection (Paho issue 1421). */
+/* If the broker's keep alive is shorter than ours, adopts it for later
+ * connections and returns 1.  Paho up to 1.3.13 ignores the property Server Keep
+ * Alive (Paho issue 1421).  Without this function, it would ping too rarely, and
+ * the broker would drop an idle connection. */
 unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds)
 {
     struct server *s = &t->servers.list[t->server];

@@ -49,8 +49,9 @@ OUT_FORMAT(2, 3) static void line(const char *label, const char *format, ...)
     (void)fputc('\n', text.to);
 }
 
-/* Return the "FULL" remark for a size limit, or "".  `fill` says how much of the
- * part of the limit that priority 0 may use is taken, in thousandths. */
+/* Return the "FULL" remark for a size limit, or "".  Messages of priority 0 may
+ * use only a part of the limit.  `fill` says how full that part is, in
+ * thousandths. */
 static const char *full_note(int64_t waiting, int64_t limit, int64_t fill)
 {
     if (waiting >= limit)
@@ -87,8 +88,8 @@ static void inbox_plain(const struct survey *s)
     if (d->kept_replies != 0)
         line("", "%jd replies wait to enter the outbox, the oldest for %s",
             d->kept_replies, AS_SPAN(d->kept_reply_age_ms));
-    /* These commands' ids are forgotten early, so a redelivery would run them
-     * again.  That deserves a line. */
+    /* Report the done commands that were deleted early.  Their ids are forgotten,
+     * so a redelivery would run them again. */
     if (d->inbox_forgotten != 0)
         line("",
             "%jd done commands deleted before inbox_keep_s expired"
@@ -262,8 +263,8 @@ static void lease_plain(const struct report *r)
     const struct postbag_status *s = &r->status;
     const char *relay = relay_names[r->relay];
 
-    /* An expired lease is normal for a running relay, so it is not shown then.
-     * A relay renews its lease only while a standby relay waits. */
+    /* A relay renews its lease only while a standby relay waits.  So an expired
+     * lease is normal for a running relay, and is not shown for one. */
     if (!r->has_status)
         line("relay", "%s; lease unknown", relay);
     else if (s->lease == POSTBAG_LEASE_EXPIRED && r->relay == RELAY_RUNS)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* See setup.h.  The configuration file is written last.  Setup refuses to
- * overwrite that file, so this order lets the user run it again after a
- * failure. */
+/* See setup.h.  The configuration file is written last, because setup refuses to
+ * overwrite an existing one.  If an earlier step fails, there is no such file
+ * yet, and the user can run setup again. */
 #include "setup/setup.h"
 
 #include <grp.h>
@@ -142,9 +142,8 @@ static int prepare(struct setup *s, const struct args *args)
         code = check_places(p, args);
     if (code != CLI_OK)
         return code;
-    /* If an existing database uses receipts, keep them on.  A relay that is
-     * configured without receipts would stop keeping its unconfirmed
-     * messages. */
+    /* If an existing database uses receipts, keep them on.  With receipts off,
+     * the relay would no longer keep the database's unconfirmed messages. */
     if (!p->is_fleet && storage_has_receipts(p->db))
         p->has_receipts = 1;
     code = storage_set_limits(p);

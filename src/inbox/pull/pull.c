@@ -76,9 +76,10 @@ static struct mark *mark_of(struct pull_bookmarks *b, const char *consumer)
 }
 
 /* Checks whether the search may continue at the position m->from.  Returns 1 if
- * so, 0 after resetting that position, or an error.  It is always reset if the
- * inbox is short.  It is also reset while commands wait for a missing version,
- * because they may become due unnoticed. */
+ * it may, 0 after resetting that position, or an error.  The position is always
+ * reset if the inbox has only a few rows.  It is also reset while commands wait
+ * for a missing version, because such a command can become due without this
+ * writer noticing. */
 static int check_mark(struct mark *m, struct db *db,
     const struct inbox_now *now, int64_t *newest_out)
 {
@@ -134,8 +135,9 @@ static int select_next(struct postbag_writer *w, struct stmt *s,
         &w->db, s, consumer, lesser(m->from, newest), now, row);
     if (found < 0)
         return found;
-    /* Advance the search position only if no uncommitted change can have affected
-       this search.  After a rollback, a skipped command would be due again. */
+    /* Advance the search position only if this search cannot have seen
+     * uncommitted changes.  Otherwise the position could move past a command that
+     * a rollback makes due again. */
     if (is_valid && (!postbag__in_transaction(&w->db) ||
                         m->version != postbag__db_data_version(&w->db)))
         m->from = found ? row->arrival : newest;
@@ -144,8 +146,9 @@ static int select_next(struct postbag_writer *w, struct stmt *s,
     return found;
 }
 
-/* Moves all search positions back to `arrival`, because later commands of its key
- * may now be ready.  Call it in the transaction that changes that command. */
+/* Moves all search positions back to the command `arrival`.  Call it in the
+ * transaction that changes that command, because later commands with the same key
+ * may then become ready. */
 static void rewind_marks(struct postbag_writer *w, int64_t arrival)
 {
     for (int i = 0; w->bookmarks != NULL && i < CONSUMERS; i++) {
@@ -204,8 +207,9 @@ static int dead_letter(struct postbag_writer *w, const struct inbox_row *row,
     return err == POSTBAG_ENOTFOUND ? POSTBAG_OK : err;
 }
 
-/* Find the next command.  Dead-letters those before it that are damaged,
- * expired or part of a feedback loop.  Finish `s` in every case. */
+/* Finds the next command to handle.  On the way, it dead-letters each command
+ * that is damaged, expired or part of a feedback loop.  The caller must always
+ * finish `s`. */
 static int find(struct postbag_writer *w, struct stmt *s, const char *consumer,
     struct postbag_command *out)
 {
@@ -369,7 +373,8 @@ int postbag_inbox_put_off(struct postbag_writer *w, int64_t arrival,
     err = take_options(&mine, &w->db.fault);
     if (err == POSTBAG_OK)
         err = postbag_begin(w);
-    /* No postbag_end follows this postbag_begin, so clear the nesting flag here. */
+    /* postbag_begin sets is_nested if a transaction was already open.
+     * postbag_end would clear that flag, but this function does not call it. */
     w->is_nested = 0;
     if (err == POSTBAG_OK)
         err = end_own(w, 1, put_off(w, arrival, &mine, &is_dead));

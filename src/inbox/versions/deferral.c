@@ -19,9 +19,10 @@
 /* ---- the last version of a key ----------------------------------------- */
 
 /* Selects the version that `version` is compared with, for consumer ?1 and key
- * ?2.  That is normally the last accepted version.  But versions that an operator
- * has discarded must not look like a gap.  So if they directly follow the
- * accepted one, the query selects the last of them that is below `version`. */
+ * ?2.  That is normally the last accepted version.  But an operator may have
+ * discarded the versions directly after that one, and those must not look like a
+ * gap.  The query then selects the highest of these discarded versions that is
+ * below `version`. */
 #define SELECT_PREVIOUS(version) \
     "WITH RECURSIVE come(v) AS (SELECT last_version FROM main.inbox_key" \
     "  WHERE consumer = ?1 AND key = ?2" \
@@ -159,9 +160,10 @@ static int defer(
         SQL_INT(a->now.mono_ms + who->versions.defer_ms));
 }
 
-/* Defers the new row if lower versions of its key are deferred.  That can happen
- * although version_gap accepts gaps now, if it was `defer` before.  The new row
- * must not overtake those versions, so it gets their deadline. */
+/* Defers the new row if lower versions of its key are deferred.  Such versions
+ * can exist even if version_gap is now `accept`, because it may have been `defer`
+ * earlier.  The new row must not overtake those versions, so it gets their
+ * deadline. */
 static int defer_behind_lower(struct db *db, const struct consumer *who,
     const struct inbox_arrival *a, int64_t *is_deferred)
 {
@@ -176,9 +178,10 @@ static int defer_behind_lower(struct db *db, const struct consumer *who,
         SQL_TO(is_deferred));
 }
 
-/* If too many commands wait for missing versions, ends the wait for all those of
- * the new row's key.  In a full inbox even one is too many, because the missing
- * version could not be stored. */
+/* If too many commands wait for missing versions, this releases the waiting
+ * commands that have the new row's key.  In a full inbox, even one waiting
+ * command is too many, because there would be no room to store the missing
+ * version. */
 static int enforce_row_limit(
     struct db *db, const struct consumer *who, const struct inbox_arrival *a)
 {
@@ -222,9 +225,10 @@ int postbag__versions_note_stored(
 static int select_overdue(struct db *db, struct stmt *s,
     const struct consumer *who, const struct inbox_now *now)
 {
-    /* A deadline more than most_ms away is implausible, and counts as passed.  If
-       gaps are not deferred now, the defer_ms of earlier runs is unknown, so
-       allow the maximum. */
+    /* A deadline that is more than most_ms away is implausible, and counts as
+     * passed.  most_ms is normally defer_ms.  But if the consumer no longer
+     * defers gaps, the defer_ms that it used earlier is unknown.  most_ms is then
+     * the longest possible delay. */
     int64_t most_ms = who->versions.gap == ORDER_DEFER
                           ? (int64_t)who->versions.defer_ms
                           : POSTBAG__INBOX_DELAY_MS;

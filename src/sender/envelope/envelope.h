@@ -99,8 +99,9 @@ const char *postbag__envelope_source(const struct envelope *e, int64_t seq);
 /* ---- several messages in one frame ---- */
 
 void postbag__envelope_pack_begin(struct envelope *e);
-/* Returns 0 if the row does not fit, or cannot be part of this batch.  All rows
- * have one topic, and the first must stay valid until the batch is sent. */
+/* Adds a row to the batch.  Returns 0 if the row does not fit, or cannot be part
+ * of this batch.  All rows of a batch must have the same topic.  The first row
+ * must stay valid until the batch is sent. */
 int postbag__envelope_pack_add(
     struct envelope *e, const struct row *row, const struct moment *now);
 /* Completes the batch and fills *out.  Returns OK or ENOMEM. */
@@ -119,9 +120,9 @@ void postbag__envelope_use_options(
  * under.  The caller must hold the lease. */
 POSTBAG_CHECK int postbag__envelope_load_sources(
     struct envelope *e, struct lease *lease);
-/* Sets the stream id that the attribute `sequence` begins with.  `stream` is the
- * log's id.  With receipts, pass `streams`, which is borrowed and is used
- * instead. */
+/* Sets the stream id that the attribute `sequence` begins with.  Without
+ * receipts, that id is `stream`, the log's id.  With receipts, pass the list
+ * `streams`, which is borrowed.  Each row's id then comes from that list. */
 void postbag__envelope_use_streams(
     struct envelope *e, const char *stream, const struct streams *streams);
 void postbag__envelope_close(struct envelope *e);

@@ -19,10 +19,11 @@
 enum {
     MIN_WINDOW = 4,
     UNIT_BYTES = 4096,
-    /* The delay before saving progress that no answer of the consumer has
-     * caused, as when only rows that need no receipt were settled. */
+    /* The delay before progress is saved if it does not come from the consumer's
+     * answer.  An example is progress over rows that need no receipt. */
     SAVE_US = 5 * 1000 * 1000,
-    /* Time allowed for the answer to the first question after a start. */
+    /* After a start, the consumer has this long to answer the relay's first
+     * request for receipts. */
     FIRST_ANSWER_US = 5 * 1000 * 1000,
     SPARSE_ROWS = 16,
     /* The most unconfirmed rows of a lane that are read into RAM at a time.  It
@@ -100,10 +101,10 @@ static int reserve_row(struct receipts *r)
         &r->ctx->db->fault, POSTBAG_ENOMEM, "no memory for receipts");
 }
 
-/* Estimates when an earlier relay first asked for this row's receipt, since that
- * time is not stored.  Assumes the latest time that the options allow, and
- * returns 0 if that is still to come.  Without this, restarts could hide that a
- * receipt is overdue. */
+/* Estimates when an earlier relay first asked for this row's receipt, because
+ * that time is not stored.  The estimate is the latest time that the options
+ * allow.  Returns 0 if that time is still in the future.  Without the estimate,
+ * each restart would reset the wait, and could hide that a receipt is overdue. */
 static int64_t assume_asked_us(const struct receipts *r, const struct row *row)
 {
     const struct sender_context *ctx = r->ctx;
@@ -217,8 +218,9 @@ int postbag__receipts_load(struct receipts *r)
     if (!sender_uses_receipts(r->ctx))
         return switch_off(r);
     err = postbag__limits_read(r->ctx->db, &limits);
-    /* Choose the unit so that the unconfirmed rows of all lanes together take no
-     * more than max_bytes. */
+    /* A row uses one place in the receipt window, plus one for every unit_bytes
+     * of its size.  Choose unit_bytes so that the full windows of all lanes
+     * together take no more than max_bytes. */
     unit =
         limits.max_bytes / POSTBAG__LANES / r->ctx->config->receipt_window + 1;
     r->unit_bytes =
@@ -326,9 +328,10 @@ static void adapt_window(
         (uint32_t)lesser(window < MIN_WINDOW ? MIN_WINDOW : window, most);
 }
 
-/* Updates the rows that the consumer was asked about.  If it now confirms a row
- * that was missing, it is still working through a queue.  Later missing rows
- * then get more time before they count as lost. */
+/* Applies the consumer's answer to the rows that it was asked about.  If the
+ * answer confirms a row that was missing before, the consumer must still be
+ * working through a queue.  The missing rows after that one then get more time
+ * before they count as lost. */
 static void apply_answer(struct receipts *r, int64_t now_us)
 {
     uint32_t confirmed[POSTBAG__LANES] = {0};
@@ -347,8 +350,9 @@ static void apply_answer(struct receipts *r, int64_t now_us)
             row->state = RECEIPT_DONE;
             confirmed[row->lane] += row->weight;
         } else if (row->seq > r->question.upto) {
-            /* The answer may be to a shorter repeat of the question, which did
-             * not list this row. */
+            /* The question may have been repeated with fewer rows, and without
+             * this row.  The answer may belong to that shorter question, so it
+             * does not prove that this row is missing. */
             continue;
         } else if (row->state == RECEIPT_SENT) {
             note_missing(r, row, now_us);
@@ -379,8 +383,9 @@ static int64_t find_floor(const struct receipts *r)
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
         const struct lane *l = &r->cursor->lanes[i];
-        /* A lane with no rows of its own never saves its cursors.  Use its
-         * position in RAM, or that lane would keep the floor down. */
+        /* A lane that has no rows never saves its cursors.  Its old saved
+         * position would keep the floor from rising, so use its position in
+         * RAM. */
         int is_idle = r->lanes[i].confirmed >= l->saved && l->gain.rows == 0;
 
         floor = lesser(floor, is_idle ? l->acked : r->lanes[i].confirmed);
@@ -391,8 +396,9 @@ static int64_t find_floor(const struct receipts *r)
     return floor;
 }
 
-/* Does some lane have half a receipt window of rows that the consumer has not
- * been asked about?  If is_any_enough is set, one such row suffices. */
+/* Returns 1 if, in some lane, the rows that the consumer has not been asked about
+ * fill half of the receipt window.  If is_any_enough is set, a single such row
+ * suffices. */
 static int has_unasked(const struct receipts *r, int is_any_enough)
 {
     for (int i = 0; i < POSTBAG__LANES; i++)
@@ -402,9 +408,9 @@ static int has_unasked(const struct receipts *r, int is_any_enough)
     return 0;
 }
 
-/* Returns when to ask the consumer for receipts next.  A pause in deliveries is
- * a reason to ask, but only once per receipt_s, and once more at the end of a
- * backlog. */
+/* Returns when to ask the consumer for receipts next.  The relay also asks early
+ * when deliveries pause.  It does so at most once per receipt_s, except that it
+ * may ask again at the end of a backlog. */
 static int64_t ask_deadline(const struct receipts *r)
 {
     int64_t pause_us = r->delivered_us + RECEIPT_GRACE_US;
@@ -479,9 +485,9 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
     if (may_adopt(r))
         err = adopt_options(r);
     else
-        /* If the change of options resumes later, it must check outbox_owed from
-         * the start.  By then a save may have added rows, or the MQTT version
-         * may differ. */
+        /* A change of the receipt options cannot run now.  When it resumes, it
+         * must check outbox_owed from the first row again.  By then a save may
+         * have added rows to that table, or the MQTT version may have changed. */
         r->change.owed_after = 0;
     if (err >= 0 && !may_adopt(r))
         err = read_log(r);
@@ -534,9 +540,10 @@ static int64_t new_confirmed(const struct receipts *r, int lane)
     return lesser(reach(r, lane), r->list.lanes[lane].oldest - 1);
 }
 
-/* Must this unconfirmed row be copied to outbox_owed?  While it is only in the
- * log, no later row can be purged, not even one that needs no receipt, such as
- * an expired row.  So it is copied once such rows are the majority. */
+/* Returns 1 if this unconfirmed row must be copied to outbox_owed.  Until it is
+ * copied, it keeps all later rows of the log from being purged.  That includes
+ * rows that wait for no receipt, such as expired ones.  The row is copied once
+ * those rows outnumber the unconfirmed ones. */
 static int must_leave_log(const struct receipts *r, const struct receipt *row)
 {
     const struct lane_receipts *sums = &r->list.lanes[row->lane];
@@ -546,9 +553,10 @@ static int must_leave_log(const struct receipts *r, const struct receipt *row)
            end - sums->oldest >= 2 * (int64_t)sums->in_log + SPARSE_ROWS;
 }
 
-/* May the loss of this expired, replaced or damaged row be recorded now?  Not
- * while it is ahead of the saved cursor: after a crash it would be dropped from
- * the log too, and counted twice. */
+/* Returns 1 if the loss of this expired, replaced or damaged row may be recorded
+ * now.  The saved cursor must have passed the row first.  Otherwise, after a
+ * crash, the relay would find the row in the log again, and count its loss a
+ * second time. */
 static int may_record(const struct receipts *r, const struct receipt *row)
 {
     return row->state > RECEIPT_DONE &&
@@ -623,8 +631,9 @@ static void note_saved(struct receipts *r, int64_t last_copied)
     postbag__unconfirmed_update(&r->list);
 }
 
-/* Returns when to save the confirmations.  Each save writes an extra page, so it
- * waits for receipt_window rows, or for a pause in the consumer's answers. */
+/* Returns when to save the confirmations.  Each save writes an extra page.  So
+ * the save is put off until receipt_window rows are confirmed, or until the
+ * consumer's answers pause. */
 static int64_t plan_save(const struct receipts *r, int64_t now_us)
 {
     int64_t rows = r->list.done;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Sends a row again that the consumer's answers have shown to be lost, or gives
- * the row up if it is too old or was resent too often.  See receipts.h. */
+/* Handles the rows that the consumer's answers show to be lost.  Such a row is
+ * sent again, unless it is too old or was resent too often.  See receipts.h. */
 #include "sender/receipts/receipts.h"
 
 #include "base/config.h"
@@ -35,10 +35,14 @@ static struct receipt *next_lost(struct receipts *r, int lane)
     return NULL;
 }
 
-/* Returns 1 if the row was resent too often and is now a dead letter, 0 if it
- * may be resent, or an error.
- * A row ahead of the saved cursor must wait: after a crash it would be found
- * among the held rows, and not be counted as delivered. */
+/*
+ * Makes the row a dead letter if it was resent too often.  Returns 1 if it did, 0
+ * if the row may be resent, or an error.
+ *
+ * A row becomes dead only after the saved cursor has passed it.  Otherwise, after
+ * a crash, the relay would find it among the held rows, and would not count its
+ * earlier delivery.
+ */
 static int give_up(struct receipts *r, struct receipt *lost)
 {
     struct sender_context *ctx = r->ctx;
