@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Slow and metered links: the message rate of one key with a long round trip,
-and the bytes on the wire for each small reading of a backlog."""
+"""Two benchmarks for slow and metered links.  One measures the message rate of
+a single key when round trips are long.  The other measures the bytes sent per
+message for a backlog of small sensor readings."""
 import contextlib
 import json
 import pathlib

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The relay's options that a seed may set at random.  To test another option,
-add a row to OPTIONS."""
+"""The relay options that the checker chooses at random for each seed.  To test
+another option, add a row to OPTIONS."""
 from collections import namedtuple
 
 # `chance` is the probability that a seed sets the option.  `reloads` is the
@@ -39,7 +39,7 @@ OPTIONS = (
     Option("checkpoint_frames", .1, (16, 1000)),
     Option("outage_retry_ms", .2, (20, 100)),
 )
-# Short timers, so that a seed takes seconds.
+# Short timers, so that the run for one seed takes only seconds.
 TIMERS = {"retry_base_ms": 50, "retry_cap_ms": 400, "reconnect_base_ms": 50,
           "reconnect_cap_ms": 200, "stable_ms": 100, "poll_ms": 1000,
           "niceness": 1}
@@ -68,8 +68,9 @@ def draw_changes(rng, excluded):
 
 
 def changed(options, changes):
-    """Returns `options` with `changes` applied.  An option that already has
-    the new value is removed instead, so that each change has an effect."""
+    """Returns `options` with `changes` applied.  If a change would set an
+    option to its current value, the option is removed instead.  That way,
+    every change has an effect."""
     result = {**options, **changes}
     return {name: value for name, value in result.items()
             if name not in changes or options.get(name) != value}

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""What the suites `forward` and `commands` share.  In both, the relay itself
-fills the outbox, and the rules follow a message from end to end."""
+"""Shared code of the suites `forward` and `commands`.  In both suites, the
+relay itself puts the messages into the outbox.  Their checks follow each
+message from end to end."""
 import contextlib
 import os
 import time
@@ -101,8 +102,8 @@ class SuiteWorld(World):
     def restart_broker(self, relay, wipes=False):
         was_running = self.consumer.is_running()
         with relay.interrupted():
-            # Kill the back end too and start it again below, because that is
-            # faster than waiting for it to reconnect.
+            # Kill the back end too, and start it again below.  A restart is
+            # faster than waiting for the back end to reconnect.
             self.consumer.kill()
             self._restart(self.broker, wipes)
             if wipes:
@@ -112,8 +113,9 @@ class SuiteWorld(World):
             self.consumer.start()
 
     def queued(self):
-        """Reports no messages as waiting for the back end, because the suites
-        `forward` and `commands` follow a message only as far as the broker."""
+        """Returns an empty list of messages that wait for the back end.  The
+        suites `forward` and `commands` check only that a message reaches the
+        broker."""
         return []
 
     def outbox(self):

@@ -10,9 +10,9 @@ def has_arrived(send):
 
 def unreported(outbox, missing, is_replaced=lambda row: False):
     """Returns the messages that were lost without a report.  `missing` maps
-    each message that has not arrived to its outbox Rows.  A loss is reported
-    if the message is dead, or if outbox_lost counts it for a reason that
-    applies."""
+    each message that has not arrived to its outbox Rows.  A loss counts as
+    reported if the message is dead, or if outbox_lost records it with a reason
+    that is possible for this message."""
     may_drop = any(one.get("overflow") == "drop_oldest"
                    for one in outbox.options)
     troubled = {send.topic for send in outbox.sends if send.fate != "passed"}

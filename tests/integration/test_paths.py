@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Paths that drop large packets, and downloads that outlast the keep alive.
+"""Tests networks that drop large packets, and downloads that take longer than
+the MQTT keep-alive interval.
 
-The file runs in a network namespace of its own.  Each test has a pair of
-interfaces there, with the relay's end in a further namespace."""
+This program runs in its own network namespace.  Each test creates a linked
+pair of interfaces, and moves the relay's interface into a second namespace."""
 import itertools
 import os
 import pathlib
@@ -93,8 +94,8 @@ class LargePackets(Case):
 
     def drop_above(self, size):
         """Makes the network drop packets of more than `size` bytes, in both
-        directions. They are dropped at the receiving end, because a sender
-        would get an error from its own firewall."""
+        directions. The receiver's firewall drops them, so the loss is silent.
+        The sender's own firewall would report an error to the sender."""
         for prefix, device in ((), self.device), (self.there, "there"):
             run(*prefix, "nft", f"""table inet {device} {{ chain in {{
                 type filter hook input priority 0
@@ -168,14 +169,15 @@ class LargePackets(Case):
 
 class SlowDownloads(Case):
     def slow_down(self, rate, buffer_bytes):
-        """Limits the download rate and the broker's send buffer. The kernel
-        still sends that buffer after the broker has closed the socket."""
+        """Limits the download rate, and sets the size of the broker's send
+        buffer. The kernel keeps sending the buffered data even after the
+        broker has closed the socket."""
         with open("/proc/sys/net/ipv4/tcp_wmem", "w", encoding="ascii") as f:
             f.write(f"4096 {buffer_bytes} {buffer_bytes}")
         run("tc", "qdisc", "add", "dev", self.device, "root", "tbf", "rate",
             rate, "burst", "1600", "limit", "30000")
 
-    def test_default_keep_alive_grows_until_a_slow_download_fits(self):
+    def test_default_keep_alive_is_raised_until_a_slow_download_succeeds(self):
         self.slow_down("80kbit", 8192)
         broker = self.keep(FastBroker(self.folder, lines=[self.listener]))
         relay = self.start(self.uri, *CONSUMER, prefix=fast_clock(),
@@ -185,9 +187,10 @@ class SlowDownloads(Case):
         broker.wait_err("gw-commands has exceeded timeout")
         self.wait_commands(110000, 4)
 
-    def test_check_names_a_keep_alive_that_is_too_short(self):
-        """The download takes longer than the keep alive. The command still
-        arrives, but the broker has closed the connection before its PUBACK."""
+    def test_check_subcommand_reports_that_keepalive_s_is_too_short(self):
+        """The download takes longer than the keep-alive interval. The command
+        still arrives, but the broker closes the connection before the relay
+        can acknowledge it."""
         self.slow_down("40kbit", 400000)
         broker = self.broker(lines=[self.listener])
         relay = self.start(self.uri, "keepalive_s = 5", *CONSUMER)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The inbound session on mosquitto, with MQTT 5."""
+"""Tests the MQTT 5 session in which the relay receives commands from
+mosquitto."""
 import rig
 import session_cases
 

@@ -21,7 +21,7 @@ def run_path(build, prefix):
 
 
 class RunPath(unittest.TestCase):
-    def test_command_gets_an_rpath_only_outside_the_system_prefix(self):
+    def test_program_gets_an_rpath_only_if_installed_outside_usr(self):
         with tempfile.TemporaryDirectory() as build:
             self.assertEqual(run_path(build, "/opt/gw"),
                              "$ORIGIN/../lib64:$ORIGIN")

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Postbag in a firmware's CMake project that has mocks of Paho's and zlib's
-targets.  The project is only configured, and its link line is read."""
+"""Tests Postbag as a part of a firmware's CMake project, which defines mock
+targets for Paho and zlib.  The tests configure the project without building
+it, and check its link line."""
 import subprocess
 import tempfile
 import unittest

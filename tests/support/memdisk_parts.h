@@ -135,8 +135,9 @@ void bytes_put(struct bytes *b, size_t at, const void *data, size_t len);
 /* Copies a file to another disk, with its unsynced changes. */
 void file_copy(struct file *to, const struct file *from);
 /*
- * Sets `to` to the state of `from` after a power cut. They may be the same
- * file. is_last says that the disk's last change was a write to `from`.
+ * Sets `to` to the state that `from` would have after a power cut. `to` and `from`
+ * may be the same file. Set is_last if the disk's last change was a write to
+ * `from`.
  */
 void file_cut(struct file *to, const struct file *from, enum memdisk_left left,
     uint64_t seed, size_t sector, int is_last);
@@ -151,8 +152,8 @@ struct memdisk *memdisk_of(const char *path, const char **name_out);
  */
 int memdisk_call(struct memdisk *d, unsigned process, enum memdisk_call call);
 /*
- * Like memdisk_call, for a call on an open file. A dead connection stays dead
- * even if a new process reuses its process number.
+ * Like memdisk_call, for a call on an open file. A handle of a killed process keeps
+ * failing, even if a new process gets the same process number.
  */
 int handle_call(struct handle *h, enum memdisk_call call);
 /*

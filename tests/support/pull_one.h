@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Fetches commands of the consumer "app" from the inbox, as firmware does that
- * polls for commands instead of registering a handler. */
+/* Fetches commands of the consumer "app" from the inbox. This imitates firmware
+ * that polls for commands instead of registering a handler. */
 #ifndef POSTBAG_TEST_PULL_ONE_H
 #define POSTBAG_TEST_PULL_ONE_H
 

@@ -33,9 +33,9 @@ int __wrap_postbag__db_end(struct db *db, int err);
 static int sql_call(struct db *db, const char *sql, const void *caller);
 
 /*
- * Set while a wrapped BEGIN or COMMIT runs, so that the wrappers of its inner
- * calls skip sql_call. So sql_call sees the statement only once, and with its
- * real caller.
+ * Set while a wrapped BEGIN or COMMIT runs. Those functions call other wrapped
+ * functions, which skip sql_call while this flag is set. As a result, sql_call sees
+ * each statement only once, with the address of its original caller.
  */
 static _Thread_local int is_counted;
 

@@ -22,9 +22,9 @@ static struct postbag_port port;
 static atomic_uint passed;
 static atomic_uint syncs;
 
-/* While this thread commits the storing or handling of a command, this is the
- * name by which the option die_at selects the commit's fdatasync. Otherwise it
- * is NULL. */
+/* The name of the crash point inside fdatasync, which the option die_at can select.
+ * It is "accept.sync" while this thread commits a received command, and
+ * "handle.sync" while it commits a handled one. Otherwise it is NULL. */
 static _Thread_local const char *committing;
 
 void trouble_pass(const char *point)

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""The ends of an emulated link: a server, and Postbag or a mosquitto bridge.
+"""The two ends of an emulated link.  One is a server, and the other is either
+Postbag or a mosquitto bridge.
 
-Both use mutual TLS 1.3 with RSA 2048; the server sends three certificates.
-A payload carries its name as "n":"NAME", by which the server notes arrivals.
-"""
+Both ends use mutual TLS 1.3 with RSA 2048.  The server sends three
+certificates.  Each payload contains a name, as "n":"NAME", and the server
+records when each name arrives."""
 import base64
 import collections
 import configparser
@@ -33,8 +34,9 @@ def make_certificates(folder):
         ("client", "root", "extendedKeyUsage=clientAuth"),
     ):
         signer = f"-CA {issuer}.pem -CAkey {issuer}.key" if issuer else ""
-        # The extension nsComment pads the certificate to the size of one from
-        # a public CA, which has URLs and policies.
+        # A certificate from a public CA is larger, because it has URLs and
+        # policies.  The extension nsComment pads this certificate to that
+        # size.
         comment = "x" * (1 if name == "client" else 430)
         subprocess.run(
             f"openssl req -config /dev/null -x509 -newkey rsa:2048 -nodes "
@@ -216,10 +218,10 @@ topic gw/7/cmd/# in 1
 
 
 class Postbag(End):
-    """A relay.  `file` names its configuration in port/dist, or is "default"
-    for the default options plus urgent replies.  The options in PERIODS
-    determine how much data the relay uses over time.  They are divided by
-    `speed`, to shorten a measurement."""
+    """A Postbag relay.  `file` names its configuration file in port/dist.  The
+    name "default" selects the default options, but with urgent replies.
+    PERIODS lists the intervals that determine the relay's data use.  Each
+    interval is divided by `speed`, to shorten a measurement."""
 
     PERIODS = (
         ("mqtt", "keepalive_s", "60s"),

@@ -99,10 +99,11 @@ void rig_connect(struct rig *rig)
     rig->is_connected = 1;
 }
 
-/* Returns whether the connection attempt may have failed because of the previous
-   connection.  Paho records the end of a connection without holding its lock.
-   So it may blame the next connection, which reuses the descriptor number.
-   rig_up then retries, as the engine would, but only once because this is rare. */
+/* Returns whether the connection attempt may have failed because of a race in Paho.
+   Paho records the end of a connection without holding its lock.  If the next
+   connection reuses the socket's descriptor number, Paho may report the old
+   connection's error for the new one.  The race is rare, so rig_up retries only
+   once. */
 static int fails_by_another(const struct rig *rig)
 {
     return strstr(rig->r.lost_text, ": socket error") != NULL;

@@ -21,8 +21,8 @@
 
 #define CASE(name) CASE_WITH(set_up, rig_tear_down, name)
 
-/* After this many seconds, an alarm fails a test that hangs, for example because
-   a callback deadlocks. */
+/* A test that hangs for this many seconds is ended by SIGALRM.  A deadlock in a
+   callback would cause such a hang. */
 #define HANG_S 30
 
 static struct {
@@ -248,8 +248,8 @@ CASE_OF(set_up, rig_tear_down, struct rig *rig,
 
 /* ---- standard output ----------------------------------------------------- */
 
-/* Newer versions of Paho print to standard output when they are given a list of
-   servers.  The transport must not trigger that. */
+/* Newer versions of Paho print to standard output if the connect options contain a
+   list of servers.  The transport must not cause such output. */
 CASE_OF(set_up, rig_tear_down, struct rig *rig,
     test_paho_prints_nothing_to_standard_output)
 {
@@ -273,8 +273,8 @@ CASE_OF(set_up, rig_tear_down, struct rig *rig,
 
 /* ---- locks --------------------------------------------------------------- */
 
-/* The state of event handlers that call back into the transport.  They would
-   deadlock if the transport held a lock while it reports an event. */
+/* The state of test event handlers that call the transport's functions.  These
+   handlers would deadlock if the transport held a lock while calling them. */
 struct caller {
     struct rig *rig;
     struct postbag_transport_events below;

@@ -242,7 +242,8 @@ PLAIN_CASE(test_a_message_that_is_too_large_is_dead_at_once)
     refuse_three_messages(TOO_LARGE, 10 * SECOND);
 }
 
-PLAIN_CASE(test_a_forbidden_message_on_an_allowed_topic_becomes_dead)
+PLAIN_CASE(
+    test_refused_message_becomes_dead_if_others_on_its_topic_are_accepted)
 {
     refuse_three_messages(NOT_AUTHORIZED, 4 * LONGEST_BACKOFF);
 }
@@ -266,7 +267,8 @@ PLAIN_CASE(test_forbidden_messages_become_dead_after_max_attempts_if_it_is_set)
     }
 }
 
-PLAIN_CASE(test_full_inbox_drops_refused_messages_only_to_admit_allowed_ones)
+PLAIN_CASE(
+    test_full_inbox_drops_forbidden_messages_only_if_allowed_ones_need_room)
 {
     for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
         start(manner, (struct postbag_config){.inbox_max_rows = 16,
@@ -292,7 +294,8 @@ PLAIN_CASE(test_full_inbox_drops_refused_messages_only_to_admit_allowed_ones)
     }
 }
 
-PLAIN_CASE(test_qos0_messages_lost_while_a_full_inbox_reconnects_are_counted)
+PLAIN_CASE(
+    test_qos0_messages_are_counted_as_lost_if_a_full_inbox_causes_a_reconnect)
 {
     enum { READINGS = 500 };
 
@@ -308,8 +311,8 @@ PLAIN_CASE(test_qos0_messages_lost_while_a_full_inbox_reconnects_are_counted)
     assert_true(w.accepted[REMOTE] < READINGS);
     assert_int_equal(w.accepted[REMOTE] + lost, READINGS);
 
-    /* A QoS 0 message that is dropped in an outage does not count as
-     * forward_lost. */
+    /* The counter forward_lost excludes QoS 0 messages that are dropped because the
+     * remote broker is unreachable. */
     w.brokers[REMOTE].is_unreachable = 1;
     run_ms(SECOND);
     publish(UP, 1);

@@ -27,7 +27,8 @@ static void put_normal(struct power_cut *c)
     puts_only(c, "NORMAL");
 }
 
-/* PUBACKs arrive out of order, between further puts and saves of the cursor. */
+/* PUBACKs arrive out of order. Meanwhile, the application puts more messages and
+ * the relay saves its cursor. */
 static void acknowledge(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -118,7 +119,8 @@ PLAIN_CASE(test_power_cut_keeps_requeued_messages)
 
 /* ---- negative controls -------------------------------------------------- */
 
-/* Expects commits to be durable, whatever `synchronous` is. */
+/* Tells the checker that every commit must survive a power cut, even if
+ * `synchronous` is too weak to guarantee that. */
 static void break_promise(struct power_cut *c, const char *synchronous)
 {
     struct outbox_cut b;
@@ -176,7 +178,8 @@ static void two_transactions(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* Without syncs, a checkpoint copies pages that are not yet durable in the WAL. */
+/* With synchronous=OFF, a checkpoint copies pages from the WAL before the WAL is
+ * durable. A power cut can then damage the database. */
 static void synchronous_off(struct power_cut *c)
 {
     struct outbox_cut b;

@@ -12,7 +12,8 @@
 #include "base/config.h"
 #include "outbox_look.h"
 
-/* Set by the negative control: the disk of the second cut ignores syncs. */
+/* If set, the disk ignores syncs during the recovery from the first power cut. Only
+ * the negative control sets it. */
 static int lies;
 
 /* The state of a private random generator, which keeps runs repeatable. */
@@ -26,8 +27,8 @@ static uint64_t draw(uint64_t below)
 
 /* ---- the application and the relay whose power is cut ------------------ */
 
-/* Like outbox_cut_put, but tolerates a power cut. If the first cut undid some
- * puts, their seqs are used again, and so are their entries in b->told. */
+/* Like outbox_cut_put, but tolerates a power cut. If the first cut undid some puts,
+ * the new puts get the same seqs, and overwrite the old entries in b->told. */
 static void put(struct outbox_cut *b, sqlite3 *app)
 {
     char sql[200];
@@ -88,8 +89,8 @@ static void run(struct outbox_cut *b, struct relay *r, sqlite3 *app)
     }
 }
 
-/* Runs the application and the relay until the second cut, which may come before
- * they have opened the database. */
+/* Runs the application and the relay until the second power cut. That cut can
+ * happen even before the database is open. */
 static void run_until_dark(struct outbox_cut *b)
 {
     struct relay *r = calloc(1, sizeof(*r));
@@ -115,8 +116,9 @@ static void run_until_dark(struct outbox_cut *b)
     assert_int_equal(sqlite3_close(app), SQLITE_OK);
 }
 
-/* Starts the application and the relay, and cuts the power at a random disk call.
- * Most calls are reads, so three of four cuts are aimed at a write or a sync. */
+/* Starts the application and the relay, and cuts the power at a random disk call. A
+ * purely random call would usually be a read, which changes nothing. So three cuts
+ * in four choose only among the writes or the syncs. */
 static void cut_again(struct outbox_cut *b)
 {
     static const enum memdisk_call calls[] = {
@@ -183,14 +185,15 @@ static void recover(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-PLAIN_CASE(test_power_cut_in_the_recovery_from_a_power_cut_loses_nothing)
+PLAIN_CASE(test_second_power_cut_during_recovery_loses_nothing)
 {
     power_cut_prove("F12_recovery", recover, 4);
 }
 
 /* ---- negative controls -------------------------------------------------- */
 
-/* The disk of the second cut ignores syncs, so committed data is lost. */
+/* A negative control: the disk ignores syncs during the recovery, so the second
+ * power cut loses committed data. */
 static void recover_on_a_lying_disk(struct power_cut *c)
 {
     struct outbox_cut b;

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: MIT
-"""Power cuts on real file systems, amid commits, commands and receipts.
+"""Tests power cuts on real file systems, while gateways commit messages,
+handle commands and get receipts.
 
-After each cut the database must verify and hold every reported commit.  At the
-end each message must have arrived, and each command must have had one effect.
-Some cuts come while a full disk is being drained.
+After each cut, the database must pass `postbag verify` and contain every
+commit that was reported as successful.  At the end, each message must have
+arrived, and each command must have had one effect.  Some cuts happen while the
+relay sends a backlog that has filled the disk.
 
-The control: with synchronous=OFF the same checks must find a loss."""
+As a negative control, the same checks must find a loss with
+synchronous=OFF."""
 import collections
 
 import gateways
@@ -83,10 +86,11 @@ class Cuts(gateways.Case):
             proof.say(f"K_{gateway.name}", cuts, (rig.SEED, rig.SEED))
 
     def control(self, *gateways_to_cut):
-        """The negative control: with synchronous=OFF, a cut must lose a
-        commit.  It runs offline, because the relay syncs what it sends.  It
-        uses new file systems, because a full JFFS2 keeps flushing to collect
-        garbage."""
+        """The negative control: with synchronous=OFF, a power cut must lose a
+        commit.  The gateways stay offline, because an online relay would sync
+        each commit before sending its message.  The file systems are newly
+        formatted, because a full JFFS2 would flush the commits while it
+        collects garbage."""
         group = list(gateways_to_cut)
         self.link.close_door()
         self.boot()

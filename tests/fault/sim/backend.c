@@ -116,9 +116,9 @@ static void send_answer(struct world *w, const char *text, size_t len)
     }
 }
 
-/* Writes to `out` the seqs from low to high that the back end has received, and
- * returns the text's length. Once two receipts have lacked a message, the relay
- * may send it again. */
+/* Writes to `out` those seqs from low to high that the back end has received, and
+ * returns the text's length. If a message is missing for the second time, it is
+ * marked may_repeat, because the relay is then allowed to resend it. */
 static size_t look_up(
     struct world *w, uint64_t stream, int64_t low, int64_t high, char *out)
 {

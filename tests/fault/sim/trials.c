@@ -19,8 +19,8 @@ static uint64_t times(void)
     return getenv("POSTBAG_FULL") != NULL ? 2 : 1;
 }
 
-/* Returns the factor for a negative control's number of episodes. Only
- * POSTBAG_PROVE raises it. */
+/* Returns the multiplier for the number of episodes in a negative control. It is 1
+ * unless POSTBAG_PROVE is set. */
 static uint64_t times_of_control(void)
 {
     return getenv("POSTBAG_PROVE") != NULL ? times() : 1;

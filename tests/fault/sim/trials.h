@@ -16,8 +16,8 @@ struct trials {
     episode_tune tune;
     uint64_t first_seed;
     uint64_t episodes; /* the number of episodes in a default run */
-    /* The events that this test is about. It fails if none of them occurs. The
-     * list ends with MARKS. */
+    /* The events that this test is meant to provoke. The test fails unless at least
+     * one of them occurs. The list ends with the value MARKS. */
     enum sim_mark marks[5];
 };
 
@@ -25,8 +25,8 @@ struct trials {
 struct tally trials_run(const struct trials *t);
 /* Runs a negative control: at least one episode must violate an invariant. */
 void trials_must_break(const struct trials *t, const char *control);
-/* Selects only the test named in argv[1], if any, as the replay command
- * needs. */
+/* If argv[1] names a test, makes cmocka run only that test. The command that
+ * replays an episode relies on this. */
 void trials_filter(int argc, char **argv);
 
 #endif

@@ -106,8 +106,9 @@ static void take_replay(char *event)
         memmove(at, at + strlen(member), strlen(at + strlen(member)) + 1);
 }
 
-/* Adds a message's `sequence` to the hash `print`. With receipts, each start of a
- * relay changes the end of the stream id, so the hash omits those digits. */
+/* Adds a message's `sequence` attribute to the hash `print`. The attribute begins
+ * with the stream id. With receipts, the last digits of that id change whenever a
+ * relay starts, so the hash omits them. */
 static uint64_t mix_sequence(
     const struct world *w, uint64_t print, const char *sequence)
 {
@@ -240,8 +241,9 @@ static void reach_broker(
     }
 }
 
-/* Keeps a connection's PUBACKs in order, unless ACKS_REORDERED strikes. If that
- * fault's rate is 0, the PUBACKs keep their random times. */
+/* Delays this PUBACK so that it arrives after all earlier ones of the connection.
+ * The PUBACK keeps its random time in two cases: the fault ACKS_REORDERED occurs
+ * now, or that fault's rate is 0. */
 static void line_up(struct wire *wire, struct flight *flight)
 {
     struct world *w = wire->world;
@@ -287,8 +289,8 @@ static int send_question(
     return POSTBAG_OK;
 }
 
-/* Splits a batch into its events, or copies a single frame, and returns the
- * count. It relies on payloads that contain no brace. */
+/* Splits a batch into its events, or copies a single frame. Returns the number of
+ * frames in `out`. The payloads must not contain braces. */
 static int unpack(
     struct wire *wire, const struct postbag_frame *f, struct postbag_frame *out)
 {
@@ -314,9 +316,9 @@ static int unpack(
     return count;
 }
 
-/* Passes one message of a packet to the broker, and merges its answer into
- * `flight`. The whole packet is refused, or gets no PUBACK, if any of its
- * messages is refused or gets none. */
+/* Passes one message of a packet to the broker, and merges the broker's answer into
+ * `flight`. If the broker refuses any message, the whole packet is refused. If any
+ * message gets no PUBACK, the whole packet gets none. */
 static int carry(
     struct wire *wire, const struct postbag_frame *f, struct flight *flight)
 {
@@ -416,8 +418,9 @@ static int wire_update_subscriptions(struct postbag_transport *t,
     return wire_subscribe(t, &list[0].filter, count);
 }
 
-/* Withholds the current command's PUBACK and returns 1. One call in ten fails, as
- * it can with Paho when the socket is full. */
+/* Withholds the current command's PUBACK and returns 1. One call in ten fails and
+ * returns 0, because the real Paho transport can fail too when its socket is
+ * full. */
 static int wire_withhold_puback(struct postbag_transport *t)
 {
     self(t)->is_withheld = luck_hits(&self(t)->world->luck, 900);
@@ -454,9 +457,10 @@ static void forget_flights(struct wire *wire, int is_told)
     wire->flight_count = 0;
 }
 
-/* Allows every held message to be sent again after a disconnect. The relay saves
- * a held message's result at once, but if the database stays locked until the
- * connection ends, that result is lost. */
+/* Tells the checker that any held message may be sent again after this disconnect.
+ * The relay normally saves the broker's answer to a held message at once. But if
+ * the database stays locked until the connection ends, the relay forgets the answer
+ * and resends the message. */
 static void forget_unwritten(struct world *w)
 {
     for (int i = 0; i < w->book.message_count; i++)

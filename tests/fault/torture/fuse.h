@@ -37,12 +37,14 @@ struct moment_of {
     /* The number of the call that fails, from 1. With 0, random calls fail. */
     uint64_t nth;
     int for_good;
-    /* With nth 0, this seed selects per_mille of every 1000 calls to fail. */
+    /* If `nth` is 0, each call fails with a probability of per_mille / 1000. `seed`
+     * makes that random choice repeatable. */
     uint64_t seed;
     unsigned per_mille;
 };
 
-/* Hooks for calls that the in-memory disk counts and fails by itself. */
+/* The in-memory disk counts its own calls and injects its own failures. The fuse
+ * controls the disk through these hooks. */
 struct fuse_hooks {
     void (*arm)(const struct blow *blow, const struct moment_of *when);
     /* Returns the number of calls that have failed since arm(). */
@@ -62,9 +64,9 @@ uint64_t fuse_asked(void);
 uint64_t fuse_struck(void);
 /* Returns the code with which this call must fail, or 0 if it may proceed. */
 int fuse_ask(enum fuse_group group, int call);
-/* fuse_learn records which kinds of calls occur, until fuse_disarm.
- * fuse_has_learnt returns 1 if the call that this fault targets was among
- * them. */
+/* After fuse_learn, the fuse records which kinds of calls occur, until fuse_disarm
+ * is called. fuse_has_learnt returns 1 if the kind of call that `blow` targets was
+ * recorded. */
 void fuse_learn(void);
 int fuse_has_learnt(const struct blow *blow);
 /* Returns the armed fault, or NULL. */

@@ -105,9 +105,9 @@ static int is_an_answer(int err)
     return err == POSTBAG_ENOTFOUND || err == POSTBAG_EAGAIN;
 }
 
-/* Returns 1 if the function returned EIO with the text that a commit's outcome is
- * unknown. That may replace ENOSPC or ENOMEM: if the WAL index runs out of space
- * or memory, the commit may still have taken effect. */
+/* Returns 1 if the function returned EIO and reported that a commit's outcome is
+ * unknown. This error is allowed where ENOSPC or ENOMEM is expected, because a
+ * commit may still take effect after the WAL index runs out of space or memory. */
 static int is_unknown_commit(
     const struct torture *t, const char *function, int err)
 {
@@ -174,8 +174,8 @@ static void judge_locks(struct torture *t)
         torture_wrong(t, "the write lock is held: %s", sqlite3_errmsg(eye));
         return;
     }
-    /* Write a frame, which the checkpoint cannot copy if a reader is still
-     * open. */
+    /* Detect a leftover reader. Write a frame to the WAL, and run a checkpoint. An
+     * open reader would keep the checkpoint from copying that frame. */
     stage_run(eye, "PRAGMA user_version = 1");
     busy = (int)stage_get(eye, "PRAGMA wal_checkpoint(TRUNCATE)");
     EXPECT(t, busy == 0, "a read lock is held: a statement was not reset");
@@ -220,9 +220,9 @@ static int acts(struct torture *t, const struct blow *blow,
     return err;
 }
 
-/* Returns 1 if no earlier trial of this scenario ended with the same database
- * contents and sent messages. The final check depends only on these, so it runs
- * once for each such state. */
+/* Returns 1 if this trial is the scenario's first to end in this state: the same
+ * database contents and the same sent messages. The final check depends only on
+ * that state, so the caller skips it for a repeated state. */
 static int is_new(struct torture *t)
 {
     static const struct life *of;

@@ -61,7 +61,7 @@ class Wire(unittest.TestCase):
             self.assertIn(cause, arrival.error)
             self.assertEqual(arrival.message.payload, publish.payload)
 
-    def test_damaged_input_is_never_dropped(self):
+    def test_decoding_a_damaged_payload_always_returns_a_result(self):
         chance = random.Random(rig.SEED)
         for _ in range(2000):
             publish = chance.choice((
@@ -74,7 +74,7 @@ class Wire(unittest.TestCase):
             publish.payload = bytes(data)
             self.assertTrue(decode(publish), publish)
 
-    def test_a_structured_command_keeps_its_payload(self):
+    def test_payload_survives_encoding_as_a_structured_event(self):
         for kind in ({}, {"datacontenttype": "application/json"}):
             for data in (b"", b"open", b"\xff\0", b'{"a":1.0}', b"NaN"):
                 packed = structured.encode({"specversion": "1.0"} | kind, data)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""One configuration file for a fleet: variables, and the production check."""
+"""Tests the variables that let one configuration file serve a whole fleet.
+Also tests the warnings about settings that are unfit for production."""
 import pathlib
 import re
 import socket
@@ -28,7 +29,7 @@ class Case(RelayCase):
 class Variables(Case):
     ONE = "[variables]\nv = env:V\n"
 
-    def test_one_file_serves_two_devices(self):
+    def test_variables_let_two_devices_share_one_config_file(self):
         broker = self.broker("allow_anonymous true", "log_type all")
         config = self.write("fleet.ini", f"""[variables]
 id = env:ID
@@ -55,12 +56,12 @@ client_id = gw-${{id}}
                       " as gw-b2 ", f"south/b2/{host}/${{plain}}"):
             broker.wait_err(words)
 
-    def test_nothing_is_replaced_without_a_variables_section(self):
+    def test_variables_are_not_expanded_without_a_variables_section(self):
         result = self.check(mqtt="client_id = ${nothing}")
         self.assertEqual(result.returncode, 0)
         self.assertIn("client_id contains ${, which stays", result.err)
 
-    def test_shell_variable_in_exec_gets_no_warning_about_a_variable(self):
+    def test_exec_option_may_contain_a_shell_variable_without_a_warning(self):
         result = self.check(mqtt="client_id = gw\n[consumer a]\nfilter = a\n"
                                  "exec = /bin/sh -c 'echo ${A}'\n"
                                  "[consumer b]\nfilter = ${b}")
@@ -80,7 +81,7 @@ client_id = gw-${{id}}
             "several variables", "[variables]\nDEVICE = env:GOOD\n"
             "Device = env:GOOD\n", env, postbag=use)
 
-    def test_a_missing_or_empty_value_is_an_error(self):
+    def test_a_variable_with_a_missing_or_empty_value_is_an_error(self):
         self.write("lines", "a\nb\n")
         self.write("long", "x" * 5000)
         for source, words in (
@@ -111,10 +112,11 @@ client_id = gw-${{id}}
             self.assert_refused(words, self.ONE + lines, {"V": value},
                                 mqtt=use)
 
-    def test_a_variable_can_take_the_machine_id(self):
+    def test_a_variable_can_get_its_value_from_the_machine_id(self):
         result = self.check("[variables]\nid = machine-id\n",
                             db=self.path("${id}.db"))
-        # This system has no machine id, like many containers.
+        # The command fails on a system without a machine id, such as many
+        # containers. Then only check the error message.
         if result.returncode == USAGE:
             self.assertIn("/etc/machine-id is missing", result.err)
             return
@@ -139,7 +141,7 @@ client_id = gw-${{id}}
                 self.ONE, {"V": "gw-7"}, mqtt="client_id = gw\n" + use
             ).returncode, 0)
 
-    def test_readable_file_may_have_a_password_only_as_a_whole_variable(self):
+    def test_password_in_a_readable_config_must_be_exactly_one_variable(self):
         for password, code in (("${v}", 0), ("secret${v}", USAGE),
                                ("${v}secret", USAGE)):
             self.assertEqual(self.check(
@@ -191,7 +193,7 @@ class Production(Case):
                 self.assertEqual(result.returncode, 0, result.err)
                 self.assertEqual("no TLS" in result.advice, warns)
 
-    def test_no_token_warning_if_the_secret_is_outside_the_file(self):
+    def test_secret_kept_outside_the_config_file_causes_no_warning(self):
         secret = self.write("secret", "abcdef", 0o600)
         for parts in (
                 {"mqtt": "username = ${v}"},
@@ -231,7 +233,7 @@ class Production(Case):
 
 
 class Values(Case):
-    def test_unlimited_lifts_a_stored_limit(self):
+    def test_setting_an_option_to_unlimited_removes_its_stored_limit(self):
         broker = self.broker()
         for value, stored in (("1000", 1000), ("Unlimited", 0)):
             self.check(uri=f"tcp://127.0.0.1:{broker.port}", postbag="\n".join(
@@ -250,7 +252,7 @@ class Values(Case):
             mqtt="[forward f]\nuri = tcp://127.0.0.1:2\nfilter = a\n"
             "ttl_ms = unlimited").returncode, 0)
 
-    def test_a_duration_that_does_not_fit_is_refused(self):
+    def test_a_malformed_or_out_of_range_duration_is_refused(self):
         huge = str(2 ** 63 - 1)
         for value, words in (("1ms", "too small"), ("1.s", "a duration"),
                              (f"{2 ** 63}ms", "a duration"),
@@ -266,7 +268,7 @@ class Values(Case):
                         for i in range(60))):
             self.assert_refused("bytes in all", mqtt=text)
 
-    def test_database_wildcard_is_checked_even_if_no_database_matches(self):
+    def test_config_with_a_db_wildcard_is_checked_even_without_a_match(self):
         parts = {"db": self.path("app-*.db"), "mqtt": "client_id = gw-%n\n"
                  "password_file = /no/%n\n[consumer c]\nfilter = c\n"
                  "exec = /no/%n"}
@@ -278,7 +280,7 @@ class Values(Case):
             self.assertEqual(result.returncode, USAGE, result.err)
             self.assertIn(words, result.err)
 
-    def test_a_program_is_looked_for_in_path(self):
+    def test_config_check_searches_path_for_a_consumers_program(self):
         self.write("mine", "", 0o755)
         for name, warns in (("mine", False), ("gw.db", True), ("no", True)):
             result = self.check(

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""[forward NAME] between two real brokers."""
+"""Tests forwarding between two real brokers, as configured by a [forward NAME]
+section."""
 import json
 import signal
 import sqlite3
@@ -86,7 +87,7 @@ class Content(Case):
         self.assertIn(a.properties[EXPIRY], range(1, 101))
         self.assertIn(b.properties[EXPIRY], range(101, 1001))
 
-    def test_messages_that_only_resemble_events_or_echoes_are_forwarded(self):
+    def test_messages_that_merely_resemble_relay_output_are_forwarded(self):
         self.forward(forward="prefix = up/")
         sensor = self.client(self.local, "sensor", None)
         sensor.send("t", 'no JSON: "specversion"')
@@ -98,7 +99,7 @@ class Content(Case):
         for message in self.cloud.messages:
             self.assertIn("id", dict(message.user))
 
-    def test_envelope_raw_adds_nothing(self):
+    def test_raw_envelope_adds_no_properties_to_a_forwarded_message(self):
         self.forward(postbag="envelope = raw")
         sensor = self.client(self.local, "sensor", None)
         sensor.send("t", "own id", user([("id", "A-1")]))
@@ -144,7 +145,7 @@ class Session(Case):
                          ["retained", "while away", "last"])
 
     @LONG
-    def test_a_lost_session_is_counted_and_renewed(self):
+    def test_relay_counts_a_lost_local_session_and_subscribes_again(self):
         self.forward()
         self.local.restart()
         self.wait_counters(forward_sessions_lost=1, forwards_blocked=0)
@@ -168,7 +169,7 @@ class Session(Case):
                           for one in self.cloud.messages[:2]], ["A-1"] * 2)
         self.wait_counters(forwarded=2, forward_duplicates=1)
 
-    def test_sighup_applies_a_changed_section(self):
+    def test_sighup_reloads_a_changed_forward_section(self):
         relay = self.forward(filter="a/#")
         self.configure(filter="b/#", forward="prefix = new/")
         relay.process.send_signal(signal.SIGHUP)
@@ -179,7 +180,7 @@ class Session(Case):
         self.assertEqual(self.cloud.messages[0].topic, "new/b/1")
 
     @LONG
-    def test_standby_relay_connects_locally_only_after_it_takes_over(self):
+    def test_standby_connects_to_the_local_broker_only_after_takeover(self):
         owner = self.forward()
         standby = self.start_relay("standby.log")
         self.wait_log(standby, "relaying")
@@ -216,7 +217,7 @@ class Session(Case):
 class Full(Case):
     PAYLOADS = [str(i) for i in range(12)]
 
-    def test_full_outbox_leaves_messages_at_the_broker_without_reconnect(self):
+    def test_full_outbox_pauses_forwarding_without_loss_or_reconnect(self):
         self.ok("pause", self.db)
         relay = self.forward(postbag="max_rows = 8")
         self.publish("t", self.PAYLOADS)
@@ -290,7 +291,7 @@ class Check(ForwardCase):
         else:
             self.refused(USAGE, error, "relay", "--check", "--config", config)
 
-    def test_check_refuses_a_loop_on_one_broker(self):
+    def test_config_check_refuses_forwarding_that_loops_on_one_broker(self):
         for topics, prefix, loops in (
                 ("a", "none", True), ("#", "up/", True), ("a/#", "a/", True),
                 ("+/+/#", "up/", True), ("+", "up-", True),
@@ -304,7 +305,7 @@ class Check(ForwardCase):
                    forward="prefix = b/\n[forward b]\nuri = tcp://[::1]\n"
                    "filter = b/#\nprefix = a/")
 
-    def test_check_names_mistakes_in_a_forward_section(self):
+    def test_config_check_reports_mistakes_in_a_forward_section(self):
         other = "tcp://localhost:1884"
         self.check("prefix must", other, forward="prefix = a/+/")
         self.check("one broker", f"{other},{other}")

@@ -89,8 +89,9 @@ class Kills(ForwardCase):
         self.assertEqual(payloads, {*map(str, range(KILLS * BATCH)), "end"})
         ids = len(set(arrivals))
         self.assertEqual(ids, self.stored())
-        # `lives` are the relay runs that stored a duplicate. A run logs its
-        # first duplicate, but a few runs may be killed before they do.
+        # `lives` is the set of relay runs that stored a duplicate. Each such
+        # run should log its first duplicate, but a few may be killed before
+        # they write that log line.
         lives = self.lives_with_duplicates(text)
         self.assertLessEqual(self.logged, lives)
         self.assertLessEqual(len(lives - self.logged), 2 + KILLS // 10)
@@ -148,7 +149,7 @@ class BothWays(TwoWayCase):
                      interval=.001)
         relay.kill()
 
-    def test_kills_lose_no_message_and_incoming_messages_stay_in_order(self):
+    def test_two_way_forwarding_loses_nothing_when_the_relay_is_killed(self):
         self.begin(self.persistence("local"), self.persistence("upstream"))
         self.lines = {}
         for broker in (self.local, self.upstream):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The examples of docs/guides/bridge.md, with other addresses and paths."""
+"""Runs the examples of docs/guides/bridge.md, with their addresses and paths
+replaced by those of the test."""
 import re
 import subprocess
 import unittest

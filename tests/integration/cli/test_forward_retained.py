@@ -62,7 +62,7 @@ class Retained(TwoWayCase):
         self.restart_relay()
         self.assert_crossed()
 
-    def test_remote_broker_restored_from_an_old_save_gets_newer_values(self):
+    def test_remote_broker_that_reloads_old_data_gets_the_newer_values(self):
         self.begin_with_values(upstream=self.persistence("upstream"))
         self.upstream.popen.send_signal(signal.SIGUSR1)
         self.upstream.wait_err("Saving in-memory database")
@@ -78,7 +78,7 @@ class Retained(TwoWayCase):
             "the newer values")
         self.assertEqual(self.retained(self.local)["set/l"], "3")
 
-    def test_mark_incoming_lets_a_rolled_back_local_broker_be_updated(self):
+    def test_outdated_local_broker_is_updated_if_mark_incoming_is_set(self):
         self.begin_with_values(local=self.persistence("local"))
         self.restart_with(*RULES, forward="mark_incoming = yes")
         self.cloud.send("gw/set/r", "old", retain=1)
@@ -101,12 +101,12 @@ class Retained(TwoWayCase):
         self.assertNotIn("gone back", self.relay.log_text())
         self.assertNotIn("up/a", [one[0] for one in self.cloud.take_news()])
 
-    def test_new_exclude_is_not_mistaken_for_a_broker_rollback(self):
+    def test_adding_an_exclude_option_does_not_resend_retained_values(self):
         self.begin_with_values()
         self.restart_with(*RULES, forward="exclude = set/l")
 
     @LONG
-    def test_new_local_prefix_is_not_mistaken_for_a_broker_rollback(self):
+    def test_new_local_prefix_gets_values_without_a_resend_upstream(self):
         self.begin_with_values()
         self.restart_with(*RULES[:2], "set/# both 1 new/ gw/")
         wanted = {"new/set/l", "new/set/r"}
@@ -114,7 +114,7 @@ class Retained(TwoWayCase):
                  "the values under the new prefix")
 
     @LONG
-    def test_value_sent_under_an_out_rule_is_not_mistaken_for_a_rollback(self):
+    def test_changing_a_rule_from_out_to_both_causes_no_full_resend(self):
         self.begin_with_values()
         self.restart_with(*RULES[:2], 'set/# out 1 "" gw/')
         self.site.send("set/l", "2", retain=1)
@@ -159,7 +159,7 @@ class Retained(TwoWayCase):
         self.bridge(*RULES, **self.parts)
         self.assert_crossed(out=[("gw/set/l", "theirs", 1)])
 
-    def test_live_message_is_forwarded_even_if_its_value_is_unchanged(self):
+    def test_republished_value_is_forwarded_even_if_it_is_unchanged(self):
         self.begin_with_values()
         self.site.send("set/l", "1", retain=1)
         self.cloud.send("gw/set/r", "1", retain=1)
@@ -183,7 +183,7 @@ class Retained(TwoWayCase):
         self.mend(self.far)
         self.assert_crossed(back=[("down/a", "3", 1)])
 
-    def test_a_backlog_does_not_bring_back_old_values(self):
+    def test_reconnect_with_a_backlog_does_not_restore_outdated_values(self):
         self.begin_with_values()
         self.far.down()
         stored = self.stored()
@@ -203,7 +203,7 @@ class Retained(TwoWayCase):
         self.restart_relay()
         self.assert_crossed()
 
-    def test_a_local_broker_without_persistence_gets_the_values_back(self):
+    def test_relay_restores_values_that_the_local_broker_has_lost(self):
         self.begin_with_values()
         self.near.down()
         self.local.restart()
@@ -216,7 +216,7 @@ class Retained(TwoWayCase):
         self.assertEqual(self.cloud.take_news(), [])
 
     @LONG
-    def test_values_are_restored_after_a_stop_during_the_connect(self):
+    def test_values_are_restored_even_if_relay_stops_while_connecting(self):
         self.begin_with_values()
         self.near.down()
         self.local.restart()
@@ -249,7 +249,7 @@ class Retained(TwoWayCase):
         self.assert_restored_around_new_value()
 
     @LONG
-    def test_restoring_keeps_a_newer_value_that_waits_for_outbox_space(self):
+    def test_restore_keeps_a_newer_local_value_while_the_outbox_is_full(self):
         self.begin_with_values(postbag="max_rows = 16")
         self.far.down()
         self.local.restart()
@@ -260,15 +260,15 @@ class Retained(TwoWayCase):
         self.site.send("set/r", "new", retain=1)
         self.wait_log(self.relay, "leaving messages at the local broker")
         self.far.up()
-        # Wait until the relay has restored down/a, whose value is "1". That
-        # topic is only forwarded inwards, so its restore does not wait for
-        # space in the outbox.
+        # Wait until the relay has restored down/a, whose value is "1", at the
+        # local broker. That topic is only forwarded inwards, so the relay can
+        # restore it even while the outbox is full.
         self.site.until("1")
         self.ok("resume", self.db)
         self.assert_restored_around_new_value()
 
     @LONG
-    def test_a_remote_broker_without_persistence_gets_the_values_back(self):
+    def test_relay_restores_values_that_the_remote_broker_has_lost(self):
         self.begin_with_values()
         self.upstream.restart()
         wanted = {"up/a": "1", "gw/set/l": "1", "gw/set/r": "1"}
@@ -298,7 +298,7 @@ class Retained(TwoWayCase):
         self.assert_converges()
 
     @LONG
-    def test_a_value_that_was_dropped_for_room_is_sent_again(self):
+    def test_a_value_dropped_from_a_full_outbox_is_forwarded_again(self):
         self.begin_with_values(postbag="max_rows = 64\noverflow = drop_oldest")
         self.change_offline()
         stored = self.stored()
@@ -307,7 +307,7 @@ class Retained(TwoWayCase):
         self.mend(self.far)
         self.assert_converges()
 
-    def test_an_unretained_message_does_not_coalesce_a_retained_one(self):
+    def test_coalescing_keeps_a_retained_value_if_an_unretained_follows(self):
         self.begin_with_values(forward="coalesce = yes")
         self.change_offline()
         stored = self.stored()
@@ -375,9 +375,10 @@ class Retained(TwoWayCase):
         self.assert_newer_value_stays()
 
     def overtake_on_the_way_in(self, reason):
-        """Sends the retained values "old" and "new" of one topic to the local
-        broker, so that both are in flight together. "old" is refused with
-        `reason`. So is "only", the single value of another topic."""
+        """Makes the relay forward two retained values of one topic, "old" and
+        "new", to the local broker at the same time. That broker refuses "old"
+        with `reason`. It also refuses the payload "only", which is the single
+        value of another topic."""
         self.begin_with_values(postbag="retry_base_ms = 10\nretry_cap_ms = 50"
                                "\nmax_attempts = 100000")
         self.near.down()
@@ -459,8 +460,9 @@ class Retained(TwoWayCase):
         self.hold("set/l")
         self.cloud.send("gw/set/l", "3", retain=1)
         self.site.until("3")
-        # An attempt that began before "3" arrived still has the RETAIN flag.
-        # Let that attempt be refused before the refusals end.
+        # A retry that was sent before "3" arrived still has the RETAIN flag,
+        # and would overwrite "3" if it were accepted. So keep refusing until
+        # that retry has been answered.
         attempts = "SELECT attempts FROM outbox_held"
         before = self.sql(attempts)
         wait_for(lambda: self.sql(attempts) != before,
@@ -492,7 +494,7 @@ class Retained(TwoWayCase):
         self.site.until("2")
         self.assertEqual(self.retained(self.local)["set/r"], "3")
 
-    def test_a_backlog_does_not_replace_a_value_of_higher_priority(self):
+    def test_old_bulk_value_does_not_replace_a_newer_urgent_value(self):
         self.begin_with_values()
         self.far.down()
         stored = self.stored()
@@ -507,7 +509,7 @@ class Retained(TwoWayCase):
         self.assert_newer_value_stays()
 
     @LONG
-    def test_an_unretained_message_does_not_coalesce_a_held_value(self):
+    def test_held_value_is_not_replaced_by_an_unretained_message(self):
         self.hold(forward="coalesce = yes")
         self.site.send("up/a", "not retained")
         self.cloud.until("not retained")

@@ -47,7 +47,7 @@ class Problems(RelayCase):
         self.rewrite_state(self.running, filters_qos0="1 0")
         self.assertEqual(self.check(), (1, ["filters_qos0"]))
 
-    def test_harmless_counter_shows_in_status_but_not_in_check(self):
+    def test_harmless_problem_is_shown_by_status_but_not_by_check(self):
         self.rewrite_state(self.running, no_subscribers=f"5 {self.now}")
         self.assertEqual(self.check(), (0, []))
         self.assertEqual(self.status()["no_subscribers"], 5)

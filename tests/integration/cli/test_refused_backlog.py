@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A backlog outlasts a wrong ACL in mosquitto."""
+"""Tests that a backlog survives while mosquitto's ACL wrongly forbids its
+topic."""
 import unittest
 
 from harness import Relay, RelayCase
@@ -29,7 +30,7 @@ class WrongAcl(RelayCase):
         self.assertLessEqual(status["dead"], 100)
         self.assertEqual(status["delivered"] + status["dead"], 601)
 
-    def test_once_sends_messages_that_an_earlier_run_set_aside(self):
+    def test_relay_with_once_flag_sends_messages_held_by_an_earlier_run(self):
         self.init()
         self.put_many(600)
         self.put("allowed", "x")
@@ -39,8 +40,8 @@ class WrongAcl(RelayCase):
         self.assertEqual(self.status()["delivered"], 1)
         broker.stop()
         self.once(self.config(self.broker().port))
-        # The first 100 refused messages each have their own backoff, which may
-        # not have ended yet. All the rest must have been sent.
+        # The first 100 refused messages may still be waiting, because each has
+        # its own retry delay. All other messages must have been delivered.
         self.assertGreater(self.status()["delivered"], 500)
 
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Postbag reports a command that waits for its handler or that conflicts with
-an earlier one, and says why."""
+"""Tests how Postbag reports commands that have not run, and why: they wait for
+their handler, or their id conflicts with an earlier command."""
 import json
 import unittest
 
@@ -20,7 +20,7 @@ class Waiting(ConsumerCase):
         return next((f"{f['state']} {f['text']}" for f in report["findings"]
                      if f["check"] == "command_age"), "")
 
-    def test_check_warns_or_is_critical_by_the_age_of_the_oldest_command(self):
+    def test_severity_of_check_depends_on_the_age_of_the_oldest_command(self):
         self.add("old", 9000, "done")
         self.add("a", 100)
         self.assertEqual(self.finding(), "")
@@ -48,7 +48,7 @@ class Waiting(ConsumerCase):
 
 
 class Names(ConsumerCase):
-    def test_an_unknown_consumer_is_named(self):
+    def test_inbox_subcommands_report_an_unknown_consumer_name(self):
         self.refused(NOT_FOUND, "unknown consumer", "inbox", "next", self.db,
                      "set")
         # A consumer is known as soon as a relay has started with it in its
@@ -84,7 +84,7 @@ class Names(ConsumerCase):
 
 
 class Conflicts(ConsumerCase):
-    def test_a_conflict_says_where_the_id_came_from(self):
+    def test_error_for_an_id_conflict_says_where_the_id_was_read_from(self):
         places = {"a": "user property id", "b": "json:$.id", "c": "topic:3",
                   "d": "{topic:2}-{json:$.id}"}
         self.start(section("a"), *(

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""test_disk.py Python|Node: a client on a tmpfs of 8 MiB."""
+"""Tests a client library whose database is on a tmpfs of 8 MiB.  The argument,
+Python or Node, selects the client."""
 import os
 import sys
 from pathlib import Path
@@ -26,9 +27,9 @@ class SmallDisk:
         self.db_path = os.path.join(disk, "gw.db")
         self.postbag("init", self.db_path)
         self.db = self.database()
-        # This query keeps the test's connection open. Otherwise the client's
-        # connection would be the last to close, and SQLite would delete the
-        # WAL.
+        # After this query, the test's connection keeps the WAL in use. Without
+        # it, the client would be the WAL's last user, and SQLite would delete
+        # the WAL when the client exits.
         self.count("outbox")
 
     def put(self, count, payload, code=0):
@@ -42,7 +43,7 @@ class SmallDisk:
         self.put(400, "x" * 65)
         self.assertLess(os.path.getsize(self.db_path + "-wal"), 1100000)
 
-    def test_put_is_refused_when_the_relays_disk_allowance_is_used_up(self):
+    def test_put_fails_when_the_disk_budget_set_by_the_relay_is_used_up(self):
         relay = self.relay(self.broker())
         rig.wait_for(lambda: self.count(
             "sqlite_schema WHERE name = 'outbox_limit_room'"),

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""test_relay.py Python|Node: a client with the real relay and mosquitto."""
+"""Tests a client library with the real relay and mosquitto.  The argument,
+Python or Node, selects the client."""
 import json
 import os
 import sqlite3
@@ -59,7 +60,7 @@ class WithRelay:
         self.assertEqual(self.db.rows("SELECT id FROM effect"),
                          [(id,) for id in ids])
 
-    def test_repeated_and_dead_commands_get_replies_on_allowed_topics(self):
+    def test_duplicate_commands_and_dead_commands_both_get_a_reply(self):
         relay = self.relay(self.server, "reply_dead = 1")
         self.app()
 
@@ -87,7 +88,7 @@ class WithRelay:
         self.assertIn(" reason:no such valve ", dead.properties)
         self.assertEqual(self.count("effect"), 2)
 
-    def test_client_reports_a_consumer_name_that_the_relay_lacks(self):
+    def test_client_reports_a_consumer_name_unknown_to_the_relay(self):
         self.relay(self.server)
         self.app(consumer="vlave").wait_err(
             "unknown consumer vlave; the relay has: valve")
@@ -105,7 +106,7 @@ class WithRelay:
         self.addCleanup(reader.close)
         reader.follow(pages.read(self.GUIDE))
 
-    def test_guide_program_has_one_effect_per_command_through_kills(self):
+    def test_program_in_the_guide_applies_each_command_once_if_killed(self):
         program, = pages.blocks(pages.read(self.GUIDE), self.SUFFIX[1:])
         self.assertLessEqual(program.count("\n"), 20)
         path = os.path.join(self.folder, "program" + self.SUFFIX)

@@ -37,9 +37,10 @@ class Short(Guide):
         self.follow("monitoring", end="## With Prometheus")
 
     def file_bytes(self, size, page=4096):
-        """Returns the bytes by which the database grows per message of `size`
-        bytes.  It inserts copies of a row from `postbag put`.  Their mono_ms
-        is a year of uptime, so that the column has a realistic size."""
+        """Returns how many bytes the database grows per message of `size`
+        bytes.  To measure this, it creates one row with `postbag put` and
+        inserts many copies.  The copies have a year of uptime in mono_ms, so
+        that this column takes a realistic number of bytes."""
         count = min(2000, 2_000_000 // size)
         self.db = self.path(f"{size}-{page}.db")
         self.init("--page-size", str(page))
@@ -73,9 +74,9 @@ class Short(Guide):
 
 class Long(Guide):
     def test_commands_of_the_c_guide_work(self):
-        """The C guide clones Postbag's repository.  Make a temporary
-        repository for it, so that the checkout's uncommitted changes are
-        tested too."""
+        """The C guide clones Postbag's repository.  A clone of the real one
+        would lack uncommitted changes, so the test commits the current files
+        to a temporary repository."""
         clone = self.path("postbag")
         for name in "include", "port", "src":
             shutil.copytree(os.path.join(pages.ROOT, name), f"{clone}/{name}")

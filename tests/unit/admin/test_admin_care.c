@@ -117,7 +117,7 @@ static void drop_two(struct world *w)
         " ('main', 2, 2, 1, 2, 'discarded', 1, 1)");
 }
 
-CASE(test_verify_reports_findings_and_counts)
+CASE(test_verify_reports_both_problems_and_message_counts)
 {
     drop_two(w);
     assert_ok(verify(w));
@@ -128,7 +128,7 @@ CASE(test_verify_reports_findings_and_counts)
     assert_string_equal(w->told, "ledger|main 3 put 2 dropped|main ttl 1 2|");
 }
 
-CASE(test_verify_is_stopped_by_a_callback)
+CASE(test_verify_stops_when_a_callback_returns_an_error)
 {
     drop_two(w);
     sql_run(w->t.app, "DELETE FROM outbox_lost WHERE lo = 2;"
@@ -196,7 +196,7 @@ CASE(test_verify_reports_a_missing_dest_table)
 
 /* ---- replay ---- */
 
-CASE(test_replay_queues_delivered_rows)
+CASE(test_replay_queues_delivered_rows_to_be_sent_again)
 {
     struct postbag_admin *a = open_admin(w->t.path, 1);
     const struct postbag_replay which = {
@@ -266,7 +266,7 @@ static int64_t archived(struct world *w)
     return sql_get(w->t.app, "SELECT archived FROM outbox_dest");
 }
 
-CASE(test_archive_saves_progress_only_after_sync)
+CASE(test_archive_saves_progress_only_after_the_sync_callback_succeeds)
 {
     struct postbag_admin *a = open_admin(w->t.path, 1);
     struct postbag_archive x = {
@@ -374,8 +374,8 @@ CASE(test_vacuum_refuses_a_database_in_use)
     int64_t before;
 
     fill_and_empty(w);
-    /* The vacuum is refused while the application and the admin handle are
-     * open, and then also while only the admin handle is. */
+    /* Any other open connection makes the vacuum fail. First both the application's
+     * connection and the admin handle are open, and then only the admin handle. */
     assert_int_equal(
         vacuum(w, NULL, NULL, "the database is in use"), POSTBAG_EBUSY);
     assert_int_equal(sqlite3_close(w->t.app), SQLITE_OK);

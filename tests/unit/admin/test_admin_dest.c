@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests when the public API adds or removes a destination. */
+/* Tests how the public API adds and removes destinations, and when it refuses
+ * to. */
 #include "base/mem.h"
 #include "outbox/lease.h"
 #include "postbag/admin.h"
@@ -46,7 +47,7 @@ static int64_t count(struct world *w)
     return sql_get(w->t.app, "SELECT count(*) FROM outbox_dest");
 }
 
-CASE(test_destination_that_a_relay_owns_is_not_removed)
+CASE(test_removing_a_destination_fails_while_a_relay_serves_it)
 {
     for (int is_second = 0; is_second < 2; is_second++) {
         char *path = postbag__lease_lock_path(w->t.path, "cloud", is_second);
@@ -63,8 +64,8 @@ CASE(test_destination_that_a_relay_owns_is_not_removed)
     }
 }
 
-/* The locks must be free, so that a destination of the same name can be added and
- * served again. */
+/* The removal must release the destination's locks. Otherwise a relay could not
+ * serve a new destination with the same name. */
 CASE(test_removing_a_destination_releases_its_lock_files)
 {
     assert_ok(postbag_admin_dest_remove(w->a, "cloud"));

@@ -105,7 +105,8 @@ CASE(test_arena_frees_a_large_block_once_rows_are_small_again)
 
     assert_int_equal(postbag__arena_add(a, large, sizeof(large)), 0);
     postbag__arena_reset(a);
-    /* The block is kept at first, because the next row may be as large. */
+    /* The first reset keeps the large block, because the next row may be large
+     * too. */
     assert_true(a->size > sizeof(large));
     assert_int_equal(postbag__arena_add(a, "x", 1), 0);
     postbag__arena_reset(a);

@@ -107,7 +107,7 @@ CASE(test_cached_statement_has_no_old_bindings)
     assert_string_equal(sql_text(d->t.app, "SELECT * FROM x"), "7|8 9|NULL");
 }
 
-CASE(test_columns_bound_from_another_result_row_keep_their_types)
+CASE(test_result_columns_keep_their_types_when_bound_to_another_statement)
 {
     assert_ok(SQL_GET_ROW(&d->db, &d->s, "SELECT 0, 1.5, x'61', 4"));
     assert_ok(SQL_RUN(&d->db, "INSERT INTO x VALUES (?1, ?2), (?3, ?4)",
@@ -173,8 +173,8 @@ static int compiled_statements(struct db *db)
     return count;
 }
 
-/* All the different SQL texts are written into one buffer. So the statement
- * cache must not identify a statement by the address of its text alone. */
+/* The test writes every SQL text into the same buffer. A cache that identified
+ * statements only by the text's address would therefore return the wrong one. */
 CASE(test_statement_cache_is_bounded_and_keeps_often_used_statements)
 {
     char sql[32];
@@ -273,7 +273,7 @@ CASE(test_rollback_keeps_the_error_text_of_the_failed_statement)
     postbag__rollback(&d->db);
 }
 
-CASE(test_statements_that_could_end_a_transaction_fail_while_denied)
+CASE(test_deny_transactions_blocks_statements_that_could_end_a_transaction)
 {
     static const char *const all[] = {"BEGIN", "COMMIT", "ROLLBACK",
         "SAVEPOINT s", "ATTACH ':memory:' AS m", "END", "PRAGMA query_only=1",
@@ -306,8 +306,9 @@ CASE(test_statements_that_could_end_a_transaction_fail_while_denied)
 
 int main(void)
 {
-    /* Turn off SQLite's lookaside memory. A test makes allocations fail with a
-     * heap limit, which does not apply to lookaside memory. */
+    /* Turn off SQLite's lookaside memory. One test sets a heap limit to make every
+     * allocation fail, but allocations from lookaside memory would still
+     * succeed. */
     if (sqlite3_config(SQLITE_CONFIG_LOOKASIDE, 0, 0) != SQLITE_OK)
         return 1;
     return run_cases();

@@ -31,9 +31,9 @@ static struct relay *start_on_disk(struct bench *b, int64_t bytes)
 
 /* ---- growing the database file in advance ---- */
 
-/* The application writes to the WAL until the disk is full, while the relay
- * does not run. The relay's checkpoint must still succeed, because it has grown
- * the database file in advance. */
+/* The application writes to the WAL until the disk is full, while the relay is
+ * idle. The relay's next checkpoint must still succeed. It needs no new space,
+ * because the relay has grown the database file in advance. */
 CASE(test_checkpoint_finishes_after_the_wal_filled_the_disk)
 {
     struct relay *r = start_on_disk(b, 8 * MIB);
@@ -53,10 +53,10 @@ CASE(test_checkpoint_finishes_after_the_wal_filled_the_disk)
     assert_intact(b);
 }
 
-/* A copy-on-write file system needs new blocks for every write. Growing the
- * database file far in advance would reserve nothing there, so the relay grows
- * it only a little. */
-CASE(test_file_is_grown_only_a_little_in_advance_with_copy_on_write)
+/* The relay normally reserves disk space by growing the database file in advance.
+ * That cannot work on a copy-on-write file system, where every write needs new
+ * blocks. So there the relay grows the file only a little. */
+CASE(test_relay_preallocates_little_space_on_a_copy_on_write_file_system)
 {
     b->w.sim.is_copy_on_write = 1;
     relay_run_ms(start_on_disk(b, 8 * MIB), 100);
@@ -90,10 +90,10 @@ static int64_t put_burst(struct bench *b, const char *columns, int bytes)
     return total;
 }
 
-/* Simulates an outage in which plain SQL stores as much as it can between the
- * relay's steps. The writer may use the blocks reserved for root. Checks that
- * no write to the database file fails, and that at least `least_mib` MiB are
- * stored. */
+/* Simulates an outage. Between the relay's steps, the application INSERTs as many
+ * messages as it can with plain SQL. It may also use the disk blocks that are
+ * reserved for root. Checks that no write to the database file fails, and that at
+ * least `least_mib` MiB are stored. */
 static void assert_bursts_leave_room(
     struct bench *b, const char *columns, int bytes, int least_mib)
 {
@@ -118,7 +118,7 @@ CASE(test_bursts_of_small_rows_leave_space_for_checkpoints)
     assert_bursts_leave_room(b, IN_PAYLOAD, 300, 4);
 }
 
-/* Each of these rows takes a whole page. */
+/* Each row is slightly larger than half a page, so only one fits in a page. */
 CASE(test_bursts_of_half_page_rows_leave_space_for_checkpoints)
 {
     assert_bursts_leave_room(b, IN_PAYLOAD, 2100, 2);
@@ -168,7 +168,7 @@ CASE(test_file_that_reserves_space_is_deleted_once_the_disk_is_large)
     assert_int_equal(disk.spare_bytes, 0);
 }
 
-CASE(test_plain_inserts_fail_only_below_a_large_min_free_bytes)
+CASE(test_plain_inserts_fail_only_while_free_space_is_below_min_free_bytes)
 {
     b->r.options.min_free_bytes = 400 * MIB;
     relay_run_ms(start_on_disk(b, 399 * MIB), 100);
@@ -207,7 +207,7 @@ CASE(test_relay_reports_a_full_disk_when_writes_of_another_writer_fail)
     assert_string_equal(stall(b), "");
 }
 
-CASE(test_relay_commits_only_once_after_a_large_application_rollback)
+CASE(test_large_rolled_back_transaction_is_not_mistaken_for_a_full_disk)
 {
     int64_t commits;
 
@@ -230,8 +230,9 @@ CASE(test_clean_stop_removes_the_cap_on_plain_sql_inserts)
     disk.path = NULL;
     assert_in_range(put_burst(b, IN_PAYLOAD, 60000), 3 * MIB, 4 * MIB);
     assert_non_null(strstr(sqlite3_errmsg(b->w.t.app), "outbox is full"));
-    /* The relay has not yet measured this free space when it stops. The large
-     * INSERT after the stop must succeed nevertheless. */
+    /* Free disk space just before the relay stops, so that the relay never measures
+     * it. The stop must remove the cap on INSERTs anyway, or the large INSERT below
+     * would fail. */
     b->w.sim.room.free_bytes = 32 * MIB;
     relay_close(&b->r);
     sql_run(b->w.t.app,
@@ -280,7 +281,7 @@ static int put(struct bench *b, size_t bytes)
     return err;
 }
 
-CASE(test_no_put_is_refused_while_the_broker_answers)
+CASE(test_small_disk_never_refuses_a_put_while_messages_are_being_delivered)
 {
     start_on_disk(b, 4 * MIB)->out->auto_settle = 1;
     for (int i = 0; i < 3 * 4 * MIB / 60000; i++)
@@ -331,17 +332,17 @@ CASE(test_puts_resume_after_a_full_disk_despite_keep_s)
     assert_outages_end(b, 60000);
 }
 
-/* With such a small min_free_bytes, puts are refused for lack of space before
- * that minimum is reached. The relay must still purge the rows that keep_s
- * retains. */
-CASE(test_kept_rows_are_purged_for_space_even_with_tiny_min_free_bytes)
+/* The option keep_s keeps delivered rows, but the relay must purge them early when
+ * puts lack space. Here min_free_bytes is so small that puts are refused before the
+ * free space falls that low. The relay must purge nevertheless. */
+CASE(test_full_disk_overrides_keep_s_even_if_min_free_bytes_is_tiny)
 {
     b->r.options.keep_s = 86400;
     b->r.options.min_free_bytes = 1;
     assert_outages_end(b, 60000);
 }
 
-CASE(test_kept_rows_are_purged_to_make_space_for_large_messages)
+CASE(test_delivered_rows_are_purged_early_to_make_space_for_large_messages)
 {
     b->r.options.keep_rows = 1000;
     b->r.options.max_payload = LARGE_BYTES;
@@ -365,9 +366,10 @@ CASE(test_large_puts_resume_after_a_full_disk_with_copy_on_write)
     assert_outages_end(b, LARGE_BYTES);
 }
 
-/* The database file never shrinks. So a backlog of smaller messages must not
- * grow it so far that the WAL has no space left for the largest message. */
-CASE(test_largest_message_fits_after_smaller_ones)
+/* The database file never shrinks, and the WAL can use only the rest of the disk.
+ * So even after a backlog of smaller messages has grown the file, that rest must be
+ * large enough for the largest message. */
+CASE(test_largest_message_still_fits_after_smaller_ones_have_filled_the_disk)
 {
     struct relay *r;
 
@@ -415,8 +417,8 @@ static void fill_the_rest(struct bench *b)
     b->w.sim.room.size_bytes -= free_bytes();
 }
 
-/* The relay copies a message that the broker refuses to outbox_held. There must
- * be space for that copy even when puts are already refused. */
+/* When the broker refuses a message, the relay copies it to outbox_held. That copy
+ * must fit even when the disk is so full that puts fail. */
 CASE(test_refused_message_can_be_held_while_the_disk_is_too_full_for_puts)
 {
     struct relay *r = fill_with_large_messages(b);
@@ -449,7 +451,7 @@ static void use_full_auto_vacuum(struct bench *b)
                         "PRAGMA wal_checkpoint(TRUNCATE)");
 }
 
-CASE(test_puts_resume_after_a_full_disk_with_full_auto_vacuum)
+CASE(test_puts_resume_after_the_disk_was_full_if_auto_vacuum_is_on)
 {
     struct relay *r;
 
@@ -461,14 +463,15 @@ CASE(test_puts_resume_after_a_full_disk_with_full_auto_vacuum)
     assert_ok(put(b, LARGE_BYTES));
 }
 
-CASE(test_purge_without_room_backs_off)
+CASE(test_purge_is_retried_only_rarely_while_the_disk_stays_full)
 {
     struct relay *r;
 
     use_full_auto_vacuum(b);
     r = fill_with_large_messages(b);
     fill_the_rest(b);
-    /* Also take the space that the relay will release. */
+    /* The relay will release some reserved space. Shrink the disk further, so that
+     * it stays full even then. */
     b->w.sim.room.size_bytes -= 512 * 1024;
     r->out->auto_settle = 1;
     (void)fake_settle_all(r->out, 0);
@@ -479,8 +482,8 @@ CASE(test_purge_without_room_backs_off)
 /* ---- a WAL that was full for a moment ---- */
 
 /* Makes the relay's purge of 1000 settled rows fail for `ms` milliseconds. The
- * WAL has filled the disk, and a reader keeps it from restarting. The reader is
- * closed at the end. */
+ * purge fails because the WAL has filled the disk, and an open reader keeps SQLite
+ * from reusing the WAL. The reader is closed at the end. */
 static void fail_purge_for_ms(struct bench *b, int64_t ms)
 {
     struct relay *r;
@@ -488,8 +491,8 @@ static void fail_purge_for_ms(struct bench *b, int64_t ms)
 
     b->r.options.keep_s = 60;
     limit_disk(&b->w.sim, b->w.t.path, 3 * MIB);
-    /* Without this, the relay would shrink its spare file, which reserves disk
-     * space, and the WAL could grow again. */
+    /* The relay reserves disk space in a spare file. Keep it from shrinking that
+     * file, which would free space and let the WAL grow again. */
     b->w.sim.port.resize_spare = NULL;
     r = start(b);
     r->out->auto_settle = 1;
@@ -516,14 +519,14 @@ static void fail_purge_for_ms(struct bench *b, int64_t ms)
     assert_int_equal(sqlite3_close(reader), SQLITE_OK);
 }
 
-CASE(test_purge_resumes_soon_after_a_full_wal)
+CASE(test_purge_resumes_soon_after_the_wal_has_space_again)
 {
     fail_purge_for_ms(b, 10);
     relay_run_ms(&b->r, 200);
     assert_int_equal(log_rows(b), 1);
 }
 
-CASE(test_purge_returns_to_large_transactions_after_a_full_wal)
+CASE(test_purge_uses_large_transactions_again_once_the_wal_has_space)
 {
     int64_t commits;
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_on_versions sets how one consumer treats commands whose version is
- * skipped, repeated or older.  The other consumers follow the options. */
+/* Tests postbag_on_versions. It sets how one consumer treats a command whose
+ * version skips ahead, repeats or goes back. All other consumers keep the rules
+ * from the engine's options. */
 #include "postbag/versions.h"
 
 #include "desk.h"
@@ -51,7 +52,7 @@ static void expect_states(
         states);
 }
 
-CASE(test_version_rules_apply_to_only_one_consumer)
+CASE(test_version_rules_of_one_consumer_do_not_affect_another)
 {
     open_two(d);
     assert_ok(set_rules(d, "b",
@@ -120,7 +121,7 @@ CASE(test_invalid_version_rules_are_refused)
     assert_int_equal(postbag_on_versions(NULL, "b", &good), POSTBAG_EINVAL);
     assert_int_equal(postbag_on_versions(d->p, NULL, &good), POSTBAG_EINVAL);
     assert_int_equal(postbag_on_versions(d->p, "b", NULL), POSTBAG_EINVAL);
-    /* The refused calls have changed no rule. */
+    /* The calls that failed above have left the rules unchanged. */
     deliver(d, "11");
     expect_states(d, "b", "due dead");
     assert_int_equal(set_rules(d, "b", good), POSTBAG_ESTATE);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests one connection for both directions, with a mock transport and a virtual
- * clock. It covers the effects of a refused command, and whether a disconnect
- * makes a message a suspect. */
+/* Tests an engine that sends messages and receives commands on the same connection,
+ * with a mock transport and a virtual clock. The tests cover what happens after a
+ * command is refused, and which disconnects make a message a suspect. */
 #include "desk.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
@@ -57,7 +57,7 @@ static void open_single(struct desk *d)
 }
 
 /* Opens the engine and fills the inbox to its limit of `rows` commands.  No handler
- * runs here, so the commands keep their places. */
+ * runs, so the inbox stays full. */
 static void fill_inbox(struct desk *d, unsigned rows)
 {
     char payload[32];
@@ -132,9 +132,10 @@ static int64_t log_rows(struct desk *d)
     return sql_get(d->t.app, "SELECT count(*) FROM outbox");
 }
 
-/* Refuses a command because the disk is full, and reconnects so that the broker can
- * redeliver it.  Then delivers many rows, and checks that they are not purged while
- * that redelivery is awaited. */
+/* Makes the engine refuse a command because the disk is full.  Then frees space,
+ * and waits until the engine reconnects to get the command again.  Then sends many
+ * messages, and checks that their rows are not purged while the command is still
+ * missing. */
 static void drain_during_redelivery(struct desk *d)
 {
     let_withhold(d);
@@ -163,14 +164,14 @@ CASE(test_purge_waits_until_a_refused_command_is_redelivered)
     assert_true(log_rows(d) < DRAINED);
 }
 
-CASE(test_purge_resumes_if_no_command_is_redelivered)
+CASE(test_purge_resumes_even_if_the_refused_command_is_never_redelivered)
 {
     drain_during_redelivery(d);
     step_ms(d, 30 * 1000);
     assert_true(log_rows(d) < DRAINED);
 }
 
-CASE(test_disconnect_to_refuse_a_command_makes_no_message_a_suspect)
+CASE(test_disconnect_caused_by_a_full_inbox_does_not_make_messages_suspects)
 {
     d->out->auto_settle = 0;
     fill_inbox(d, 1);
@@ -183,7 +184,7 @@ CASE(test_disconnect_to_refuse_a_command_makes_no_message_a_suspect)
     }
 }
 
-CASE(test_disconnect_before_the_suback_makes_no_message_a_suspect)
+CASE(test_disconnect_before_the_suback_does_not_make_messages_suspects)
 {
     d->out->auto_settle = 0;
     d->out->is_suback_kept_back = 1;
@@ -217,7 +218,7 @@ CASE(test_message_can_become_a_suspect_while_a_puback_is_withheld)
     assert_int_equal(d->out->in_flight, 1);
 }
 
-CASE(test_inbound_link_of_another_device_stays_a_separate_link)
+CASE(test_commands_keep_their_own_connection_if_it_logs_in_as_another_device)
 {
     add_inbound(d);
     let_withhold(d);

@@ -87,8 +87,9 @@ static int serve_by_plain_begin(struct desk *d, const char *id)
 }
 
 /*
- * Serves a request unsafely on purpose, to show that the test detects a race. It
- * looks for the id and then inserts it, in a table without a unique constraint.
+ * Serves a request unsafely on purpose, to show that the test detects a race. This
+ * function SELECTs the id and, if it is missing, INSERTs it into a table that has
+ * no unique constraint.
  */
 static int serve_after_a_look(struct desk *d, const char *id)
 {

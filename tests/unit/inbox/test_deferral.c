@@ -73,9 +73,9 @@ CASE(test_deferred_command_runs_after_its_timeout_despite_the_gap)
 }
 
 /*
- * Versions 7, 4 and 9 of one key wait for missing versions. When the wait of 7
- * times out, the lower version 4 runs first, and then 7. Version 9 still lacks 8,
- * so it waits for its own timeout.
+ * Versions 7, 4 and 9 of one key wait for missing versions. When version 7 times
+ * out, the lower version 4 runs first, and then version 7. Version 9 keeps waiting
+ * until its own timeout, because version 8 is still missing.
  */
 CASE(test_deferral_timeout_runs_lower_versions_first)
 {
@@ -93,7 +93,7 @@ CASE(test_deferral_timeout_runs_lower_versions_first)
     assert_int_equal(waiting(w), 1);
 }
 
-CASE(test_worker_plans_to_wake_when_a_deferral_times_out)
+CASE(test_worker_schedules_its_next_run_for_the_timeout_of_a_deferred_command)
 {
     struct inbox_world *w = begin(state);
     int64_t next_us;
@@ -160,8 +160,8 @@ CASE(test_deferral_ends_when_too_many_commands_wait)
 }
 
 /*
- * Commands that wait for a missing version must stop waiting when they fill the
- * inbox. Otherwise the inbox would have no room for that version.
+ * If deferred commands fill the inbox, they must stop waiting. The missing version
+ * that they wait for could never be stored in the full inbox.
  */
 CASE(test_deferral_ends_at_the_inbox_row_limit)
 {
@@ -193,7 +193,7 @@ CASE(test_deferral_ends_at_the_inbox_byte_limit)
     assert_int_equal(waiting(w), 0);
 }
 
-CASE(test_excess_of_deferred_commands_of_one_key_leaves_other_keys_waiting)
+CASE(test_limit_on_deferred_commands_ends_the_wait_only_for_the_key_over_it)
 {
     struct inbox_world *w = begin(state);
 
@@ -267,11 +267,11 @@ CASE(test_deferred_command_runs_even_if_the_rule_now_refuses_gaps)
 }
 
 /*
- * Version 4 is waiting when the rule changes from deferring gaps to accepting them.
- * Version 6 then waits too, to keep the order, but only as long as version 4 would
- * have waited. So the new rule soon takes effect.
+ * Version 4 is deferred. Then the rule changes, so that gaps are accepted. Version
+ * 6 arrives, and must wait because it may not overtake version 4. It gets the
+ * deadline of version 4 instead of a full timeout, so the waiting soon ends.
  */
-CASE(test_accepted_gap_waits_only_while_lower_versions_are_deferred)
+CASE(test_command_after_an_allowed_gap_still_waits_for_deferred_lower_versions)
 {
     static const struct order_rules accept = {.defer_rows = ROWS};
     struct inbox_world *w = begin(state);

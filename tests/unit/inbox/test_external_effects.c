@@ -81,8 +81,8 @@ static void open_world(
 
 /*
  * A handler that only stores the command's id in the table `todo`, so that the
- * external call is made later. A call from the handler would hold the write lock
- * for as long as it takes.
+ * external call is made later. If the handler made the call itself, it would hold
+ * the write lock until the call returned.
  */
 static enum postbag_outcome note(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
@@ -144,8 +144,8 @@ CASE(test_external_effects_happen_once_with_an_idempotency_key)
 /* ---- 2. the handler puts a message instead of making the call ---------- */
 
 /*
- * The state of the handler `tell`. That handler acts on every attempt, and asks for
- * a retry after the first attempt.
+ * The state of the handler `tell`. On every attempt, that handler either calls the
+ * external system or puts a message. Its first attempt returns POSTBAG_RETRY.
  */
 struct plan {
     /*
@@ -172,7 +172,7 @@ static enum postbag_outcome tell(
     return cmd->attempt == 1 ? POSTBAG_RETRY : POSTBAG_DONE;
 }
 
-CASE(test_external_effects_happen_once_via_a_second_destination)
+CASE(test_effect_is_queued_once_if_the_handler_puts_it_as_a_message)
 {
     struct plan p = {0};
 
@@ -188,7 +188,8 @@ CASE(test_external_effects_happen_once_via_a_second_destination)
     assert_int_equal(
         temp_db_get(&w->t, "SELECT count(*) FROM outbox WHERE dest = 'valves'"),
         1);
-    /* For comparison: if the handler calls directly, the retry repeats the call. */
+    /* For comparison: if the handler itself calls the external system, the retry
+     * repeats that call. */
     p.calls = 1;
     world_deliver(w, "2", NULL);
     assert_int_equal(world_run_one(w), 1);

@@ -84,8 +84,8 @@ static int64_t dead_in_a_loop(struct desk *d)
 }
 
 /*
- * inbox_loop_limit is 16. The handler runs once for the original command, 16 times
- * within the limit, and once more, which exceeds the limit.
+ * inbox_loop_limit is 16. The handler runs 18 times: once for the original command,
+ * 16 times within the limit, and one last time that exceeds it.
  */
 CASE(test_feedback_loop_ends_at_inbox_loop_limit)
 {
@@ -96,7 +96,7 @@ CASE(test_feedback_loop_ends_at_inbox_loop_limit)
     assert_int_equal(times_logged("gets our own output as a command"), 1);
 }
 
-CASE(test_repeated_payload_counts_eight_times_against_the_loop_limit)
+CASE(test_loop_that_repeats_its_payload_reaches_the_limit_eight_times_sooner)
 {
     open_loop(d, publish, 1, 0);
     assert_int_equal(run_loop(d), 1 + 16 / 8 + 1);
@@ -114,7 +114,8 @@ CASE(test_loop_of_commands_without_ids_is_ended)
 
 /*
  * Each run of the handler puts two messages, so the loop branches. All branches
- * count against one limit of 16. A limit for each branch would allow 2^16 runs.
+ * share one limit of 16. If each branch had its own limit, the handler could run
+ * 2^16 times.
  */
 CASE(test_loop_that_doubles_its_messages_on_each_run_is_ended)
 {
@@ -123,7 +124,7 @@ CASE(test_loop_that_doubles_its_messages_on_each_run_is_ended)
     assert_true(dead_in_a_loop(d) > 1);
 }
 
-CASE(test_foreign_commands_with_our_payload_are_not_taken_for_a_loop)
+CASE(test_commands_that_only_share_the_payload_of_our_output_are_not_a_loop)
 {
     open_loop(d, publish, 1, 0);
     for (int i = 0; i < 10; i++) {
@@ -164,7 +165,7 @@ CASE(test_loop_through_a_consumer_that_pulls_commands_is_ended)
     assert_int_equal(dead_in_a_loop(d), 1);
 }
 
-CASE(test_own_health_message_reaches_only_a_consumer_of_its_exact_topic)
+CASE(test_own_health_message_is_not_given_to_consumers_with_wildcard_filters)
 {
     d->c.health_topic = "gw/health";
     d->c.no_identity = "unprotected";
@@ -208,7 +209,7 @@ static enum postbag_outcome reply(
     return POSTBAG_DONE;
 }
 
-CASE(test_duplicate_gets_no_reply_on_the_topic_of_the_command_itself)
+CASE(test_duplicate_gets_no_reply_if_its_response_topic_is_its_own_topic)
 {
     struct postbag_frame f = {.topic = "cmd/a",
         .payload = "{\"id\":1}",
@@ -240,10 +241,11 @@ static void arrive_with_sequence(struct desk *d, const char *stream, int count)
 }
 
 /*
- * The engine cannot end a feedback loop that passes through another program. So it
- * logs a warning when many commands carry its own stream id.
+ * The engine cannot end a feedback loop that passes through another program. It can
+ * only log a warning. It does so when many commands carry the device's own stream
+ * id, which shows that they began as this device's messages.
  */
-CASE(test_receiving_many_of_our_own_messages_logs_a_feedback_loop)
+CASE(test_engine_warns_of_a_loop_when_many_of_its_own_messages_come_back)
 {
     open_for(d, "cmd/#", NULL);
     arrive_with_sequence(d, "of another device", 256);

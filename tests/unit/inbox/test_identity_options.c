@@ -23,8 +23,8 @@ PLAIN_CASE(test_id_locations_are_parsed_in_the_order_of_the_option)
 }
 
 /*
- * The list includes trace properties such as traceparent. They are refused as a
- * place for the id, because many commands can share them.
+ * The invalid locations below include trace properties such as traceparent. Many
+ * commands can share one trace value, so it cannot serve as a command's id.
  */
 PLAIN_CASE(test_invalid_id_location_is_refused_and_named_in_the_error)
 {
@@ -61,7 +61,7 @@ PLAIN_CASE(test_option_no_identity_accepts_only_its_three_values)
     assert_int_equal(postbag__no_id_parse(&n, "deadly", NULL), POSTBAG_EINVAL);
 }
 
-PLAIN_CASE(test_topic_level_is_found_by_its_number_or_is_empty_if_absent)
+PLAIN_CASE(test_topic_level_lookup_returns_the_nth_level_or_empty_text)
 {
     static const struct {
         const char *topic;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which done commands are purged, and when. */
+/* Tests which commands in the state 'done' are purged, and when. */
 #include "temp_db.h"
 
 #include "inbox/inbox_retention.h"
@@ -114,7 +114,7 @@ CASE(test_purge_deletes_nothing_while_the_clock_is_unset)
     put(w, INBOX_KEEP_NEWEST, "due", 1000);
     assert_int_equal(purge(w, 10 * HOUR, 100), 0);
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox"), 1010);
-    /* The purge has not overwritten processed_ms with the unset clock's time. */
+    /* The wall clock is unset, so the purge must leave processed_ms unchanged. */
     assert_int_equal(
         temp_db_get(&w->t, "SELECT max(processed_ms) FROM inbox"), 1000);
 }
@@ -123,7 +123,7 @@ CASE(test_purge_deletes_nothing_while_the_clock_is_unset)
  * The commands became done while the wall clock said 1970, so their age is unknown.
  * Their age counts from the first purge that runs with a valid clock.
  */
-CASE(test_rows_dated_1970_age_from_the_first_purge_with_a_valid_clock)
+CASE(test_age_of_rows_dated_1970_starts_at_the_first_purge_with_a_valid_clock)
 {
     put(w, 10, "done", 1000);
     put(w, INBOX_KEEP_NEWEST, "due", NOW);
@@ -133,9 +133,9 @@ CASE(test_rows_dated_1970_age_from_the_first_purge_with_a_valid_clock)
 }
 
 /*
- * Inserts ten commands that became done 5 ms after the start of boot 1. A purge
- * always keeps the newest INBOX_KEEP_NEWEST rows, so this also adds that many newer
- * rows.
+ * Inserts ten commands that became done 5 ms after the start of boot 1. Then adds
+ * INBOX_KEEP_NEWEST newer rows. A purge always keeps that many of the newest rows,
+ * so without them it could never delete the ten.
  */
 static void put_of_boot(struct world *w, int64_t processed_ms)
 {
@@ -165,7 +165,7 @@ CASE(test_purge_ignores_clock_jumps_within_a_boot)
     assert_int_equal(purge_at(w, at(1, 6 + HOUR, 1000), 100), 10);
 }
 
-CASE(test_rows_of_an_earlier_boot_age_by_the_wall_clock)
+CASE(test_wall_clock_determines_the_age_of_rows_from_an_earlier_boot)
 {
     put_of_boot(w, NOW);
     assert_int_equal(purge_at(w, at(2, 7, NOW + HOUR), 100), 0);
@@ -174,10 +174,11 @@ CASE(test_rows_of_an_earlier_boot_age_by_the_wall_clock)
 }
 
 /*
- * The rows are from an earlier boot, and the wall clock is unset. So the purge
- * takes the time since this boot as their age.
+ * The rows are from an earlier boot, and the wall clock is unset, so their true age
+ * is unknown. They are at least as old as the current uptime, and the purge uses
+ * that as their age.
  */
-CASE(test_rows_of_an_earlier_boot_age_by_uptime_if_the_clock_is_unset)
+CASE(test_purge_uses_the_uptime_as_age_after_a_reboot_with_an_unset_clock)
 {
     put_of_boot(w, 1000);
     assert_int_equal(purge_at(w, at(2, HOUR, 1000), 100), 0);
@@ -198,7 +199,7 @@ CASE(test_purge_corrects_times_from_1970_once_the_clock_is_set)
     assert_int_equal(purge_at(w, at(1, 6 + HOUR, NOW), 100), 10);
 }
 
-CASE(test_purge_without_work_writes_nothing)
+CASE(test_purge_writes_nothing_if_it_has_nothing_to_delete)
 {
     struct db other;
     int64_t before = 0;
@@ -254,7 +255,7 @@ static int64_t forgotten(struct world *w)
     return temp_db_get(&w->t, "SELECT forgotten FROM inbox_sum");
 }
 
-CASE(test_purge_deletes_the_oldest_above_the_limit)
+CASE(test_purge_deletes_the_oldest_rows_when_done_max_rows_is_exceeded)
 {
     put(w, 5, "dead", NOW);
     put(w, 30, "done", NOW - HOUR / 2);
@@ -310,7 +311,7 @@ CASE(test_rows_purged_for_age_are_not_counted_as_purged_for_the_limit)
     assert_int_equal(forgotten(w), 2);
 }
 
-CASE(test_purge_reports_the_age_of_the_youngest_row_deleted_for_the_limit)
+CASE(test_purge_at_the_row_limit_reports_the_age_of_the_youngest_deleted_row)
 {
     const struct inbox_purge p = {.now = {.wall_ms = NOW},
         .keep_ms = HOUR,
@@ -331,7 +332,7 @@ CASE(test_purge_reports_the_age_of_the_youngest_row_deleted_for_the_limit)
     assert_int_equal(w->sweep.forgotten, 0);
 }
 
-CASE(test_purge_keeps_the_newest_thousand_above_the_limit)
+CASE(test_purge_keeps_the_newest_1000_rows_even_if_done_max_rows_is_lower)
 {
     put(w, INBOX_KEEP_NEWEST + 3, "done", NOW);
     w->done_max_rows = 1;

@@ -23,8 +23,8 @@
     " ' TEXT NOT NULL', ' BLOB'), ' TEXT', ' BLOB'), ' ANY', ' BLOB')"
 
 /*
- * Updates rows as a damaged page might. A STRICT table refuses values of the wrong
- * type, so the schema is relaxed during the update.
+ * Writes invalid values into rows, to simulate a damaged page. A STRICT table would
+ * refuse values of the wrong type, so the schema is relaxed during the update.
  */
 static void spoil(struct inbox_world *w, const char *set)
 {
@@ -188,8 +188,8 @@ CASE_WITH(NULL, NULL, test_pulling_skips_a_damaged_command_and_makes_it_dead)
 }
 
 /*
- * A deferred command waits for a missing version of its key. It is not read for a
- * handler meanwhile, so its damage must be detected when the wait ends.
+ * A deferred command waits for a missing version of its key. The worker does not
+ * load it while it waits, so its damage must be detected when the wait ends.
  */
 CASE_WITH(NULL, NULL, test_damaged_deferred_command_becomes_dead)
 {

@@ -51,7 +51,7 @@ CASE(test_full_inbox_refuses_a_new_command_until_there_is_room)
  * one fits. Otherwise a command that matches more consumers than inbox_max_rows
  * would never fit, and the broker would redeliver it for ever.
  */
-CASE(test_command_is_stored_for_all_consumers_if_one_row_fits)
+CASE(test_command_is_stored_for_all_consumers_even_if_only_one_row_fits)
 {
     temp_db_run(&w->t, "UPDATE inbox_sum SET max_rows = 3");
     assert_int_equal(world_deliver_on(w, "cmd/a", "1", NULL, "go"), POSTBAG_OK);
@@ -83,9 +83,9 @@ CASE(test_done_and_dead_commands_do_not_count_against_the_limit)
 }
 
 /*
- * A command is accepted while the inbox is below max_bytes, even if it takes the
- * inbox above that limit. Otherwise a command larger than the limit would be
- * redelivered for ever.
+ * While the inbox is below max_bytes, it accepts a command of any size, even one
+ * that takes it above the limit. Otherwise a command larger than the limit would
+ * never fit, and the broker would redeliver it for ever.
  */
 CASE(test_new_command_is_refused_once_the_byte_limit_is_reached)
 {

@@ -17,7 +17,8 @@ PLAIN_CASE(test_level_rises_at_each_threshold)
         assert_int_equal(postbag__alarm_level(0, all[i].fill), all[i].level);
 }
 
-PLAIN_CASE(test_level_falls_only_well_below_its_threshold)
+PLAIN_CASE(
+    test_alarm_level_falls_only_when_the_fill_is_well_below_the_threshold)
 {
     static const struct {
         int before;

@@ -10,8 +10,9 @@ static sqlite3 *app;
 static sqlite3_vfs sleeper;
 static int sleeps;
 
-/* Replaces SQLite's sleep between attempts to get a lock.  The application commits
- * at every 50th sleep, so only a relay that keeps trying gets the lock. */
+/* Replaces SQLite's sleep between attempts to get a lock.  The application releases
+ * the write lock only at every 50th sleep, by committing.  So the relay gets the
+ * lock only if it keeps trying. */
 static int commit_during_sleep(sqlite3_vfs *vfs, int us)
 {
     (void)vfs;
@@ -57,8 +58,8 @@ CASE(test_relay_saves_progress_beside_a_writer_that_never_pauses)
 
         step_beside_transaction(r, 10);
         sent = (int64_t)postbag__sender_status(r->sender).sends;
-        /* A crash would repeat the sends after the saved cursor, so they must be
-         * few. */
+        /* After a crash, the relay would resend every row above the saved cursor.
+         * So that cursor must stay close to the last row sent. */
         assert_true(sent - saved_cursor() <= 3 * (int64_t)r->config.window + 1);
     }
     (void)sqlite3_vfs_unregister(&sleeper);
@@ -66,7 +67,7 @@ CASE(test_relay_saves_progress_beside_a_writer_that_never_pauses)
     assert_true(log_rows(*state) < 6 * PURGE_ROWS);
 }
 
-CASE(test_relay_does_not_wait_for_one_long_transaction)
+CASE(test_relay_does_not_block_on_the_lock_during_a_writers_long_transaction)
 {
     struct relay *r = start_and_count_sleeps(*state);
 

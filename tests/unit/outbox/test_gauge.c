@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the age of the oldest pending message. Fill levels are tested in
- * test_writer_limits.c and test_room.c. */
+/* Tests the gauge that reports the age of the oldest pending message. The outbox's
+ * fill levels are tested in test_writer_limits.c and test_room.c. */
 #include "outbox/gauge.h"
 
 #include <sqlite3.h>

@@ -58,7 +58,7 @@ CASE(test_oldest_dead_rows_over_the_limit_are_dropped)
         sql_get(s->t.app, "SELECT sum(dropped) FROM outbox_cursor"), 7);
 }
 
-CASE(test_dead_row_ahead_of_the_cursor_is_not_dropped_at_the_limit)
+CASE(test_dead_row_over_the_limit_is_kept_until_the_cursor_has_passed_it)
 {
     hold_dead(s);
     sql_run(s->t.app, "UPDATE outbox_cursor SET acked = 1");

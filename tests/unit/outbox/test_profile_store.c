@@ -97,8 +97,9 @@ static const struct {
     {"iothub", "'$iothub/twin/GET/'", "''", "0", NULL},
     {"iothub", "'telemetry'", "''", "0",
         "profile iothub: topic must begin with one of devices/,$iothub/"},
-    /* The profile iothub has no MQTT 5. So a blob is sent as base64, which is a
-     * third larger, while text is sent unchanged. */
+    /* The profile iothub supports only MQTT 3.1.1, where a payload is sent inside a
+     * JSON event. A blob is then encoded as base64, which makes it a third larger.
+     * Text keeps its size. */
     {"iothub", "'devices/'", "zeroblob((262144 - 1024 - 8) / 4 * 3)", "0",
         NULL},
     {"iothub", "'devices/'", "zeroblob((262144 - 1024 - 8) / 4 * 3 + 1)", "0",
@@ -159,7 +160,7 @@ CASE(test_profile_violation_is_an_error_even_under_insert_or_ignore)
 /* A broker profile is enforced twice: by a trigger at the INSERT, and by
  * postbag__profile_check before a send. Both must apply the same topic
  * rules. */
-CASE(test_trigger_and_check_before_sending_apply_the_same_topic_rules)
+CASE(test_insert_trigger_and_sender_apply_the_same_topic_rules)
 {
     for (size_t i = 0; i < COUNT(rows); i++) {
         const struct postbag_profile *p = postbag_profile_find(rows[i].profile);
@@ -193,7 +194,7 @@ CASE(test_size_limit_counts_all_columns_that_are_sent)
     }
 }
 
-CASE(test_rules_apply_only_to_their_destination)
+CASE(test_profile_limits_apply_only_to_the_destination_that_has_the_profile)
 {
     static const char put[] =
         "INSERT INTO outbox(topic, payload, dest) VALUES ('1/2/3/4/5/6/7/8/9',"

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests the purge while relays run. It never deletes a row that any destination
- * has not settled in the row's lane. An idle lane does not block it.
+ * Tests the purge while relays run. It may delete a row only after every
+ * destination's cursor for that row's lane has passed it. An idle lane must not
+ * block the purge.
  */
 #include "outbox/purge_store.h"
 
@@ -15,9 +16,9 @@
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
-/* Every 256 rows, outbox_sum gets a running total of bytes. The purge never
- * deletes the rows after the newest total, so up to TAIL settled rows
- * remain. */
+/* The table outbox_sum records a running total of bytes at every 256th outbox row.
+ * The purge never deletes the rows that follow the last such record. So up to TAIL
+ * settled rows remain after a purge. */
 enum { TAIL = 256 };
 
 static int64_t rows(struct bench *b, const char *where)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the state that the database keeps for receipts, under any writer. */
+/* Tests the tables and triggers for receipts. They must stay correct whichever
+ * program writes to the database, even an older release. */
 #include "outbox/receipt_store.h"
 
 #include "outbox/dest_store.h"
@@ -97,7 +98,7 @@ CASE(test_turning_receipts_off_restores_the_original_schema_exactly)
     sqlite3_free(before);
 }
 
-CASE(test_confirmed_seq_starts_at_the_cursor_when_receipts_are_first_on)
+CASE(test_first_enabling_of_receipts_sets_the_confirmed_seq_to_the_cursor)
 {
     temp_db_put(t, 30, 0);
     deliver(&t->db, "main", 0, 10);
@@ -131,7 +132,7 @@ CASE(test_purge_stops_at_the_confirmed_seq_of_each_lane)
     assert_false(p.awaits_receipts);
 }
 
-CASE(test_purge_of_an_old_release_skips_unconfirmed_rows)
+CASE(test_unconfirmed_rows_survive_a_purge_by_an_older_postbag_release)
 {
     assert_ok(postbag__dest_add(&t->db, "cloud", POSTBAG_FROM_OLDEST));
     receipts_on(&t->db, "main");
@@ -150,7 +151,7 @@ CASE(test_purge_of_an_old_release_skips_unconfirmed_rows)
     assert_int_equal(lowest(t), 401);
 }
 
-CASE(test_relay_without_receipt_support_is_paused_at_the_size_limits)
+CASE(test_old_relay_is_paused_when_unconfirmed_rows_reach_a_size_limit)
 {
     static const struct limits limits[] = {
         {.max_rows = 100}, {.max_bytes = 1400}};
@@ -172,7 +173,7 @@ CASE(test_relay_without_receipt_support_is_paused_at_the_size_limits)
     assert_false(status(t).paused);
 }
 
-CASE(test_turning_receipts_on_or_off_keeps_a_pause_by_an_operator)
+CASE(test_paused_destination_stays_paused_when_receipts_are_turned_on_or_off)
 {
     receipts_on(&t->db, "main");
     assert_ok(postbag__dest_pause(&t->db, "main", 1));
@@ -181,7 +182,7 @@ CASE(test_turning_receipts_on_or_off_keeps_a_pause_by_an_operator)
     assert_true(status(t).paused);
 }
 
-CASE(test_writers_still_drop_and_coalesce_pending_rows)
+CASE(test_drop_oldest_and_coalescing_remove_pending_but_not_unconfirmed_rows)
 {
     const struct limits limits = {.max_rows = 80, .drop_oldest = 1};
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Each statement fails in turn while a relay repairs its database: after
- * damage, a restore or deleted rows.  The relay tries again by itself, and the
- * result is that of a repair in which nothing failed.
+ * A relay repairs its database after damage, after a backup was restored, or after
+ * rows were deleted.  These tests make each statement of a repair fail in turn.
+ * The relay must retry by itself, and reach the same result as without the failure.
  */
 #include "damaged_pages.h"
 #include "failing_sql.h"
@@ -48,7 +48,8 @@ static void damage_log(struct bench *b)
 static void damage_end_of_log(struct bench *b)
 {
     put(b, 6, LARGE, 0);
-    /* This relay notes the newest seq in the -witness file. */
+    /* This run of the relay records the newest seq in the database's -witness file,
+     * so that the next relay can notice that the last rows are missing. */
     run_earlier_relay(b, 0x97, 1);
     (void)zero_leaf(b, "outbox", -1);
     open_relay(b, 0);
@@ -62,8 +63,8 @@ static void damage_held(struct bench *b)
     open_relay(b, 0);
 }
 
-/* Damages both places that store unconfirmed rows: the log, and outbox_owed, which
- * has the rows that were held before they were delivered. */
+/* Damages both tables that store unconfirmed rows: outbox and outbox_owed. A row is
+ * in outbox_owed if it was first held and later delivered. */
 static void damage_unconfirmed(struct bench *b)
 {
     put(b, 6, LARGE, 0);
@@ -100,8 +101,8 @@ static const char *stream(struct bench *b)
         app(b), "SELECT hex(value) FROM outbox_meta WHERE key = 'stream'");
 }
 
-/* Restores a backup while the relay runs.  The backup has two pending rows, and
- * lacks the max_rows that the relay has stored since. */
+/* Restores a backup while the relay runs.  The backup has two pending rows.  It was
+ * made before the relay stored the option max_rows, so it lacks that limit. */
 static void restore_backup(struct bench *b)
 {
     sqlite3 *backup = NULL;
@@ -126,9 +127,10 @@ static const char *awaited_sql;
 static uint64_t seen[CALLS];
 static size_t seen_count;
 
-/* Returns 1 if the repair has begun and this caller has not run this statement
- * before.  Only those statements are made to fail, because the search for the end
- * of a damaged log repeats its statements thousands of times. */
+/* Returns 1 if the repair has begun and this call site runs this SQL for the first
+ * time.  The test injects a failure only into such first runs.  Trying every run
+ * would take too long: the search for the end of a damaged log repeats its
+ * statements thousands of times. */
 static int is_new_in_repair(const char *sql, const void *caller)
 {
     uint64_t hash = (uintptr_t)caller;
@@ -174,8 +176,8 @@ static void describe(struct bench *b, char out[RESULT])
         is_new_stream ? ", new stream" : "");
 }
 
-/* Runs the scenario with its nth repair statement failing, and checks the result.
- * Returns 0 if the repair has fewer statements. */
+/* Runs the scenario, makes the nth statement of the repair fail, and checks the
+ * result.  Returns 0 if the repair has fewer than `nth` statements. */
 static int try_once(const struct scenario *s, unsigned nth, int err)
 {
     char result[RESULT];
@@ -207,8 +209,8 @@ static int try_once(const struct scenario *s, unsigned nth, int err)
     return failures > 0;
 }
 
-/* With POSTBAG_PROVE, each statement fails with each error.  Otherwise the
- * errors rotate from one statement to the next. */
+/* With POSTBAG_PROVE, each statement is made to fail with all three errors in turn.
+ * Otherwise each statement gets only one of them, in rotation. */
 static void test_each_statement(void **state)
 {
     static const int errors[] = {POSTBAG_EIO, POSTBAG_EBUSY, POSTBAG_ENOMEM};

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* Fails each statement of a salvage in turn.  A lack of memory ends the
- * salvage, and unreadable data is never left out silently. */
+/* Makes each SQL statement of a salvage fail in turn.  The salvage must stop if
+ * memory runs out, and must report any unreadable data that it leaves out. */
 #include "failing_sql.h"
 #include "proof.h"
 #include "salvage_world.h"
 
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
 
-/* Without POSTBAG_PROVE, each of the three tests fails only every third SQLite
- * call.  They start at different calls, so together they cover all. */
+/* Unless POSTBAG_PROVE is set, each of the three tests injects its error into only
+ * every third SQLite call.  The tests start at calls 1, 2 and 3, so together they
+ * cover every call. */
 enum { ROWS = 6, MOST_CALLS = 5000, CASES = 3 };
 
 static int reversed(
@@ -25,8 +26,9 @@ static void add_collation(sqlite3 *db)
         SQLITE_OK);
 }
 
-/* Creates tables and an index with a collation of the application.  The salvage
- * lacks that collation, so it must copy them in their stored form. */
+/* Creates tables and an index that use a custom collation.  The salvage's
+ * connection does not have that collation, so the salvage must copy their data
+ * exactly as it is stored. */
 static void furnish_opaque(struct world *w)
 {
     add_collation(w->t.app);
@@ -95,8 +97,9 @@ static void check_saved(struct world *w)
         fail_msg("rows are missing, but no loss was reported");
 }
 
-/* Runs the salvage repeatedly, and makes a later SQLite call fail each time,
- * starting with call number `first`.  Returns how many runs ended with an error. */
+/* Runs the salvage repeatedly, with one failing SQLite call in each run.  Call
+ * number `first` fails in the first run, and a later call in each further run.
+ * Returns how many runs ended with an error. */
 static unsigned fail_each(struct world *w, int error, unsigned first)
 {
     unsigned step = getenv("POSTBAG_PROVE") != NULL ? 1 : CASES;
@@ -144,7 +147,7 @@ CASE(test_salvage_fails_when_memory_runs_out)
     fail_and_then_salvage(*state, POSTBAG_ENOMEM, 1, "F16_salvage_memory");
 }
 
-CASE(test_salvage_reports_damage)
+CASE(test_salvage_reports_each_injected_corruption_error)
 {
     fail_and_then_salvage(*state, POSTBAG_ECORRUPT, 2, "F16_salvage_damage");
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A message whose ttl_ms has passed is dropped instead of sent.  It is counted
- * in the cursor and recorded in outbox_lost, and its key continues.
+ * Tests expiry.  A message whose ttl_ms has passed is dropped instead of sent.  The
+ * drop is counted in outbox_cursor and recorded in outbox_lost.  Later messages
+ * with the same key are still sent.
  */
 #include <sqlite3.h>
 #include <stdio.h>
@@ -245,9 +246,10 @@ CASE(test_many_expired_rows_are_dropped_offline_in_few_commits)
     assert_true(r->e.db.commits - commits <= 12);
 }
 
-/* The cursor cannot skip the row "a", which never expires, so the expired row "b"
- * stays.  While "b" waits, the relay must neither commit nor loop busily. */
-CASE(test_expired_row_waits_offline_behind_an_unexpired_row)
+/* While offline, the relay drops expired rows by advancing its cursor.  The cursor
+ * stops at the row "a", which never expires, so the later row "b" stays although it
+ * has expired.  Meanwhile, the relay must neither commit nor loop busily. */
+CASE(test_offline_relay_keeps_an_expired_row_that_follows_an_unexpired_row)
 {
     struct relay *r = up_in_the_dark(b);
     uint32_t commits;
@@ -269,7 +271,7 @@ CASE(test_expired_row_waits_offline_behind_an_unexpired_row)
     assert_string_equal(lost(b), "2|2|1|3|ttl");
 }
 
-CASE(test_row_is_kept_offline_until_its_ttl_has_passed)
+CASE(test_offline_relay_keeps_a_row_until_its_ttl_has_passed)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -297,7 +299,7 @@ CASE(test_expired_row_that_is_not_yet_read_causes_no_busy_loop)
     assert_string_equal(lost(b), "1|3|3|9|ttl");
 }
 
-CASE(test_rows_of_other_destinations_do_not_block_expiry_offline)
+CASE(test_offline_relay_drops_expired_rows_behind_rows_of_other_destinations)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -331,9 +333,10 @@ CASE(test_expired_urgent_row_is_dropped_offline_while_bulk_waits)
         1);
 }
 
-/* The relay has dropped the expired row "old" in memory but has not saved that yet.
- * It reserves the row so that a writer cannot also drop it by coalescing. */
-CASE(test_expired_row_is_reserved_so_that_no_writer_replaces_it)
+/* The relay has dropped the expired row "old" in memory, but has not saved the drop
+ * yet.  A writer could now drop the same row by coalescing.  To prevent that, the
+ * relay marks the row as reserved. */
+CASE(test_row_dropped_as_expired_is_not_dropped_again_by_coalescing)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -346,8 +349,9 @@ CASE(test_expired_row_is_reserved_so_that_no_writer_replaces_it)
     assert_string_equal(cursor(b), "1|1|0|1");
 }
 
-/* The relay has read the row "old" into memory.  A writer then replaces that row
- * before it expires, so the relay must not count it as expired too. */
+/* The relay has read the row "old" into memory.  Before it expires, a writer
+ * replaces it by coalescing, and counts that drop.  The relay must not count the
+ * row a second time, as expired. */
 CASE(test_row_replaced_before_its_expiry_is_counted_once)
 {
     struct relay *r;
@@ -371,7 +375,7 @@ CASE(test_row_replaced_before_its_expiry_is_counted_once)
     assert_int_equal(r->errors, 0);
 }
 
-CASE(test_held_rows_expire_offline_and_unblock_their_key)
+CASE(test_offline_relay_drops_expired_held_rows_and_unblocks_their_key)
 {
     struct relay *r;
 
@@ -413,8 +417,9 @@ CASE(test_expired_held_row_in_flight_is_not_dropped)
     assert_string_equal(cursor(b), "1|1|1|0");
 }
 
-/* A held row is a copy of a row in the log.  If the copy expired before the cursor
- * passed the original, the relay would find the original and count it again. */
+/* A held row is a copy of a row in the log, and must not expire until the cursor
+ * has passed that original.  Otherwise the relay would later read the original, and
+ * count the same message twice. */
 CASE(test_held_row_expires_only_after_the_cursor_has_passed_it)
 {
     struct relay *r = bench_up(b);

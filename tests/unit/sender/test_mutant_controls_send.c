@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * No read or write transaction is open while the transport is called.  The
- * window keeps its limits, also after "quota exceeded".
+ * Tests that the relay has no transaction open when it calls the transport.  Also
+ * tests that the send window keeps its limits, even after the broker answers "quota
+ * exceeded".
  */
 #include <sqlite3.h>
 
@@ -47,8 +48,9 @@ CASE(test_no_transaction_is_open_during_a_send)
     assert_int_equal(w.looked, 6);
 }
 
-/* If a bug left a transaction open, a send would hold the lock during network I/O.
- * So the relay step fails instead, and the row is sent later. */
+/* The test simulates a bug that leaves a transaction open.  A send would then hold
+ * the database lock during network I/O.  So the relay must return an error instead
+ * of sending, and send the row later. */
 CASE(test_send_inside_a_transaction_is_refused)
 {
     struct relay *r = bench_up(b);
@@ -85,7 +87,7 @@ CASE(test_window_never_grows_beyond_the_receive_maximum)
 }
 
 /* An alarm still fits when bulk has used its seven eighths of window_bytes. */
-CASE(test_bulk_leaves_an_eighth_of_window_bytes_for_alarms)
+CASE(test_last_eighth_of_window_bytes_is_reserved_for_urgent_messages)
 {
     struct relay *r;
 

@@ -121,7 +121,7 @@ static void answer_next(struct relay *r, const char *have)
     answer(r, have);
 }
 
-CASE(test_receipt_advances_the_confirmed_seq_and_the_next_request)
+CASE(test_receipt_confirms_rows_and_the_next_request_omits_them)
 {
     struct relay *r = up(state);
 
@@ -138,7 +138,7 @@ CASE(test_receipt_advances_the_confirmed_seq_and_the_next_request)
     assert_has(wire.question, "\"floor\":3,\"ask\":[[4,4]]}");
 }
 
-CASE(test_missing_receipts_stop_sending_and_cause_no_resend)
+CASE(test_relay_pauses_sending_and_resends_nothing_while_no_receipt_arrives)
 {
     struct relay *r = up(state);
     char first[sizeof(wire.question)];
@@ -260,7 +260,7 @@ static void assert_only_the_long_ttl_is_resent(struct relay *r)
     assert_int_equal(r->e.shared.meter.receipts_lapsed.count, 1);
 }
 
-CASE(test_a_plain_sql_row_expires_while_unconfirmed)
+CASE(test_unconfirmed_row_from_a_plain_insert_is_not_resent_after_its_ttl)
 {
     struct relay *r = up(state);
 
@@ -323,7 +323,7 @@ CASE(test_invalid_receipts_are_counted_and_ignored)
     assert_int_equal(r->errors, 0);
 }
 
-CASE(test_only_matching_rows_that_carry_a_sequence_need_a_receipt)
+CASE(test_row_needs_a_receipt_only_if_its_topic_matches_and_it_has_a_sequence)
 {
     struct relay *r;
 
@@ -336,7 +336,7 @@ CASE(test_only_matching_rows_that_carry_a_sequence_need_a_receipt)
     assert_has(wire.question, "\"ask\":[[1,1],[4,4]]}");
 }
 
-CASE(test_a_held_row_needs_a_receipt_even_after_later_rows_have_one)
+CASE(test_held_row_still_needs_a_receipt_after_later_rows_are_confirmed)
 {
     struct relay *r = up(state);
 
@@ -358,7 +358,7 @@ CASE(test_a_held_row_needs_a_receipt_even_after_later_rows_have_one)
     assert_int_equal(number(r, "SELECT count(*) FROM outbox_owed"), 0);
 }
 
-CASE(test_a_restart_requests_receipts_again_and_resends_nothing)
+CASE(test_restarted_relay_asks_for_receipts_again_and_resends_no_message)
 {
     struct bench *b = *state;
     struct relay *r = up(state);
@@ -373,7 +373,7 @@ CASE(test_a_restart_requests_receipts_again_and_resends_nothing)
     assert_int_equal(wire.messages, 0);
 }
 
-CASE(test_other_rows_are_purged_behind_an_unconfirmed_one)
+CASE(test_unconfirmed_row_does_not_keep_later_rows_from_being_purged)
 {
     struct relay *r;
 
@@ -419,7 +419,7 @@ CASE(test_drop_oldest_still_works_while_no_receipts_arrive)
     assert_in_range(number(r, "SELECT count(*) FROM outbox"), 21, 20 + 40);
 }
 
-CASE(test_pubacks_of_health_and_receipt_requests_are_kept_apart)
+CASE(test_refused_receipt_request_is_not_mistaken_for_a_refused_health_report)
 {
     struct relay *r;
 
@@ -433,7 +433,7 @@ CASE(test_pubacks_of_health_and_receipt_requests_are_kept_apart)
     assert_int_equal(fake_count(r->out, "h"), 1);
 }
 
-CASE(test_health_counts_unconfirmed_messages)
+CASE(test_health_report_includes_the_number_of_unconfirmed_messages)
 {
     struct relay *r = options(state);
 
@@ -466,9 +466,10 @@ CASE(test_invalid_receipt_options_are_refused)
     assert_has(why.text, "needs envelope cloudevents");
 }
 
-/* Row 2 is missing from two receipts, which would normally cause a resend.  But row
- * 1 has arrived in between, so the back end is only slow. */
-CASE(test_a_consumer_that_catches_up_gets_no_resend)
+/* Row 2 is missing from two receipts, which would normally cause a resend.  But the
+ * second receipt newly confirms row 1.  That progress shows that the back end is
+ * only slow, so the relay keeps waiting for row 2. */
+CASE(test_nothing_is_resent_while_a_slow_back_end_is_catching_up)
 {
     struct relay *r = up(state);
 
@@ -497,7 +498,7 @@ CASE(test_a_receipt_request_lists_at_most_1024_seqs)
     assert_has(wire.question, "\"ask\":[[1025,1100]]}");
 }
 
-CASE(test_a_receipt_request_without_a_puback_ends_the_connection)
+CASE(test_relay_disconnects_if_a_receipt_request_gets_no_puback)
 {
     struct relay *r = up(state);
 
@@ -616,7 +617,7 @@ CASE(test_messages_are_sent_even_if_subscribing_causes_a_disconnect)
     assert_has(r->log, "it repeatedly did not answer");
 }
 
-CASE(test_a_damaged_row_is_recorded_and_not_resent)
+CASE(test_damaged_unconfirmed_row_is_recorded_as_lost_instead_of_resent)
 {
     struct relay *r = up(state);
 

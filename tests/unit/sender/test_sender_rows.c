@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests rows that cannot be sent, must wait or are skipped, and what must be
- * synced before a send.
+ * Tests how the sender treats rows that it cannot send, must delay or must skip.
+ * Also tests what it syncs before a send.
  */
 #include "sender/sender.h"
 
@@ -164,8 +164,8 @@ CASE(test_rows_for_another_destination_are_skipped)
         "4|4|2|2");
 }
 
-/* A writer that deletes an unsent row must count it in the ledger itself.  So the
- * relay skips the missing row without counting it. */
+/* Whoever deletes an unsent row is responsible for counting it in the ledger.  If
+ * the relay counted the missing row too, it would be counted twice. */
 CASE(test_deleted_row_is_skipped_without_being_counted)
 {
     struct relay *r;
@@ -199,7 +199,7 @@ CASE(test_rows_synced_before_a_send_are_marked_as_durable)
     assert_int_equal(postbag__is_durable(&r->e.shared, 3), 1);
 }
 
-CASE(test_skip_sync_before_send_sends_rows_without_a_sync)
+CASE(test_rows_are_sent_without_a_sync_if_skip_sync_before_send_is_set)
 {
     struct relay *r;
 
@@ -212,8 +212,9 @@ CASE(test_skip_sync_before_send_sends_rows_without_a_sync)
 }
 
 /*
- * Sends one row that its writer has synced.  Returns 1 if the relay synced as
- * well, which makes the next row durable too.
+ * Sends one row that is already marked as durable.  Returns 1 if the relay synced
+ * the database nevertheless.  Such a sync is detected by the next row, which then
+ * becomes durable too.
  */
 static int send_syncs(struct relay *r)
 {
@@ -228,8 +229,9 @@ static int send_syncs(struct relay *r)
     return postbag__is_durable(&r->e.shared, seq + 1);
 }
 
-/* With receipts, each reservation is synced before its rows are sent.  If a power
- * cut undid it, drop_oldest could mistake unconfirmed rows for unsent ones. */
+/* With receipts, the relay syncs each reservation before it sends the reserved
+ * rows.  If a power cut undid a reservation, its unconfirmed rows would look
+ * unsent, and overflow = drop_oldest could drop them. */
 CASE(test_each_reservation_is_synced_once_with_receipts)
 {
     b->r.out->link.receive_max = 1;
@@ -240,8 +242,8 @@ CASE(test_each_reservation_is_synced_once_with_receipts)
         assert_int_equal(send_syncs(&b->r), i % 33 == 0);
 }
 
-/* skip_sync_before_send skips only the sync of the writers' commits.  The relay's
- * own reservations must still be synced. */
+/* The option skip_sync_before_send lets the relay send rows without syncing them.
+ * With receipts, the relay must still sync its own reservations. */
 CASE_WITH(bench_set_up, bench_tear_down,
     test_reservation_is_synced_despite_skip_sync_before_send)
 {

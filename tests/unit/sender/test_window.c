@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the window's slots, one for each message in flight.  A token identifies a
- * slot in the transport's answer, and is valid for one connection. */
+/* Tests the send window, which has one slot for each message in flight.  The
+ * transport reports each result with a token that identifies the slot.  A token is
+ * valid only for one connection. */
 #include "sender/window.h"
 
 #include "failing_mem.h"
@@ -115,7 +116,7 @@ CASE(test_token_is_valid_with_a_connection_number_above_16_bits)
     }
 }
 
-CASE(test_token_without_a_used_slot_is_invalid)
+CASE(test_token_is_invalid_if_its_slot_is_unused_or_does_not_exist)
 {
     assert_null(postbag__window_of(w, 1u << 16 | SIZE));
     assert_null(postbag__window_of(w, 1u << 16 | 0xffff));
