@@ -71,8 +71,8 @@ class Device:
         # process sees it, which can differ from `path` in a mount namespace.
         self.command, self.seen_path = [command], self.path
         self.db = None
-        # Maps each seq to its Message.  The history (Trail) of each relay
-        # refers to this same dictionary.
+        # Maps each seq to its Message.  Each relay's Trail (its recorded
+        # history) shares this dictionary.
         self.messages = {}
         # The Messages that the relay itself has put, such as replies.  They
         # stay in this list even if restoring a backup erases their rows.
@@ -118,8 +118,8 @@ class Device:
         return Backlog(*map(max, zip((0, 0), *rows)))
 
     def note_overflow(self):
-        """Marks the messages so far as ones that overflow = drop_oldest may
-        have dropped.  Call this after each put."""
+        """If overflow is drop_oldest, marks all messages put so far as
+        possibly dropped.  Call this after each put."""
         limits = self.limits()
         if limits["overflow"] == "drop_oldest":
             has_limit = bool(limits["max_rows"] or limits["max_bytes"])
@@ -162,9 +162,9 @@ class Device:
 
     def put_by_sql(self, messages):
         """Inserts the messages in one transaction.  Returns the size limits,
-        the backlog before, the backlog after, the accepted messages, and the
-        first refusal.  The refusal is (message, backlog at that moment), or
-        None."""
+        the backlog before and after the transaction, the accepted messages,
+        and the first refusal.  That refusal is a pair of the refused message
+        and the backlog at that moment.  It is None if all were accepted."""
         accepted, refusal = {}, None
         with transaction(self.db, "IMMEDIATE"):
             self.scan()

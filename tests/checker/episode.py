@@ -9,8 +9,9 @@ from plan import Plan
 from world import World
 
 POLL_S = .2
-# How long the checker polls without seeing progress before it reports a
-# violation.  STALL_S applies where it waits for work to complete.
+# PATIENCE_S is how long the checker polls without seeing progress before it
+# reports a violation.  STALL_S replaces it while the checker waits for work to
+# complete.
 PATIENCE_S = 8
 STALL_S = 20
 # The checker runs `postbag check --warn-age 1`, which must warn if a message
@@ -21,8 +22,9 @@ COUNTS = ("pending", "held", "unconfirmed")
 
 def lasting(violations_of, seconds, progress=lambda: None):
     """Polls until violations_of() finds nothing, or until progress() has not
-    changed for `seconds`.  Returns the remaining violations.  Time is measured
-    by counting polls, so a loaded machine gets more time."""
+    changed for `seconds`.  Returns the remaining violations.  It counts polls
+    instead of reading a clock.  Polls are slower on a busy machine, so such a
+    machine gets more time."""
     polls, last = 0, None
     while violations := violations_of():
         now = progress()
@@ -71,9 +73,10 @@ class Episode:
         return not violations
 
     def _view(self, relay, reported=False):
-        """Returns a snapshot for the rules.  The tables are read first, so
-        that the proxy's sends and the consumer's commits, which are read next,
-        include every event that the tables reflect."""
+        """Returns a snapshot for the rules to check.  It reads the tables
+        first, and then the sends and commits that the proxy and the consumer
+        have recorded.  With that order, the records include every event that
+        the tables show."""
         state = relay.reported_state() if reported else relay.state()
         relay.observe()
         return model.View(relay.trail, state, self.world.consumer.commits())
@@ -170,8 +173,8 @@ class Episode:
         def refused(relay):
             error = relay.device.put_by_cli([Message("gw/event", b"last")])
             if error and self.world.has_small_disk:
-                # Dead messages may be what fills the small disk, so send them
-                # again.
+                # Dead messages may be filling the small disk.  Requeue them,
+                # so that the relay sends them and frees their space.
                 self.world.requeue(relay, seed=0)
             return [Violation(4, "a put is refused with nothing pending",
                               [error])] if error else []

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Mounts in a private namespace: a tmpfs as a small disk, and a bind mount
-that shows a cloned gateway its files at the original's path."""
+"""Helpers that mount file systems in a private namespace.  A tmpfs serves as a
+small disk.  A bind mount lets a cloned gateway see its own files under the
+path of the original gateway."""
 import contextlib
 import ctypes
 

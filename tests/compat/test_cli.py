@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Scripts written for a released command keep working.
+"""Scripts written for a released `postbag` command keep working.
 
-Each list is checked by running the command, never by reading its help.
-Additions pass; what is removed, renamed or retyped fails.
+Each release has lists of its subcommands, flags, JSON keys and so on.  The
+tests check them by running today's command, never by reading its help. A test
+fails if an item was removed or renamed, or has changed its type.  New items
+are allowed.
 """
 import json
 import os
@@ -17,8 +19,8 @@ JSON_TYPES = {bool: "bool", int: "number", float: "number", str: "string",
 
 
 def groups(name, only=None):
-    """Reads the file `name` of the releases, in which each heading is followed
-    by indented items. Returns the items by heading."""
+    """Reads the releases' files called `name`. Such a file has headings, each
+    followed by indented items. Returns the items by heading."""
     found = {}
     for line in release.lines(name, only):
         if not line.startswith(" "):
@@ -89,8 +91,9 @@ class Input(Case):
                         if self.accepts(f"{command} {flag}")])
 
     def test_released_configuration_keys_are_still_accepted(self):
-        """An unknown key is added after all released keys.  It must cause the
-        first error, which shows that the others were accepted."""
+        """The file has all released keys, and then an unknown key.  The first
+        error must name the unknown key, which shows that all keys before it
+        were accepted."""
         path = Path(self.folder, "gw.ini")
         path.touch(0o600)
         for column in (1, -1):
@@ -129,7 +132,7 @@ class ExitCodes(Case):
         os.rename(self.config(rig.nowhere()), Path(self.folder, "gw.ini"))
         self.check("commands wait")
 
-    def test_exit_codes_with_waiting_replies_and_ini_variables_are_kept(self):
+    def test_exit_codes_are_unchanged_for_kept_replies_and_ini_variables(self):
         self.copy("replies.db")
         fleet, = release.files("fleet.ini")
         Path(self.folder, "serial").write_text("7\n", "utf-8")

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""A program for a released client works with that client and with today's.
+"""Runs a program that was written for a released client library, both with
+that library and with today's.
 
-It gets a copy of replies.db that today's relay has drained, and checks the
-results of its calls.  client/sent.json has what the released relay then sent.
+The program gets a copy of replies.db that today's relay has drained.  It
+checks the results of its own calls.  The file client/sent.json lists the
+messages that the released relay sent after the program had run.
 """
 import json
 import os

@@ -79,10 +79,11 @@ from release import frozen, query
 
 NAMES = [path.name for path in release.files("*.db")]
 WIRE = release.samples("wire.json")
-# These databases have no expected packets in wire.json. From false-range.db,
-# release 0.2.0 wrongly skipped messages, so its output is no reference. The
-# replies in replies.db get new ids in each run. test_state.py checks those
-# replies, and the long backlogs of parked.db and urgent.db.
+# These databases have no expected packets in wire.json. Release 0.2.0 wrongly
+# skipped messages of false-range.db, so its output cannot serve as a
+# reference. The replies in replies.db get new ids in each run, so
+# test_state.py checks them instead. It also checks the long backlogs of
+# parked.db and urgent.db.
 WITHOUT_WIRE = ["false-range.db", "replies.db", "parked.db", "urgent.db"]
 # Selects the definitions of Postbag's tables, indexes and triggers. The table
 # outbox_name is left out, because only a relay with a client id creates it.
@@ -112,10 +113,10 @@ def destinations(name):
 
 
 def with_first_source(name, message):
-    """Returns the expected `message` with the `source` under which it was
-    first sent. The samples of 0.3.0 need this correction: that release resent
-    a message under the newly configured source, so a back end counted it
-    twice."""
+    """Returns the expected `message`, with the `source` attribute that it had
+    when it was first sent. The samples of 0.3.0 need this correction. That
+    release wrongly resent a message with the newly configured `source`, so a
+    back end counted the message twice."""
     for source, in frozen(name, "SELECT json_extract(value, '$.source') FROM"
                           " outbox_meta WHERE key = 'receipts/main' AND"
                           " json_extract(value, '$.has_sources') IS NULL"):
@@ -129,7 +130,7 @@ class Databases(release.Case):
     def test_each_released_database_has_wire_samples_or_is_exempt(self):
         self.assertCountEqual([*WIRE, *WITHOUT_WIRE], NAMES)
 
-    def test_verify_accepts_every_released_database(self):
+    def test_verify_subcommand_accepts_every_released_database(self):
         for name in NAMES:
             with self.subTest(name):
                 self.copy(name)
@@ -153,7 +154,7 @@ class Databases(release.Case):
             sent[dest] = [m.fields for m in subscriber.messages()[first:-1]]
         return sent
 
-    def test_relay_sends_what_the_release_sent(self):
+    def test_todays_relay_sends_the_same_packets_as_the_released_relay(self):
         broker = self.broker()
         subscriber = self.subscriber(broker, kind=wire.Publish,
                                      login=["--retain-as-published"])
@@ -182,9 +183,9 @@ class Databases(release.Case):
             self.publish(broker, "cmd", "one", "-D", "publish",
                          "user-property", "id", one)
         own = self.database()
-        # Expect one effect for each of three commands. The release had
-        # finished "before", so its repeat has no effect. It had deferred
-        # "gap". Only "after" is new.
+        # Each of three commands must have one effect. The old release finished
+        # the command "before", so the copy sent above is a duplicate. The old
+        # release stored "gap" but deferred it. The command "after" is new.
         rig.wait_for(lambda: own.value(
             "SELECT count(*) FROM inbox WHERE state = 'done'"
             " AND CAST(id AS TEXT) IN ('before', 'gap', 'after')") == 3,

@@ -25,8 +25,8 @@ import rig
 import test_receipts
 
 LAST_TURN = 4
-# The messages in each backlog. They are more than the option `window` lets a
-# relay have in flight.
+# The number of messages in each backlog. It exceeds the option `window`, so a
+# relay cannot have them all in flight.
 BACKLOG = 200
 VALVE = "[consumer valve]\nfilter = cmd/valve\n"
 # The tables of the example application, whose commands set a valve. The
@@ -50,8 +50,8 @@ printf %s "$POSTBAG_ID"
 class Case(released.Case):
     version = None  # the release that creates the database
     rollback_to = released.LAST
-    # The `separators` of json.dumps that give the same JSON text as the
-    # example application's replies.
+    # The `separators` argument for json.dumps. With it, the expected JSON text
+    # matches the replies of the example application.
     separators = None
     is_killed = False
     common = {"client_id": "gw1", "reply_topics": "gw/gw1/res/#",
@@ -167,8 +167,9 @@ class Case(released.Case):
         self.wait_equal(difference, {"missing": [], "extra": []})
 
     def wait_inbox(self, build):
-        """Waits until every command is in the inbox. Those that this or an
-        earlier turn must handle have to be done, and the rest still due."""
+        """Waits until every command is in the inbox with the expected state.
+        That state is `done` for the commands of this or an earlier turn, and
+        `due` for the rest."""
         self.wait_equal(
             lambda: {row["id"]: row["state"] for row in json.loads(
                 self.ok_with(build, "inbox ls", "--limit", "999", "-o",
@@ -282,9 +283,10 @@ class Case(released.Case):
 
 
 class From010(Case):
-    """Upgrades from 0.1.0, whose `postbag relay` only sends. Before the
-    upgrade, that release's example relay.c stores the commands. After it, a
-    [consumer] section in the configuration does."""
+    """Upgrades from 0.1.0, whose `postbag relay` cannot receive commands.
+    Before the upgrade, that release's example program relay.c receives them.
+    After the upgrade, `postbag relay` does, through a [consumer] section in
+    its configuration."""
     version = "0.1.0"
 
     def test_no_work_is_lost_or_repeated_by_upgrade_and_rollback(self):
@@ -369,10 +371,10 @@ class From020(Case):
         self.wait_status(build, pending=0, unconfirmed=12)
 
     def note_order(self, key, payload):
-        """Records the expected order of a key's messages, unless the test
-        kills its relays. At a kill, the broker discards the messages in
-        flight, because it has no subscriber. Their resends then arrive out of
-        order."""
+        """Records the expected order of a key's messages. It records nothing
+        if the test kills its relays. The broker has no subscriber at the time
+        of a kill, so it discards the messages in flight. They are resent
+        later, and then arrive out of order."""
         if not self.is_killed:
             super().note_order(key, payload)
 
@@ -489,5 +491,5 @@ if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")
     test_receipts.PYTHON = test_receipts.python_with_paho()
     for one in released.COMMITS:
-        released.source(one)  # skips the file if there is no history
+        released.source(one)  # skips these tests without Git history
     rig.main()

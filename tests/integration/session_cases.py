@@ -81,8 +81,9 @@ class Subscriptions(Case):
         self.assertNotIn("reports no session", self.firmware.err())
 
     def guarded_broker(self, *filters):
-        """Starts a mosquitto that allows only these filters. That needs the
-        dynamic security plugin, since an ACL file refuses no SUBSCRIBE."""
+        """Starts a mosquitto that allows subscriptions only to these filters.
+        It uses the dynamic security plugin, because an ACL file cannot make
+        mosquitto refuse a SUBSCRIBE."""
         config = self.folder + "/dynsec.json"
         with open(config, "w", encoding="utf-8") as file:
             json.dump({
@@ -114,7 +115,7 @@ class Subscriptions(Case):
         self.wait_live("filters_refused", 1)
         self.assertEqual(self.findings(), {"filters_refused": "CRITICAL"})
 
-    def test_lost_session_is_reported_also_after_a_restart(self):
+    def test_lost_session_is_reported_at_startup_and_at_a_reconnect(self):
         broker = self.broker()
         self.start_subscribed(broker, "commands=cmd/#")
         self.stop()

@@ -95,7 +95,7 @@ class Feedback(rig.Case):
         self.assertEqual(self.own.rows(
             "SELECT key FROM outbox_meta WHERE key LIKE 'echo:%'"), [])
 
-    def test_many_own_messages_coming_back_as_commands_cause_a_warning(self):
+    def test_gateway_warns_if_many_of_its_messages_come_back_as_commands(self):
         self.start()
         self.own.run("BEGIN")
         for _ in range(256):
@@ -105,7 +105,7 @@ class Feedback(rig.Case):
         self.wait_quiet(0, 256)
         self.assertEqual(self.runs(), 256)
 
-    def test_own_reply_coming_back_as_a_command_causes_a_warning(self):
+    def test_gateway_warns_if_its_own_reply_comes_back_as_a_command(self):
         self.start("reply_topics=gw/#")
         self.publish(self.link, "gw/1/cmd", '{"id":"c1"}',
                      "-D", "publish", "response-topic", "gw/1/reply")

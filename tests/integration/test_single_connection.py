@@ -44,8 +44,8 @@ class Case(rig.Case):
         self.start(*words)
         self.assertEqual(self.firmware.end(), 0)
         # A stopped relay leaves a trigger that limits how much writers may
-        # add, and this backlog is larger. Drop the trigger, as if the last
-        # relay had been of release 0.3.0, which leaves none.
+        # add, and this backlog exceeds that limit. So drop the trigger. A
+        # relay of release 0.3.0 also leaves no such trigger.
         self.own.run("DROP TRIGGER IF EXISTS outbox_limit_room")
         # Put the backlog in steps, with a checkpoint after each. The WAL file
         # then has room for the command, but the database file does not.
@@ -59,9 +59,9 @@ class Case(rig.Case):
         self.link.resume()
 
     def wait_stored(self):
-        """Waits for the command's PUBACK instead of querying the database. A
-        stalled reader would keep the WAL from being reused, and the command
-        would then wait for free disk space."""
+        """Waits until the command is stored, as shown by its PUBACK. Querying
+        the database instead would be risky: a slow query could keep the WAL
+        from being reused, and the command would then wait for disk space."""
         self.link.wait_err("Received PUBACK from gateway")
 
 
@@ -89,7 +89,7 @@ class Modes(Case):
                      "the link is up")
         self.assertEqual(self.live_state()["inbound"], "off")
 
-    def test_given_or_stored_iothub_profile_implies_a_single_connection(self):
+    def test_gateway_with_the_iothub_profile_uses_a_single_connection(self):
         for name, words in (("given", ["profile=iothub"]), ("stored", [])):
             self.start("commands=cmd/#", "mqtt_version=4", "window=16", *words)
             self.command(name)
@@ -145,7 +145,7 @@ class FullInbox(InboxCase):
 
 
 class Storage(Case):
-    def test_command_is_redelivered_once_after_a_locked_database(self):
+    def test_command_is_redelivered_when_the_database_lock_is_released(self):
         self.link = self.broker()
         self.start(*SINGLE, "reconnect_cap_ms=300000")
         self.own.run("BEGIN IMMEDIATE")

@@ -11,9 +11,9 @@ import re
 import subprocess
 import sys
 
-# The inbox modules that even a program that only sends must link.  Every
-# engine checks the inbox's options, stores its limits and purges its old rows,
-# because another process may receive or pull commands.
+# The inbox modules that every program with an engine links, even if it only
+# sends.  Another process may receive or pull commands, so every engine checks
+# the inbox's options, stores its limits and purges its old rows.
 FOR_ANY_ENGINE = ("identity/identity_options|versions/order|template"
                   "|inbox_limit|inbox_retention|inbox_yield|retained")
 INBOX = (rf"inbox/(?!({FOR_ANY_ENGINE})$)"

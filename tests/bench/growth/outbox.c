@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Measures the cost of a put, a send and a health check with N and 10 N stored
- * messages. The engine and its database are real. The clock and the transport are
- * mocks. */
+/* Measures the cost of a put, a send and a health check. It measures twice, the
+ * second time with ten times as many stored messages. The engine and its database
+ * are real. The clock and the transport are mocks. */
 #include <sqlite3.h>
 
 #include "meter.h"
@@ -18,8 +18,8 @@ enum limit { NO_LIMIT, DROP_BY_ROWS, DROP_BY_BYTES };
 
 struct mix {
     const char *name;
-    /* SQL for the columns priority, key, coalesce and ttl_ms of message number i.
-     * In it, n is the number of stored messages. */
+    /* SQL expressions for the columns priority, key, coalesce and ttl_ms. They may
+     * use i, the message's number, and n, the number of stored messages. */
     const char *values;
     enum stored stored;
     enum limit limit;
@@ -182,8 +182,8 @@ static void fill(void)
 
     if (mix->has_second_dest)
         assert_ok(postbag__dest_add(&db, "cloud", POSTBAG_FROM_OLDEST));
-    /* Fill the outbox under max_rows, even for a test of max_bytes. Filling it
-     * under max_bytes would take most of the run's time. */
+    /* Use the limit max_rows while filling the outbox, even in a test of max_bytes.
+     * With max_bytes set, the filling would take most of the test's time. */
     if (mix->limit != NO_LIMIT)
         limits.max_rows = (uint32_t)stored_rows / 7 * 8;
     assert_ok(postbag__limits_set(&db, &limits));
@@ -266,9 +266,9 @@ static void measure_checks(void)
 static void run(const void *one, int rows)
 {
     mix = one;
-    /* With a stopped second destination nothing is purged, so most of a send's cost
-     * is reading ahead in the log. Store twice the rows, so that the smaller run
-     * also has enough rows to read ahead. */
+    /* While a second destination has no relay, nothing is purged. Most of a send's
+     * cost then comes from reading ahead in the log. Double the rows in that case,
+     * so that even the smaller of the two runs has enough rows to read ahead. */
     stored_rows =
         mix->has_second_dest && mix->stored == PENDING ? 2 * rows : rows;
     put_rows = 0;
@@ -284,8 +284,9 @@ static void run(const void *one, int rows)
     if (mix->stored != PENDING)
         assert_ok(put(4 * SENDS, MESSAGE_BYTES));
     start_relay(1);
-    /* Send some messages before measuring, because only the first purge after a
-     * start scans all pending urgent rows. */
+    /* The first purge after the relay starts scans all pending urgent rows, and
+     * later purges do not. Send some messages now, to keep that scan out of the
+     * measurement. */
     send_some(SENDS / 2);
     relay_run_ms(&relay, 2000);
     meter_start();

@@ -28,9 +28,9 @@ CONSUMER = "client_id = gw\n[consumer a]\nfilter = a\n"
 
 class Check(RelayCase):
     def both(self, **parts):
-        """Checks one configuration file with `relay --check` and with the
-        firmware.  Returns a pair for each: the exit code, and the messages
-        about the file."""
+        """Checks one configuration file twice: with `relay --check` and with
+        the firmware.  For each of the two, it returns the exit code and the
+        messages about the file."""
         path = self.write("gw.ini", FILE.format(**{
             "db": self.path("new.db"), "uri": "tcp://127.0.0.1:1",
             "postbag": "", "mqtt": "", **parts}), 0o644)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Runs the tests that every port must pass on the Linux port.  Also tests
-   behaviour that only the Linux port has. */
+/* Tests the Linux port.  It runs the tests that every port must pass, and also
+   tests behaviour that only the Linux port has. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -96,9 +96,9 @@ PLAIN_CASE(test_uuid_values_of_concurrent_processes_are_distinct)
 
 /* ---- Interruption by signals ------------------------------------------- */
 
-/* These cases must come before the first one that starts a thread.  After a
-   signal handler, qemu-i386 7.2 leaves a thread with the thread-local storage of
-   the most recently started thread. */
+/* These signal tests must run before any test that starts a thread, because of a
+   bug in qemu-i386 7.2.  After a signal handler returns there, the interrupted
+   thread wrongly uses the thread-local storage of the newest thread. */
 
 static atomic_int alarms;
 
@@ -127,9 +127,9 @@ static int catch_alarms(void **state)
     return sigaction(SIGALRM, &action, NULL);
 }
 
-/* Returns whether a test must repeat its call to be interrupted by more
-   SIGALRMs.  The number per call varies, because signals merge into one while
-   the process is not running. */
+/* Returns whether a test should repeat its call, because too few SIGALRMs have
+   arrived so far.  The number of signals per call varies, because pending signals
+   merge into one while the process is not running. */
 static bool needs_more_alarms(int64_t end_us)
 {
     return atomic_load(&alarms) <= 5 && now_us() < end_us;
@@ -172,7 +172,8 @@ CASE_WITH(catch_alarms, NULL, test_random_bytes_fill_the_buffer_despite_signals)
     free(buf);
 }
 
-CASE_WITH(catch_alarms, NULL, test_gate_does_not_time_out_early_on_signals)
+CASE_WITH(catch_alarms, NULL,
+    test_signals_do_not_make_a_wait_for_the_gate_lock_time_out_early)
 {
     struct postbag_gate *g = NULL;
     int64_t end_us = in_ms(PATIENCE_MS);
@@ -404,7 +405,7 @@ CASE(test_replaced_file_is_readable_by_all_under_any_umask)
     assert_int_equal(st.st_mode & 07777, 0644);
 }
 
-CASE(test_replace_keeps_the_old_content_if_the_write_fails)
+CASE(test_replacing_a_file_keeps_the_old_content_if_the_write_fails)
 {
     const struct rlimit small = {.rlim_cur = 4096, .rlim_max = RLIM_INFINITY};
     const char *path = in_folder(*state, "state");

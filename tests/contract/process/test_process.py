@@ -97,7 +97,7 @@ class Threads(Case):
         self.command("slow", "stack")
         app.wait_out("acted", 2)
 
-    def test_mlockall_pins_little_of_a_handlers_stack(self):
+    def test_mlockall_does_not_pin_the_unused_part_of_a_handler_stack(self):
         app = self.start("commands mlockall", rig.nowhere(), (
             "sh", "-c", 'ulimit -s 1024; exec "$0"', FIRMWARE))
         app.wait_out("started")
@@ -139,7 +139,7 @@ class Threads(Case):
         app.wait_out("stepped", steps + 1)
         app.kill()
 
-    def test_running_command_handler_does_not_get_a_blocked_signal(self):
+    def test_signal_blocked_before_a_handler_started_stays_pending(self):
         for habits, step in (("block_before", b"."), ("", b"b")):
             app = self.subscribed(habits)
             app.popen.stdin.write(step)
@@ -148,7 +148,7 @@ class Threads(Case):
             app.wait_out("acted")
             self.assert_sigterm_waits(app)
 
-    def test_early_command_handler_does_not_get_a_signal_blocked_later(self):
+    def test_signal_blocked_after_a_handler_started_stays_pending(self):
         app = self.subscribed()
         self.command("slow", "stay")
         app.wait_out("acted")
@@ -157,7 +157,7 @@ class Threads(Case):
         app.wait_out("acted")
         self.assert_sigterm_waits(app)
 
-    def test_handler_started_during_sigwait_does_not_take_the_signal(self):
+    def test_sigwait_gets_its_signal_even_if_a_handler_starts_meanwhile(self):
         app = self.subscribed()
         app.popen.stdin.write(b"bw")
         app.wait_out("stepped")
@@ -237,7 +237,7 @@ class Exit(Case):
         self.assert_delivers()
         self.assertEqual(self.mosquitto.err().count("Sending CONNACK"), 1)
 
-    def test_plugin_is_unloaded_and_loaded_again(self):
+    def test_plugin_that_uses_postbag_can_be_unloaded_and_loaded_again(self):
         app = self.start("", self.tls, PLUGIN_HOST)
         for count in (1, 2):
             self.mosquitto.wait_err("Sending CONNACK", count)
@@ -247,7 +247,7 @@ class Exit(Case):
 
 
 class Libraries(Case):
-    def test_two_paho_libraries_work_or_are_refused_in_any_load_order(self):
+    def test_firmware_with_two_paho_libraries_sends_or_explains_why_not(self):
         for order in itertools.permutations(("a", "as", "c", "cs"), 2):
             names = [f"libpaho-mqtt3{kind}.so.1" for kind in order]
             preload = " ".join(names)
@@ -262,7 +262,7 @@ class Libraries(Case):
                              names[:1] if "c" in order[0] else [])
             app.kill()
 
-    def test_old_paho_may_send_but_not_receive(self):
+    def test_firmware_with_an_old_paho_can_send_but_cannot_take_commands(self):
         app = self.start("commands", LD_PRELOAD=MOCK_PAHO)
         self.assert_ends(app, 1)
         self.assertRegex(app.err(), "Paho 1.3.9 .* install Paho 1.3.12")

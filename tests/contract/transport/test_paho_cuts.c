@@ -78,8 +78,8 @@ CASE(test_every_send_gets_a_result_after_a_reset_during_a_burst)
         assert_true(recorder_wait(&rig->r, &rig->r.losts, losts + 1));
         rig_disconnect(rig, i % 3 == 0);
         assert_int_equal(rig->r.losts, losts + 1);
-        /* The broker may have acknowledged the messages that came before the
-           connection was reset. */
+        /* Only the messages before the one that caused the reset can have got a
+           PUBACK. */
         expect_settled(rig, sent, cut_after - 1);
     }
     assert_int_equal(rig->r.late, 0);
@@ -94,9 +94,9 @@ CASE(test_reset_of_one_connection_does_not_affect_another)
     rig->connect.session_expiry_s = 60;
     broker_tell(rig->broker, "set cutafter=30");
     up(other);
-    /* Run only a third of the cycles, because each takes a second.  Paho's
-       thread stays in poll() that long before it notices the socket of a second
-       client. */
+    /* Run only a third of the cycles, because each takes a second.  With two
+       clients, Paho's thread waits that long in poll() before it notices a new
+       socket. */
     for (int i = 0; i < cycles; i += 3) {
         forget_outcomes(rig);
         forget_outcomes(other);
@@ -188,8 +188,8 @@ CASE(test_disconnects_under_load_lose_no_incoming_message)
     assert_int_equal(rig->r.late, 0);
 }
 
-/* Returns whether the broker's TCP has yet to acknowledge some of the sent
-   bytes.  Sets *taken to a count that grows as bytes are acknowledged. */
+/* Returns nonzero if some sent bytes still await a TCP acknowledgement from the
+   broker.  Sets *taken to a count that grows as bytes are acknowledged. */
 static int transfers(struct rig *rig, uint64_t *taken)
 {
     return rig->transport->ops->transfers(rig->transport, taken);
@@ -284,9 +284,9 @@ static void wait_for_all(void *ctx, const struct postbag_frame *f)
 }
 
 /* The test refuses the first of 20 incoming messages, so the transport shuts the
-   socket down.  The messages have QoS 0, so Paho writes no PUBACK, does not
-   notice the shutdown, and reads the other 19.  The transport must not deliver
-   those. */
+   socket down.  Paho would notice that when it writes a PUBACK, but these messages
+   have QoS 0.  So Paho goes on to read the other 19, and the transport must not
+   deliver them. */
 CASE(test_no_incoming_message_is_delivered_after_one_is_refused)
 {
     struct rig *rig = begin(state);

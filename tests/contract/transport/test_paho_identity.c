@@ -111,7 +111,7 @@ CASE(test_wrong_key_password_is_reported_without_showing_it)
     assert_null(strstr(rig->r.lost_text, "sesame"));
 }
 
-CASE(test_key_of_another_certificate_is_reported)
+CASE(test_key_that_does_not_match_the_certificate_is_reported)
 {
     tls_refused(begin(state, "client.pem", "server.key"), "key_file: ",
         "server.key: is not the key of the certificate in cert_file", NULL);
@@ -151,8 +151,9 @@ CASE(test_folder_in_place_of_a_file_is_reported)
         "cert_file: ", "cas: is not a file", NULL);
 }
 
-/* Opening a FIFO like a regular file would block the engine forever. */
-CASE(test_fifo_as_key_file_is_reported)
+/* A plain open() of a FIFO waits for a writer, so it would block the engine
+   forever. */
+CASE(test_key_file_that_is_a_fifo_is_reported)
 {
     struct rig *rig = begin(state, "client.pem", "fifo");
     assert_int_equal(mkfifo(rig->config.key_file, 0600), 0);
@@ -161,7 +162,7 @@ CASE(test_fifo_as_key_file_is_reported)
     (void)alarm(0);
 }
 
-CASE(test_fifo_as_ca_file_is_reported)
+CASE(test_ca_file_that_is_a_fifo_is_reported)
 {
     struct rig *rig = begin(state, NULL, NULL);
     rig->config.ca_file = tls_file(rig, "fifo");
@@ -171,7 +172,7 @@ CASE(test_fifo_as_ca_file_is_reported)
     (void)alarm(0);
 }
 
-CASE(test_device_as_ca_file_is_reported)
+CASE(test_ca_file_that_is_a_device_node_is_reported)
 {
     struct rig *rig = begin(state, NULL, NULL);
     rig->config.ca_file = "/dev/zero";

@@ -103,8 +103,9 @@ class Paho(rig.Case):
             for _ in range(ATTEMPTS):
                 with server.accept()[0]:
                     counts.append(len(os.listdir(f"/proc/{relay.pid}/fd")))
-        # Compare the lowest descriptor counts of early and of late attempts,
-        # because the relay sometimes opens a file briefly.
+        # The relay sometimes opens a file briefly, which raises a single
+        # count. So compare the lowest count of the early attempts with the
+        # lowest count of the late ones.
         first, last = min(counts[2:6]), min(counts[-4:])
         print(f"{ATTEMPTS} attempts: {first}, then {last} descriptors")
         self.assertLessEqual(last, first)

@@ -147,10 +147,11 @@ int mock_step(struct mock_broker *b, unsigned budget)
 
 /* ---- the transport ---- */
 
-/* A replay is a retained message that the broker sends after a SUBSCRIBE. If it
- * were redelivered without a replay hint, it would look like a new message. So a
- * queued replay survives a reconnect only if it has that hint (KEEPS_ID), or if
- * the broker will not replay the topic again (HAS_NO_IDS). */
+/* Opens a connection, and decides which queued replays survive. A replay is a
+ * retained message that the broker sends after a SUBSCRIBE. It survives in two
+ * cases. With KEEPS_ID, it still carries the hint that marks it as a replay. With
+ * HAS_NO_IDS, the broker will not replay the topic again. In other cases it is
+ * dropped, because it would look like a new message. */
 static int open_link(struct postbag_transport *t,
     const struct postbag_connect *c,
     const struct postbag_transport_events *events)

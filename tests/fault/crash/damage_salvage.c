@@ -32,9 +32,10 @@ static void assert_saved_is_sound(struct case_of *t)
     postbag_admin_close(a);
 }
 
-/* Returns 1 if the salvage must save every row on an undamaged page. That is not
- * guaranteed if there is a WAL, or if the damage hit a page that is needed to
- * find rows or their delivery state (is_vital). */
+/* Returns 1 if this trial requires the salvage to save every row of the undamaged
+ * pages. The salvage may lose such rows if there is a WAL. It may also lose them if
+ * the damage hit a page that is needed to find rows or their delivery state
+ * (is_vital). */
 static int is_bound(const struct case_of *t)
 {
     if (t->o->wal.len != 0 || t->d.kind > DAMAGE_TRUNCATE)

@@ -166,8 +166,8 @@ void power_cut_port(struct sim_port *sim, uint8_t boot)
     sim->port.lock_file = lock_nothing;
     sim->port.unlock_file = unlock_nothing;
     sim->port.storage_check = is_stored_well;
-    /* Without read_file, Postbag does not use its "-witness" file beside the
-     * database. */
+    /* Remove read_file, so that Postbag does not use the "-witness" file that it
+     * normally keeps beside the database. */
     sim->port.read_file = NULL;
 }
 
@@ -239,8 +239,8 @@ int power_cut_is_verified(const char *path)
  * percentage of the total for all power-cut tests. */
 static uint64_t images_of(unsigned share)
 {
-    /* A rerun with POSTBAG_SEED fails in its first scenario, so it needs few
-     * images. */
+    /* Ignore POSTBAG_PROVE if POSTBAG_SEED is set. Such a run repeats a known
+     * failure, which shows in the first scenario, so few images are enough. */
     int is_largest =
         getenv("POSTBAG_PROVE") != NULL && getenv("POSTBAG_SEED") == NULL;
     uint64_t hundreds = is_largest                       ? 11000

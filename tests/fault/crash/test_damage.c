@@ -24,7 +24,8 @@
 enum { ORIGINALS = 8, FEW = 200, FULL = 400, MANY = 6000 };
 
 static struct original originals[ORIGINALS];
-/* The seed of the running trial, which is printed if the trial fails. Else 0. */
+/* The seed of the running trial, or 0 between trials. It is printed if the trial
+ * fails. */
 static uint64_t unfinished_seed;
 
 struct figures figures;
@@ -171,7 +172,7 @@ static void run_tools(struct case_of *t)
     errors += postbag_admin_database(a, &file) != POSTBAG_OK;
     errors += postbag_admin_list(a, &all, look_at, NULL) != POSTBAG_OK;
     errors += postbag_admin_requeue(a, NULL, 0, NULL, NULL) != POSTBAG_OK;
-    /* These calls may fail on a damaged database. They only must not crash. */
+    /* These calls may fail on a damaged database, but they must not crash. */
     (void)errors;
     postbag_admin_close(a);
 }

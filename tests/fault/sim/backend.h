@@ -33,8 +33,7 @@ struct backend {
     int64_t away_until_us;
     char streams[BACKEND_STREAMS][33];
     unsigned stream_count;
-    /* Indexed by seq. It has a bit for each stream in which that seq has
-     * arrived. */
+    /* got[seq] has one bit per stream, set if that seq has arrived in it. */
     uint64_t got[BOOK_MESSAGES + 1];
 };
 

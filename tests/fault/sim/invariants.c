@@ -76,9 +76,9 @@ void S1_S2_transactions(struct world *w)
         judge(w, i);
 }
 
-/* Checks that each committed message has appeared in the outbox. Messages that
- * may be dropped are exempt, because a trigger can drop one before its row is
- * read. */
+/* Checks that each committed message has appeared in the outbox. Messages that may
+ * be dropped are exempt, because a trigger can delete such a row before the
+ * simulation has seen it. */
 void S1_atomicity(struct world *w)
 {
     for (int i = 0; i < w->book.message_count; i++) {
@@ -174,8 +174,8 @@ static void note_news(struct world *w)
 
 /* ---- the lease ---- */
 
-/* Returns 1 if p may acquire the lease. That includes the current owner, which
- * acquires its own lease again if it failed to start sending. */
+/* Returns 1 if p may acquire the lease. Even the current owner may: after it has
+ * failed to start sending, it acquires the lease again. */
 static int may_take_over(const struct world *w, const struct process *p)
 {
     const struct look *then = &w->before;
@@ -208,10 +208,10 @@ static struct process *who_has_a_lock(struct world *w)
     return first;
 }
 
-/* Returns the process that acquired the lease in this step. It is one that
- * preempted another process, or else the one whose relay ran. If no relay ran,
- * the lease changed in an earlier step, and the lock files identify the
- * process. */
+/* Returns the process that acquired the lease. If a process did so while it
+ * preempted another, that is the one. Otherwise it is the process whose relay ran
+ * in this step. If no relay ran, the lease changed in an earlier step, and the lock
+ * files identify the process. */
 static struct process *who_took_over(struct world *w)
 {
     if (w->nested_owner != NULL)
@@ -259,8 +259,9 @@ void S11_one_effect(struct world *w)
     }
 }
 
-/* Checks that the disk was synced before the command's PUBACK. A duplicate needs
- * a sync too: its first COMMIT may have failed and still be visible, unsynced. */
+/* Checks that the disk was synced before the command's PUBACK. A duplicate needs a
+ * sync too. The COMMIT of the original may have failed, and yet have left a row
+ * that is visible but not synced. */
 void S11_synced_before_its_puback(struct world *w, int command, uint64_t before)
 {
     if (memdisk_calls(w->disk, MEMDISK_SYNC) == before)
@@ -289,8 +290,8 @@ void S12_bounds(struct world *w)
 {
     const struct postbag_config *c = &w->p.config;
 
-    /* held_max_rows does not count requeued messages. The relay may also exceed
-     * it by one message, which all new messages then wait for. */
+    /* held_max_rows does not count requeued messages. The relay may also hold one
+     * message beyond the limit. All new messages then wait for that one. */
     if (c->held_max_rows != 0 &&
         w->seen.held - w->seen.requeued > (int64_t)c->held_max_rows + 1)
         broken(w, "S12_bounds", "%" PRId64 " messages are held", w->seen.held);
@@ -298,8 +299,9 @@ void S12_bounds(struct world *w)
         broken(w, "S12_bounds", "%" PRId64 " messages wait", w->seen.waiting);
 }
 
-/* Checks that no more messages have expired than can have outlived their TTL.
- * Within one boot, a jump of the wall clock must not make a message expire. */
+/* Checks that the number of expired messages is at most the number of messages that
+ * may have outlived their TTL. Within one boot, a jump of the wall clock must not
+ * make a message expire. */
 void S13_clocks_that_jump(struct world *w)
 {
     int64_t old = 0;

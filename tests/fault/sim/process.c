@@ -43,9 +43,9 @@ void process_leave(struct world *w, struct process *before)
 
 /* ---- crashes ---- */
 
-/* Counts a crash of p against each message whose last PUBACK p received. p may
- * not have saved those PUBACKs, so the next relay sees the messages as in
- * flight. */
+/* Adds one to the crash count of each message whose latest PUBACK went to p. The
+ * crash may have come before p saved that PUBACK. The next relay would then
+ * conclude that the message was in flight during the crash. */
 static void forget_answers(const struct process *p)
 {
     struct book *book = &p->world->book;
@@ -107,8 +107,8 @@ static void plan_death(struct world *w, struct process *p)
     static const enum memdisk_call calls[] = {
         MEMDISK_ANY, MEMDISK_WRITE, MEMDISK_SYNC, MEMDISK_LOCK};
     enum memdisk_call call = calls[luck_below(&w->luck, 4)];
-    /* The fault hits the nth disk call. A step may make few calls or many, so the
-     * upper limit of nth is itself a random power of two. */
+    /* The fault hits the nth disk call. A step may make few calls or many. To cover
+     * both cases, nth is drawn from a range whose size is a random power of two. */
     uint32_t spread = call == MEMDISK_SYNC ? 2 : 8;
     uint64_t nth = 1 + luck_below(&w->luck, 1u << luck_below(&w->luck, spread));
 
@@ -200,8 +200,8 @@ static int open_db(struct process *p)
 static void log_line(void *ctx, const struct postbag_log_line *line)
 {
     struct process *p = ctx;
-    /* Cut the line before the database's path. That path differs between two runs
-     * of a seed, whose traces must be equal. */
+    /* Cut the log line off before the database's path. Two runs of one seed must
+     * give equal traces, but they use different paths. */
     const char *path = strstr(line->text, ": /disk");
     size_t len =
         path == NULL ? strlen(line->text) : (size_t)(path - line->text);
@@ -236,8 +236,8 @@ static int open_bag(struct process *p)
     return err;
 }
 
-/* Creates the tables as an installer does when the relay is a separate
- * program. */
+/* Creates the tables through the admin API. An installer does the same on a device
+ * whose relay is a separate program. */
 static int make_tables(struct process *p)
 {
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
@@ -353,8 +353,8 @@ void process_stop(struct process *p)
     struct process *before = process_enter(p);
     int err;
 
-    /* Close the checks' own connection first. If it were the last one to close,
-     * it would checkpoint the WAL. */
+    /* Close the connection that the invariant checks use. Do it first, because
+     * SQLite checkpoints the WAL when the last connection closes. */
     look_close(w);
     firmware_forget(p);
     err = p->bag == NULL ? POSTBAG_OK : postbag_stop(p->bag, 300);

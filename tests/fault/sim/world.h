@@ -31,7 +31,8 @@ struct params {
     unsigned topics;
     /* command_rate is the percentage of steps that send a command. */
     unsigned max_commands, command_rate;
-    /* On average, one in `leaps` advances of the clock may be a long one. */
+    /* On average, one in every `leaps` clock advances may last up to 5 s. The
+     * others last up to 50 ms. */
     uint32_t leaps;
     int64_t most_messages;
     uint32_t batch; /* the most messages that one step puts */
@@ -44,7 +45,7 @@ struct params {
     int has_no_relay;      /* no relay runs until the faults have stopped */
     int disk_lies;         /* the disk ignores syncs */
     unsigned mqtt_version; /* 5 is MQTT 5, and 4 is MQTT 3.1.1 */
-    /* Of 1000 packets, how many the broker loses after their PUBACK. */
+    /* How many packets per 1000 the broker loses after it has acknowledged them. */
     unsigned loses;
     /* The back end also confirms messages that it has not received. */
     int consumer_lies;
@@ -99,9 +100,9 @@ struct world {
     struct process *owner; /* the process that holds the lease */
     /* the owner's process id when it acquired the lease */
     unsigned owner_number;
-    /* In this step, one process ran in the middle of another's call. */
+    /* Nonzero if one process preempted another in this step. */
     int was_nested;
-    /* The process that took the lease in the middle of another's call, or
+    /* The process that acquired the lease while it preempted another process, or
      * NULL. */
     struct process *nested_owner;
     /* Counts crashes, takeovers and other events that justify a resend. */

@@ -16,9 +16,10 @@ const char *contract_name(size_t i);
 /* Returns the function's index, or -1 if there is no such function. */
 int contract_find(const char *function);
 
-/* Returns 1 if the function may return this error. That includes errors that
- * its comment refers to with "as postbag_x", and those that admin.h documents
- * for all its calls. If the comment names no error, any is allowed. */
+/* Returns 1 if the function's comment documents this error. A comment that says "as
+ * postbag_x" also documents the errors of postbag_x. The errors that admin.h lists
+ * for all its calls count too. If the comment names no error, every error is
+ * allowed. */
 int contract_allows(const char *function, int err);
 
 #endif

@@ -153,8 +153,8 @@ CHANGE(discard,
     " (SELECT count(*) FROM outbox_lost WHERE reason = 'discarded')",
     10, 1);
 
-/* postbag_admin_discard_topic has two steps that can fail: it stores the request
- * to discard, and then drops the held row. */
+/* postbag_admin_discard_topic first stores the request to discard, and then drops
+ * the held row. An injected fault can hit either step. */
 static int discard_topic(struct torture *t)
 {
     int64_t count = -1;
@@ -256,8 +256,8 @@ const struct life life_purge = {.name = "purge",
     .flags = LIFE_NO_END,
     .detail = &(const struct change){.make = purge}};
 
-/* With little free space, the purge keeps the WAL small and truncates it
- * afterwards. */
+/* Sets up a purge on a nearly full disk. The purge then keeps the WAL small, and
+ * truncates the WAL when it has finished. */
 static void set_up_purge_short(struct torture *t)
 {
     set_up_purge(t);
@@ -334,9 +334,9 @@ static int prepare(struct torture *t)
     return CALL(t, postbag_prepare, &c, 1 << 20, 128 << 10, &t->why);
 }
 
-/* Returns 100 * outbox rows + inbox rows, which must not change. Other tables are
- * ignored: a failed call may leave a temporary one, which the next call
- * removes. */
+/* This query encodes the row counts of the outbox and the inbox in one number,
+ * which must not change. It ignores other tables, because a failed call may leave a
+ * temporary table behind until the next call. */
 static const char rows_of_all[] =
     "SELECT (SELECT count(*) FROM outbox) * 100 + (SELECT count(*) FROM inbox)";
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Scenarios of a relay's housekeeping. Messages expire, are replaced, are
- * refused too often, or are retained for another destination. Commands arrive
- * ahead of their version, and have a short retention.
+ * Scenarios of a relay's housekeeping. Messages expire, are replaced, are refused
+ * too often, or are kept for another destination. Commands arrive out of version
+ * order, and are purged after a short time.
  */
 #include "lives.h"
 
@@ -57,8 +57,9 @@ static int act_upkeep(struct torture *t)
     int err;
     int rest;
 
-    /* After a full disk, the purge pauses and reports the error until it resumes.
-     * So a second try first waits for that pause to end. */
+    /* When the disk was full, the purge pauses for a while, and keeps reporting
+     * that error during the pause. So a second try first waits for the pause to
+     * end. */
     if (t->is_again)
         sim_pass_ms(&t->sim, BACKOFF_MS);
     err = scene_run_ms(t, NEWER_MS);

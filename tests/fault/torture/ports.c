@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Each function of the port and of the transport fails in its turn. */
+/* Makes the functions of the port and of the transport fail, one at a time. */
 #include "scene.h"
 
 #define PORT(call_, code_) \

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What a new user gets wrong, or pastes from the manual."""
+"""Tests the back end with a new user's typical mistakes, and with examples
+pasted from the manual."""
 import json
 import re
 import shutil
@@ -29,7 +30,7 @@ class Case(workers.Case):
 
 
 class Short(Case):
-    def test_observe_mode_is_refused_on_a_stopped_workers_database(self):
+    def test_observe_mode_refuses_a_database_that_a_real_worker_has_used(self):
         self.assertEqual(self.worker(STORE, "--alone").end(), 0)
         self.server.sql("UPDATE postbag_answering"
                         " SET heartbeat_ms = heartbeat_ms - 3600000")
@@ -39,7 +40,7 @@ class Short(Case):
         self.wait_count("effect", 20)
         self.assertEqual(self.count("postbag_message"), 0)
 
-    def test_observe_mode_runs_on_a_mock_copy_until_a_real_worker_starts(self):
+    def test_observer_stops_when_a_real_worker_starts_on_its_database(self):
         self.worker(STORE, "--alone").popen.kill()
         refused = self.worker("--observe", "--alone", until="using")
         self.assert_refused(refused)
@@ -64,7 +65,7 @@ class Short(Case):
 
 
 class Long(Case):
-    def test_a_hung_handler_is_retried_after_ten_times_its_timeout(self):
+    def test_retry_of_a_hung_handler_waits_ten_times_the_handler_timeout(self):
         self.worker(STORE, "--alone", "--handler-timeout=0.5")
         self.feed("sleep 600")
         self.wait_count("postbag_postponed", 1)
@@ -72,7 +73,7 @@ class Long(Case):
             "SELECT due_ms - contact_ms"
             " FROM postbag_postponed, postbag_gateway"), 4900)
 
-    def test_a_mistyped_consumer_gets_a_warning(self):
+    def test_worker_warns_of_a_consumer_name_that_may_be_mistyped(self):
         first = self.worker(STORE, "--consumer=billing")
         self.assertEqual(first.end(), 0)
         self.assertNotIn("retire", first.err())
@@ -82,7 +83,7 @@ class Long(Case):
         self.assertNotIn("retire",
                          self.worker(STORE, "--consumer=billing").err())
 
-    def test_dead_subcommand_names_other_consumers_with_dead_letters(self):
+    def test_cli_hints_at_other_consumers_that_have_dead_letters(self):
         self.stderr("init")
         self.assertEqual(self.stderr("dead", "list"), "")
         self.server.sql(

@@ -64,8 +64,8 @@ class Rules:
 
     def receive(self, *publishes, **options):
         """Passes these MQTT messages to the back end, which commits them.
-        Returns one list for each request for a receipt that is answered: the
-        ranges of sequence numbers that the answer confirms."""
+        Returns the receipts that the back end answers with. Each receipt is a
+        list of the ranges of sequence numbers that it confirms."""
         answers = self.intake(**options).commit(
             [arrival for publish in publishes
              for arrival in wire.decode(Topics(), publish)])
@@ -205,7 +205,7 @@ class Rules:
                      " WHERE topic = 'gw/a/data'", event(1))
         self.assertEqual(self.sql("SELECT id FROM postbag_message"), ["id1"])
 
-    def test_old_ids_are_pruned_in_steps_but_not_while_gateway_is_away(self):
+    def test_message_ids_age_only_on_days_when_their_gateway_sends_data(self):
         self.enterContext(mock.patch.object(prune, "STEP_ROWS", 4))
         self.receive(*map(message, range(1, 11)))
         # The gateway returns after 100 days each time, but sends only its
@@ -269,15 +269,16 @@ class Rules:
         self.assertEqual(json.loads(first[0].payload)["id"], "one")
         for expected in (first, []):
             self.later(2 * DAY_S)
-            # The gateway switches to MQTT 5. The resent command must keep the
-            # MQTT 3.1.1 form of its first send.
+            # This message shows that the gateway now uses MQTT 5. The command
+            # was first sent in the form for MQTT 3.1.1, and its resend must
+            # keep that form.
             self.receive(message(2))
             self.assertEqual(self.due(), expected)
         self.assertEqual(self.states(), ["unknown"])
         self.receive(reply("one"))
         self.assertEqual(self.states(), ["answered"])
 
-    def test_commands_end_as_unknown_expired_or_rejected(self):
+    def test_unsuccessful_commands_get_state_unknown_expired_or_rejected(self):
         self.receive(health())
         for name in ("sent", "behind"):
             self.command(name, ttl_ms=60_000)
@@ -298,7 +299,7 @@ class Rules:
         return self.sql("SELECT state, detail FROM postbag_command"
                         " ORDER BY number")
 
-    def test_reason_is_stored_only_from_the_reply_to_a_dead_command(self):
+    def test_reason_is_stored_only_if_the_reply_reports_a_dead_command(self):
         self.assertEqual(self.settle(
             reply("c0", status="rejected", reason="at most 100 \u2113"),
             reply("c1", status="rejected", reason=""),
@@ -327,7 +328,7 @@ class Rules:
             [f"the gateway reports: rejected: {text}"
              for text in reasons.values()])
 
-    def test_rejection_reason_of_any_json_type_is_stored_or_refused(self):
+    def test_unusual_json_as_a_rejection_reason_does_not_crash_a_worker(self):
         values = ('"no"', "1e999", '{"a":\n[1]}', "9" * 5000, "null",
                   r'"\u0000"', r'"\ud800"')
         prefix = "the gateway reports: rejected"
@@ -339,8 +340,8 @@ class Rules:
             *(("rejected", prefix + text) for text in (
                 ": no", ": 1e999", ': {"a": [1]}', ": " + "9" * 200, "")),
             ("waiting", None), ("waiting", None)])
-        # The last two replies are dead letters, because their reasons hold a
-        # NUL and a lone surrogate.
+        # The last two replies become dead letters. One reason contains a NUL,
+        # and the other contains an unpaired UTF-16 surrogate.
         self.assertEqual(self.count("dead"), 2)
 
     def test_gateways_are_listed_with_the_worst_problems_first(self):
@@ -385,7 +386,7 @@ class Rules:
         self.assertEqual(self.receive(question([1, 9]), **a), [[[1, 2]]])
         self.assertEqual(consumers.problems(self.db), [])
 
-    def test_in_order_handler_skips_old_versions_and_gets_the_previous(self):
+    def test_in_order_decorator_passes_only_newer_versions_to_a_handler(self):
         seen = []
 
         @in_order
@@ -407,7 +408,7 @@ class Rules:
         self.assertEqual(seen, [("2", None), ("5", 2), (None, None),
                                 ("1", None), ("1", None), ("2", None)])
 
-    def test_retry_later_repeats_a_handler_up_to_its_attempt_limit(self):
+    def test_handler_that_raises_retrylater_is_retried_up_to_its_limit(self):
         def handler(db, given):
             effect(db, given)
             if given.id in failing:
@@ -440,7 +441,7 @@ class Rules:
         self.assertEqual(self.sql("SELECT n FROM effect"), [1, 2, 3])
         self.assertEqual(handler.call_count, 3)
 
-    def test_slow_mock_handler_makes_a_worker_take_fewer_ids_per_commit(self):
+    def test_worker_commits_smaller_batches_while_its_handler_is_slow(self):
         claim = self.enterContext(
             mock.patch.object(writer.ids, "claim", wraps=writer.ids.claim))
 
@@ -457,7 +458,7 @@ class Rules:
             self.assertEqual(sizes(range(21, 51)), [2, 4, 8, 16])
         self.assertEqual(self.sql("SELECT n FROM effect"), [*range(1, 51)])
 
-    def test_will_is_ignored_just_after_another_worker_got_a_report(self):
+    def test_gateway_stays_online_if_its_will_closely_follows_a_report(self):
         self.receive(health(), worker="1")
         self.receive(health("offline"), worker="2")
         self.assertEqual(self.count("presence WHERE online"), 1)
@@ -465,7 +466,7 @@ class Rules:
         self.receive(health("offline"), worker="2")
         self.assertEqual(self.count("presence WHERE online"), 0)
 
-    def test_lost_confirmed_messages_are_reported_after_a_restart(self):
+    def test_restarted_worker_reports_confirmed_messages_that_it_lacks(self):
         def traffic(gateway, *numbers):
             return [*(message(n, gateway=gateway) for n in numbers), question(
                 [numbers[-1]] * 2, gateway=gateway, floor=numbers[-1] - 1)]
@@ -479,7 +480,7 @@ class Rules:
         self.assertEqual([row["gateway"] for row in report.fleet(self.db, 9)
                           if "lost_confirmed" in row["problems"]], ["lost"])
 
-    def test_command_is_sent_with_valid_headers_and_rejected_with_bad(self):
+    def test_command_is_sent_only_if_its_extra_headers_are_valid(self):
         self.receive(health())
         for name, headers in (("good", '{"traceparent":"t"}'), ("list", "[]"),
                               ("reserved", '{"id":"x"}'),
@@ -520,9 +521,10 @@ class Sqlite(Rules, unittest.TestCase):
     def new_database(self):
         return self.enterContext(tempfile.TemporaryDirectory()) + "/db"
 
-    def test_a_full_database_makes_no_dead_letter(self):
-        # This size limit makes the first commit fail. It ends with the
-        # connection, so the retry succeeds after the worker has reconnected.
+    def test_message_is_retried_and_stored_after_the_database_was_full(self):
+        # This size limit makes the first commit fail. The limit applies only
+        # to this connection. The worker reconnects before it retries, so the
+        # retry succeeds.
         self.sql("PRAGMA max_page_count = 1")
         waits = []
         self.receive(message(1, bytes(99999)), wait=waits.append)
@@ -564,7 +566,7 @@ class Postgresql(Rules, unittest.TestCase):
         self.assertEqual((self.sql("SELECT n FROM effect"), len(waits),
                           self.count("dead")), ([1], 1, 0))
 
-    def test_worker_waits_for_a_table_lock_but_postpones_on_a_row_lock(self):
+    def test_table_lock_stalls_a_worker_but_row_lock_delays_one_message(self):
         def handler(db, given):
             try:
                 db.execute("SET LOCAL lock_timeout = 10")
@@ -657,7 +659,7 @@ class Postgresql(Rules, unittest.TestCase):
         self.assertEqual([worker.result() for worker in workers], [[], []])
         self.assertEqual(self.sql("SELECT n FROM effect"), [1])
 
-    def test_readme_script_imports_the_ids_seen_by_the_old_example(self):
+    def test_ids_imported_by_the_readme_script_count_as_duplicates(self):
         self.sql("CREATE TABLE seen AS"
                  " SELECT '/gateways/a' AS source, 'id1' AS id")
         script, = pages.blocks(pages.read("port/backend/README.md"), "pgsql")

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* OpenSSL's cleanup at exit races with Paho's threads, so the command must
- * turn it off even if it reads a certificate before it connects. */
+/* OpenSSL's cleanup at exit races with Paho's threads, so the postbag command turns
+ * that cleanup off.  This test checks that the cleanup is off even if the command's
+ * first use of OpenSSL is to read a certificate. */
 #include <openssl/crypto.h>
 #include <stdint.h>
 #include <stdlib.h>

@@ -17,7 +17,7 @@ class Diagnosis(RelayCase):
         found = wait_for(lambda: re.search(pattern, self.text()), pattern)
         return found.string
 
-    def test_status_suggests_options_and_sigusr1_after_a_wrong_password(self):
+    def test_status_says_what_to_do_after_a_wrong_password(self):
         port = self.broker("allow_anonymous false").port
         secret = self.write("secret", "wrong", 0o600)
         self.put("gw/t", "x")
@@ -27,7 +27,7 @@ class Diagnosis(RelayCase):
         self.assertRegex(text, "waiting to reconnect.*SIGUSR1")
         self.assertIn("; waiting for a connection\n", text)
 
-    def test_refused_login_mentions_a_blank_around_the_password(self):
+    def test_login_error_says_that_the_password_has_surrounding_blanks(self):
         port = self.broker("allow_anonymous false").port
         self.put("gw/t", "x")
         for text in "sesame \n", "\tsesame", "sesame\u00a0\r\n":
@@ -37,7 +37,7 @@ class Diagnosis(RelayCase):
             self.assertIn("begins or ends with a blank", result.err)
             self.assertNotIn("sesame", result.err)
 
-    def test_first_refusal_is_in_log_status_and_check(self):
+    def test_the_log_and_the_status_and_check_subcommands_show_a_refusal(self):
         self.put("plant/door", "x")
         relay = self.relay(self.strict_broker().port)
         reason = "on plant/door: not authorized (0x87)"
@@ -49,7 +49,7 @@ class Diagnosis(RelayCase):
         self.assertEqual(check.returncode, 1)
         self.assertIn(reason, check.out)
 
-    def test_status_says_that_no_back_end_answers_with_receipts(self):
+    def test_status_says_that_the_relay_waits_for_receipts(self):
         self.put_many(600)
         self.relay(self.broker().port,
                    more="[postbag]\nreceipt_topic = gw/receipts\n")
@@ -57,7 +57,7 @@ class Diagnosis(RelayCase):
         self.assertRegex(text, "rates .*; waiting for receipts\n")
         self.assertEqual(self.status()["waiting_for"], "receipts")
 
-    def test_unhandled_command_shows_its_error(self):
+    def test_status_subcommand_shows_why_a_command_was_not_handled(self):
         port = self.broker().port
         self.relay(port, more="[consumer valve]\nfilter = cmd/#\n"
                               "exec = /bin/false\n")
@@ -73,8 +73,9 @@ class Diagnosis(RelayCase):
     def test_the_start_jitter_is_shown_and_logged(self):
         relay = self.relay(self.nowhere(),
                            more="[postbag]\nstart_jitter_ms = 3600000\n")
-        # The jitter is random. In one start of 3600 it is under a second and
-        # is not logged. So a connect that has already failed is accepted too.
+        # The jitter is random. In one of 3600 starts it is under a second, and
+        # the relay tries to connect without logging a wait. So the test also
+        # accepts a status that shows a failed connection attempt.
         text = self.shows("waiting for the start jitter|failed")
         if "failed" not in text:
             self.assertNotIn("SIGUSR1", text)
@@ -90,7 +91,7 @@ class Diagnosis(RelayCase):
         wait_for(lambda: relay.log_text().count("link: connected") == 2,
                  "the relay connects again")
 
-    def test_check_ignores_the_age_of_a_delivered_but_unsaved_message(self):
+    def test_old_message_causes_no_warning_while_its_puback_is_unsaved(self):
         self.sql("INSERT INTO outbox(topic, payload, created_ms) VALUES"
                  " ('gw/t', '', (strftime('%s') - 600) * 1000)")
         self.relay(self.broker().port, more="[postbag]\nack_delay_ms = 1m\n")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A proxy makes mosquitto behave like other brokers."""
+"""Tests forwarding with brokers that behave differently from mosquitto. A
+proxy in front of mosquitto imitates them."""
 import unittest
 
 from forwarding import LONG, Link, TwoWayCase, user
@@ -117,20 +118,21 @@ class NoReplay(Case):
         self.cloud.send("gw/heat", "answer", retain=1)
         self.assert_crossed(back=[("heat", "answer", 1)])
 
-    def test_remote_value_published_after_our_backlog_is_forwarded(self):
+    def test_remote_value_is_forwarded_after_the_relay_sent_a_backlog(self):
         self.assert_answer_crosses("123")
 
-    def test_remote_value_published_after_one_raw_message_is_forwarded(self):
+    def test_remote_value_is_forwarded_after_a_send_without_an_envelope(self):
         self.assert_answer_crosses("1", postbag="envelope = raw")
 
-    def test_remote_value_published_after_a_raw_backlog_is_forwarded(self):
+    def test_remote_value_is_forwarded_after_a_backlog_without_envelopes(self):
         self.assert_answer_crosses("123", postbag="envelope = raw")
 
     def confirm(self, waiting, later=()):
-        """Publishes the retained values in `waiting` upstream, before the
-        relay first reaches the local broker, and those in `later` afterwards.
-        Then a local device publishes the value 18, which it has received.
-        Returns the payloads that the relay forwards upstream."""
+        """Simulates a local device that confirms a value by publishing it
+        back. First the cloud publishes the retained values in `waiting`, while
+        the local broker is unreachable. When that broker is reachable, the
+        cloud publishes those in `later`. Then the device publishes the value
+        18 back. Returns the payloads that the relay forwards upstream."""
         self.begin()
         near = self.link(self.local)
         near.down()
@@ -149,10 +151,10 @@ class NoReplay(Case):
         self.settle()
         return [one[1] for one in self.cloud.take_news()]
 
-    def test_local_repeat_of_a_delayed_remote_value_is_sent_upstream(self):
+    def test_remote_value_that_arrived_late_can_be_published_back(self):
         self.assertEqual(self.confirm(["17", "18"]), ["18"])
 
-    def test_local_repeat_of_an_outdated_remote_value_is_sent_upstream(self):
+    def test_remote_value_can_be_published_back_after_a_newer_one_came(self):
         self.assertEqual(self.confirm(["18"], later=["19"]), ["18"])
 
     def begin_with_values(self):
@@ -193,7 +195,7 @@ class NoReplay(Case):
         self.bridge(*RULES, upstream=far.uri())
         self.assert_check(1, "may have been new")
 
-    def test_drop_qos0_keeps_a_retained_value_during_a_local_outage(self):
+    def test_retained_value_survives_a_local_outage_despite_drop_qos0(self):
         self.begin()
         near = self.link(self.local)
         far = self.habits(self.upstream, replays_nothing=True)
@@ -209,7 +211,7 @@ class NoReplay(Case):
 
 
 class Echoes(Case):
-    def test_nothing_echoes_if_the_remote_broker_ignores_no_local(self):
+    def test_nothing_loops_if_the_remote_broker_ignores_the_nolocal_flag(self):
         self.begin()
         far = self.habits(self.upstream, ignores_no_local=True)
         self.bridge(*RULES, '"" out 1 ping test', '"" in 1 pong test',
@@ -225,7 +227,7 @@ class Echoes(Case):
             [*(("gw/heat", value, 0) for value in "112"), ("test", "?", 0)],
             [("pong", "?", 0), ("heat", "2", 0), ("mode", "reply", 0)])
 
-    def test_nothing_echoes_if_the_local_broker_ignores_no_local(self):
+    def test_nothing_loops_if_the_local_broker_ignores_the_nolocal_flag(self):
         self.begin()
         near = self.habits(self.local, ignores_no_local=True)
         self.bridge(*RULES, local=near.uri(), forward="mark_incoming = yes")
@@ -234,7 +236,7 @@ class Echoes(Case):
         self.site.send("heat", "1")
         self.assert_crossed(out=[("gw/heat", "1", 0)])
 
-    def test_local_copy_of_an_incoming_message_is_still_sent_upstream(self):
+    def test_remote_message_that_a_local_client_repeats_is_sent_upstream(self):
         self.begin()
         self.bridge(*RULES)
         for value in "12":
@@ -245,7 +247,7 @@ class Echoes(Case):
 
 
 class Sessions(Case):
-    def test_restarted_upstream_gets_retained_values_without_an_in_rule(self):
+    def test_outbound_only_relay_restores_values_on_a_restarted_broker(self):
         self.begin()
         self.site.send("heat", "18", retain=1)
         relay = self.forward(filter="heat", local=self.waking(self.local))
@@ -270,7 +272,7 @@ class Sessions(Case):
                  "the value is restored")
 
     @LONG
-    def test_receive_maximum_is_512_to_suit_the_queue_of_flashmq(self):
+    def test_both_connections_announce_a_receive_maximum_of_512(self):
         self.begin()
         far = self.link(self.upstream)
         self.bridge(upstream=far.uri(), forward="[consumer c]\nfilter = c")

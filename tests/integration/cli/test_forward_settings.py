@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Further features of a mosquitto bridge: QoS 0, notifications and a low
-overhead in bytes."""
+"""Tests the options with which forwarding matches a mosquitto bridge: QoS 0,
+notifications of the link's state, and a low overhead in bytes."""
 import unittest
 
 from forwarding import LONG, Link, TwoWayCase
@@ -46,7 +46,7 @@ class Qos0(Case):
                                ("mixed/a", "live", 0)]] * 2)
         self.wait_idle()
 
-    def test_drop_qos0_drops_qos_0_messages_during_either_outage(self):
+    def test_option_drop_qos0_drops_messages_while_either_broker_is_away(self):
         self.begin_dropping()
         for link in (self.far, self.near):
             link.down()
@@ -163,7 +163,7 @@ class Check(Case):
         self.assertNotIn("the rule", self.judge('# both 1 "" gw/',
                                                 "# in 1 a/ gw/a/"))
 
-    def test_remote_state_topic_is_refused_beside_another_will(self):
+    def test_remote_state_topic_is_refused_if_another_option_sets_a_will(self):
         key = "remote_state_topic = up\n"
         for parts in ({"postbag": "health_topic = h"},
                       {"mqtt": "will_topic = w"},

@@ -96,7 +96,7 @@ class InRam(RelayCase):
                 capture_output=True, check=False).returncode, code)
 
     @LONG
-    def test_database_in_dev_shm_is_logged_but_is_not_a_check_finding(self):
+    def test_database_in_dev_shm_is_logged_but_passes_postbag_check(self):
         folder = tempfile.mkdtemp(dir="/dev/shm")
         self.addCleanup(shutil.rmtree, folder)
         self.expect(folder, is_finding=False)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A program or script does not run again when its reply cannot be queued."""
+"""A command's handler is not run again if its reply cannot be queued."""
 import contextlib
 import json
 import os
@@ -69,7 +69,8 @@ class Case(ConsumerCase):
 
 class FullOutbox(Case):
     def send_many(self):
-        """Returns the payloads, which are also the ids."""
+        """Sends COUNT commands and waits until they are in the inbox. Returns
+        their payloads, each of which contains the command's id."""
         ids = [json.dumps({"id": f"c{i}"}).encode() for i in range(COUNT)]
         with contextlib.closing(
                 mqtt5.Client(self.mosquitto.port, "sender", None)) as client:
@@ -84,12 +85,12 @@ class FullOutbox(Case):
         self.assertEqual(self.payloads_after_resume(COUNT), ids)
         self.assertEqual(self.read("runs").splitlines(), ids)
 
-    def test_exec_commands_run_once_and_reply_when_the_outbox_has_room(self):
+    def test_full_outbox_delays_replies_but_repeats_no_exec_handler(self):
         self.start_full(section("a", self.script(
             "a", "tee -a runs; echo >>runs")))
         self.assert_once_each(self.send_many())
 
-    def test_pulled_commands_run_once_and_reply_when_the_outbox_has_room(self):
+    def test_full_outbox_delays_replies_but_repeats_no_pulled_command(self):
         self.start_full(section("a"))
         ids = self.send_many()
         subprocess.run([self.script("pull", PULLS.format(POSTBAG))],
@@ -115,7 +116,7 @@ class FullOutbox(Case):
                          ("x", "1"))
         self.assertEqual(self.read("runs"), b"1\n2\n")
 
-    def test_repeated_and_dead_commands_are_answered_once_there_is_room(self):
+    def test_replies_to_repeated_and_dead_commands_wait_for_outbox_room(self):
         self.start_full("reply_dead = 1\n",
                         section("a", self.script("a", ACT)),
                         section("b", "sh -c 'exit 65'"))
@@ -129,7 +130,7 @@ class FullOutbox(Case):
         self.assertEqual((again.id, again.topic), (first.id, "res/again"))
         self.assertEqual(dead.property("status"), "rejected")
 
-    def test_urgent_reply_overtakes_and_the_ttl_includes_the_wait(self):
+    def test_priority_and_ttl_apply_to_replies_that_wait_for_the_outbox(self):
         self.start_full(section("a", "printf bulk"),
                         section("b", "printf late", "reply_ttl_ms = 100"),
                         section("c", "printf urgent", "reply_priority = 3"))
@@ -193,7 +194,7 @@ class PlainSql(Case):
             for name in ("create", "keep", "dead" if status else "done"):
                 db.execute(sql[name], values)
 
-    def test_relay_applies_its_options_to_replies_kept_by_sql(self):
+    def test_reply_stored_by_plain_sql_is_sent_only_if_the_options_allow(self):
         self.start(section("a"))
         for i, topic in enumerate(("elsewhere", "res/1", None, "res/1",
                                    "res/1"), 1):
@@ -212,14 +213,14 @@ class PlainSql(Case):
         self.wait_for_log("command 2 of consumer a gets no reply")
         self.assertEqual(self.kept(), 0)
 
-    def test_dead_command_is_answered_with_reply_dead(self):
+    def test_option_reply_dead_sends_a_reply_for_an_expired_command(self):
         self.start("reply_dead = 1\n", section("a"))
         self.send("a", "1")
         self.finish(1, "", "expired")
         self.assertEqual(self.wait_for_replies(1)[0].property("status"),
                          "expired")
 
-    def test_relay_without_reply_topics_still_sends_a_waiting_reply(self):
+    def test_waiting_reply_is_sent_after_reply_topics_is_unset(self):
         self.start_full(section("a"))
         self.send("a", "1")
         wait_for(lambda: self.count("inbox"), "the command")
@@ -233,8 +234,8 @@ class PlainSql(Case):
 
 
 class FailingStorage(Case):
-    # The size of a reply in bytes. It exceeds the disk space that the relay
-    # reserves for a full disk.
+    # The size of a reply in bytes. The relay reserves some disk space for use
+    # when the disk is full, and this reply is too large for that reserve.
     SIZE = 1500000
 
     def start_waiting(self):
@@ -272,7 +273,7 @@ class FailingStorage(Case):
         self.write("go", "")
         self.wait_for_log("command handling is paused")
 
-    def test_kept_replies_are_sent_although_they_fill_the_disk(self):
+    def test_waiting_replies_are_sent_even_if_they_have_filled_the_disk(self):
         self.use_disk(8 << 20)
         self.start_full("min_free_bytes = 6M\nmax_payload = 200k\n", section(
             "a", "head -c 100000 /dev/zero", "exec_max_output = 200k"))
@@ -285,12 +286,12 @@ class FailingStorage(Case):
         wait_for(lambda: self.run_cli("put", self.db, "t", "-m", "x")
                  .returncode == OK, "room for messages")
 
-    def test_program_result_is_stored_once_the_disk_has_space_again(self):
+    def test_exec_result_is_stored_when_the_disk_has_space_again(self):
         self.finish_on_a_full_disk()
         os.remove(self.path("disk/filler"))
         self.assert_once()
 
-    def test_reload_stores_a_program_result_that_waited_for_disk_space(self):
+    def test_exec_result_that_waited_for_disk_space_survives_a_sighup(self):
         self.finish_on_a_full_disk()
         self.running.process.send_signal(signal.SIGSTOP)
         os.remove(self.path("disk/filler"))
@@ -308,7 +309,7 @@ class FailingStorage(Case):
         self.wait_for_inbox("state, attempts", ("due", 1))
 
     @LONG
-    def test_program_result_is_stored_once_the_write_lock_is_free(self):
+    def test_exec_result_is_stored_when_the_write_lock_becomes_free(self):
         self.start_waiting()
         with contextlib.closing(sqlite3.connect(self.db)) as db:
             db.execute("BEGIN IMMEDIATE")

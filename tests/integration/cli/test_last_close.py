@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What remains in a WAL that `postbag init --prepare` has preallocated, after
-a relay has closed the last connection to the database."""
+"""Tests the state of the WAL file after a relay has closed the last connection
+to the database. `postbag init --prepare` has preallocated the file."""
 import os
 import shutil
 import unittest

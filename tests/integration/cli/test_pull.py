@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""postbag inbox next, done and fail, beside a relay that stores commands."""
+"""Tests the subcommands `inbox next`, `inbox done` and `inbox fail`, while a
+relay receives and stores the commands."""
 import base64
 import json
 import sqlite3
@@ -27,8 +28,8 @@ while not inbox.step():
 class Pull(ConsumerCase):
     def setUp(self):
         super().setUp()
-        # The file name has characters that are special in a URI. The commands
-        # must take them literally.
+        # The file name has characters that are special in a URI. The
+        # subcommands must treat them as ordinary characters.
         self.db = self.path("a?b %41#.db")
         self.init()
         self.start("reply_dead = 1\n", section("a"))
@@ -44,7 +45,7 @@ class Pull(ConsumerCase):
     def next(self, *args):
         return self.ok("inbox", "next", self.db, "a", "--wait", "15s", *args)
 
-    def test_inbox_fail_replies_with_its_reason_but_not_its_error_text(self):
+    def test_inbox_fail_subcommand_sends_the_reason_but_not_the_error(self):
         self.send("a/dose", "c1")
         self.assertEqual(json.loads(self.next("-o", "json"))["name"], "dose")
         self.ok("inbox", "fail", self.db, "1", "--reject", "-m", "private",
@@ -53,7 +54,7 @@ class Pull(ConsumerCase):
         self.assertIn("status:rejected reason:too much", reply.properties)
         self.assertNotIn("private", reply.properties)
 
-    def test_inbox_next_waits_and_a_repeated_command_gets_the_same_reply(self):
+    def test_duplicate_of_a_pulled_command_gets_the_same_reply(self):
         self.refused(NOT_FOUND, "no command", "inbox", "next", self.db, "a")
         waiting = self.background("next", self.db, "a", "--wait", "1m",
                                   "--out", self.path("payload"))
@@ -92,7 +93,7 @@ class Pull(ConsumerCase):
                          [OK] + 3 * [NOT_FOUND])
         self.assertEqual(self.sql("SELECT max(seq) FROM outbox"), [(1,)])
 
-    def test_inbox_fail_causes_a_retry_or_with_reject_a_dead_command(self):
+    def test_inbox_fail_subcommand_causes_a_retry_unless_reject_is_given(self):
         self.send("a", "c1")
         self.next()
         self.ok("inbox", "fail", self.db, "1", "-m", "busy")
@@ -103,7 +104,7 @@ class Pull(ConsumerCase):
         for verb in ("fail", "done"):
             self.refused(NOT_FOUND, "not due", "inbox", verb, self.db, "1")
 
-    def test_done_fails_on_bad_input_but_not_on_a_forbidden_reply_topic(self):
+    def test_inbox_done_subcommand_leaves_the_command_due_on_bad_input(self):
         self.send("a", "c1", reply_to="res/1")
         self.next()
         done = ("inbox", "done", self.db)
@@ -119,7 +120,7 @@ class Pull(ConsumerCase):
         self.send("a", "c1")
         self.assertEqual(self.wait_for_replies(1)[0].payload, b"x")
 
-    def test_file_errors_do_not_use_the_exit_code_of_a_finished_command(self):
+    def test_inbox_subcommands_use_the_general_exit_code_for_file_errors(self):
         """Scripts take exit code 3 (NOT_FOUND) to mean that the command is
         already finished. So a missing file must give another exit code."""
         self.send("a", "c1", bytes(60000))
@@ -136,7 +137,7 @@ class Pull(ConsumerCase):
         self.refused(USAGE, "not an arrival", "inbox", "fail", self.db, "0")
         self.wait_for_inbox("state, attempts", ("due", 0))
 
-    def test_a_locked_database_is_exit_code_4_after_the_given_wait(self):
+    def test_inbox_subcommands_exit_with_4_if_the_database_stays_locked(self):
         self.send("a", "c1")
         self.next()
         other = sqlite3.connect(self.db, isolation_level=None, timeout=20)
@@ -177,7 +178,7 @@ class Pull(ConsumerCase):
                 "--single-process")
         self.wait_for_inbox("state", ("done",))
 
-    def test_script_of_the_manual_finishes_after_an_oversized_reply(self):
+    def test_documented_script_finishes_a_command_whose_reply_is_too_big(self):
         script = pages.only_block("docs/commands.md",
                                   "### Pulling from a script", "sh")
         self.send("a", "c1")
@@ -212,7 +213,7 @@ class ReplyPriority(ConsumerCase):
 
 
 class BesideExec(ConsumerCase):
-    def test_next_warns_of_a_consumer_that_has_exec(self):
+    def test_inbox_next_warns_if_the_consumer_has_an_exec_handler(self):
         self.start(section("a", "true"), section("b"))
         self.refused(NOT_FOUND, "consumer a has exec",
                      "inbox", "next", self.db, "a")

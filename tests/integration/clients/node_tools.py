@@ -31,8 +31,8 @@ def compile_driver(version):
         shutil.rmtree(MODULES / "better-sqlite3")
         (MODULES / "better-sqlite3-node18").rename(MODULES / "better-sqlite3")
     prefix = Path(shutil.which("node")).resolve().parents[1]
-    # GCC would spend most of its time on -Wmisleading-indentation, because
-    # sqlite3.c is so long.
+    # Turn off -Wmisleading-indentation. On a file as long as sqlite3.c, GCC
+    # would spend most of its time on that warning.
     settings = ["CFLAGS=-g0 -Wno-misleading-indentation", "CXXFLAGS=-g0"]
     if (prefix / "include/node/node.h").exists():
         settings.append(f"npm_config_nodedir={prefix}")

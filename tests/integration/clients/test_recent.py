@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""The clients on software that is newer than Debian 12's.
+"""Tests the clients on software that is newer than Debian 12's.
 
-That is node:sqlite, Python's autocommit, and current frameworks.
-POSTBAG_RECENT names a prefix that has PACKAGES; without it, micromamba
-installs them from conda-forge.
+The tests cover node:sqlite, Python's autocommit, and current frameworks.
+POSTBAG_RECENT may name a folder in which PACKAGES are installed.  If it is
+unset, micromamba installs them from conda-forge.
 """
 import os
 import unittest

@@ -90,7 +90,7 @@ static int sync_nothing(void *ctx)
     return 0;
 }
 
-PLAIN_CASE(test_invalid_replay_and_archive_are_refused)
+PLAIN_CASE(test_replay_and_archive_calls_refuse_invalid_arguments)
 {
     struct postbag_admin_config config = {.struct_size = sizeof(config),
         .port = postbag_linux_port(),

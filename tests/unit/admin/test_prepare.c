@@ -104,8 +104,8 @@ CASE(test_prepare_keeps_existing_rows)
     assert_int_equal(prepare(d, DB_BYTES, 0), POSTBAG_EBUSY);
     assert_has(d->why.text, "in use");
     assert_int_equal(sqlite3_close(d->t.app), SQLITE_OK);
-    /* This call also removes outbox_filler.  The test created that table above, as
-     * a failed postbag_prepare would leave it behind. */
+    /* A failed postbag_prepare can leave the table outbox_filler behind.  The test
+     * created that table above, and this call must remove it. */
     assert_ok(prepare(d, DB_BYTES, 0));
     assert_true(bytes(d, "") >= DB_BYTES);
     d->t.app = tempdb_connect(&d->t);
@@ -169,7 +169,7 @@ static int limit_file(sqlite3 *db, char **why, const void *api)
     return sqlite3_exec(db, "PRAGMA max_page_count = 2048", NULL, NULL, NULL);
 }
 
-CASE(test_failed_prepare_releases_space_if_free_space_is_unknown)
+CASE(test_failed_prepare_gives_space_back_even_if_free_space_is_unknown)
 {
     int err;
 
@@ -183,8 +183,9 @@ CASE(test_failed_prepare_releases_space_if_free_space_is_unknown)
     assert_true(bytes(d, "") < SMALL && bytes(d, "-wal") < SMALL);
 }
 
-/* After a failure, postbag_prepare normally vacuums to give the space back.  In a
- * repaired database, that would destroy the rows that the repair could not read. */
+/* After a failure, postbag_prepare normally vacuums to give the space back.  A
+ * repaired database may still contain rows that the repair could not read.  A
+ * vacuum would destroy them, so it must be skipped. */
 CASE(test_prepare_does_not_vacuum_after_a_repair)
 {
     sqlite3 *db;
@@ -203,7 +204,7 @@ CASE(test_prepare_does_not_vacuum_after_a_repair)
     assert_has(d->why.text, "then run postbag vacuum");
 }
 
-CASE(test_prepare_returns_argument_and_storage_errors)
+CASE(test_postbag_prepare_reports_invalid_arguments_and_storage_errors)
 {
     struct postbag_admin_config c = {.struct_size = sizeof(c)};
 

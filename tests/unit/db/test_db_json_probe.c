@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A SQLite without JSON is refused at once.  The system's SQLite stands in for
- * one: an automatic extension removes json_each from each new connection. */
+/* Postbag refuses an SQLite library that lacks JSON support.  To simulate such a
+ * library, an automatic extension removes json_each from each new connection. */
 #include <sqlite3.h>
 
 #include "db/db.h"
@@ -11,9 +11,9 @@ static int remove_modules(
 {
     (void)error;
     (void)api;
-    /* Newer SQLite versions register json_each at its first use, so dropping
-     * the modules is not enough. A table of that name prevents the
-     * registration. */
+    /* Newer SQLite versions register json_each at its first use, even after the
+     * modules were dropped. To prevent that, also create a table named
+     * json_each. */
     (void)sqlite3_drop_modules(db, NULL);
     return sqlite3_exec(db, "CREATE TEMP TABLE json_each(x)", NULL, NULL, NULL);
 }

@@ -89,7 +89,7 @@ static void take(struct temp_db *t, uint32_t max_rows, uint32_t max_bytes)
         postbag__inbox_limits_take(&t->db, max_rows, max_bytes, &was, &now));
 }
 
-CASE(test_limit_that_is_not_given_keeps_its_stored_value)
+CASE(test_setting_one_inbox_limit_leaves_the_other_unchanged)
 {
     take(t, 5, 0);
     assert_int_equal(fill(t).max_rows, 5);

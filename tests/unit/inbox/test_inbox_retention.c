@@ -52,7 +52,8 @@ CASE(test_discarded_dead_commands_are_logged_once_a_minute)
 
     b->r.options.inbox_dead_max_rows = 3;
     r = bench_up(b);
-    /* The broker acknowledges, so no warnings about the link fill the log. */
+    /* Let the broker acknowledge messages. Otherwise warnings about the link would
+     * fill the log. */
     r->out->auto_settle = 1;
     put_dead(b);
     run_with_changes(r, 2);
@@ -82,8 +83,8 @@ static void put_done(struct bench *b)
 }
 
 /*
- * The wall clock is not set, so the commands age by the time since boot. The newest
- * 1000 commands are always kept.
+ * The wall clock is not set, so the engine measures the commands' age on the
+ * monotonic clock. It keeps the newest 1000 commands whatever their age.
  */
 CASE(test_done_commands_are_purged_after_inbox_keep_s)
 {
@@ -115,7 +116,7 @@ static void assert_kept_for_days(struct bench *b, int days)
     assert_int_equal(in_state(b, "done"), 1000);
 }
 
-CASE(test_default_retention_is_as_long_as_a_long_session_expiry)
+CASE(test_done_commands_are_kept_30_days_if_session_expiry_is_30_days)
 {
     b->r.options.session_expiry_s = 30 * 86400;
     assert_kept_for_days(b, 30);
@@ -127,14 +128,14 @@ CASE(test_default_retention_is_at_least_a_week)
     assert_kept_for_days(b, 7);
 }
 
-CASE(test_explicit_inbox_keep_s_ignores_the_session_expiry)
+CASE(test_inbox_keep_s_applies_even_if_the_session_expiry_is_longer)
 {
     b->r.options.session_expiry_s = 30 * 86400;
     b->r.options.inbox_keep_s = 7 * 86400;
     assert_kept_for_days(b, 7);
 }
 
-CASE(test_only_the_row_limit_purges_if_the_session_never_expires)
+CASE(test_done_commands_are_not_purged_by_age_if_the_session_never_expires)
 {
     b->r.options.session_expiry_s = INT32_MAX;
     b->r.options.inbox_done_max_rows = 1050;
@@ -168,7 +169,8 @@ CASE(test_excess_done_commands_are_purged_and_logged_once)
 
     b->r.options.inbox_done_max_rows = 1050;
     r = bench_up(b);
-    /* The broker acknowledges, so no warnings about the link fill the log. */
+    /* Let the broker acknowledge messages. Otherwise warnings about the link would
+     * fill the log. */
     r->out->auto_settle = 1;
     put_done(b);
     run_with_changes(r, 4);
@@ -219,8 +221,8 @@ CASE(test_row_limits_are_enforced_while_the_engine_is_idle)
 }
 
 /*
- * Each second, the test adds more done commands than one batch of the purge
- * deletes.
+ * The purge deletes done commands in batches. Each second, the test adds more
+ * commands than fit in one batch.
  */
 CASE(test_number_of_done_commands_stays_bounded_under_load)
 {

@@ -146,7 +146,7 @@ CASE(test_same_id_with_other_content_is_a_conflict_and_changes_nothing)
     assert_int_equal(temp_db_get(&w->t, "SELECT sum(seen) FROM inbox"), 1);
 }
 
-CASE(test_other_consumer_source_or_id_gets_its_own_row)
+CASE(test_command_is_new_if_its_consumer_or_source_or_id_differs)
 {
     struct inbox_arrival a = arrival(w, "1");
 
@@ -162,8 +162,9 @@ CASE(test_other_consumer_source_or_id_gets_its_own_row)
 }
 
 /*
- * The first command sets every optional field, and the second sets none. The first
- * one's bound values must not end up in the second one's row.
+ * The first command sets every optional field, and the second sets none. The values
+ * bound to the INSERT for the first command must not end up in the second command's
+ * row.
  */
 CASE(test_absent_fields_are_stored_as_null)
 {
@@ -253,7 +254,7 @@ CASE(test_done_command_loses_its_payload_but_keeps_its_id)
     assert_int_equal(put(w, &a), INBOX_CONFLICT);
 }
 
-CASE(test_done_command_cannot_be_marked_done_dead_or_for_retry)
+CASE(test_state_of_a_done_command_cannot_be_changed_again)
 {
     put_keyed(w, "1", NULL);
     assert_int_equal(postbag__inbox_done(&w->t.db, 1, &w->now, 1), POSTBAG_OK);
@@ -370,7 +371,7 @@ CASE(test_search_for_a_due_command_is_linear_in_the_waiting_rows)
     assert_int_equal(steps_of_next(w, 2 * KEYS + 1) < 2 * KEYS * 50, 1);
 }
 
-CASE(test_command_dead_on_arrival_is_not_due)
+CASE(test_command_that_is_stored_as_dead_is_not_due)
 {
     struct inbox_arrival a = arrival(w, "1");
 

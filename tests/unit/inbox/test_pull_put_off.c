@@ -84,7 +84,7 @@ CASE(test_postponing_the_last_attempt_makes_the_command_dead)
         POSTBAG_ENOTFOUND);
 }
 
-CASE(test_flag_for_good_makes_the_command_dead_at_once)
+CASE(test_postponing_with_the_for_good_flag_makes_the_command_dead_at_once)
 {
     const struct postbag_put_off how = {
         .struct_size = sizeof(how), .for_good = 1, .why = "no such valve"};
@@ -117,8 +117,8 @@ CASE(test_postponing_is_refused_inside_a_transaction)
 enum point { LOOKED, ACTED, MARKED, COMMITTED, POINTS };
 
 /*
- * Serves a command up to `end`. Then it simulates a crash by reopening the
- * connections, which rolls back uncommitted work.
+ * Handles a command, but stops at the point `end`. Then it simulates a crash by
+ * reopening the connections, which rolls back uncommitted work.
  */
 static void live_until(struct pullers *p, enum point end)
 {
@@ -169,7 +169,7 @@ CASE(test_postponed_command_can_still_be_marked_done)
     assert_string_equal(row_is(p, "state, due_ms, error"), "done|NULL|NULL");
 }
 
-CASE(test_postponing_before_the_work_makes_a_crashing_command_dead)
+CASE(test_crashing_command_becomes_dead_if_postponed_before_each_attempt)
 {
     const struct postbag_put_off how = {
         .struct_size = sizeof(how), .max_attempts = 3};
@@ -266,7 +266,7 @@ CASE(test_postponed_command_is_pulled_first_once_it_is_due)
     serve(p, "2");
 }
 
-CASE(test_key_continues_after_another_writer_finishes_its_retry)
+CASE(test_key_is_unblocked_when_another_writer_finishes_a_postponed_command)
 {
     block_a_key(p);
     world_pass_ms(p->world, 1000);
@@ -274,7 +274,7 @@ CASE(test_key_continues_after_another_writer_finishes_its_retry)
     serve(p, "2");
 }
 
-CASE(test_key_continues_if_its_postponed_command_is_done_early)
+CASE(test_key_is_unblocked_when_its_postponed_command_is_marked_done_early)
 {
     block_a_key(p);
     finish_first(p->w[0]);

@@ -72,7 +72,7 @@ CASE(test_queued_commands_keep_their_order_and_content)
     assert_int_equal(stats(d).qos0_lost.count, 0);
 }
 
-CASE(test_qos_1_does_not_overtake_queued_commands)
+CASE(test_qos_1_command_does_not_overtake_queued_qos_0_commands)
 {
     struct desk *d = open_full(state);
 

@@ -201,9 +201,9 @@ CASE(test_failure_reply_waits_in_the_inbox_if_the_outbox_is_full)
 }
 
 /*
- * The trigger rolls back the whole transaction when the reply is put. That also
- * undoes the command's state `dead`. The worker then writes that state again,
- * without the reply.
+ * The test's trigger rolls back the whole transaction when the reply is put. That
+ * also undoes the change of the command's state to `dead`. The worker then marks
+ * the command dead again, this time without a reply.
  */
 CASE(test_command_is_dead_even_if_its_failure_reply_causes_a_rollback)
 {
@@ -221,8 +221,9 @@ CASE(test_command_is_dead_even_if_its_failure_reply_causes_a_rollback)
 }
 
 /*
- * Any sender can name a response topic that reply_topics forbids. So the missing
- * reply is not counted in replies_dropped, which would warn the operator.
+ * The counter replies_dropped causes a warning to the operator. Any sender could
+ * provoke that warning by naming a response topic that reply_topics forbids. So a
+ * reply to such a topic is not counted.
  */
 CASE(test_failure_reply_to_a_forbidden_topic_is_not_counted_as_dropped)
 {

@@ -91,7 +91,7 @@ static void expect_last_reply(
         reason);
 }
 
-CASE(test_command_name_is_the_topic_after_cmd_or_else_its_last_level)
+CASE(test_command_name_is_derived_from_the_end_of_the_topic)
 {
     static const char *const cases[][2] = {{"gw/gw1/cmd/dose", "dose"},
         {"gw/gw1/cmd/valve/open", "valve/open"}, {"gw/cmd/cmd/open", "open"},
@@ -106,7 +106,7 @@ CASE(test_command_name_is_the_topic_after_cmd_or_else_its_last_level)
     }
 }
 
-CASE(test_reply_text_returns_the_outcome_that_suits_its_error)
+CASE(test_postbag_reply_text_rejects_or_retries_if_the_reply_put_fails)
 {
     d->c.max_payload = 4;
     d->c.max_rows = 1;
@@ -166,7 +166,7 @@ CASE(test_sql_errors_and_retry_reasons_are_not_sent_to_the_sender)
     expect_last_reply(d, "failed", "none");
 }
 
-CASE(test_slow_part_of_a_consumer_can_give_a_rejection_reason)
+CASE(test_postbag_on_slow_callback_can_reject_a_command_with_a_reason)
 {
     open_logged(d);
     assert_ok(postbag_on_slow(d->p, "a", "cmd/#", rejects_slowly, replies, d));
@@ -206,7 +206,7 @@ static void put_off(
     step_ms(d, 10000);
 }
 
-CASE(test_pulled_command_is_answered_if_dead_with_a_reason)
+CASE(test_pulled_command_that_dies_gets_a_reply_only_if_a_reason_is_given)
 {
     const struct postbag_put_off reject = {
         .why = "private", .for_good = 1, .reason = "too\nmuch"};

@@ -29,14 +29,14 @@ static int foreign_checkpoint_finishes(struct bench *b)
     return sql_text(b->w.t.app, "PRAGMA wal_checkpoint(TRUNCATE)")[0] == '0';
 }
 
-CASE(test_with_the_reset_bug_only_the_relay_may_reset_the_wal)
+CASE(test_only_the_relay_can_reset_the_wal_if_sqlite_has_the_wal_reset_bug)
 {
     (void)start_on(b, WITH_RESET_BUG);
     assert_wal_stays_short(b);
     assert_false(foreign_checkpoint_finishes(b));
 }
 
-CASE(test_without_the_reset_bug_any_program_may_reset_the_wal)
+CASE(test_any_program_can_reset_the_wal_if_sqlite_lacks_the_wal_reset_bug)
 {
     (void)start_on(b, WITHOUT_RESET_BUG);
     assert_wal_stays_short(b);
@@ -52,9 +52,9 @@ CASE(test_relay_blocks_foreign_checkpoints_from_start_to_stop)
     assert_true(foreign_checkpoint_finishes(b));
 }
 
-/* With the WAL-reset bug, the first relay keeps a read transaction open (a pin) to
- * block other checkpoints.  A second relay must not: it would never renew its pin,
- * so the WAL would grow without end. */
+/* With the WAL-reset bug, a relay keeps a read transaction open to block the
+ * checkpoints of other programs.  A second relay on the same database must not do
+ * so.  It would never renew its transaction, so the WAL would grow without end. */
 CASE(test_second_relay_does_not_block_checkpoints)
 {
     struct relay other;
@@ -73,8 +73,9 @@ static void commit_once(void *app)
     sql_run(app, "PRAGMA user_version = 1");
 }
 
-/* Another commit restarts the WAL while the relay waits for its turn to write.  A
- * checkpoint after that would cost three syncs and restart the WAL again. */
+/* The relay is about to checkpoint and waits for the write lock.  Meanwhile,
+ * another connection commits, which restarts the WAL.  A checkpoint would now waste
+ * three syncs and restart the WAL again. */
 CASE(test_checkpoint_is_skipped_if_the_wal_has_just_restarted)
 {
     struct housekeeper *h = &start_on(b, WITH_RESET_BUG)->e.housekeeper;
@@ -125,7 +126,7 @@ CASE(test_checkpoint_follows_a_long_write_transaction)
     assert_int_equal(r->errors, 0);
 }
 
-CASE(test_failed_write_causes_one_early_checkpoint)
+CASE(test_full_disk_error_causes_one_checkpoint_before_the_wal_is_long)
 {
     int64_t before;
 
@@ -140,9 +141,9 @@ CASE(test_failed_write_causes_one_early_checkpoint)
     assert_int_equal(copied_frames(b), 0);
 }
 
-/* On a full disk, a writer's commit fails if the WAL must grow.  The relay sees
- * only that the file was written.  It must checkpoint, so that the next commit can
- * restart the WAL. */
+/* On a full disk, a writer's commit fails if the WAL must grow.  The relay does not
+ * see that error; it sees only that the file has changed.  It must still
+ * checkpoint, so that the next commit can reuse the WAL from its start. */
 CASE(test_idle_relay_checkpoints_on_a_full_disk)
 {
     struct relay *r;
@@ -171,8 +172,8 @@ static sqlite3 *rival;
 static int checkpoints;
 static int rival_commits;
 
-/* Counts checkpoints, and tries to commit during each.  Only a checkpoint syncs the
- * database file, so this xSync hook sees them all. */
+/* This xSync hook of the database file runs in every checkpoint, and at no other
+ * time.  It counts the checkpoints, and tries to commit during each. */
 static int sync_database(sqlite3_file *file, int flags)
 {
     if (rival != NULL) {
@@ -212,13 +213,13 @@ static void copy_long_wal(struct bench *b, int version)
     assert_true(wal_frames(b) < 10);
 }
 
-CASE(test_without_the_reset_bug_a_long_checkpoint_allows_commits)
+CASE(test_long_checkpoint_allows_commits_if_sqlite_lacks_the_wal_reset_bug)
 {
     copy_long_wal(b, WITHOUT_RESET_BUG);
     assert_int_equal(rival_commits, 1);
 }
 
-CASE(test_with_the_reset_bug_a_long_checkpoint_blocks_commits)
+CASE(test_long_checkpoint_blocks_commits_if_sqlite_has_the_wal_reset_bug)
 {
     copy_long_wal(b, WITH_RESET_BUG);
     assert_int_equal(rival_commits, 0);

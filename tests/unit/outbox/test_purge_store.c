@@ -36,7 +36,7 @@ PLAIN_CASE(test_purge_deletes_settled_rows_up_to_the_cursor)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_rows_after_the_last_byte_total_are_kept_for_the_next_total)
+PLAIN_CASE(test_purge_keeps_the_rows_that_the_next_byte_total_must_add_up)
 {
     struct temp_db t;
 
@@ -48,13 +48,13 @@ PLAIN_CASE(test_rows_after_the_last_byte_total_are_kept_for_the_next_total)
     temp_db_put(&t, 12, 0);
     assert_int_equal(
         temp_db_get(&t, "SELECT bytes FROM outbox_sum WHERE seq = 512"),
-        /* The total includes the purged rows. Each row has 10 bytes of payload,
-         * and a topic of "t/" and 1, 2 or 3 digits. */
+        /* The total includes the purged rows. Each row has 12 bytes (10 of payload,
+         * and "t/" in its topic), plus the 1, 2 or 3 digits that end its topic. */
         512 * 12 + 9 + 90 * 2 + 401 * 3 + 9 + 3 * 2);
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_newest_row_is_kept_even_if_a_byte_total_includes_it)
+PLAIN_CASE(test_purge_keeps_the_newest_row_until_another_row_is_put)
 {
     struct temp_db t;
 
@@ -142,8 +142,9 @@ PLAIN_CASE(test_each_lane_is_purged_up_to_its_own_cursor)
     assert_int_equal(LANE(0, "min(seq)"), 101);
     assert_int_equal(LANE(1, "min(seq)"), 202);
     assert_int_equal(LANE(2, "count(*)"), 150);
-    /* Lane 3 is settled up to 600. But the purge stops at row 512, where
-     * outbox_sum has its last running total of bytes. */
+    /* Lane 3 is settled up to row 600. But the purge never goes past the last
+     * running total of bytes in outbox_sum, which is at row 512. The lane's first
+     * row after that is 516. */
     assert_int_equal(LANE(3, "min(seq)"), 516);
     temp_db_close(&t);
 }
@@ -230,7 +231,7 @@ PLAIN_CASE(test_purge_keeps_the_held_copy_of_a_purged_row)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_keeps_one_running_total_below_the_oldest_row)
+PLAIN_CASE(test_purge_keeps_only_one_byte_total_from_before_the_oldest_kept_row)
 {
     struct temp_db t;
 

@@ -87,7 +87,7 @@ static struct postbag_pressure pressure(struct desk *d)
     return p;
 }
 
-CASE(test_pressure_reports_the_fill_levels)
+CASE(test_postbag_pressure_reports_how_full_the_outbox_is)
 {
     struct postbag_pressure p = pressure(d);
 
@@ -120,7 +120,7 @@ CASE(test_pressure_reports_the_fill_levels)
     assert_int_equal(p.bytes_fill, 148);
 }
 
-CASE(test_pressure_respects_struct_size)
+CASE(test_postbag_pressure_writes_no_field_beyond_struct_size)
 {
     struct postbag_pressure p = {
         .struct_size = offsetof(struct postbag_pressure, bytes), .bytes = 77};

@@ -99,7 +99,7 @@ static int try_open(struct desk *d, struct sqlite3 *db, unsigned allow,
     return err;
 }
 
-CASE(test_open_requires_db_and_port)
+CASE(test_opening_a_writer_requires_a_database_and_a_port)
 {
     struct postbag_writer_config c = {.db = d->t.app, .port = &d->sim.port};
     struct postbag_writer *w;
@@ -115,7 +115,7 @@ CASE(test_open_requires_db_and_port)
     assert_int_equal(postbag_writer_open(&w, &c, NULL), POSTBAG_EINVAL);
 }
 
-CASE(test_open_without_busy_timeout_is_refused)
+CASE(test_writer_refuses_a_connection_without_a_busy_timeout)
 {
     struct postbag_fault why;
 
@@ -141,7 +141,7 @@ static void expect_unfit(struct desk *d, const char *sql, int err)
     tempdb_remove(&other);
 }
 
-CASE(test_open_refuses_a_database_without_wal_utf8_or_outbox_tables)
+CASE(test_writer_requires_wal_mode_and_utf8_and_the_outbox_tables)
 {
     expect_unfit(d, "CREATE TABLE app(v)", POSTBAG_ESTORAGE);
     expect_unfit(d, "PRAGMA encoding='UTF-16le'; PRAGMA journal_mode=WAL",
@@ -149,8 +149,9 @@ CASE(test_open_refuses_a_database_without_wal_utf8_or_outbox_tables)
     expect_unfit(d, "PRAGMA journal_mode=WAL", POSTBAG_ESCHEMA);
 }
 
-/* A transaction over two files would not commit atomically. */
-CASE(test_open_on_an_attached_outbox_is_refused)
+/* The application's tables and an attached outbox are in two files, and SQLite
+ * would not commit both atomically. */
+CASE(test_writer_refuses_an_outbox_in_an_attached_database)
 {
     struct tempdb other;
     struct postbag_fault why;
@@ -164,7 +165,7 @@ CASE(test_open_on_an_attached_outbox_is_refused)
     tempdb_remove(&other);
 }
 
-CASE(test_open_without_the_table_outbox_is_refused)
+CASE(test_writer_refuses_a_database_without_an_outbox_table)
 {
     struct postbag_fault why;
 
@@ -189,7 +190,7 @@ CASE(test_open_refuses_a_database_file_mounted_without_its_folder)
     assert_has(why.text, "mount the folder");
 }
 
-CASE(test_open_fails_if_the_boot_id_cannot_be_read)
+CASE(test_opening_a_writer_fails_if_the_boot_id_cannot_be_read)
 {
     struct postbag_fault why;
 
@@ -227,7 +228,7 @@ CASE(test_begin_fails_while_another_writer_holds_the_in_process_lock)
     (void)sqlite3_close(db);
 }
 
-CASE(test_begin_on_a_locked_database_releases_the_in_process_lock)
+CASE(test_in_process_lock_is_released_if_begin_finds_the_database_locked)
 {
     struct sqlite3 *foreign = tempdb_connect(&d->t);
 
@@ -319,8 +320,8 @@ static int veto(void *ctx)
     return 1;
 }
 
-/* A failed commit must not mark its seq as synced to disk. The next commit
- * reuses that seq, and may not be synced. */
+/* A failed commit must not mark its seq as synced to disk. The next commit reuses
+ * that seq, and would count as synced even if it made no sync. */
 CASE(test_failed_commit_is_not_durable_and_wakes_no_relay)
 {
     struct shared *shared = postbag__engine_shared(d->engine);

@@ -296,8 +296,8 @@ CASE(test_invalid_insert_fails_with_an_error_that_names_the_problem)
     check_guards(t, "INSERT");
 }
 
-/* Triggers validate the rows. A CHECK constraint would not do, because INSERT
- * OR IGNORE would then drop an invalid row silently. */
+/* Postbag validates rows with triggers. With a CHECK constraint instead, INSERT OR
+ * IGNORE would drop an invalid row silently. */
 CASE(test_invalid_insert_fails_even_with_or_ignore_and_or_replace)
 {
     check_guards(t, "INSERT OR IGNORE");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Compares docs/schema.sql with the definitions in a real database.  With
- * --write the program regenerates the file.  A difference in a released
- * definition is a break of the database format, not a reason to regenerate. */
+/* Compares docs/schema.sql with the definitions in a real database.  With --write,
+ * the program regenerates the file.  Do not regenerate it if a released definition
+ * differs: such a difference breaks the database format. */
 #include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
@@ -86,9 +86,9 @@ static int subquery_length(const char *sql)
     return len;
 }
 
-/* `sql` starts with a subquery of `len` bytes. If that subquery occurs more
- * than once, this returns its number in `shared`, counted from 1, and adds it
- * there if needed. Otherwise it returns 0. */
+/* `sql` starts with a subquery of `len` bytes. Returns 0 if that subquery occurs
+ * only once. Otherwise it returns the subquery's position in the array `shared`,
+ * counted from 1. A subquery that is not yet in the array is added. */
 static int shared_number(const char *sql, int len)
 {
     char *text;
@@ -106,9 +106,9 @@ static int shared_number(const char *sql, int len)
     return shared_count;
 }
 
-/* Prints `sql` with each long, repeated subquery replaced by "$N". If `sql` is
- * itself such a subquery, `number` is its N and "$N = " is printed first. For a
- * trigger, `number` is 0. */
+/* Prints `sql` with each long, repeated subquery replaced by "$N". To print a
+ * trigger, pass 0 as `number`. To print the definition of subquery N, pass N; the
+ * line then starts with "$N = ". */
 static void print_abbreviated(const char *sql, int number)
 {
     sqlite3_str *line = sqlite3_str_new(NULL);

@@ -27,14 +27,14 @@ static int is_over_idle(int64_t now_us)
     return postbag__ack_timeout_is_over(&p, now_us, WAIT, NULL);
 }
 
-CASE(test_ack_timeout_is_checked_at_half_time_and_at_the_end)
+CASE(test_ack_timeout_is_checked_halfway_through_and_at_its_end)
 {
     assert_int_equal(postbag__ack_timeout_deadline(&p, WAIT), 600);
     assert_false(is_over_idle(600));
     assert_int_equal(postbag__ack_timeout_deadline(&p, WAIT), 1100);
 }
 
-CASE(test_ack_timeout_expires_when_no_bytes_are_queued)
+CASE(test_ack_timeout_expires_on_time_if_the_link_is_idle)
 {
     assert_false(is_over_idle(600));
     assert_false(is_over_idle(1099));
@@ -56,8 +56,9 @@ CASE(test_ack_timeout_restarts_while_bytes_are_being_transferred)
     assert_true(is_over_at(2100, 5002));
 }
 
-/* Bytes that only start to move at the deadline belong to the next message or to a
- * PINGREQ.  They are no reason to wait longer for the PUBACK. */
+/* The link is idle halfway through the timeout, and busy at the deadline.  Those
+ * late bytes belong to the next message or to a PINGREQ, so they must not extend
+ * the wait for the PUBACK. */
 CASE(test_ack_timeout_expires_if_bytes_move_only_at_the_deadline)
 {
     assert_false(is_over_idle(600));
@@ -72,14 +73,15 @@ CASE(test_ack_timeout_restarts_when_the_transfer_finishes)
     assert_true(is_over_idle(2100));
 }
 
-/* Progress is measured against a byte count taken at half of the timeout.  If that
- * check was missed, no progress is known, so the timeout expires. */
+/* The check halfway through the timeout records a byte count, and the final check
+ * looks for progress since then.  Here the halfway check was missed.  Without a
+ * count to compare with, the timeout expires. */
 CASE(test_ack_timeout_expires_if_first_checked_late)
 {
     assert_true(is_over_at(5000, 5000));
 }
 
-CASE(test_restart_forgets_the_byte_count_taken_at_half_time)
+CASE(test_restarting_the_ack_timeout_discards_its_earlier_byte_count)
 {
     assert_false(is_over_at(600, 5000));
     postbag__ack_timeout_restart(&p, 700);
@@ -98,7 +100,7 @@ static int is_overtaken_at(int64_t now_us, uint64_t oldest, uint64_t answered)
     return postbag__overtaking_check(&o, now_us, WAIT, oldest, answered);
 }
 
-CASE(test_overtaken_message_times_out_one_period_after_detection)
+CASE(test_message_times_out_if_it_is_still_overtaken_at_the_next_check)
 {
     postbag__overtaking_restart(&o, 100, WAIT);
     assert_false(postbag__overtaking_is_due(&o, 1099));
@@ -111,7 +113,9 @@ CASE(test_timeout_restarts_when_another_message_becomes_the_oldest)
 {
     postbag__overtaking_restart(&o, 100, WAIT);
     assert_false(is_overtaken_at(1100, 1, 9));
-    /* Send 12 is newer than send 9, the last one answered at the previous check. */
+    /* At the previous check, the broker had answered sends up to number 9.  The
+     * oldest unanswered send is now number 12, so it had not been overtaken
+     * then. */
     assert_false(is_overtaken_at(2100, 12, 20));
     assert_false(is_overtaken_at(3100, 0, 20)); /* nothing is in flight */
     postbag__overtaking_restart(&o, 4000, WAIT);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the limit on the bulk bytes in flight, which adapts to the link.  On the
- * simulated GPRS link, sending a packet takes one second and the round trip takes
- * another. */
+ * simulated GPRS link, sending a packet takes one second.  The round trip adds one
+ * more second. */
 #include "sender/bulk_limit.h"
 
 #include "unit.h"
@@ -41,8 +41,8 @@ static void step(struct path *p, int64_t extra_s)
     p->window.packets -= PACKET;
 }
 
-/* Restarts the limit, and sends until the limit has let the link empty in order to
- * measure the round trip time again. */
+/* Restarts the limit.  The limit then pauses sending until nothing is in flight, to
+ * measure the round trip time again.  This function runs until that point. */
 static void run_until_drained(struct path *p)
 {
     postbag__bulk_limit_restart(&p->limit, 5 * SECOND);

@@ -52,15 +52,17 @@ CASE(test_idle_link_is_never_aborted)
     assert_int_equal(r->out->count, 1);
 }
 
-/* Runs the relay for `count` seconds, one second per call.  A transport that
- * rejects sends causes too many relay steps for a single relay_run_ms(). */
+/* Runs the relay for `count` seconds, in calls of one second.  relay_run_ms()
+ * limits the relay's steps per call.  With a transport that rejects sends, one long
+ * call would exceed that limit. */
 static void run_seconds(struct relay *r, int count)
 {
     for (int i = 0; i < count; i++)
         relay_run_ms(r, 1000);
 }
 
-/* The relay keeps the connection if sends fail for less than 30 seconds. */
+/* In the first turn, sends fail for 29 seconds, and the relay keeps the connection.
+ * In the second, they fail for 31 seconds, and the relay aborts it. */
 CASE(test_link_that_rejects_every_send_for_30_seconds_is_aborted)
 {
     struct relay *r = bench_up(b);

@@ -110,8 +110,8 @@ CASE(test_held_max_bytes_is_exceeded_by_at_most_one_row)
         sql_run(b->w.t.app,
             "INSERT INTO outbox(topic, payload) VALUES ('t', zeroblob(299))");
     relay_run_ms(r, 10000);
-    /* Bulk may hold 875 bytes.  Two rows of 300 stay below that, so a third is
-     * sent. */
+    /* The held limit for bulk messages is 875 bytes.  Two held rows of 300 bytes
+     * stay below it, so the relay sends a third. */
     assert_int_equal(live(b), 3);
     assert_int_equal(cursor(b), 3);
 }
@@ -204,7 +204,7 @@ static uint32_t bucket_of(const char *key)
 
 /* The key "a" has reached held_max_per_key.  Another key in the same hash bucket is
  * still sent, one message at a time. */
-CASE(test_key_at_its_held_limit_blocks_no_key_in_its_hash_bucket)
+CASE(test_key_is_sent_even_if_it_shares_a_hash_bucket_with_a_blocked_key)
 {
     struct relay *r;
     char key[16];
@@ -229,9 +229,9 @@ CASE(test_key_at_its_held_limit_blocks_no_key_in_its_hash_bucket)
     assert_int_equal(cursor(b), 0);
 }
 
-/* 29 rows are held, and a restart lowers the held limit to 16.  They cannot be
- * retried until the cursor passes them, and the cursor waits for the oldest row,
- * t1.  So t1 must be sent despite the limit. */
+/* The relay restarts with a held limit of 16, but 29 rows are already held.  A held
+ * row is retried only after the cursor has passed it.  The cursor is stuck at the
+ * oldest row, t1, which is still pending.  So t1 must be sent despite the limit. */
 CASE(test_oldest_row_is_sent_even_if_the_held_limit_is_exceeded)
 {
     struct relay *r = bench_up(b);
@@ -280,7 +280,8 @@ CASE(test_only_the_oldest_row_is_exempt_from_the_held_limit)
 }
 
 /* A suspect is normally retried after another message has shown that the link
- * works.  Here suspects fill the held limit, which blocks all other messages. */
+ * works.  Here suspects fill the held limit, so no other message can be sent.  The
+ * relay must retry the suspects anyway. */
 CASE(test_relay_does_not_deadlock_when_suspects_fill_the_held_limit)
 {
     struct relay *r = revoked(b);
@@ -296,8 +297,9 @@ CASE(test_relay_does_not_deadlock_when_suspects_fill_the_held_limit)
     assert_int_equal(cursor(b), 44);
 }
 
-/* On a new connection, suspects normally let other messages go first.  Here the
- * held limit blocks those messages, so a suspect is retried at once. */
+/* On a new connection, the relay normally sends other messages before it retries a
+ * suspect.  Here the held limit blocks all other messages, so the relay retries a
+ * suspect at once. */
 CASE(test_suspect_is_retried_at_once_if_suspects_fill_the_held_limit)
 {
     struct relay *r = revoked(b);
@@ -370,8 +372,9 @@ static int64_t overflowed(struct bench *b)
                                " WHERE reason = 'dead_overflow'");
 }
 
-/* A dead row may be dropped only after the saved cursor has passed it.  So the
- * limit must be checked again after that save, even if no further row dies. */
+/* A dead row may be dropped only after the relay has saved a cursor that is past
+ * the row.  So the relay must check dead_max_rows again after saving the cursor,
+ * even if no further row dies. */
 CASE(test_dead_max_rows_is_enforced_even_if_no_further_row_dies)
 {
     struct relay *r;
@@ -388,8 +391,8 @@ CASE(test_dead_max_rows_is_enforced_even_if_no_further_row_dies)
     assert_int_equal(r->errors, 0);
 }
 
-/* These rows die after the cursor has passed them, so no cursor save follows.  The
- * limit on dead rows must be enforced without such a save. */
+/* The cursor passes these rows while they are held.  When they die later, the relay
+ * has no new cursor to save.  It must still enforce dead_max_rows. */
 CASE(test_dead_max_rows_applies_to_rows_that_used_up_their_attempts)
 {
     struct relay *r;

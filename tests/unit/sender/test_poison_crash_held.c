@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests held rows that may be crashing the process, when suspects are retried,
- * and which crashes count against them.
+ * Tests held rows that may be the cause of crashes: when they become suspects, when
+ * a suspect is retried, and which crashes count against it.
  */
 #include "sender/sender.h"
 
@@ -39,7 +39,8 @@ CASE(test_held_row_becomes_a_suspect_after_five_crashes)
     b->w.sim.boot++;
     (void)bench_up(b);
     relay_run_ms(&b->r, 20 * 1000);
-    /* The suspect is not sent yet, because the connection is only 20 s old. */
+    /* The connection is only 20 s old, which is too new for the relay to retry a
+     * suspect on it. */
     assert_int_equal(b->r.out->count, 0);
     assert_string_equal(held(b), "t1|retry|1|5");
 }
@@ -81,7 +82,7 @@ CASE(test_held_rows_are_sent_one_at_a_time_after_two_crashes)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 1);
 }
 
-CASE(test_clean_stop_keeps_only_the_crash_counts_of_suspects)
+CASE(test_clean_stop_resets_the_crash_counts_of_all_rows_but_suspects)
 {
     hold(b, 2);
     sql_run(b->w.t.app, "UPDATE outbox_held SET deaths = 3 + 2 * (seq = 2)");
@@ -179,7 +180,8 @@ CASE(test_suspect_is_sent_alone_on_a_busy_link)
     assert_int_equal(r->out->in_flight, 5);
     relay_put(r, "w", 5);
     relay_run_ms(r, 10);
-    /* The new rows wait, because the suspect is due and needs an empty window. */
+    /* The suspect is due and must be sent alone.  So the new rows wait while the
+     * five rows in flight finish. */
     assert_int_equal(r->out->in_flight, 5);
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 10);
@@ -191,8 +193,8 @@ CASE(test_suspect_is_sent_alone_on_a_busy_link)
     assert_int_equal(r->out->in_flight, 6); /* w1 to w5, and "next" */
 }
 
-/* The broker has answered no other message since the relay started.  A crash now
- * would not show that the suspect is at fault, so its count stays at 5. */
+/* The relay sends the suspect before the broker has answered any other message.  A
+ * crash now could have any cause, so the suspect's crash count stays at 5. */
 CASE(test_crash_count_is_not_raised_until_another_row_is_answered)
 {
     struct relay *r = with_suspect(b);
@@ -224,8 +226,8 @@ CASE(test_dead_suspect_unblocks_its_key)
     assert_has(r->log, "1 message is dead: the relay died with it in flight");
 }
 
-/* The transport is full, so the relay tries the send many times.  The row's crash
- * count is raised to 5 once, not at each try. */
+/* The transport is full, so the relay tries many times to send the row.  It must
+ * raise the row's crash count only at the first try, from 4 to 5. */
 CASE(test_postponed_send_of_a_held_row_is_not_counted_as_a_crash)
 {
     struct relay *r = &b->r;

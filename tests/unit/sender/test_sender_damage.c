@@ -136,15 +136,14 @@ CASE(test_unreadable_page_stops_only_its_lane)
     zero_leaf_of_row(b, 500);
     b->r.out->auto_settle = 1;
     r = bench_up(b);
-    relay_run_ms(r, 2500); /* too short for the log to be rebuilt */
+    relay_run_ms(r, 2500); /* ends before the outbox is rebuilt */
     assert_int_equal(fake_count(r->out, "alarm"), 1);
     assert_in_range(r->out->count, 300, 510);
     assert_has(live_state(r), "stalled=corrupt\n");
     r->errors = 0;
     steps = r->steps;
     relay_idle_ms(r, 300 * 1000);
-    assert_int_equal(
-        r->errors, 1); /* the one error reports the log's rebuild */
+    assert_int_equal(r->errors, 1); /* this error reports the outbox rebuild */
     assert_in_range(r->steps - steps, 10, 400);
     assert_int_equal(fake_count(r->out, "t600"), 1);
     assert_null(strstr(live_state(r), "stalled=corrupt"));
@@ -163,7 +162,7 @@ CASE(test_nothing_is_purged_from_a_damaged_file)
     zero_leaf_of_row(b, 330);
     b->r.out->auto_settle = 1;
     r = bench_up(b);
-    relay_run_ms(r, 2500); /* too short for the log to be rebuilt */
+    relay_run_ms(r, 2500); /* ends before the outbox is rebuilt */
     assert_true(r->out->count > 256);
     assert_true(postbag__storage_is_damaged(&r->e.storage, b->w.sim.mono_us) ||
                 postbag__repair_suspects_damage(&r->e.repair));

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests that a row's failures are remembered while other rows end connections
- * too.
+ * Tests that each row keeps its own failure count, even if other rows cause
+ * disconnects in between.
  */
 #include "sender/retry/suspicion.h"
 
 #include "ends.h"
 #include "unit.h"
 
-/* Every connection gets one answer, but never for row "a".  Three times, "a" is the
- * oldest of several rows in flight at the disconnect. */
-PLAIN_CASE(test_rows_are_sent_singly_after_three_disconnects_at_one_row)
+/* The loop causes disconnects with the rows "xz" and "abc" in flight in turn.  The
+ * broker answers something on every connection, but it never answers "a".  So "a"
+ * is the oldest row in flight at three disconnects. */
+PLAIN_CASE(
+    test_rows_are_sent_singly_if_one_row_is_the_oldest_at_three_disconnects)
 {
     struct suspicion s = {0};
 
@@ -39,7 +41,7 @@ PLAIN_CASE(test_rows_that_fail_in_turn_are_each_set_aside)
     }
 }
 
-PLAIN_CASE(test_answer_resets_only_the_failure_count_of_its_row)
+PLAIN_CASE(test_puback_for_one_row_leaves_the_failure_counts_of_other_rows)
 {
     struct suspicion s = {0};
 
