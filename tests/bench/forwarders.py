@@ -137,7 +137,7 @@ class Relay(Forwarder):
 
 
 class Bridge(Forwarder):
-    """A mosquitto bridge whose upstream broker is away."""
+    """A mosquitto bridge whose upstream broker is unreachable."""
 
     def start_bridge(self, program, *lines):
         self.broker = self.writer = self.own(Mosquitto(self.folder, "bridge", [
@@ -149,8 +149,8 @@ class Bridge(Forwarder):
 
 class SnapshotBridge(Bridge):
     """A bridge with mosquitto's built-in persistence, which rewrites one file.
-    With `saves` it does so after each change, and otherwise every 30
-    minutes."""
+    If `saves` is true, it rewrites the file after each change. Otherwise it
+    does so every 30 minutes."""
 
     def start(self, saves):
         self.saves = saves

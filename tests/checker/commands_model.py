@@ -76,9 +76,10 @@ def unfinished(commands):
 
 @rule("C2", "no kill explains the runs of a command")
 def wrong_runs(commands, kills):
-    """Yields each command whose unplanned runs or state no kill explains.
-    `kills` maps each process that runs handlers to the times at which it was
-    killed.  A kill explains only one deviation per consumer."""
+    """Yields each command that deviates from its planned runs or state more
+    than the kills can explain. `kills` maps each process that runs handlers to
+    the times at which it was killed. For each consumer, one kill explains at
+    most one deviation."""
     unused = {}
     for one in reversed(commands):
         left = unused.setdefault(one.consumer,
@@ -122,9 +123,10 @@ def replies(commands, outbox):
 
 @rule("C5", "a reply is missing, wrong, or has two ids")
 def wrong_replies(commands, outbox):
-    """A done command must have exactly one reply.  With the option reply_dead,
-    a dead command must have an empty reply.  The exception is a command of the
-    shell script, because `postbag inbox fail` stores no reply."""
+    """A done command must have exactly one reply. With the option reply_dead,
+    a dead command must have an empty reply. But a dead command that the shell
+    script handled must have no reply, because the script calls `postbag inbox
+    fail`, which stores none."""
     answers_dead = any("reply_dead" in one for one in outbox.options)
     for one, rows in replies(commands, outbox).items():
         wanted = [b"re " + one.id.encode()] if one.state == "done" \

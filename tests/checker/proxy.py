@@ -17,8 +17,9 @@ from mqttwire import (CONNACK, CONNECT, DISCONNECT, PUBACK, PUBLISH, SUBACK,
 
 CLEAN_START, SESSION_PRESENT = 0x02, 0x01
 MESSAGE_EXPIRY, USER_PROPERTY = 0x02, 0x26
-# A relay that disconnects by itself may leave PUBACKs unread.  The checker
-# assumes that for all messages sent in the last UNREAD_S seconds.
+# When the relay closes a connection, it may not have read the latest PUBACKs.
+# So the checker treats each message sent in the last UNREAD_S seconds as
+# possibly unacknowledged.
 UNREAD_S = 3
 
 Trouble = collections.namedtuple("Trouble", "share topic code",
@@ -64,9 +65,9 @@ class Link(faultproxy.Link):
         self.may_miss_connack = False
         self.requested = {}  # maps a SUBSCRIBE's packet id to its filters
         self.sends = []
-        # Maps the packet id of each unanswered PUBLISH to [its Sends, its
-        # PUBACK or None].  The relay gets the PUBACKs in the order of this
-        # dictionary.
+        # Maps the packet id of each unanswered PUBLISH to a pair: the list of
+        # its Send records, and its PUBACK (None until there is one). The proxy
+        # passes the PUBACKs to the relay in the order of this dictionary.
         self.unanswered = {}
 
     def after_properties(self, body, at):
@@ -133,8 +134,8 @@ class Proxy(faultproxy.Proxy):
 
     @contextlib.contextmanager
     def held(self):
-        """Refuses new connections in this context, and closes the existing
-        ones at its end."""
+        """Refuses new connections during the `with` block. Closes the existing
+        connections when the block ends."""
         self._is_held = True
         try:
             yield

@@ -76,7 +76,7 @@ class Forwarding(Case):
         send.acked = False
         self.expect("lost")
 
-    def test_broker_data_loss_excuses_only_messages_not_in_the_outbox(self):
+    def test_broker_data_loss_does_not_excuse_losing_an_outbox_message(self):
         one = self.publish(LOCAL, "up/a")
         self.history.wipes[LOCAL].append(self.tick())
         self.expect()
@@ -85,7 +85,7 @@ class Forwarding(Case):
         self.outbox.dead[1] = "refused"
         self.expect()
 
-    def test_loss_record_needs_a_valid_reason_and_a_sufficient_count(self):
+    def test_drop_must_be_recorded_with_a_valid_reason_and_count(self):
         self.store("gw/up/a", self.publish(LOCAL, "up/a").payload)
         self.record("limit")
         self.expect("lost")
@@ -114,7 +114,7 @@ class Forwarding(Case):
             self.send(one, REMOTE, "gw/" + topic)
             self.expect("stray")
 
-    def test_echo_is_a_violation_unless_the_broker_lost_its_data(self):
+    def test_message_may_be_echoed_only_to_a_broker_that_lost_its_data(self):
         one = self.publish(LOCAL, "set/a", retain=True)
         self.send(one, REMOTE, "gw/set/a")
         self.expect()
@@ -123,7 +123,7 @@ class Forwarding(Case):
         self.history.wipes[LOCAL].append(self.tick())
         self.expect()
 
-    def test_retain_flag_must_be_kept_unless_retain_is_set_to_no(self):
+    def test_forwarded_retain_flag_must_follow_the_retain_option(self):
         send = self.send(self.publish(LOCAL, "up/a", retain=True), REMOTE,
                          "gw/up/a", retain=False)
         self.expect("stray")
@@ -149,7 +149,7 @@ class Forwarding(Case):
         self.history.breaks[REMOTE].append(first.at)
         self.expect()
 
-    def test_message_may_be_stored_twice_only_after_a_local_disconnect(self):
+    def test_duplicate_outbox_row_is_allowed_only_after_local_disconnect(self):
         one = self.publish(LOCAL, "up/a")
         for _ in range(2):
             self.store("gw/up/a", one.payload)
@@ -170,7 +170,7 @@ class Forwarding(Case):
         one.filters = FILTERS
         self.expect("repeated")
 
-    def test_retained_values_converge_and_are_not_resent(self):
+    def test_stale_or_needlessly_resent_retained_value_is_a_violation(self):
         old = self.publish(LOCAL, "up/a", retain=True)
         new = self.publish(LOCAL, "up/a", retain=True)
         send = self.send(new, REMOTE, "gw/up/a")
@@ -181,7 +181,7 @@ class Forwarding(Case):
         self.assertFalse(forward_model.resent(view, send.at))
         self.assertTrue(forward_model.resent(view, send.at - 1))
 
-    def test_lost_retained_value_must_return_unless_connack_was_missed(self):
+    def test_relay_must_resend_a_retained_value_if_it_saw_the_data_loss(self):
         one = self.publish(LOCAL, "up/a", retain=True)
         self.history.wipes[REMOTE].append(self.tick())
         values = [{"up/a": one.payload}, {}]
@@ -189,7 +189,7 @@ class Forwarding(Case):
         self.history.missed_connack = (False, True)
         self.assertFalse(forward_model.diverged(View(self.history), values))
 
-    def test_new_rule_must_forward_a_value_unless_it_is_an_echo(self):
+    def test_new_rule_must_forward_older_retained_values_except_echoes(self):
         one = self.publish(LOCAL, "set/a", retain=True, filters=frozenset())
         values = [{"set/a": one.payload}, {}]
         self.assertTrue(forward_model.diverged(View(self.history), values))
@@ -198,7 +198,7 @@ class Forwarding(Case):
         one.filters = FILTERS
         self.assertTrue(forward_model.diverged(View(self.history), values))
 
-    def test_state_topic_and_check_must_match_the_history(self):
+    def test_wrong_state_topic_value_or_false_alarm_is_a_violation(self):
         self.assertFalse(forward_model.wrong_state(b"0", False))
         self.assertTrue(forward_model.wrong_state(b"1", False))
         self.assertTrue(forward_model.wrong_state(None, True))
@@ -301,7 +301,7 @@ class Commands(Case):
         self.store(reply.topic, reply.payload)
         self.expect("C5")
 
-    def test_a_dead_command_is_answered_only_with_reply_dead(self):
+    def test_dead_command_must_have_a_reply_if_reply_dead_is_set(self):
         self.command("reject", state="dead")
         self.expect()
         self.outbox.options.append({"reply_dead": 1})

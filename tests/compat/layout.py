@@ -3,9 +3,11 @@
 
     layout.py COMPILER INCLUDE-FOLDER OUTPUT
 
-A released program leaves padding undefined, and its struct_size covers it.  So
-a new field must lie beyond the released sizeof.  The output holds the released
-declarations under other names, and is therefore right for every CPU.
+A program built with released headers leaves a struct's padding undefined, yet
+its struct_size includes that padding. So a new field must start at or after
+the released sizeof. The output contains renamed copies of the released
+declarations. The compiler computes both layouts, so the check works for every
+CPU.
 """
 import re
 import subprocess

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Today's relay completes the work in the databases of 0.3.0 and later.
+"""Today's relay finishes the work left in databases of older releases.
 
-test_databases.py describes them, and test_receipts.py has those with receipts.
+The sample databases are from release 0.3.0 and later. test_databases.py
+describes them. The samples with receipts are tested in test_receipts.py.
 """
 import json
 import sqlite3
@@ -184,7 +185,7 @@ class State040(Case):
         self.assertLessEqual(before, set(db.rows(
             "SELECT seq, attempts FROM outbox_held WHERE state = 'retry'")))
 
-    def test_drop_oldest_skips_urgent_messages_before_and_after_upgrade(self):
+    def test_drop_oldest_keeps_urgent_messages_before_and_after_upgrade(self):
         db = self.open("urgent.db")
         stored = [payload for payload, in db.rows(
             "SELECT payload FROM outbox ORDER BY seq")]
@@ -210,7 +211,7 @@ class State040(Case):
         self.assertEqual(counts["delivered"], counts["put"])
         self.assertEqual(db.value("PRAGMA auto_vacuum"), 2)
 
-    def test_forwarder_keeps_its_known_retained_values_and_loss_count(self):
+    def test_upgrade_keeps_the_forwarders_retained_values_and_loss_count(self):
         db = self.open("retained.db")
         self.assertEqual(self.status()["forward_lost"], 1)
         remote = self.broker_with_session("gw", "none")
@@ -239,7 +240,7 @@ class State040(Case):
         self.assertEqual(relay.end(), 0, relay.err())
         self.assertEqual(self.status()["forward_lost"], 2)
 
-    def test_recreated_tables_are_reported_for_a_day(self):
+    def test_postbag_check_reports_recreated_tables_for_one_day(self):
         self.copy("recreated.db")
         db = self.database()
         for hours, is_reported in ((23, True), (25, False)):
@@ -293,7 +294,7 @@ class State040(Case):
 
 
 class State050(Case):
-    def test_discarded_topic_is_dropped_and_the_other_one_is_sent(self):
+    def test_relay_drops_only_the_messages_of_a_discarded_topic(self):
         db = self.open("discard.db")
         broker = self.broker()
         listener = self.subscriber(broker)
@@ -308,7 +309,7 @@ class State050(Case):
         rig.wait_for(lambda: not db.rows("SELECT 1 FROM outbox_discard"),
                      "the request is deleted")
 
-    def test_retained_message_overtaken_by_a_newer_one_is_not_retained(self):
+    def test_overtaken_message_does_not_replace_the_newer_retained_value(self):
         self.open("overtaken.db")
         broker = self.broker()
         self.publish(broker, "v", "new", "-r")
@@ -318,7 +319,7 @@ class State050(Case):
              for one in self.all_messages(self.subscriber(broker), "end")],
             [("v", "new"), ("w", "only")])
 
-    def test_batch_stops_waiting_before_its_destination_is_detached(self):
+    def test_batch_is_sent_early_when_backlog_nears_detach_after_bytes(self):
         """The database stores detach_after_bytes = 2000. A relay stops waiting
         for a fuller batch when its backlog reaches half of that limit."""
         db = self.open("detach.db")
@@ -333,7 +334,7 @@ class State050(Case):
         self.assertEqual(db.rows("SELECT * FROM outbox_detach"),
                          [("main", 86400, 2000)])
 
-    def test_check_reports_a_salvage_that_the_release_made(self):
+    def test_postbag_check_reports_a_salvage_made_by_an_older_release(self):
         self.copy("salvage-report.db")
         self.database().run(
             "UPDATE outbox_meta SET value = json_replace(value, '$.at_ms', ?)"

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Envelopes, batches and receipt questions keep their released form.
+"""Envelopes, batches and requests for receipts keep their released format.
 
-wire-options.json has what the released relay sent from a database with each
-set of options.
+For each set of options, wire-options.json records the messages that the
+released relay sent from a sample database.
 """
 import os
 
@@ -44,7 +44,7 @@ class Wire(release.Case):
         self.listener.wait_payload(name)
         return sent or so_far()[:-1]
 
-    def test_relay_sends_what_the_release_sent(self):
+    def test_relay_sends_the_same_messages_as_the_released_relay_did(self):
         for name, sample in release.samples("wire-options.json").items():
             with self.subTest(name):
                 if ("compress" in sample["options"]

@@ -341,8 +341,9 @@ static void check_sent(void *ctx, const struct fake_sent *s)
 {
     (void)ctx;
     MUST(s->topic[0] != '\0' && strpbrk(s->topic, "+#") == NULL);
-    /* The mock transport keeps only 63 bytes of the topic, which may split a
-     * character. So check the UTF-8 only of shorter topics. */
+    /* The mock transport keeps only the first 63 bytes of a topic, and that cut may
+     * split a UTF-8 character. So only shorter topics are checked for valid
+     * UTF-8. */
     MUST(strlen(s->topic) == sizeof(s->topic) - 1 ||
          postbag__utf8_is_valid(s->topic, strlen(s->topic)));
 }

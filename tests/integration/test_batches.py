@@ -21,9 +21,10 @@ def events(sent):
 
 
 def payloads(sent):
-    """Returns the payloads of the messages in one PUBLISH packet, which may be
-    a batch or a CloudEvent. Each original payload must start with a digit,
-    because the first byte selects the format."""
+    """Returns the payloads of the messages in one PUBLISH packet. The packet's
+    first byte shows whether it is a batch, a CloudEvent or a plain payload. A
+    plain payload should start with a digit, so that it is not mistaken for one
+    of the other formats."""
     body = sent.payload
     if body[:1] in b"[x":
         return [str(one["data"]).encode() for one in events(sent)]
@@ -120,7 +121,7 @@ class Batches(rig.Case):
                      "message 0 is sent")
         return numbers(self.proxy.sent)[:-1]
 
-    def test_key_is_not_pipelined_across_topics_retain_or_coalesce(self):
+    def test_pipelining_pauses_for_topic_changes_retain_and_coalesce(self):
         self.put([1, 2, 3], key="a")
         self.put([4, 5, 6], key="b", topic=lambda n: "tut"[n - 4])
         self.put([7, 8, 9], key="c", retain=lambda n: int(n == 8))
@@ -129,7 +130,7 @@ class Batches(rig.Case):
         self.assertEqual(self.unanswered("key_order=pipelined"),
                          [1, 2, 3, 4, 7, 10, 12])
 
-    def test_refused_message_is_overtaken_by_less_than_a_window(self):
+    def test_less_than_one_window_of_messages_overtakes_a_refused_one(self):
         def once(sent):
             is_first = numbers(self.proxy.sent).count(10) == 0
             return 0x87 if numbers([sent]) == [10] and is_first else None
@@ -182,7 +183,7 @@ class Batches(rig.Case):
         self.assertEqual(numbers([batch]), [20, 21])
         self.assertIn(dict(batch.properties)[EXPIRY], range(1, 61))
 
-    def test_raw_batch_is_framed_and_so_is_a_payload_that_looks_like_one(self):
+    def test_raw_batches_and_payloads_that_look_like_batches_get_a_frame(self):
         given = [b"", b"\0\xff", b"a" * 300, b"\xffPB\0"]
         self.put(range(4), payload=given.__getitem__,
                  topic=lambda n: "tu"[n // 3])
@@ -190,7 +191,7 @@ class Batches(rig.Case):
         self.assertEqual(list(map(payloads, passed)), [given[:3], given[3:]])
         self.assertEqual([sent.payload[3] for sent in passed], [1, 0])
 
-    def test_raw_batch_has_one_content_type_and_no_headers(self):
+    def test_raw_batch_takes_only_headerless_rows_of_one_content_type(self):
         self.put([1, 2], content_type="a/b")
         self.put([3, 4])
         self.put([5, 6], headers='{"a":"b"}')

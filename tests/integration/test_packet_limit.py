@@ -45,10 +45,11 @@ class PacketLimit(rig.Case):
         self.next_command_is_handled()
         self.assertLess(self.peak_bytes() - before, 8 * MIB)
 
-    def test_many_huge_messages_lose_no_other_command(self):
+    def test_small_command_is_still_handled_after_many_huge_messages(self):
         """mosquitto 2.0.11 counts each oversized message that it drops against
-        the client's Receive Maximum. It then sends nothing more until the
-        client reconnects, so the test restarts the gateway."""
+        the client's Receive Maximum. At that maximum, it sends nothing more
+        until the client reconnects. The test therefore restarts the
+        gateway."""
         self.send("huge", 5 * MIB, repeat=RECEIVE_MAXIMUM + 1)
         self.send("small", 0)
         self.firmware.end()

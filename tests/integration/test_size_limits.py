@@ -7,8 +7,8 @@ import subprocess
 import rig
 
 MIB = 1 << 20
-# Memory use is checked only without a sanitizer, whose own memory would hide
-# the growth of the program's.
+# Memory use is checked only in builds without a sanitizer. A sanitizer uses so
+# much memory that it would hide any growth of the program.
 MEASURES = not os.environ.get("POSTBAG_SANITIZE")
 
 
@@ -57,14 +57,14 @@ class SizeLimits(rig.Case):
         for column, row in zip(columns, dead):
             self.assertIn(f"column {column} has more than 8388608", row[3])
 
-    def test_payload_above_the_column_limit_is_sent(self):
+    def test_payload_of_9_mib_is_sent_if_max_payload_allows_it(self):
         self.gateway(self.broker().uri(), f"max_payload={9 * MIB}")
         db = self.database()
         db.run("INSERT INTO outbox(topic, payload)"
                " VALUES ('t', zeroblob(?))", 9 * MIB)
         self.assertEqual(db.wait_settled()["delivered"], 1)
 
-    def test_event_too_large_for_the_profile_is_not_built(self):
+    def test_event_too_large_for_the_profile_is_refused_before_encoding(self):
         self.gateway(rig.nowhere(), f"max_payload={2 * MIB}").end()
         self.db = self.database()
         # A JSON envelope escapes each of these bytes as six bytes, so the
@@ -78,7 +78,7 @@ class SizeLimits(rig.Case):
         self.db.wait_settled()
         self.assertRegex(self.db.value("SELECT error FROM outbox_held"),
                          "profile aws: .* max_packet is 131072")
-        self.assert_growth_below(20)  # two copies of the event take 24 MiB
+        self.assert_growth_below(20)  # encoding would need 2 * 12 MiB
 
     def start_put(self, *how):
         subprocess.run([rig.COMMAND, "init", self.db_path], check=True,
@@ -93,7 +93,7 @@ class SizeLimits(rig.Case):
                       put.err())
         self.assertEqual(self.database().counts()["put"], 0)
 
-    def test_put_holds_no_more_than_max_payload_in_memory(self):
+    def test_postbag_put_buffers_at_most_max_payload_bytes_of_its_input(self):
         put = self.start_put("-f", "-")
         put.popen.stdin.write(b"x" * MIB)
         self.relay, self.before = put, peak_mib(put.pid)
@@ -102,7 +102,7 @@ class SizeLimits(rig.Case):
         put.popen.stdin.close()
         self.assert_too_large(put)
 
-    def test_put_refuses_a_long_line_before_its_end(self):
+    def test_postbag_put_refuses_an_overlong_line_before_reading_it_all(self):
         put = self.start_put("--lines")
         with put.popen.stdin as pipe:
             pipe.write(b"x" * (65536 + 16))

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests edge cases of inotify in the Linux port's file watch, which the tests
-   for all ports do not cover. */
+/* Tests edge cases of the Linux port's file watch, which uses inotify. The tests
+   that all ports share do not cover these cases. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -148,9 +148,9 @@ CASE(test_send_over_the_maximum_packet_size_returns_einval)
     assert_int_equal(rig->r.settled, 1);
 }
 
-/* The PUBLISH has 14 bytes of header, topic, packet id and property length.  Its
-   four properties add 2 + 5 + 4 + 7 bytes, so it reaches the limit of 32 without
-   a payload. */
+/* The packet size limit is 32 bytes. The PUBLISH needs 14 bytes for its header,
+   topic, packet id and property length. Its four properties add 2 + 5 + 4 + 7
+   bytes. So it reaches the limit even with an empty payload. */
 CASE(test_every_property_counts_towards_the_packet_size)
 {
     const struct postbag_property user = {"a", "b"};
@@ -193,9 +193,9 @@ CASE(test_keep_alive_from_the_broker_is_used_for_the_next_connection)
     assert_int_equal(rig->r.link.keepalive_s, 20);
 }
 
-/* The broker's CONNACK demands another keep alive, so the transport abandons the
-   connection.  A message that follows the CONNACK must not be delivered or
-   acknowledged. */
+/* The broker's CONNACK demands a different keep-alive interval, so the transport
+   abandons the connection. The transport must neither deliver nor acknowledge the
+   message that follows this CONNACK. */
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
     test_abandoned_connection_delivers_no_messages)
 {
@@ -248,7 +248,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_connect_keeps_the_largest_session_expiry_but_caps_other_limits)
+    test_connect_caps_receive_max_and_max_packet_but_not_session_expiry)
 {
     rig->connect.session_expiry_s = UINT32_MAX;
     rig->connect.receive_max = UINT32_MAX;
@@ -271,7 +271,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_mqtt3_session_is_clean_only_without_a_session_expiry)
+    test_mqtt3_connect_asks_for_a_clean_session_only_if_session_expiry_is_0)
 {
     rig->config.mqtt_version = 4;
     rig_up(rig);
@@ -311,8 +311,8 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
         broker_count(rig->broker, "will=gw/gone:gateway 1:1:1:None"), 1);
 }
 
-/* The session must last as long as the will delay, because the broker sends the
-   will when the session expires. */
+/* A broker sends the will as soon as the session expires, even before the will
+   delay is over. So the session must last at least as long as that delay. */
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
     test_session_lasts_as_long_as_the_will_delay)
 {

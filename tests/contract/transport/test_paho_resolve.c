@@ -126,7 +126,7 @@ CASE(test_hanging_lookup_does_not_block_other_transports)
     assert_true(recorder_wait(&rig->r, &rig->r.ups, 1));
 }
 
-CASE(test_hanging_lookup_makes_send_and_subscribe_fail)
+CASE(test_send_and_subscribe_fail_while_the_dns_lookup_hangs)
 {
     const char *const filters[] = {"a"};
     connect_and_hang(rig);
@@ -191,7 +191,7 @@ CASE(test_attempt_on_another_host_name_fails_while_a_lookup_hangs)
     assert_int_equal(resolver_calls(), 1);
 }
 
-CASE(test_hanging_lookup_allows_connecting_by_address)
+CASE(test_transport_can_connect_to_a_numeric_address_while_a_lookup_hangs)
 {
     char uris[160];
     (void)snprintf(

@@ -22,15 +22,15 @@
 
 enum { CUT_NUMBERS = 800, CUT_KEYS = 3, CUT_PER_TRANSACTION = 2 };
 
-/* The history of one message before the cut. A message is identified by its number,
- * which is also the row that it adds to the table `state`. */
+/* The history of one message before the power cut. Each message has a number. Its
+ * transaction also inserts that number into the table `state`. */
 struct cut_told {
     int is_committed, is_sent, is_acknowledged, is_dead, is_requeued;
     int is_refused; /* the broker refused it, so it may be dead */
     int is_in_hand; /* a requeue is under way and may be on disk already */
     int key;        /* the number of its key, or 0 if it has no key */
-    int rank;       /* its position in the order of first sends */
-    size_t packet;  /* the index of its last send, plus 1 */
+    int rank;       /* 1 for the first message sent, 2 for the second, ... */
+    size_t packet;  /* 1 + the index of the packet that last carried it */
     char id[40];
 };
 

@@ -11,8 +11,8 @@
 struct left {
     unsigned char has_state, has_row, is_held, is_dead;
     char id[40];
-    /* Its position in the order of the next relay's first sends, or 0 if
-     * unsent. */
+    /* The relay that starts after the cut sends this message as its n-th, not
+     * counting repeats. 0 means that it did not send it. */
     int rank;
     char again[40];
 };
@@ -175,8 +175,8 @@ static enum finding judge_again(
                                                                      : RENAMED;
 }
 
-/* Returns the message's position in the order of first sends, before the cut or by
- * the next relay. Returns 0 if it was never sent. */
+/* Returns n if this message was the n-th to be sent, or 0 if it was never sent.
+ * Repeats do not count. The numbering continues after the power cut. */
 static int rank_of(const struct looked *l, int number)
 {
     const struct cut_told *told = &l->b->told[number];
@@ -187,7 +187,8 @@ static int rank_of(const struct looked *l, int number)
 }
 
 /* Returns 1 if the messages of each key were first sent in commit order. Refused
- * messages are ignored, because later ones may overtake a dead message. */
+ * messages are ignored, because a refused message may become dead, and later
+ * messages may then overtake it. */
 static int is_in_order(const struct looked *l)
 {
     int last[CUT_KEYS + 1] = {0};

@@ -115,8 +115,9 @@ class Wear(gateways.Case):
         fast = {}
         for gateway in group:
             fast.update(self.measure([gateway], 0, warm_up=300, count=600))
-        # UBIFS writes only two or three flash pages per message, so in a
-        # short run a few background writes change the result.
+        # Measure 72 messages, because fewer would give a noisy result. UBIFS
+        # writes only two or three flash pages per message, so even a few
+        # background writes would distort a short run.
         slow = self.measure(group, 10000, warm_up=4, count=72)
         print(f"\nback to back: {fast}\nevery 10 s: {slow}", flush=True)
         for name in "ext4", "f2fs", "ubifs":

@@ -25,7 +25,7 @@ enum outcome {
 struct txn {
     enum outcome outcome;
     int is_durable; /* synced, so that no power cut may undo it */
-    int is_told;    /* its row is in the table "story" */
+    int is_told;    /* the database has its row in the table "story" */
     uint8_t boot;   /* the boot in which it ended */
     uint64_t ended; /* the simulation step in which it ended */
     /* The index of its first message, and the number of its messages. Rolled-back
@@ -63,7 +63,8 @@ struct message {
     /* Something has happened that allows the relay to send it again. */
     int may_repeat;
     /* `ends` counts the connections that ended while the message was in flight.
-     * `deaths` counts the crashes that may have lost the result of sending it. */
+     * `deaths` counts the crashes in which the relay may have forgotten the
+     * broker's answer to the message. */
     unsigned ends, deaths;
     unsigned answered_to; /* the process that received its last PUBACK */
 
@@ -75,7 +76,7 @@ struct message {
     int is_discarded, was_released, was_dead, is_requeued;
     unsigned attempts_base; /* refusals before it was requeued */
 
-    /* Its state at the last read of the database: */
+    /* The message's state when the simulation last read the database: */
     char state; /* 'r'etry, 'b'ehind, 'd'ead, 's'uspect; 0: not held */
     char then;  /* `state` at the previous read */
     int64_t attempts, due_ms;

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A mock of a narrow link and its broker, on the virtual clock of relay.h: one
- * queue with a rate and a round trip, and coverage that comes and goes.  It has
- * no packet loss and no TCP congestion control.
+ * A mock of a slow radio link and its broker. It runs on the virtual clock of
+ * relay.h. The link is one queue with a data rate and a round-trip time, and it has
+ * outages. It has no packet loss and no TCP congestion control.
  *
- * The broker hangs up on two topics: on "oversize" at the packet's first byte,
- * and on "poison" at its last.
+ * Two topics make the broker hang up. For "oversize", it hangs up at the first byte
+ * of the packet. For "poison", it hangs up at the last byte.
  */
 #ifndef POSTBAG_SIM_RADIO_H
 #define POSTBAG_SIM_RADIO_H
@@ -34,7 +34,7 @@ struct radio {
      * quarter. With down_ms 0 there are no outages. */
     int64_t up_ms, down_ms;
     enum outage outage;
-    /* The bytes of an "oversize" message that the broker's kernel acknowledges
+    /* How many bytes of an "oversize" message the broker's kernel acknowledges
      * before the broker hangs up. */
     uint64_t buffer_bytes;
     int has_nagle; /* the broker sends PUBACKs once per round trip */

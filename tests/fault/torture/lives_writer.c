@@ -70,8 +70,9 @@ static int make_ids(struct torture *t)
     return err;
 }
 
-/* If an earlier commit returned EIO, this looks up its first message with
- * postbag_find. Returns 1 if that commit took effect. */
+/* A commit that returned EIO may still have taken effect. After such a commit, this
+ * function looks for its first message with postbag_find, and returns 1 if the
+ * message is stored. */
 static int is_settled(struct torture *t, int *err)
 {
     int stored = 0;
@@ -116,8 +117,8 @@ static int act_put(struct torture *t)
     return err;
 }
 
-/* The state and its messages are both stored or both absent. They must be
- * stored if the commit succeeded. */
+/* Checks that the state change and its messages are either all stored or all
+ * absent. If the commit succeeded, they must be stored. */
 static void check_put(struct torture *t, int err)
 {
     int64_t state = scene_get(t, "SELECT n FROM state");

@@ -33,11 +33,11 @@ enum { LIVES = 96, MOST_K = 200000, BOTH_UP_TO = 2 };
 static const struct blow *blows;
 static size_t blow_count;
 static uint64_t trials;
-/* Each call up to this number gets a trial in which it fails. Beyond it, ever
- * more calls are skipped. */
+/* The calls numbered 1 to all_up_to are each made to fail in a trial. Later calls
+ * are only sampled, in growing steps. */
 static uint64_t all_up_to;
 static int is_small;
-/* Each scenario is run with only one of every `one_in` kinds of fault. */
+/* A scenario runs with only a share of the kinds of fault: 1 / one_in. */
 static size_t one_in = 1;
 static struct torture current;
 
@@ -72,9 +72,9 @@ static int is_each(const struct life *life)
                (life->flags & LIFE_EACH) != 0);
 }
 
-/* Returns 1 if a short run skips this trial. Each scenario gets only some of the
- * faults. The first calls are made to fail both once and permanently, and later
- * calls in only one of these modes. */
+/* Returns 1 if this trial is skipped to save time. Each scenario gets only some of
+ * the faults. A fault has two modes: it strikes once, or it lasts. A short run
+ * tries both modes on the first BOTH_UP_TO calls, and one mode on later calls. */
 static int is_left_out(
     const struct life *life, size_t blow, const struct moment_of *when)
 {

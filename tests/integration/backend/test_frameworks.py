@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Django and SQLAlchemy projects, set up by the recipes of the manual.
+"""Tests Django and SQLAlchemy projects that follow the manual's recipes.
 
-They need Django 4.2 and SQLAlchemy 2, so test_recent.py runs this.
+The tests need Django 4.2 and SQLAlchemy 2, which Debian 12 lacks.
+test_recent.py installs those versions and then runs this file.
 """
 import os
 import sys
@@ -105,7 +106,7 @@ class Project:
         self.assertEqual(self.rows(2, "SELECT value FROM reading"),
                          [(1,), (2,)])
 
-    def test_wrong_handler_database_is_logged_and_makes_no_dead_letter(self):
+    def test_wrong_connection_type_is_logged_and_no_message_becomes_dead(self):
         self.create(None)
         worker = self.worker(*RECIPE)
         self.feed("1")
@@ -137,7 +138,7 @@ class Django(Project, workers.Case):
             self.module("django", verb, "readings",
                         "--settings=mysite.settings")
 
-    def test_a_silent_rollback_and_a_failing_hook_lose_nothing(self):
+    def test_nothing_is_lost_if_django_rolls_back_or_a_commit_hook_fails(self):
         self.create(self.pooler())
         self.migrate()
         Path("pitfalls.py").write_text(DJANGO_PITFALLS)

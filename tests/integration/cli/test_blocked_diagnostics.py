@@ -77,7 +77,7 @@ class Blocked(RelayCase):
         self.delivers()
         self.stops(relay)
 
-    def test_full_journal_and_notify_sockets_do_not_block_the_relay(self):
+    def test_relay_works_while_systemds_log_and_notify_sockets_are_full(self):
         journal, unread = socket.socketpair()
         with journal, unread, \
                 socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, \
@@ -119,7 +119,7 @@ class Blocked(RelayCase):
         self.delivers()
         self.stops(relay)
 
-    def test_fifos_as_state_and_lock_files_do_not_block_relay_or_status(self):
+    def test_relay_and_status_work_if_state_and_lock_files_are_fifos(self):
         self.put("t", "x")
         self.once(self.config(self.port))
         for path in (*glob.glob(self.run_dir + "/*.state"),

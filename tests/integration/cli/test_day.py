@@ -76,8 +76,9 @@ class Run:
 
 class Case(CliTest):
     def setUp(self):
-        # Use a folder in RAM. Commits are fast in it, and the relay refreshes
-        # its state file periodically only if that file is in RAM.
+        # Use a folder in RAM, for two reasons. Commits are fast there. And the
+        # relay refreshes its state file periodically only if that file is in
+        # RAM.
         self.folder = self.enterContext(
             tempfile.TemporaryDirectory(dir="/dev/shm"))
         for name in "ca.pem", "password", "gw1.pem", "gw1.key":
@@ -183,7 +184,7 @@ class Healthy(Case):
         for start in 570, 1050 + 8 * HOUR:
             self.assertRegex(before[start], r" unconfirmed=[1-9]")
 
-    def test_health_is_ok_while_start_jitter_delays_a_second_connection(self):
+    def test_health_stays_ok_while_start_jitter_delays_one_of_two_links(self):
         text = merged(PRODUCTION.read_text(), "[postbag]\n"
                       "single_connection = 0\nstart_jitter_ms = 5m")
         run = self.simulate(text, "confirms", IDLE, 30, *[310, 0] * 3, 310)
@@ -194,10 +195,9 @@ class Healthy(Case):
 
 class Unhealthy(Case):
     def assert_reported(self, run, by):
-        """Asserts when the gateway reports unconfirmed messages. Counted from
-        its first request for a receipt, the reports must begin after 300
-        seconds and before `by` seconds. `postbag check` must then keep
-        reporting them."""
+        """Asserts that the gateway starts to report unconfirmed messages
+        between 300 and `by` seconds after its first request for a receipt.
+        From then on, every `postbag check` must report them."""
         asked = run.sent("/ask")[0]
         for at, text in run.checks:
             if not asked + 300 <= at < asked + by:
@@ -215,7 +215,7 @@ class Unhealthy(Case):
                                     20 * MINUTE)
                 self.assert_reported(run, by=310)
 
-    def test_restarts_do_not_hide_an_absent_back_end(self):
+    def test_absent_back_end_is_reported_despite_frequent_restarts(self):
         run = self.simulate(RARE_QUESTIONS, "absent", MINUTE, 100,
                             *[120, 0] * 8, 120)
         self.assertIn("unconfirmed messages", run.checks[-1][1])

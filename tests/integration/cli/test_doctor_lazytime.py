@@ -41,7 +41,7 @@ class Lazytime(CliTest):
         self.assertEqual(self.saving(block=1024), (3, 27))
         self.assertEqual(self.saving("commit=60"), (2, 18))
 
-    def test_no_advice_with_lazytime_or_without_a_journal(self):
+    def test_lazytime_is_not_advised_if_it_is_on_or_ext4_has_no_journal(self):
         self.assertIsNone(self.saving("lazytime"))
         self.assertIsNone(self.saving(features="^has_journal"))
 

@@ -29,7 +29,7 @@ def variables(data):
 
 
 class DoneWhen(ConsumerCase):
-    def test_python_and_shell_act_once_and_reply_to_a_repeated_command(self):
+    def test_repeated_command_gets_a_reply_but_its_script_runs_only_once(self):
         python = self.write("act.py", f"""import os, sys
 with open({self.path("py")!r}, "a") as file:
     print(os.environ["POSTBAG_ID"], sys.stdin.read(), file=file)
@@ -51,7 +51,7 @@ print("python did it", end="")
         self.assertEqual([self.read("py"), self.read("sh")],
                          2 * [b"c7 open\n"])
 
-    def test_odd_payloads_and_topics_arrive_unchanged(self):
+    def test_special_bytes_in_payload_and_topic_reach_the_program_intact(self):
         self.start(section("a", self.script("a", "env -0 >env; cat")))
         payloads = (ODD.encode() + b"\n\0\r\n\n", b"", 256 * bytes(range(256)))
         for count, payload in enumerate(payloads, 1):
@@ -146,7 +146,7 @@ class Programs(ConsumerCase):
         self.assertNotIn("reason", failed.properties)
         self.assertNotRegex(rejected.properties, "private|more")
 
-    def test_log_explains_sigsys_and_keeps_a_last_line_without_a_newline(self):
+    def test_log_shows_the_stderr_of_a_program_and_explains_its_sigsys(self):
         self.start(section("a", self.script(
             "a", r"ulimit -c 0; printf 'one\n\nhalf' >&2; kill -SYS $$"),
             "max_attempts = 1"))
@@ -164,7 +164,7 @@ class Programs(ConsumerCase):
         self.wait_for_log("done without a reply")
         self.assertEqual(self.sql("SELECT count(*) FROM outbox"), [(0,)])
 
-    def test_hung_program_and_children_are_killed_and_block_nothing(self):
+    def test_hung_program_is_killed_with_its_child_while_others_run(self):
         hangs = self.script(
             "hangs", "trap '' TERM; sleep 600 & echo $! $$ >pids; wait")
         self.start(section("a", hangs, "exec_timeout_ms = 1s"),
@@ -222,7 +222,7 @@ class Programs(ConsumerCase):
             self.send(str(i), "1")
             self.assertEqual(self.wait_for_replies(i + 1)[-1].payload, wanted)
 
-    def test_reply_that_cannot_be_queued_does_not_repeat_the_program(self):
+    def test_program_does_not_run_again_if_its_reply_cannot_be_queued(self):
         self.ok("pause", self.db)
         self.start("max_rows = 8\n", section(
             "a", self.script("a", "echo $POSTBAG_ID >>runs; printf ok")))
@@ -278,7 +278,7 @@ class Lifecycle(ConsumerCase):
                    more=ENGINE + section("a", self.path("a")))
         self.wait_for_inbox("state, attempts", ("done", 2))
 
-    def test_sigint_lets_the_program_finish(self):
+    def test_relay_lets_the_running_program_finish_after_sigint(self):
         self.start_waiting()
         self.running.process.send_signal(signal.SIGINT)
         self.write("go", "")
@@ -302,7 +302,7 @@ class Lifecycle(ConsumerCase):
             self.assertEqual(self.wait_for_replies(count)[-1].payload,
                              f"[{name}]".encode())
 
-    def test_inbound_client_id_is_used(self):
+    def test_relay_receives_commands_under_its_inbound_client_id(self):
         self.start("[mqtt]\ninbound_client_id = in\n", section("a", "echo"),
                    sessions=("in",))
         self.send("a", "1")

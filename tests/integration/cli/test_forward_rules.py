@@ -60,15 +60,16 @@ def random_topic(chance, rules, side):
 
 def names(rules, side, topic):
     """Returns every name that `topic` could have at the other broker, after a
-    rule has replaced its prefix. The set may also contain impossible names."""
+    rule has replaced its prefix. Every rule is applied, even one that does not
+    match, so the set may contain extra names."""
     return {rule.prefixes[1 - side] + topic.removeprefix(rule.prefixes[side])
             for rule in rules} | {topic}
 
 
 def random_retained(chance, rules):
-    """Returns random retained messages for both brokers. No two of them can
-    end up on the same topic, because in a mosquitto bridge a race would decide
-    which value stays."""
+    """Returns random retained messages for both brokers. They are chosen so
+    that forwarding never puts two of them on the same topic. Otherwise a race
+    in the mosquitto bridge would decide which value stays."""
     chosen = {}
     for side in (LOCAL, REMOTE) * 5:
         topic = random_topic(chance, rules, side)

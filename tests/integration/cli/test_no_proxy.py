@@ -57,7 +57,7 @@ uri = {uri}
             self.assertEqual(result.returncode, USAGE, result.err)
             self.assertIn("unset", result.err)
 
-    def test_doctor_names_the_build_of_paho(self):
+    def test_doctor_reports_the_version_and_build_option_of_paho(self):
         report = self.json("doctor", self.db)
         self.assertRegex(report["paho"], r"^1\.\d+\.\d+")
         text = self.ok("doctor", self.db)

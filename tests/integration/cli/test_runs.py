@@ -55,7 +55,7 @@ class Attempts(Case):
         self.wait_for_inbox("state, attempts", ("done", 1), ("dead", 3))
         self.assertEqual(self.read("runs"), b"warm.1\nc.1\nc.2\nc.3\n")
 
-    def test_crash_counts_as_an_attempt_even_after_a_successful_command(self):
+    def test_relay_crash_during_a_second_command_counts_as_an_attempt(self):
         self.start(section("a", self.ends_relay("KILL")))
         self.send("a", "warm")
         self.send("a", "c")
@@ -83,7 +83,7 @@ class Attempts(Case):
     def test_max_attempts_1_prevents_a_rerun_after_the_relay_is_stopped(self):
         self.at_most_once("TERM")
 
-    def test_max_attempts_needs_a_program(self):
+    def test_max_attempts_is_refused_for_a_consumer_without_exec(self):
         self.refused(USAGE, "max_attempts needs exec", "relay", "--check",
                      "--config", self.config(
                          1, more=section("a", more="max_attempts = 1")))
@@ -111,13 +111,13 @@ class Overlap(Case):
         self.restart()
         self.assert_retry_ran_alone()
 
-    def test_programs_child_is_killed_before_the_retry_after_a_crash(self):
+    def test_after_a_relay_crash_the_old_child_is_killed_before_a_retry(self):
         self.crash_beside("")
 
-    def test_child_with_its_own_group_and_environment_is_ended(self):
+    def test_child_is_ended_even_with_a_new_process_group_and_empty_env(self):
         self.crash_beside("env -i timeout 600")
 
-    def test_child_is_ended_if_only_the_program_is_killed(self):
+    def test_child_of_a_killed_program_is_ended_before_the_retry(self):
         self.start_with_child("")
         os.kill(int(self.read("leader")), signal.SIGKILL)
         self.assert_retry_ran_alone()
@@ -138,7 +138,7 @@ class Overlap(Case):
         self.assert_retry_ran_alone()
 
     @LONG
-    def test_daemon_child_survives_and_delays_the_retry_only_briefly(self):
+    def test_programs_daemon_is_not_killed_and_does_not_block_the_retry(self):
         pid = self.start_with_child("setsid -w", "exec_timeout_ms = 1s")
         self.wait_for_replies(1)
         self.wait_for_log("taken for a daemon")
@@ -163,8 +163,8 @@ class Overlap(Case):
         wait_for(lambda: self.read("runs"), "the program starts")
         standby = self.relay(self.mosquitto.port, "gw2", more=self.sections)
         wait_for(lambda: "relaying" in standby.log_text(), "the standby")
-        # By the time the standby has stopped, it has looked for a command to
-        # run at least once.
+        # Stopping the standby ensures that it has looked at least once for a
+        # command to run.
         standby.stop()
         self.write("go", "")
         self.wait_for_inbox("state, attempts", ("done", 1))
@@ -241,8 +241,8 @@ class Recipes(Case):
         self.write("relay", str(self.running.process.pid))
 
     def after_end(self):
-        """Restarts the relay once it has ended. The next mock reboot waits
-        until the new relay's process id has been written."""
+        """Waits for the relay to end, and starts a new one. Then writes the
+        new pid to the file "relay", which the next mock reboot waits for."""
         self.running.process.wait(DEADLINE_S)
         os.remove(self.path("relay"))
         self.restart()
@@ -261,7 +261,7 @@ class Recipes(Case):
                              b"rebooted")
             self.assertEqual(self.read("reboots"), count * b"x\n")
 
-    def test_crash_of_the_relay_is_not_taken_for_the_reboot(self):
+    def test_reboot_script_does_not_mistake_a_relay_crash_for_a_reboot(self):
         self.start_recipe("reboot.sh", reboot=SECOND_BOOT + "kill -9 $relay")
         self.send("a", "1")
         self.after_end()
@@ -284,11 +284,11 @@ class Recipes(Case):
                          {"status": status, "version": version})
         self.assertEqual(self.read("slot"), b"2.0\n")
 
-    def test_update_replies_from_the_new_version(self):
+    def test_update_script_replies_once_the_new_version_has_booted(self):
         self.update(NEW_BOOT + "cp slot version; ")
         self.assert_result("updated", "2.0")
 
-    def test_update_reports_a_rollback_and_installs_only_once(self):
+    def test_update_script_reports_rolled_back_if_the_old_version_boots(self):
         self.update(SECOND_BOOT)
         self.after_end()
         self.assert_result("rolled back", "1.0")
@@ -355,7 +355,7 @@ class QueuedRecipes(Case):
                              ("updated", version))
         self.assertEqual(self.read("log"), b"2\n3\n1\n")
 
-    def test_retry_does_not_undo_a_later_update(self):
+    def test_retry_of_a_failed_update_does_not_undo_a_later_update(self):
         self.write("broken", "")
         self.assertEqual(self.attempt(1, "2"), 1)
         os.remove(self.path("broken"))

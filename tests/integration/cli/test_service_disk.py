@@ -122,7 +122,7 @@ class Restart(Service):
 
 
 class Btrfs(Service):
-    def test_a_full_btrfs_crashes_no_process_and_all_is_sent(self):
+    def test_no_process_crashes_on_a_full_btrfs_and_the_backlog_is_sent(self):
         self.mount("btrfs", 128)
         shm = pathlib.Path(self.db + "-shm")
         shm.unlink()

@@ -78,7 +78,7 @@ class File(SetupCase):
                 result = self.run_cli("relay", "--check", "-c", self.ini)
                 self.assertEqual((result.returncode, result.stderr), (OK, b""))
 
-    def test_the_file_has_the_settings_of_the_shipped_files(self):
+    def test_setup_writes_the_same_settings_as_the_shipped_ini_files(self):
         for name, flags in (("production", []), ("cellular", ["--metered"])):
             self.ini = self.path(f"{name}.ini")
             self.db = "/var/lib/postbag/gateway.db"
@@ -114,7 +114,7 @@ class File(SetupCase):
                       self.setup("--mqtt-version", "3.1.1"))
         self.assertEqual(options(self.text())["mqtt_version"], "4")
 
-    def test_the_check_warns_of_an_unusable_password_or_ca_file(self):
+    def test_relay_check_warns_of_an_unusable_password_file_or_ca_file(self):
         secret = self.write("secret", "x", 0o600)
         ca_file = self.write("ca.pem", "x")
         self.setup("--name=a", "--password-file", secret, "--ca-file", ca_file,
@@ -132,7 +132,7 @@ class File(SetupCase):
         self.assertIn(f"warning: ca_file: {ca_file}: is empty",
                       self.run_cli("relay", "--check", "-c", self.ini).err)
 
-    def test_the_check_warns_of_two_consumers_for_one_command(self):
+    def test_relay_check_warns_if_the_filters_of_two_consumers_overlap(self):
         self.setup("--name", "gw1")
         for wanted, overlaps in (("gw/gw1/cmd/x", True), ("gw/+/cmd", True),
                                  ("#", True), ("$share/g/gw/+/+/x", True),
@@ -179,7 +179,7 @@ class File(SetupCase):
         self.setup("--username", "token")
         self.assertEqual(os.stat(self.ini).st_mode & 0o777, 0o600)
 
-    def test_a_world_readable_or_missing_secret_is_named(self):
+    def test_setup_reports_a_world_readable_or_missing_password_file(self):
         secret = self.write("secret", "x", 0o644)
         self.fails(USAGE, "setup: password_file: all users can read",
                    "--name=a", "--password-file", secret)
@@ -221,7 +221,7 @@ class OddInput(SetupCase):
                 command, = re.findall(r"postbag relay .*", out)
                 self.assertEqual(shlex.split(command)[3:], [self.ini])
 
-    def test_values_that_the_file_cannot_hold_are_refused(self):
+    def test_setup_refuses_invalid_names_paths_and_urls(self):
         for word, *flags in (
                 ("control", "--name", "a\n[mqtt]\nproxy = http://x"),
                 ("control", "--name", "a", "--ca-file", "x\nproxy = y"),
@@ -280,7 +280,7 @@ class Database(SetupCase):
         self.assertIn("second writer",
                       self.run_cli(*self.words("--name=a")).err)
 
-    def test_an_existing_database_keeps_its_receipts(self):
+    def test_setup_leaves_receipts_on_if_the_database_already_uses_them(self):
         self.db = self.path("gw.db")
         relay = self.relay(self.nowhere(), more="[postbag]\nreceipt_topic = r")
         relay.wait_err("next try")
@@ -310,7 +310,7 @@ class Database(SetupCase):
         self.assertEqual((limits["max_bytes"], limits["inbox_max_bytes"]),
                          ("4096K", "1024K"))
 
-    def test_a_read_only_folder_is_named(self):
+    def test_setup_fails_on_a_read_only_folder_and_names_it(self):
         for flag in "--db", "--config":
             done = self.in_mount_namespace(
                 "mkdir -p ro; mount -t tmpfs -o ro none ro; exec \"$0\" "
@@ -336,7 +336,7 @@ class Database(SetupCase):
         self.assertIn("cannot see /root/a.db", done.stdout)
 
     @needs_root
-    def test_the_owner_gets_the_database_and_can_use_it(self):
+    def test_user_named_by_the_owner_flag_owns_and_can_use_the_database(self):
         nobody = pwd.getpwnam("nobody")
         os.chmod(self.folder, 0o755)
         self.addCleanup(os.umask, os.umask(0o077))
@@ -355,7 +355,7 @@ class Database(SetupCase):
         self.assertEqual(self.sql("PRAGMA page_size"), [(1024,)])
 
     @needs_root
-    def test_owner_works_with_database_and_file_in_one_new_folder(self):
+    def test_owner_flag_works_if_database_and_config_share_a_new_folder(self):
         os.chmod(self.folder, 0o755)
         self.ini = self.path("data/new.ini")
         self.setup("--name", "gw1", "--owner", "nobody")
@@ -363,7 +363,7 @@ class Database(SetupCase):
                          pwd.getpwnam("nobody").pw_uid)
 
     @needs_root
-    def test_a_folder_that_the_owner_cannot_write_is_named(self):
+    def test_setup_fails_if_the_owner_cannot_write_to_the_folder(self):
         os.chmod(self.folder, 0o755)
         os.mkdir(self.path("data"))
         self.fails(ERROR, f"{self.path('data')}: Permission denied",
@@ -416,7 +416,7 @@ class Systems(SetupCase):
         self.assertIn("echo fw >/etc/postbag/gateway.user\n", out)
         self.assertNotRegex(out, "machine.id|runuser")
 
-    def test_a_missing_name_is_asked_for(self):
+    def test_setup_asks_for_a_missing_device_name_on_a_terminal(self):
         script = (f'{BARE} "$0" setup tcp://127.0.0.1:{self.broker().port};'
                   " cat /etc/postbag/gateway.ini")
         self.assertIn("unique --name", self.in_mount_namespace(script).stderr)

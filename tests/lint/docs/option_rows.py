@@ -19,8 +19,8 @@ Option = collections.namedtuple("Option", "name default low high unit help")
 # The `unit` of an option whose value is text.  For such an option, `low` and
 # `high` limit the text's length.
 TEXT = "text"
-# A text option whose maximum length is at most this takes one of a fixed set
-# of words.
+# If a text option allows at most this many bytes, its value is one of a fixed
+# set of words.
 MAX_CHOICE_BYTES = 32
 SUFFIXES = {
     "ms": (("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000),

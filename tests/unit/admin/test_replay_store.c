@@ -82,8 +82,8 @@ static const char *replayed(struct table *w)
                               " WHERE replay = 1 ORDER BY seq");
 }
 
-/* One outbox_lost entry counts the coalesced rows between seq 1 and 8.  It is not
- * exact, so the delivered rows in that range can still be replayed. */
+/* An outbox_lost entry says that one row between seq 1 and 8 was coalesced, but it
+ * does not say which. The delivered rows in that range must still be replayed. */
 CASE(test_replay_queues_stored_rows_in_a_coalesced_range)
 {
     const struct postbag_replay all = {.from_seq = 1};
@@ -322,7 +322,7 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_message_stays_published_if_its_replay_is_dropped)
+    test_original_stays_published_if_its_dead_replay_is_dropped)
 {
     const struct postbag_verify v = {
         .struct_size = sizeof(v), .finding = sound_finding};

@@ -55,7 +55,7 @@ PLAIN_CASE(test_filters_match_the_topics_that_they_select)
             fail_msg("%s does not select %s", all[i][0], all[i][1]);
 }
 
-PLAIN_CASE(test_filters_do_not_match_other_topics)
+PLAIN_CASE(test_filter_does_not_match_a_topic_outside_its_pattern)
 {
     static const char *const all[][2] = {{"a/b", "a"}, {"a", "a/b"},
         {"a/b", "a/bc"}, {"a/bc", "a/b"}, {"+", "a/b"}, {"+", "/a"},
@@ -91,8 +91,8 @@ PLAIN_CASE(test_list_is_valid_only_if_each_filter_is_valid)
     assert_false(postbag__filters_are_valid("a,b#"));
 }
 
-/* A filter of more than 1023 bytes is refused.  No real list has one, because the
- * options that hold such lists are shorter. */
+/* A filter in a list may have at most 1023 bytes. Real lists never exceed this
+ * limit, because they come from options whose whole value is shorter. */
 PLAIN_CASE(test_list_rejects_an_overlong_filter)
 {
     static char list[2048];

@@ -76,7 +76,7 @@ CASE(test_query_returns_errors_from_prepare_bind_and_step)
     assert_has(db.fault.text, "UNIQUE");
 }
 
-CASE(test_db_end_commits_only_after_success)
+CASE(test_db_end_commits_if_given_postbag_ok_and_otherwise_rolls_back)
 {
     static const int results[] = {POSTBAG_EFULL, 1, POSTBAG_OK};
 

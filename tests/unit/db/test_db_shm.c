@@ -130,7 +130,7 @@ CASE(test_shm_grows_with_the_wal)
     assert_string_equal(sql_text(w->t.app, "PRAGMA integrity_check"), "ok");
 }
 
-CASE(test_older_port_is_not_asked_to_reserve_pages)
+CASE(test_reserve_pages_is_not_called_if_the_port_struct_is_too_old_for_it)
 {
     w->sim.port.struct_size = offsetof(struct postbag_port, reserve_pages);
     assert_ok(open_backed(w, DB_WRITE));

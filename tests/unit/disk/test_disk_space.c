@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests when free space is measured, and the trigger that refuses plain SQL. */
+/* Tests when the relay measures the free disk space. Also tests the trigger that
+ * the relay installs on a full disk to refuse plain SQL inserts. */
 #include "upkeep.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
@@ -219,7 +220,7 @@ CASE(test_inserts_are_accepted_on_a_full_disk_if_the_database_has_free_pages)
     assert_false(is_full_despite_free_pages(b));
 }
 
-CASE(test_free_pages_do_not_count_as_space_with_copy_on_write)
+CASE(test_free_database_pages_are_not_counted_on_a_copy_on_write_file_system)
 {
     b->w.sim.is_copy_on_write = 1;
     assert_true(is_full_despite_free_pages(b));

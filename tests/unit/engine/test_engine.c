@@ -240,8 +240,9 @@ static void set_page_limit(struct relay *r, int64_t pages)
     assert_ok(postbag__exec(&r->e.db, sql));
 }
 
-/* The broker refuses the row, but the full file has no room to store it as dead.
- * Until there is room, the cursor stays and the row is not sent again. */
+/* The broker refuses the row, but the database file is full, so the relay cannot
+ * store the row as dead. Until there is room, the relay must neither advance the
+ * cursor nor send the row again. */
 CASE(test_refused_row_is_not_lost_or_resent_while_the_file_is_full)
 {
     struct relay *r = bench_up(b);
@@ -305,7 +306,7 @@ CASE(test_engine_rate_limits_the_log_of_a_lasting_error)
     sqlite3_progress_handler(r->e.db.handle, 0, NULL, NULL);
 }
 
-CASE(test_engine_logs_that_its_file_was_replaced)
+CASE(test_engine_logs_an_error_and_pauses_while_its_database_file_is_moved)
 {
     struct relay *r = bench_up(b);
     char aside[256];
@@ -326,7 +327,7 @@ CASE(test_engine_logs_that_its_file_was_replaced)
     relay_put(r, "u", 3);
     relay_run_ms(r, 60 * 1000);
     assert_in_range(r->steps, 5, 10);
-    assert_int_equal(r->errors, 0); /* The error was logged only once. */
+    assert_int_equal(r->errors, 0); /* The error is not reported again. */
     assert_int_equal(r->out->count, sent);
     assert_int_equal(rename(aside, b->w.t.path), 0);
     r->out->auto_settle = 1;
@@ -379,8 +380,10 @@ CASE(test_engine_backs_off_while_the_write_lock_stays_busy)
     (void)sqlite3_close(other);
 }
 
-/* The engine's thread may sleep during a burst of puts only while every unsettled
- * message is in flight.  Here the second message must wait for its key. */
+/* postbag__sender_keeps_up returns 1 only if every unsettled message is in flight.
+ * The engine uses this to decide whether it may sleep during a burst of puts. Here
+ * the second message is not in flight, because it waits for the first message of
+ * its key. */
 CASE(test_sender_reports_whether_all_unsettled_rows_are_in_flight)
 {
     struct relay *r = bench_up(b);

@@ -23,7 +23,8 @@ CASE(test_failed_subscription_is_tried_again)
     assert_true(d->in->is_up);
 }
 
-/* Without a SUBACK the link would stay up, but never receive a command. */
+/* If the SUBACK never comes, the link must reconnect. Otherwise it could stay
+ * connected and never receive a command. */
 CASE(test_missing_suback_causes_a_reconnect)
 {
     add_inbound(d);
@@ -41,7 +42,8 @@ CASE(test_missing_suback_causes_a_reconnect)
     assert_int_equal(d->in->connects, connects);
 }
 
-/* If the session has many queued commands, they arrive before the SUBACK. */
+/* A broker may deliver a session's queued commands before it sends the SUBACK. Many
+ * commands can therefore delay the SUBACK. */
 CASE(test_suback_wait_is_extended_while_commands_arrive)
 {
     char payload[] = "x";
@@ -110,8 +112,9 @@ CASE(test_missing_subacks_increase_the_backoff)
     assert_in_range(d->in->connects, 3, 20);
 }
 
-/* A stable connection resets the backoff even if no command arrived on it.  If not,
- * an inbound link that breaks once a day would wait longer each day. */
+/* A stable connection must reset the backoff even if no command arrived on it.
+ * Otherwise, an inbound link that breaks once a day would wait longer each day
+ * before it reconnects. */
 CASE(test_inbound_backoff_is_reset_even_if_no_command_arrived)
 {
     add_inbound(d);
@@ -175,7 +178,8 @@ CASE(test_reconnect_replaces_both_connections)
     put(d);
     step_ms(d, 1000);
     assert_int_equal(d->in->connects, 2);
-    /* The outbound link first waits for the PUBACK. */
+    /* The outbound link does not reconnect yet, because it still waits for a
+     * PUBACK. */
     assert_int_equal(d->out->disconnects, 0);
     assert_int_equal(d->out->count, 1);
     d->out->auto_settle = 1;
@@ -205,7 +209,7 @@ CASE(test_inbound_link_goes_back_to_the_first_server)
     assert_int_equal(d->in->subscribes, 2);
 }
 
-CASE(test_allow_bulk_overrides_bulk_hours)
+CASE(test_postbag_allow_bulk_overrides_the_bulk_hours_option)
 {
     struct postbag_stats s = {.struct_size = sizeof(s)};
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An operator requeues or discards a command that was refused or deferred because
- * of its version. From then on, later versions of the same key must not be refused
- * or deferred for lack of that version.
+ * A command can be refused or deferred because of its version. These tests requeue
+ * or discard such a command, as an operator would. Later versions of the same key
+ * must then be accepted.
  */
 #include "inbox/inbox_repair.h"
 #include "inbox_versions.h"
@@ -63,9 +63,10 @@ static int64_t last_version(struct inbox_world *w)
 }
 
 /*
- * Version 3 arrives before 2, so it is refused and becomes dead. A redelivery would
- * be ignored as a duplicate. Requeuing it must therefore record version 3, or all
- * later versions would be refused.
+ * Version 3 arrives before version 2, so it is refused and becomes dead. The sender
+ * cannot repair this, because a redelivery would be ignored as a duplicate. So a
+ * requeue must record 3 as the key's last version. Otherwise version 4 and all
+ * later ones would be refused for the gap.
  */
 CASE(test_next_version_is_accepted_after_a_refused_one_is_requeued)
 {

@@ -10,7 +10,7 @@
 
 /* ---- postbag_inbox_next and postbag_inbox_done ------------------------- */
 
-CASE(test_effect_and_state_done_commit_together)
+CASE(test_effect_of_a_command_commits_together_with_its_done_state)
 {
     world_deliver(p->world, "1", NULL);
     assert_ok(postbag_begin(p->w[0]));
@@ -232,7 +232,7 @@ static void deliver_version(
         postbag__receiver_accept(p->world->receiver, p->world->generation, &f));
 }
 
-CASE(test_deferred_command_can_be_pulled_after_the_worker_times_it_out)
+CASE(test_deferred_command_can_be_pulled_once_defer_ms_has_passed)
 {
     p->world->consumers.list[0].versions = (struct order_rules){
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 10};

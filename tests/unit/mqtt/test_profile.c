@@ -98,7 +98,7 @@ PLAIN_CASE(test_profile_limits_match_the_documentation_of_the_services)
 
 /* ---- a message ---- */
 
-PLAIN_CASE(test_profile_any_accepts_the_mqtt_maximums)
+PLAIN_CASE(test_profile_named_any_accepts_the_largest_mqtt_topic_and_packet)
 {
     char *topic = topic_of("", 65535, 200);
 

@@ -94,9 +94,10 @@ CASE(test_only_the_newest_of_a_thousand_coalescing_rows_is_kept)
         "'temp')");
     assert_string_equal(rows(), "1000");
     assert_int_equal(sql_get(t.app, "SELECT count(*) FROM outbox_lost"), 2);
-    /* Every 256 rows, outbox_sum gets a running total of bytes. Each total
-     * includes only the one row that has not been replaced by then. So only 3
-     * rows of 4 bytes each add to settled_bytes. */
+    /* settled_bytes is only 12. It counts a replaced row only if a running total in
+     * outbox_sum includes that row. A total is written every 256 rows, and each
+     * adds just the one row that exists at that time. That makes 3 rows of 4
+     * bytes. */
     assert_string_equal(
         books("main", 0), "999|12|999|0|1-999 999 3996 coalesced");
     assert_string_equal(books("cloud", 0), books("main", 0));

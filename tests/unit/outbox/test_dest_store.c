@@ -95,9 +95,9 @@ CASE(test_destination_added_from_now_skips_existing_rows)
     assert_int_equal(s.pending_bytes, 20);
 }
 
-/* Every 256 rows, outbox_sum gets a running total of bytes. The first total
- * after "cloud" is added includes the 100 older rows. Their bytes must not
- * become pending for "cloud". */
+/* Every 256 rows, a running total of bytes is written to outbox_sum. Here 100 rows
+ * are put before the destination "cloud" is added, so the first total includes
+ * them. Their bytes must not count as pending for "cloud". */
 CASE(test_destination_added_from_now_counts_only_later_bytes_as_pending)
 {
     struct postbag_status s;
@@ -205,7 +205,7 @@ CASE(test_invalid_destination_name_is_refused)
     assert_ok(postbag__dest_add(&w->db, "A-z_0.9", POSTBAG_FROM_NOW));
 }
 
-CASE(test_dest_from_accepts_only_now_and_oldest)
+CASE(test_start_position_of_a_destination_must_be_now_or_oldest)
 {
     enum postbag_from from;
 

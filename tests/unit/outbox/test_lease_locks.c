@@ -78,7 +78,7 @@ CASE(test_standby_takes_over_at_once_when_both_other_relays_have_died)
     assert_takeover(t, NEXT_CHECK_MS);
 }
 
-CASE(test_standby_waits_for_lease_ms_while_the_hung_relay_is_alive)
+CASE(test_takeover_from_a_dead_owner_takes_lease_ms_if_a_hung_relay_has_a_lock)
 {
     relay_kill(&t->owner);
     assert_no_takeover(t, 3000);
@@ -86,8 +86,8 @@ CASE(test_standby_waits_for_lease_ms_while_the_hung_relay_is_alive)
 }
 
 /* A standby whose takeover fails must release both of the lease's lock files.
- * Otherwise another relay that takes over meanwhile would find no file to
- * lock. */
+ * Otherwise, if another relay took over, it would find both files locked and could
+ * lock neither. */
 CASE(test_standby_holds_no_lock_file_between_takeover_attempts)
 {
     relay_kill(&t->hung);
@@ -99,8 +99,8 @@ CASE(test_standby_holds_no_lock_file_between_takeover_attempts)
     assert_takeover(t, 200);
 }
 
-/* Makes a new relay the owner of the lease while both lock files are taken, so
- * that it cannot lock either. Both files are then released. */
+/* Lets a new relay take the lease while others hold both lock files. The new owner
+ * therefore holds no lock file. Then releases both files. */
 static void replace_owner_without_a_lock(struct trio *t)
 {
     struct postbag_lock *second;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A put commits or rolls back with the caller's transaction, however that
- * began. The writer changes no setting of the caller's connection.
+ * A put commits or rolls back with the caller's transaction, whether postbag_begin
+ * or plain SQL began that transaction. The writer changes no setting of the
+ * caller's connection.
  */
 #include "outbox/writer.h"
 
@@ -266,7 +267,7 @@ CASE(test_id_supplied_by_the_caller_is_stored)
     assert_int_equal(stored, 1);
 }
 
-CASE(test_find_reports_a_held_message_whose_log_row_is_purged)
+CASE(test_postbag_find_finds_a_held_message_after_its_log_row_is_purged)
 {
     struct postbag_id id;
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
@@ -512,7 +513,7 @@ CASE(test_postbag_end_returns_the_error_of_a_failed_begin)
     assert_int_equal(rows(d), 1);
 }
 
-CASE(test_postbag_end_leaves_a_transaction_that_it_does_not_own_open)
+CASE(test_postbag_end_does_not_end_a_transaction_that_other_code_began)
 {
     sql_run(d->t.app, "BEGIN; UPDATE app SET v = 1");
     assert_int_equal(store(d, "", "a"), POSTBAG_ESTATE);
@@ -558,7 +559,7 @@ CASE(test_postbag_end_reports_a_failed_commit)
     assert_int_equal(rows(d), 0);
 }
 
-CASE(test_postbag_end_reports_an_sql_error_rather_than_earlier_not_found)
+CASE(test_postbag_end_reports_an_sql_error_and_not_an_earlier_enotfound)
 {
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
 

@@ -27,7 +27,8 @@ CASE(test_salvage_copies_the_applications_tables_and_indexes)
     assert_int_equal(sql_get(w->out, "PRAGMA application_id"), 11);
 }
 
-/* Running the application's triggers would repeat their effects. */
+/* The salvage copies the application's rows. If that fired the application's
+ * triggers, their effects would happen a second time. */
 CASE(test_salvage_runs_no_trigger)
 {
     sql_run(w->t.app, "CREATE TABLE a(x); CREATE TABLE b(x);"
@@ -89,8 +90,9 @@ CASE(test_salvage_without_loss_keeps_the_stream)
     assert_string_equal(sql_text(w->out, stream), before);
 }
 
-/* If the end of the log is lost, its seqs will be used for other messages.  So the
- * salvaged database needs a new stream id. */
+/* If the last rows of the log are lost, new messages will reuse their seqs. Within
+ * one stream, a seq must name only one message. So the salvaged database needs a
+ * new stream id. */
 CASE(test_salvage_starts_a_new_stream_if_the_last_rows_are_lost)
 {
     char before[64];

@@ -24,8 +24,9 @@ static struct crash_marks after(int64_t upto, int64_t seq, int deaths)
 }
 
 /*
- * Sends a row.  Returns the crash count that must be saved first, or 0 if
- * nothing must be saved.
+ * Tells the crash marks that row `seq` is about to be sent. Returns the crash count
+ * that the relay would have to save before the send, or 0 if there is nothing to
+ * save.
  */
 static int send_row(struct crash_marks *t, int64_t seq)
 {
@@ -86,7 +87,7 @@ PLAIN_CASE(test_crash_count_starts_at_one_for_a_different_row)
     assert_int_equal(send_row(&t, 6), 1);
 }
 
-PLAIN_CASE(test_each_row_sent_in_isolation_gets_the_next_crash_count)
+PLAIN_CASE(test_each_isolated_row_is_marked_with_the_crash_count_plus_one)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -123,7 +124,8 @@ PLAIN_CASE(test_isolation_ends_when_the_cursor_passes_all_resent_rows)
 }
 
 /* After repeated crashes, messages are isolated: they are sent one at a time.
- * Answers in another lane do not end this while the suspected row is unsettled. */
+ * Isolation must last until the suspected row is settled, even if the broker
+ * answers messages of another lane. */
 PLAIN_CASE(test_isolation_lasts_until_the_suspected_row_is_settled)
 {
     struct crash_marks t = after(9, 5, 2);
@@ -159,7 +161,8 @@ PLAIN_CASE(test_disconnect_undoes_the_crash_count_raised_before_the_send)
     assert_int_equal(postbag__marks_are_unsaved(&t), 1);
     assert_int_equal(postbag__marks_crashes(&t, LANE, 5), 2);
     postbag__marks_note_saved(&t);
-    /* A second disconnect does not lower the crash count again. */
+    /* The first disconnect lowered the crash count. A second one must leave it
+     * unchanged. */
     postbag__marks_note_disconnect(&t);
     assert_int_equal(postbag__marks_crashes(&t, LANE, 5), 2);
     assert_int_equal(send_row(&t, 5), 3);
@@ -175,7 +178,8 @@ PLAIN_CASE(test_postponed_send_raises_the_crash_count_only_once)
     assert_int_equal(t.marks[LANE].crashes, 3);
 }
 
-PLAIN_CASE(test_sending_another_row_undoes_the_raised_crash_count)
+PLAIN_CASE(
+    test_crash_counted_in_advance_is_undone_if_another_row_is_sent_instead)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -190,7 +194,8 @@ PLAIN_CASE(test_sending_another_row_undoes_the_raised_crash_count)
     assert_int_equal(postbag__marks_are_unsaved(&t), 1);
 }
 
-PLAIN_CASE(test_inconclusive_send_does_not_raise_the_crash_count)
+PLAIN_CASE(
+    test_crash_count_is_not_raised_for_a_send_if_a_crash_would_prove_nothing)
 {
     struct crash_marks t;
 

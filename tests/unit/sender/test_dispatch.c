@@ -107,9 +107,10 @@ CASE(test_row_larger_than_window_bytes_is_sent_alone)
     assert_int_equal(r->out->most_in_flight, 1);
 }
 
-/* The first message never gets its PUBACK.  The relay sends at most four windows of
- * rows from there, which limits its memory and the duplicates after a crash. */
-CASE(test_sending_stops_four_windows_after_an_unacknowledged_row)
+/* The first message never gets its PUBACK. Counting from that message, the relay
+ * sends at most 4 * window rows. This limits its memory use, and the number of
+ * duplicates after a crash. */
+CASE(test_relay_sends_at_most_four_windows_while_one_puback_is_missing)
 {
     struct relay *r;
 
@@ -308,7 +309,7 @@ static int has_scanned_urgent(struct relay *r)
     return s != NULL;
 }
 
-CASE(test_urgent_lanes_are_scanned_only_if_bulk_seqs_have_a_gap)
+CASE(test_urgent_lanes_are_queried_only_if_the_bulk_rows_skip_a_seq)
 {
     struct relay *r = bench_up(b);
 

@@ -32,7 +32,8 @@ CASE(test_socket_is_corked_only_if_round_trips_are_short)
     assert_in_range(corked_trips(b, 4000), 16, 20);
 }
 
-/* The second pass checks the same while the relay is stopping and sends no more. */
+/* The loop runs twice: first with a running relay, and then with a relay that is
+ * stopping and sends no new messages. */
 CASE(test_socket_is_uncorked_a_millisecond_after_the_last_puback)
 {
     struct relay *r = bench_up(b);

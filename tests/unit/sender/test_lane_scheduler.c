@@ -6,8 +6,8 @@
 enum { BULK = 1, LOW = 2, MIDDLE = 4, HIGH = 8, ALL = 15 };
 
 /*
- * Picks a lane `sends` times among those waiting, and counts the picks per
- * lane.
+ * Lets the scheduler pick one of the `waiting` lanes, `sends` times. Counts in
+ * `out` how often each lane was picked.
  */
 static void send(
     struct lane_scheduler *c, unsigned waiting, int sends, int out[4])

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests how long messages that end the connection delay the others, with the
- * default options and the longest possible backoffs.
+ * A poison message makes the broker disconnect. These tests measure how long such
+ * messages delay the others. They use the default options and the longest possible
+ * backoffs.
  */
 #include "sender/sender.h"
 
@@ -35,9 +36,9 @@ static void check_head(struct bench *b, int bad, int most_s)
     relay_put(r, "bad", bad);
     relay_put(r, "good", 100);
     assert_true(take_s(b, 100, bad) < most_s);
-    /* After the first connection, the relay reconnects twice with a full window.
-     * Each bad message then ends four connections: three while it is sent alone,
-     * and one when it is retried as a suspect. */
+    /* The limit is the first connection, plus two that end with a full window in
+     * flight, plus four per bad message. A bad message ends three connections while
+     * it is sent alone, and a fourth when it is retried as a suspect. */
     assert_true(r->out->connects <= 1u + 2 + 4 * (unsigned)bad);
 }
 

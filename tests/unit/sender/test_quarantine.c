@@ -141,7 +141,7 @@ CASE(test_outage_with_one_row_in_flight_uses_no_attempt)
     assert_int_equal(fake_count(r->out, "a2"), 2);
 }
 
-CASE(test_ack_timeouts_alone_create_no_suspect)
+CASE(test_puback_timeouts_do_not_make_a_message_a_suspect)
 {
     struct relay *r;
 
@@ -154,8 +154,8 @@ CASE(test_ack_timeouts_alone_create_no_suspect)
     assert_int_equal(r->sender->retry.poison.suspicion.records[0].failures, 0);
 }
 
-/* The test keeps another message in flight at all times.  The relay must stop
- * sending and let the window empty, so that it can retry the suspect alone. */
+/* The test always keeps another message in flight. The relay must pause its sending
+ * until no message is in flight, so that it can retry the suspect alone. */
 CASE(test_suspect_is_sent_alone_on_a_busy_link)
 {
     struct relay *r = up(b);

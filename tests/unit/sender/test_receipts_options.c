@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Which messages need a receipt, also when the options change. */
+/* Tests which messages need a receipt, and what happens to them when the options
+ * change. */
 #include "mock_consumer.h"
 
 #include "query/status_store.h"
@@ -36,7 +37,7 @@ CASE(test_a_message_with_a_foreign_source_is_sent_once)
     assert_int_equal(status(r).unconfirmed, 0);
 }
 
-CASE(test_forwarded_message_without_a_foreign_source_needs_a_receipt)
+CASE(test_forwarded_message_needs_a_receipt_if_it_is_sent_with_our_source)
 {
     struct relay *r = bench_up(b);
 
@@ -97,7 +98,7 @@ CASE(test_unconfirmed_message_arrives_after_receipt_topics_is_narrowed)
     assert_each_arrived_once(bench_up(b));
 }
 
-CASE(test_unconfirmed_message_arrives_after_its_topic_becomes_raw)
+CASE(test_unconfirmed_message_arrives_after_its_topic_is_added_to_raw_topics)
 {
     lose_an_event(b);
     next_relay(b)->options.raw_topics = "event1";
@@ -112,8 +113,8 @@ CASE(test_widening_receipt_topics_repeats_no_message)
 }
 
 /* Imitates an upgrade from release 0.2.0, which did not store its receipt options
- * in outbox_meta.  The new relay's receipt_topics no longer match the lost
- * event. */
+ * in outbox_meta. Before the upgrade, an event is lost on its way to the back end.
+ * The new relay has a receipt_topics option that excludes this event. */
 static void upgrade_to_a_narrower_filter(struct bench *b)
 {
     lose_an_event(b);
@@ -121,14 +122,14 @@ static void upgrade_to_a_narrower_filter(struct bench *b)
     sql_run(b->w.t.app, "DELETE FROM outbox_meta WHERE key = 'receipts/main'");
 }
 
-CASE(test_unconfirmed_message_arrives_if_the_old_options_are_unknown)
+CASE(test_unconfirmed_message_arrives_after_upgrade_without_stored_options)
 {
     upgrade_to_a_narrower_filter(b);
     serve_s(bench_up(b), 60);
     assert_int_equal(count_of("got WHERE topic = 'event1'"), 1);
 }
 
-CASE(test_old_receipt_options_stay_unknown_until_a_relay_connects)
+CASE(test_unconfirmed_message_survives_an_upgraded_relay_that_never_connects)
 {
     upgrade_to_a_narrower_filter(b);
     relay_open(&b->r);
@@ -174,17 +175,17 @@ static void assert_standby_keeps_receipts(struct bench *b, const char *envelope)
     relay_close(&standby);
 }
 
-CASE(test_a_standby_without_receipt_topic_keeps_receipts_on)
+CASE(test_receipts_stay_on_if_a_standby_without_receipt_topic_takes_over)
 {
     assert_standby_keeps_receipts(b, "cloudevents");
 }
 
-CASE(test_a_standby_with_another_envelope_keeps_receipts_on)
+CASE(test_receipts_stay_on_if_a_standby_with_another_envelope_takes_over)
 {
     assert_standby_keeps_receipts(b, "raw");
 }
 
-CASE(test_receipt_inherit_is_refused_if_no_options_are_stored)
+CASE(test_receipt_inherit_is_refused_if_the_database_has_no_receipt_options)
 {
     struct postbag_fault why;
     struct relay *r;
@@ -257,8 +258,9 @@ CASE(test_a_message_that_was_never_sent_gets_the_new_source)
     assert_string_equal(sources_on_wire(), "a1/B b1/B");
 }
 
-/* Sends a message as release 0.3.0 would after a downgrade.  That release does not
- * update the list of sources in outbox_meta, so the old list is put back. */
+/* Sends a message as release 0.3.0 would after a downgrade. That release does not
+ * update the list of sources in outbox_meta. To imitate that, this function saves
+ * the list and restores it after the send. */
 static void send_after_rollback(
     struct bench *b, const char *source, const char *topic)
 {
@@ -287,9 +289,11 @@ CASE(test_a_message_of_an_older_release_keeps_its_source)
     assert_int_equal(status(&b->r).unconfirmed, 0);
 }
 
-/* Release 0.2.0 switches receipts off but leaves the receipt options that 0.3.0
- * stored.  The source in those stale options must not be used for a resend. */
-CASE_WITH(set_up, tear_down, test_source_in_stale_receipt_options_is_ignored)
+/* Release 0.3.0 stores its receipt options in outbox_meta. After a downgrade,
+ * release 0.2.0 switches receipts off but does not delete those options. They then
+ * hold an outdated source, which a resend must not use. */
+CASE_WITH(set_up, tear_down,
+    test_resend_ignores_the_source_in_receipt_options_left_from_earlier)
 {
     struct bench *b = *state;
 

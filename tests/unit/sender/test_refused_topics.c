@@ -173,7 +173,7 @@ CASE(test_keyed_backlog_on_a_half_full_disk_survives_refusals)
     refuse_for_a_day(b, "'no/' || (i % 5), 'device', 0");
 }
 
-CASE(test_day_of_refusals_without_a_backlog_loses_nothing)
+CASE(test_messages_put_during_a_day_of_refusals_are_not_lost)
 {
     refuse_for_a_day(b, "'no/a', NULL, 0");
 }
@@ -186,7 +186,7 @@ CASE(test_one_message_survives_a_day_of_refusals)
     assert_all_arrive(b);
 }
 
-CASE(test_newly_refused_topic_loses_nothing)
+CASE(test_no_message_is_lost_when_an_allowed_topic_becomes_forbidden)
 {
     put(b, 200, "iif(i % 2, 'no/a', 'ok'), NULL, 0");
     relay_open(&b->r);
@@ -212,10 +212,10 @@ CASE(test_acceptance_of_a_refused_topic_is_logged_once)
 }
 
 /*
- * The relay cannot remember every refused topic, but still stops holding rows
- * long before the disk is full.
+ * Here there are more refused topics than the relay can remember. It must still
+ * stop moving rows to outbox_held long before they fill the disk.
  */
-CASE(test_backlog_with_a_refused_topic_per_message_loses_nothing)
+CASE(test_nothing_is_lost_if_each_message_has_a_different_refused_topic)
 {
     fill_half(b, 4, "'no/' || random(), NULL, 0");
     relay_open(&b->r);
@@ -227,7 +227,7 @@ CASE(test_backlog_with_a_refused_topic_per_message_loses_nothing)
 
 /* ---- other topics go on ---- */
 
-CASE(test_message_behind_a_refused_backlog_causes_no_drop)
+CASE(test_allowed_message_passes_a_refused_backlog_and_nothing_is_dropped)
 {
     fill_half(b, 4, "'no/a', NULL, 0");
     put(b, 1, "'ok', NULL, 0");
@@ -249,7 +249,7 @@ CASE(test_allowed_topic_is_probed_despite_many_refused_topics)
     assert_int_equal(broker.accepted, 1);
 }
 
-CASE(test_probe_overtakes_no_held_message_of_its_key)
+CASE(test_probe_does_not_overtake_a_held_message_with_the_same_key)
 {
     put(b, 600, "'no/a', iif(i = 500, 'key', NULL), 0");
     fill_half(b, 4, "'no/a', NULL, 0");
@@ -259,7 +259,7 @@ CASE(test_probe_overtakes_no_held_message_of_its_key)
     assert_int_equal(broker.accepted, 0);
 }
 
-CASE(test_probe_does_not_replace_a_newer_retained_value)
+CASE(test_older_message_sent_as_a_probe_does_not_replace_a_newer_retained_one)
 {
     fill_half(b, 4, "'no/a', NULL, 0");
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, retain, priority)"
@@ -270,7 +270,7 @@ CASE(test_probe_does_not_replace_a_newer_retained_value)
     assert_int_equal(broker.retained, newest(b));
 }
 
-CASE(test_nothing_is_dropped_for_a_message_that_its_key_blocks)
+CASE(test_refused_rows_are_not_dropped_to_reach_a_row_that_waits_for_its_key)
 {
     fill_half(b, 4, "'no/a', NULL, 0");
     put(b, 2, "iif(i = 1, 'no/a', 'ok'), 'key', 0");
@@ -319,7 +319,7 @@ CASE(test_all_messages_arrive_after_a_disconnect_during_a_write_lock)
     assert_all_arrive(b);
 }
 
-CASE(test_probe_overtakes_no_message_of_its_key)
+CASE(test_probe_does_not_overtake_an_older_message_with_the_same_key)
 {
     fill_half(b, 4, "'no/a', NULL, 0");
     put(b, 2, "iif(i = 1, 'no/a', 'ok'), 'key', 0");
@@ -346,9 +346,10 @@ CASE(test_oldest_refused_bulk_is_dropped_to_let_another_topic_pass)
         5 + total(b, "dropped"));
 }
 
-/* Held rows may use only a part of the free disk space.  Here they exceed that part
- * only because the disk has filled up otherwise, which must not drop them. */
-CASE(test_restart_on_a_disk_that_has_filled_drops_nothing)
+/* Held rows may use only a part of the free disk space. Here the free space shrinks
+ * while the relay is stopped, so the held rows exceed their part. The restarted
+ * relay must keep them anyway. */
+CASE(test_held_rows_survive_a_restart_on_a_nearly_full_disk)
 {
     put(b, 15001, "iif(i = 15001, 'ok', 'no/a'), NULL, 0");
     relay_open(&b->r);
@@ -367,7 +368,7 @@ CASE(test_restart_on_a_disk_that_has_filled_drops_nothing)
     assert_int_equal(total(b, "dropped"), 0);
 }
 
-CASE(test_refused_backlog_does_not_fill_max_rows_for_other_topics)
+CASE(test_allowed_message_is_sent_although_refused_ones_exceed_max_rows)
 {
     b->r.options.max_rows = 1000;
     relay_open(&b->r);
@@ -436,7 +437,7 @@ CASE(test_allowed_topics_drain_if_the_broker_refuses_by_disconnect)
 
 /* A broker also disconnects with "not authorized" when an access token expires.  So
  * one such disconnect must not make the relay treat the topic as forbidden. */
-CASE(test_single_disconnect_delays_a_message_by_seconds)
+CASE(test_one_not_authorized_disconnect_delays_a_message_only_by_seconds)
 {
     broker.manner = DISCONNECTS;
     relay_open(&b->r);
@@ -455,8 +456,9 @@ CASE(test_single_disconnect_delays_a_message_by_seconds)
     }
 }
 
-/* Without a reason code, each forbidden message at first looks like a message that
- * causes disconnects.  So a few of them may die. */
+/* The broker gives no reason code. So the relay cannot at first tell a forbidden
+ * topic from a single bad message that causes disconnects. It may therefore make a
+ * few messages of the forbidden topic dead. */
 CASE(test_allowed_topics_drain_if_the_broker_hangs_up_silently)
 {
     forbid_one_in_ten(b, HANGS_UP, 60);
@@ -470,7 +472,7 @@ CASE(test_allowed_topics_drain_if_the_broker_hangs_up_silently)
     assert_int_equal(broker.accepted + total(b, "dead_rows"), newest(b));
 }
 
-CASE(test_nothing_dies_however_the_broker_refuses_all_topics)
+CASE(test_no_message_dies_if_the_broker_refuses_all_topics_in_any_manner)
 {
     relay_open(&b->r);
     for (broker.manner = REFUSES; broker.manner <= HANGS_UP; broker.manner++) {
