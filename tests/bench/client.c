@@ -66,8 +66,8 @@ static void add_envelope(void)
         add_property("partitionkey", "k100");
 }
 
-/* Sets TCP_NODELAY on every descriptor, because Paho hides its socket. Otherwise
- * the last message of a batch waits 40 ms. */
+/* Sets TCP_NODELAY, without which the last message of a batch would wait 40 ms.
+ * Paho does not reveal its socket, so this tries the descriptors 3 to 63. */
 static void switch_nagle_off(void)
 {
     int on = 1;

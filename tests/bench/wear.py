@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Device bytes for a message every 10 s, on ext4 with a journal.
+"""Measures the bytes written to the device for one message every 10 s, on ext4
+with a journal.
 
-The pauses are real, because ext4 commits its journal by the clock.  Each case
-has its own loop device, and all run side by side.
+The benchmark really waits between messages, because ext4 commits its journal
+on a timer. Each case has its own loop device, and all cases run in parallel.
 """
 import concurrent.futures
 import contextlib
@@ -27,9 +28,9 @@ PER_WRITEBACK = WRITEBACK_S // PAUSE_S
 
 
 def write_back(path):
-    """Writes back dirty pages as the kernel's flusher does.  fsync and syncfs
-    would also commit the journal, and write the time stamps that lazytime
-    holds back."""
+    """Writes back dirty pages as the kernel's flusher does. It avoids fsync
+    and syncfs, because they would write more: they commit the journal, and
+    write the time stamps that lazytime defers."""
     wait_write_wait, whole = 7, ctypes.c_int64(0)
     libc = ctypes.CDLL(None, use_errno=True)
     with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:

@@ -26,9 +26,9 @@ CONSUMERS = (Consumer("plain", "relay", MAX_ATTEMPTS),
              Consumer("once", "relay", 1), Consumer("twice", "relay", 2),
              Consumer("script", "script", 12), Consumer("client", "client", 3))
 COMMON_KINDS = ("ok",) * 6 + ("slow", "reject")
-# The kinds of command that each type of handler gets.  The shell script gets
-# none of the kind `fail`.  It calls `postbag inbox fail`, whose default
-# backoff would make the retries too slow.
+# The kinds of command that each type of handler gets. The shell script gets no
+# commands of the kind `fail`. It would report them with `postbag inbox fail`,
+# and that subcommand's default backoff is too long for this test.
 KINDS = {"relay": (*COMMON_KINDS, "flaky", "fail"),
          "script": (*COMMON_KINDS, "flaky"),
          "client": (*COMMON_KINDS, "flaky", "fail", "put", "put")}
@@ -125,7 +125,7 @@ class CommandWorld(SuiteWorld):
             self._end_puller(runner)
         super().close()
 
-    # Events of the plan: each public method carries out the event of its name.
+    # Each public method below carries out the plan's event of the same name.
 
     def _publish(self, commands):
         backend.publish(self.broker.port, [

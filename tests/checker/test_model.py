@@ -65,8 +65,8 @@ class Controls(unittest.TestCase):
         for self.trail.disk_bytes in (None, 8 << 20):
             self.expect("unaccounted", "overcounted")
         self.trail.disk_bytes = 1 << 20
-        # The drop is still wrong, because the broker has accepted no message
-        # yet.
+        # The disk is now small enough to justify the drop. But the drop stays
+        # a violation until the broker has accepted some other message.
         self.expect("unaccounted", "overcounted")
         self.send(self.put())
         self.expect()
@@ -106,7 +106,7 @@ class Controls(unittest.TestCase):
         self.trail.options.append((5, {**OPTIONS, "max_attempts": 3}))
         self.expect()
 
-    def test_unauthorized_message_may_die_if_a_later_one_is_accepted(self):
+    def test_unauthorized_message_may_die_once_its_topic_accepts_another(self):
         self.send(self.put())
         self.send(self.put(), "refused")
         self.send(self.put("gw/other"))
@@ -165,7 +165,7 @@ class Controls(unittest.TestCase):
         self.send(old)
         self.expect("stale_value")
 
-    def test_message_may_be_repeated_only_if_its_puback_may_be_lost(self):
+    def test_resend_is_a_violation_unless_the_puback_may_have_been_lost(self):
         message = self.put("act/relay")
         first = self.send(message)
         self.send(message)
@@ -182,7 +182,7 @@ class Controls(unittest.TestCase):
         self.trail.commands.append(b"c1")
         self.expect()
 
-    def test_oversized_puts_may_grow_the_backlog_only_by_their_excess(self):
+    def test_backlog_may_grow_only_by_the_part_of_a_put_above_max_bytes(self):
         def put(overflow, size, growth):
             return [({"max_rows": 0, "max_bytes": 80, "overflow": overflow},
                      Backlog(9, 900), Backlog(9, 900 + growth),
@@ -211,7 +211,7 @@ class Controls(unittest.TestCase):
         self.state.paused = True
         self.assertFalse(model.held_up(self.view()))
 
-    def test_wait_for_a_receipt_starts_when_the_relay_asks(self):
+    def test_time_until_a_receipt_is_overdue_starts_again_at_a_reconnect(self):
         self.now = 100
         send = self.send(self.put(), "lost")
         self.state.confirmed = dict.fromkeys(LANES, 0)
@@ -220,7 +220,7 @@ class Controls(unittest.TestCase):
         self.trail.connected_at = send.at + 2
         self.assertFalse(model.overdue(self.view(), "OK", send.at + 2))
 
-    def test_check_must_warn_only_if_a_lost_message_expired(self):
+    def test_expiry_warning_is_required_only_when_a_lost_message_expired(self):
         report = {"findings": [
             {"state": "WARNING", "check": "receipts_expired", "text": ""}]}
         self.assertTrue(model.false_alarm(self.view(), report, set()))
@@ -229,7 +229,7 @@ class Controls(unittest.TestCase):
         self.assertTrue(model.silent_loss(self.view(), "OK"))
         self.assertFalse(model.silent_loss(self.view(), "WARNING"))
 
-    def test_matching_moves_an_item_to_another_bin_to_make_room(self):
+    def test_matching_class_reassigns_an_item_so_that_another_one_fits(self):
         matching = Matching({"ttl": 1, "limit": 1})
         matching.add("either", ["ttl", "limit"])
         matching.add("expired", ["ttl"])

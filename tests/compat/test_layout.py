@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The assertions of layout.py, compiled for each CPU in boards/cpus."""
+"""Compiles the struct layout assertions of layout.py for each CPU in
+boards/cpus."""
 import shutil
 import subprocess
 import tempfile
@@ -13,8 +14,8 @@ import rig
 CPUS = dict(line.split()[:2] for line in (
     release.HERE.parents[1] / "boards/cpus").read_text("utf-8").splitlines()
     if not line.startswith("#")) | {"amd64": "x86_64-linux-gnu"}
-# The tests of the layout check itself add fields to a copy of this release's
-# headers.
+# To test the layout check itself, some tests add fields to a copy of the
+# headers of this release.
 EDITED = "0.3.0"
 OPTIONS = "    POSTBAG_OPTION_MAP(POSTBAG_FIELD)\n"
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A database that today's relay has used still works after a rollback to a
-release, and after another upgrade to today's build."""
+"""Tests downgrades. A database that the current build has used must work with
+an earlier release, and then with the current build again."""
 import os
 import signal
 import sqlite3
@@ -74,7 +74,7 @@ class Case(released.Case):
 class DroppedTables(Case):
     options = RECEIPTS
 
-    def test_both_versions_relay_after_init_recreates_dropped_tables(self):
+    def test_old_and_new_relay_work_after_init_recreates_dropped_tables(self):
         self.old = released.command(self.version)
         self.mosquitto = self.broker()
         db = sqlite3.connect(self.db_path)
@@ -99,7 +99,7 @@ class DroppedTables(Case):
 class DiscardedTopic(Case):
     knows_requests = True
 
-    def test_rollback_works_while_a_topic_discard_is_unfinished(self):
+    def test_downgrade_works_while_a_topic_is_still_being_discarded(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         acl = Path(self.folder, "acl")
@@ -144,7 +144,7 @@ class NameAndReason(Case):
             "SELECT json_extract(headers, '$.status'), json_extract(headers,"
             " '$.reason') FROM outbox WHERE topic = 'gw/res/1' ORDER BY seq")
 
-    def test_rollback_works_with_stored_client_ids_and_a_reject_reason(self):
+    def test_downgrade_works_with_stored_client_ids_and_a_reject_reason(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         for name in "earlier", "gw":
@@ -187,17 +187,17 @@ class SmallDisk(Case):
         rig.wait_for(lambda: "room_small" in self.guard(), "the guard")
         return relay
 
-    def test_rollback_works_after_a_relay_is_killed_on_a_small_disk(self):
+    def test_downgrade_works_after_a_relay_is_killed_on_a_small_disk(self):
         self.start_guarding().kill()
         self.fill()
         self.roll_back()
 
-    def test_rollback_works_after_a_relay_is_stopped_on_a_small_disk(self):
+    def test_downgrade_works_after_a_relay_is_stopped_on_a_small_disk(self):
         self.assertEqual(self.start_guarding().end(), 0)
         self.assertTrue(all(self.put(20000) for _ in range(20)))
         self.roll_back()
 
-    def test_rollback_works_after_puts_fill_the_disk_without_a_relay(self):
+    def test_downgrade_works_after_puts_fill_the_disk_without_a_relay(self):
         self.assertEqual(self.start_guarding().end(), 0)
         self.fill()
         if not self.frees_spare_file:
@@ -205,9 +205,9 @@ class SmallDisk(Case):
         self.roll_back()
 
     def fill(self):
-        """Puts messages until one is refused. On a small disk, a trigger
-        limits the bytes that writers may add, and only a running relay renews
-        that allowance."""
+        """Puts messages until one is refused. On a small disk, a trigger lets
+        writers add only a limited number of bytes. Only a running relay renews
+        that allowance, so without one the puts must soon fail."""
         self.assertFalse(all(self.put(20000)
                              for _ in range(DISK_BYTES // 20000)))
 
@@ -265,7 +265,7 @@ class DropOldest(Case):
                 ["urgent"] * 40 + newest[-30:])
             self.verify_with(build, rig.COMMAND)
 
-    def test_release_accepts_a_database_with_a_requeued_command(self):
+    def test_old_release_accepts_a_database_with_a_requeued_command(self):
         self.begin()
         self.db.run("INSERT INTO inbox(consumer, id, state, topic, payload,"
                     " received_ms, content_hash)"
@@ -277,13 +277,13 @@ class DropOldest(Case):
 
 
 class KeptReplies(Case):
-    # `sent` has two lists of the reply topics that the broker has seen so far:
-    # one after the rollback, and one after the next upgrade.
+    # `sent` lists the reply topics that the broker must have seen. The first
+    # list applies after the downgrade, and the second after the next upgrade.
     sent = (["res/1", "res/2"], ["res/1", "res/2"])
     options = {"max_rows": 8, "reply_topics": "res/#",
                "sections": "[consumer a]\nfilter = cmd/a\nexec = printf ok"}
 
-    def test_reply_waiting_for_outbox_space_is_sent_once_after_rollback(self):
+    def test_reply_waiting_for_space_is_sent_once_after_a_downgrade(self):
         self.begin()
         replies = self.keep(rig.Subscriber(self.folder, self.mosquitto,
                                            topic="res/#"))
@@ -330,7 +330,7 @@ class Forwarding(Case):
                         f"uri = {self.local.uri()}\n{rules}"}
         return self.start(command)
 
-    def test_forwarding_survives_upgrade_rollback_and_upgrade(self):
+    def test_forwarding_survives_upgrade_downgrade_and_upgrade(self):
         self.begin()
         self.local = self.broker(name="local", lines=[
             "persistence true", f"persistence_location {self.folder}/"])
@@ -351,8 +351,9 @@ class Forwarding(Case):
         send(self.local, "old", cloud)
         finish(relay)
 
-        # Release 0.2.0 subscribed at the local broker without the MQTT option
-        # No Local, and today's relay takes over that session.
+        # Today's relay takes over the session at the local broker. Release
+        # 0.2.0 subscribed there without the MQTT option No Local. Still, the
+        # message "in" must not be forwarded back to the remote broker.
         site = self.subscriber(self.local, name="site", topic="t/#")
         relay = self.forward(rig.COMMAND, "topic = t/# both")
         relay.wait_err("subscribed to", 2)
@@ -419,7 +420,7 @@ class Forwarding020(Forwarding):
 
 
 class Losses(Case):
-    def test_forwarding_loss_counts_survive_a_rollback(self):
+    def test_forwarding_loss_counts_survive_a_downgrade(self):
         self.begin()
         local = self.broker(name="local")
         self.options = {"sections": "[forward site]\n"
@@ -448,7 +449,7 @@ class Receipts(Case):
         for _ in range(5):
             self.assertTrue(self.put())
 
-    def test_unconfirmed_messages_arrive_after_a_kill_and_a_rollback(self):
+    def test_unconfirmed_messages_arrive_after_a_kill_and_a_downgrade(self):
         """The back end starts only after the relay is killed. Until then the
         broker has no subscriber, so it discards the messages."""
         self.db.run("INSERT INTO outbox(topic, payload, coalesce)"
@@ -457,8 +458,9 @@ class Receipts(Case):
         relay = self.start(rig.COMMAND)
         self.db.wait_settled()
         self.put(coalesce="c")
-        # These 100 messages need no receipt. To purge them, the relay moves
-        # the older, unconfirmed messages to the table outbox_owed.
+        # These 100 messages need no receipt, so the relay can purge them.
+        # Before it does, it moves the older, unconfirmed messages from the log
+        # to the table outbox_owed.
         self.db.put_many(0, 100)
         rig.wait_for(lambda: self.db.rows(
             "SELECT 1 FROM outbox_owed WHERE retain = -1"), "a replaced row")
@@ -475,11 +477,12 @@ class Receipts(Case):
 
 
 class SourceAndPadding(Case):
-    # The expected value of the key sources/main in outbox_meta, after the
-    # release has run with another `source` than today's relay.
+    # The expected value of the key sources/main in outbox_meta, after the old
+    # and the current relay have run with different values of the option
+    # `source`.
     sources = b"1 /gw\x000 /new\x00"
 
-    def test_changed_source_and_sector_padding_survive_a_rollback(self):
+    def test_new_source_and_sector_padding_settings_survive_a_downgrade(self):
         self.options = RECEIPTS
         self.begin()
         self.put()
@@ -497,7 +500,7 @@ class SourceAndPadding(Case):
             "SELECT value FROM outbox_meta WHERE key = 'sources/main'"),
             b"1 /new\x000 /gw\x00")
 
-    def test_messages_arrive_after_a_rollback_that_changes_the_source(self):
+    def test_messages_arrive_if_the_source_option_changes_at_a_downgrade(self):
         self.begin()
         for command, source in ((rig.COMMAND, "/new"), (self.old, "/gw")):
             self.options = {**RECEIPTS, "source": source}
@@ -513,8 +516,8 @@ class SourceAndPadding(Case):
 
 
 class SourceAndPadding030(SourceAndPadding):
-    """Release 0.3.0 resends all messages with the `source` in its own
-    configuration, not with the source of their first send."""
+    """Release 0.3.0 resends a message with the currently configured `source`,
+    even if the message was first sent with another one."""
     version = "0.3.0"
     sources = b"0 /gw\x00"
 
@@ -522,7 +525,7 @@ class SourceAndPadding030(SourceAndPadding):
 class Parked(Case):
     options = {"retry_base_ms": 10, "retry_cap_ms": 20, "max_attempts": 10000}
 
-    def test_each_version_sends_refused_messages_that_the_other_held(self):
+    def test_old_and_new_relay_each_send_the_held_messages_of_the_other(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         acl = Path(self.folder, "acl")
@@ -617,12 +620,12 @@ class WrongAcl(Case):
         self.assertEqual(relay.end(), 0, relay.err())
         self.verify_with_both()
 
-    def test_release_sends_the_refused_backlog_once_the_acl_is_corrected(self):
+    def test_old_relay_sends_the_refused_backlog_once_the_acl_is_fixed(self):
         relay = self.upgrade_and_roll_back()
         self.correct_acl()
         self.assert_nothing_is_lost(relay, self.held("state = 'dead'"))
 
-    def test_refused_backlog_is_sent_after_a_rollback_and_an_upgrade(self):
+    def test_refused_backlog_is_sent_after_a_downgrade_and_an_upgrade(self):
         self.upgrade_and_roll_back().kill()
         dead = self.held("state = 'dead'")
         relay = self.refuse(rig.COMMAND, 50)
@@ -631,7 +634,8 @@ class WrongAcl(Case):
 
 
 class WrongAcl040(WrongAcl):
-    """In 0.4.0, an unset max_attempts means 12."""
+    """Release 0.4.0 gives up on a message after 12 attempts if max_attempts is
+    unset."""
     version = "0.4.0"
 
     def start_with_the_release(self):
@@ -648,7 +652,7 @@ class WrongAcl040(WrongAcl):
 class TablesOnDemand(Case):
     options = {"detach_after_s": 3600}
 
-    def test_release_tolerates_the_tables_created_on_demand(self):
+    def test_old_release_tolerates_tables_that_are_created_on_demand(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         for build in (rig.COMMAND, self.old, rig.COMMAND):
@@ -668,9 +672,9 @@ class BackEnd(Case):
             self.backend, "SELECT payload FROM postbag_message")]
 
     def test_back_ends_of_both_versions_apply_each_message_once(self):
-        """Today's back end runs with the released relay, and the released back
-        end with today's relay. After each turn all messages are replayed, so
-        the next back end gets duplicates."""
+        """Runs the current back end with the old relay, and the old back end
+        with the current relay. All messages are replayed after each of these
+        runs, so the next back end gets duplicates."""
         self.begin()
         self.options = {**self.options, "keep_rows": 10}
         self.backend = os.path.join(self.folder, "backend.db")

@@ -22,8 +22,8 @@ import wire
 
 MACHINE_ID = Path("/etc/machine-id")
 DATABASE = "/var/lib/postbag/gateway.db"
-# Matches a warning or error in the relay's log. It leaves out the warnings
-# about a lost session and a new database, which the release logs too.
+# Matches a warning or error in the relay's log, except the two that the old
+# release also logs: a lost session and a new database.
 NEW_WARNING = re.compile(
     "^<[0-4]>(?!.*reports no session|created a new database).*", re.MULTILINE)
 META = "SELECT value FROM outbox_meta WHERE key = ?"
@@ -80,14 +80,15 @@ class Device(Case):
         self.install("setup.ini")
         self.assert_read_without_a_warning()
 
-    def test_relay_drains_the_database_and_stores_the_same_options(self):
+    def test_relay_drains_a_released_database_and_keeps_its_options(self):
         self.mosquitto = self.broker()
         self.start_consumer(self.mosquitto)
         sent = self.subscriber(self.mosquitto, topic="gw/gw1/t",
                                login=("-t", "gw/gw1/res/#"))
         db = self.database()
-        # The database holds a finished command that gets older with each year.
-        # Keep ids for ten years, so that its repeat below is recognized.
+        # The recorded database contains a finished command with a fixed date.
+        # Keep ids for ten years, so that the relay still recognizes the repeat
+        # of that command below.
         relay, health = self.start("setup.ini", "gw1", (
             "reply_dead = 1", "reply_dead = 1\ninbox_keep_s = 315360000"))
         self.assert_kept(release.lines("json-keys-health-receipts.txt"),
@@ -149,9 +150,9 @@ class Fleet(Case):
                 self.assert_read_without_a_warning()
 
     def start_device(self, name):
-        """Starts a relay with the released configuration file `name`. The
-        device name is read from a file instead of the machine id, which a
-        container may lack."""
+        """Starts a relay with the released configuration file `name`. A
+        container may have no machine id, so the relay is told to read the
+        device name from another file."""
         serial = Path(self.folder, "serial")
         serial.write_text("gw7\n", "utf-8")
         self.mosquitto = self.broker()
@@ -163,7 +164,7 @@ class Fleet(Case):
         self.assertEqual(self.db.value(META, "max_bytes"), 100 << 20)
         return relay
 
-    def test_device_creates_its_database_and_sends_without_receipts(self):
+    def test_relay_with_the_released_fleet_file_sends_without_receipts(self):
         relay = self.start_device("setup-fleet.ini")
         self.db.put("reading", "gw/gw7/t")
         self.sent.wait_payload("reading")

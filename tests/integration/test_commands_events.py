@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Commands from mosquitto: their CloudEvents attributes in binary and
-structured mode, ids in the JSON of other tools, and renumbered RPCs."""
+"""Tests commands that arrive from mosquitto: CloudEvents attributes in binary
+and structured mode, ids in the JSON of other tools, and RPC calls that are
+repeated under a new request number."""
 import datetime
 import json
 import subprocess
@@ -175,7 +176,7 @@ class Renumbered(Case):
                           (self.RPC + "response/10", "r1")])
         self.wait_rows("state, seen", ("done", 2))
 
-    def test_same_id_on_another_numbered_topic_is_a_conflict(self):
+    def test_same_id_on_the_topics_of_two_different_valves_is_a_conflict(self):
         self.start()
         for topic in ("cmd/valve/1", "cmd/valve/2"):
             self.publish(self.link, topic, '{"id":"a"}')

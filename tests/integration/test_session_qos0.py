@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Commands from mosquitto that cannot be stored or that nobody asked for."""
+"""Tests commands from mosquitto that cannot be stored, or that match no
+configured filter."""
 import subprocess
 
 import rig
@@ -27,7 +28,7 @@ class Losses(session_cases.Case):
         self.assertEqual(self.findings(), {"qos0_lost": "CRITICAL"})
         self.assertEqual(self.firmware.err().count("on cmd/1 is lost"), 1)
 
-    def test_waiting_qos0_command_keeps_its_properties_or_expires(self):
+    def test_delayed_qos0_command_is_stored_intact_unless_it_has_expired(self):
         self.start_locked()
         self.command(self.link, "late", "-q", "0", "-D", "publish",
                      "message-expiry-interval", "1")

@@ -16,7 +16,8 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 from csource import Source  # noqa: E402
 
-# Each folder of src/ may use the listed folders, and all that those may use.
+# Each folder of src/ may use the folders listed for it. It may also use every
+# folder that a listed folder may use.
 USES = {
     "base": [],
     "mqtt": ["base"],

@@ -107,8 +107,8 @@ class Unit(unittest.TestCase):
                          f" -u postbag-relay@{name}")
 
     def start_in_data(self, more="", service=""):
-        """Starts a relay with its database in /data.  /var is made writable,
-        so that it cannot be the cause of a failure."""
+        """Starts a relay with its database in /data. It first makes /var
+        writable, so that a read-only /var cannot fail the test."""
         make_var_writable()
         guest.run("mkdir /data/gw; chown firmware: /data/gw")
         self.configure("a", "/data/gw/a.db", f"User=firmware\n{service}", more)
@@ -166,7 +166,7 @@ class Unit(unittest.TestCase):
         self.assertIn("colour", self.journal("a"))
         self.assert_relays("firmware", "/data/gw/a.db")
 
-    def test_a_relay_that_cannot_start_is_tried_less_often(self):
+    def test_unit_pauses_between_restarts_after_many_failed_starts(self):
         self.configure("a", "/data/a.db", "RestartSec=0", "colour = red")
         # The unit counts failed starts in this file.  Set the count to ten,
         # because ten real starts would take too long.
@@ -181,12 +181,12 @@ class Unit(unittest.TestCase):
                   "test ! -e /run/postbag-a.starts")
         self.assert_relays("root", "/data/a.db")
 
-    def test_busybox_handler_may_chown_but_gains_no_rights(self):
+    def test_handler_may_chown_a_file_to_its_own_user_but_not_to_root(self):
         self.assertEqual(self.handle(
             "cd /data/gw; touch f; chown firmware f\n"
             "chown root f || printf refused"), "done||refused")
 
-    def test_clock_state_can_be_read_but_the_clock_not_set(self):
+    def test_handler_can_read_the_clock_state_but_cannot_set_the_clock(self):
         self.assertEqual(self.handle(
             "adjtimex >/dev/null\n"
             "adjtimex -q -f 1 || printf refused",
@@ -209,11 +209,11 @@ class Unit(unittest.TestCase):
         self.systemctl("start", "a")
         self.assert_relays(user, f"{STATE}/a.db")
 
-    def test_relay_runs_as_the_units_user_without_a_package(self):
+    def test_relay_runs_as_the_configured_user_with_no_package_installed(self):
         make_var_writable()
         self.assert_user_line_is_enough("firmware")
 
-    def test_relay_runs_as_the_units_user_with_a_package(self):
+    def test_relay_runs_as_the_configured_user_if_a_package_is_installed(self):
         install_package()
         self.assert_user_line_is_enough("firmware")
 
@@ -221,7 +221,7 @@ class Unit(unittest.TestCase):
         install_package()
         self.assert_user_line_is_enough("root")
 
-    def test_relay_run_as_root_leaves_other_users_files_to_them(self):
+    def test_root_relay_does_not_change_the_owner_of_another_users_files(self):
         make_var_writable()
         guest.run(f"mkdir {STATE} /run/postbag;"
                   f"chown firmware: {STATE} /run/postbag")
@@ -233,7 +233,7 @@ class Unit(unittest.TestCase):
             guest.run(f"find {STATE} /run/postbag ! -user firmware"), "")
         self.assert_relays("firmware", f"{STATE}/a.db")
 
-    def test_relay_can_change_from_root_to_a_user_after_a_start(self):
+    def test_relay_that_ran_as_root_can_be_restarted_as_another_user(self):
         make_var_writable()
         self.configure("a", "/data/a.db")
         self.systemctl("start", "a")

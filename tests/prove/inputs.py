@@ -95,9 +95,9 @@ class Tree:
         return found
 
     def mutant_killers(self):
-        """tests/fault/mutants/list names, for each deliberate bug (mutant),
-        the tests that must detect it.  Returns the files of those tests and
-        their helpers."""
+        """Returns the files of the tests that must detect deliberate bugs
+        (mutants), and the helper files of such tests. The file
+        tests/fault/mutants/list names these tests."""
         text = (self.root / "tests/fault/mutants/list").read_text("utf-8")
         patterns = " ".join(re.findall(r"(?m)^mutant \S+ (.*)", text))
         return {name for name in self.files

@@ -125,8 +125,8 @@ def search(chosen, limit_s):
         begun = time.monotonic()
         ended = run_batch(section, batch, deadline - begun)
         if [result.state for result in ended] == ["skipped"] * len(members):
-            # Every test of this section was skipped, so it cannot run on this
-            # machine.
+            # This section cannot run on this machine, as all its tests were
+            # skipped.
             chosen.remove(section)
         results += ended
         seconds[section.name] = (seconds.get(section.name, 0)

@@ -143,9 +143,9 @@ static void jump_to(struct sim_port *sim, int64_t mono_us)
     sim->mono_us = mono_us;
 }
 
-/* Steps the engine for `ms` of simulated time. The clock jumps to each deadline
- * that the engine returns, but does not advance before a step that a wake-up
- * causes. */
+/* Runs the engine for `ms` of simulated time. After each step, the clock jumps to
+ * the deadline that the engine returned. If a wake-up is pending, the next step
+ * runs first, at the same time. */
 static void run_ms(struct relay *r, int64_t ms, unsigned reasons)
 {
     struct sim_port *sim = &r->world->sim;

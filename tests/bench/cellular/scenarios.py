@@ -43,8 +43,8 @@ def drain(link, server, device, size=2000, seconds=120):
     """Send a backlog that takes about `seconds` to drain.  Alarms and commands
     are sent meanwhile, and use up to a tenth of the link."""
     count = max(2, int(seconds * link.up.rate / (size + 350)))
-    # Limit the run's length: a mosquitto bridge has only 20 messages in
-    # flight, so it drains slowly.
+    # Cap the count to keep the run short. A mosquitto bridge drains slowly,
+    # because it has only 20 messages in flight.
     count = min(count, 2500)
     limit_s = 300 + 2 * count * (size + 350) / link.up.rate
     gap_s = max(7, 10000 / link.up.rate)

@@ -11,8 +11,8 @@ enum { CONNECTIONS = 16, OPERATIONS = 16, PAGE_BYTES = 4096 };
 struct cost {
     const char *operation;
     long long steps, bytes;
-    /* The database's size, if the operation's reads may grow with it. It is 0 if
-     * the cost must not grow. */
+    /* If the operation may read more from a larger database, this is the size of
+     * the database. If its cost must stay constant, this is 0. */
     long long file_bytes;
     int most_steps;
     char dearest[200];

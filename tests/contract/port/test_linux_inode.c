@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the port's inode.c with the kernel's statx and with a mock that
-   fails. */
+/* Tests the port's inode.c, both with the real statx system call and with a mock
+ * statx that fails. */
 #include <errno.h>
 #include <sys/stat.h>
 #include <unistd.h>

@@ -126,7 +126,7 @@ CASE(test_credentials_callback_may_change_the_user)
     tls_up_again(rig);
 }
 
-CASE(test_credentials_callback_may_fall_back_to_the_options)
+CASE(test_options_are_used_if_the_credentials_callback_supplies_nothing)
 {
     struct answers a = {.username = NULL};
     struct rig *rig = begin_asking(state, &a);
@@ -136,7 +136,7 @@ CASE(test_credentials_callback_may_fall_back_to_the_options)
     assert_int_equal(a.asked, 1);
 }
 
-CASE(test_credentials_callback_that_fails_ends_the_attempt)
+CASE(test_connection_attempt_fails_if_the_credentials_callback_fails)
 {
     struct answers a = {.password = "open sesame", .answer = POSTBAG_EBUSY};
     struct rig *rig = begin_asking(state, &a);

@@ -65,7 +65,7 @@ CASE(test_transport_connects_and_sends_again_after_a_broker_restart)
     rig_settle(rig, "two", 1, POSTBAG_OK, 0);
 }
 
-CASE(test_abort_fails_the_messages_in_flight_to_a_paused_broker)
+CASE(test_messages_in_flight_to_a_paused_broker_fail_when_the_client_aborts)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     rig_up(rig);

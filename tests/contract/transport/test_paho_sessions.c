@@ -31,7 +31,7 @@ static void set_will(struct rig *rig)
     rig->config.will_payload = "gateway 1";
 }
 
-CASE(test_will_is_sent_after_an_abort)
+CASE(test_last_will_is_sent_after_the_connection_is_aborted)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct rig *listener = listen_to(rig);
@@ -43,7 +43,7 @@ CASE(test_will_is_sent_after_an_abort)
     rig_free(listener);
 }
 
-CASE(test_mqtt3_will_is_sent_after_an_abort)
+CASE(test_mqtt3_last_will_is_sent_after_the_connection_is_aborted)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct rig *listener = listen_to(rig);
@@ -74,9 +74,9 @@ CASE(test_will_is_not_sent_after_a_clean_disconnect)
     rig_free(listener);
 }
 
-/* The broker sends the will when the session ends, even before the will delay is
-   over.  So the transport raises the session expiry to the will delay, although
-   the caller asks for 0. */
+/* A broker sends the will as soon as the session ends, even if the will delay is
+ * not over. The caller asks for a session expiry of 0, which would cancel the
+ * delay. So the transport must raise the expiry to the will delay. */
 CASE(test_will_delay_extends_the_session_expiry)
 {
     struct rig *rig = rig_fake(NULL);
@@ -150,9 +150,9 @@ CASE(test_client_with_a_broker_assigned_id_resumes_its_session)
     rig_free(other);
 }
 
-/* Connects again, and this time the broker assigns no client id.  Asserts that
-   `count` lines of the broker's log contain `line`, which shows the id that the
-   client used. */
+/* Connects again, and this time the broker assigns no client id. `line` is text
+ * that names a client id. Asserts that it occurs `count` times in the broker's
+ * log. */
 static void expect_next_id(struct rig *rig, const char *line, unsigned count)
 {
     broker_tell(rig->broker, "set assignedid=");

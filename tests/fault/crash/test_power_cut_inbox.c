@@ -21,7 +21,8 @@
 
 /* ---- data that must be durable ------------------------------------------ */
 
-/* A query that must return 1 after any later power cut. */
+/* An SQL query for data that must be durable. Once it is recorded, it must return 1
+ * after every power cut. */
 struct promise {
     char sql[200];
 };
@@ -301,7 +302,8 @@ static enum finding look(void *ctx, unsigned depth)
 
 /* ---- scenarios --------------------------------------------------------- */
 
-/* Includes duplicates, a reused id with different content, and a missing id. */
+/* Delivers the commands, including duplicates, a command that reuses an id with
+ * different content, and a command without an id. */
 static void accept_all(struct power_cut *c)
 {
     struct inbox_cut b;
@@ -321,8 +323,8 @@ static void accept_all(struct power_cut *c)
     end(&b);
 }
 
-/* A process is killed in the sync that accepts the command. Its writes are visible
- * in the files, but not durable. */
+/* Kills a process during the fsync that would make the command durable. Other
+ * processes can then read the command, but a power cut can still lose it. */
 static void die_in_sync(struct inbox_cut *b, unsigned process, int command)
 {
     memdisk_process(b->cut->disk, process);
@@ -334,9 +336,9 @@ static void die_in_sync(struct inbox_cut *b, unsigned process, int command)
     lay_down(b->before);
 }
 
-/* Two processes are killed while they sync the command LAST, which is then
- * written but not durable. The third process must sync it before acknowledging
- * it. */
+/* Two processes in turn are killed while they sync the command LAST. The command is
+ * then in the file, but not durable. A third process receives it again, and must
+ * sync the file before it acknowledges the command. */
 static void accept_after_kills(struct power_cut *c)
 {
     struct inbox_cut b;
@@ -387,17 +389,17 @@ static void handle_commands(struct power_cut *c)
 
 /* ---- tests that cut the power at every disk write ----------------------- */
 
-PLAIN_CASE(test_power_cut_keeps_acknowledged_commands)
+PLAIN_CASE(test_acknowledged_commands_survive_a_power_cut)
 {
     power_cut_prove("F11_accept", accept_commands, 10);
 }
 
-PLAIN_CASE(test_power_cut_keeps_handled_commands_and_their_effects)
+PLAIN_CASE(test_handled_commands_and_their_effects_survive_a_power_cut)
 {
     power_cut_prove("F11_handle", handle_commands, 10);
 }
 
-PLAIN_CASE(test_power_cut_keeps_a_command_redelivered_after_kills)
+PLAIN_CASE(test_command_accepted_after_two_killed_attempts_survives_a_power_cut)
 {
     struct power_cut c = {.seed = 2};
 
@@ -435,12 +437,13 @@ static void handle_in_two_transactions(struct power_cut *c)
     end(&b);
 }
 
-PLAIN_CASE(test_check_detects_commands_lost_by_a_disk_that_ignores_syncs)
+PLAIN_CASE(test_harness_detects_commands_lost_by_a_disk_that_ignores_syncs)
 {
     power_cut_control("F11_accept", "lying_disk", accept_on_a_lying_disk, LOST);
 }
 
-PLAIN_CASE(test_check_detects_an_effect_committed_apart_from_the_done_state)
+PLAIN_CASE(
+    test_harness_detects_an_effect_committed_separately_from_the_done_state)
 {
     power_cut_control(
         "F11_handle", "two_transactions", handle_in_two_transactions, APART);

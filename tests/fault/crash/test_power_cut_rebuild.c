@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Power cuts while the relay rebuilds a damaged log, with and without
- * auto-vacuum.  After each cut the next relay must finish the repair: every
- * readable message is sent, the others are recorded once, a log that lost its
- * end has a new stream id, and the application's table and index are whole.
+ * Tests power cuts while the relay rebuilds a damaged log, with and without
+ * auto-vacuum. After each cut, the next relay must finish the repair. Every
+ * readable message must be sent, and every other one recorded as lost once. If the
+ * end of the log was lost, the stream id must change. The application's table and
+ * index must be intact.
  */
 #include "power_cut.h"
 
@@ -117,9 +118,9 @@ static enum finding run_next_relay(struct rebuild_cut *b)
     return found;
 }
 
-/* Checks the disk image after a power cut. Running the next relay on it is slow,
- * and most images hold the same commits as the previous one. So the relay runs
- * only if the commits differ, and on a sample of the other images. */
+/* Checks the disk image after a power cut, and may then run the next relay on it.
+ * That run is slow, and most images contain the same commits as the previous image.
+ * So only a sample of those unchanged images gets a relay run. */
 static enum finding look(void *ctx, unsigned depth)
 {
     struct rebuild_cut *b = ctx;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The ten faults T1 to T10 that the design must withstand. Each test makes one
- * of them frequent, mostly with the other faults still enabled. Tests of the
- * basic guarantees follow.
+ * Tests the ten faults that the design must withstand, numbered T1 to T10. Each
+ * test makes one fault frequent, and most tests leave the other faults enabled. The
+ * file ends with tests of the basic guarantees.
  */
 #include "unit.h"
 

@@ -194,9 +194,9 @@ static int list(struct torture *t)
         return err;
     EXPECT(t, t->numbers[0] == STAGE_SETTLED + STAGE_WAITING, "%lld messages",
         (long long)t->numbers[0]);
-    /* Record that count_row has called this public function. It cannot use the
-     * macro NOTE, which would reset the state of the running postbag_admin_list
-     * call. */
+    /* Record that count_row has called postbag_row_is_unconfirmed. count_row cannot
+     * record this itself with the macro NOTE, because NOTE would reset the
+     * harness's state during the call of postbag_admin_list. */
     torture_begin(t, "postbag_row_is_unconfirmed");
     return POSTBAG_OK;
 }

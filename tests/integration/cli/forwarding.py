@@ -106,8 +106,9 @@ class Peer(Client):
 
 
 class Connection(faultproxy.Link):
-    # `packets` counts what the relay has sent on this connection. The first
-    # packet is the CONNECT, so a second shows that the relay has the CONNACK.
+    # `packets` counts the packets that the relay has sent on this connection.
+    # The first is the CONNECT. The relay sends a second only after it has
+    # received the CONNACK.
     packets = 0
 
     def _from_client(self, first, body, whole):
@@ -351,9 +352,9 @@ class TwoWayCase(ForwardCase):
         target.until(f"mark {self.marks}")
 
     def settle(self):
-        """Waits until the relay has forwarded all earlier messages, and any
-        that it wrongly sends back. For that, it sends a message through the
-        relay in each direction, twice."""
+        """Waits until the relay has forwarded all earlier messages. To do so,
+        it sends a marker message through the relay in each direction. A second
+        round also waits for any message that the relay wrongly sends back."""
         for _ in range(2):
             self.cross(self.site, "mark/out", self.cloud)
             self.cross(self.cloud, "mark/in", self.site)

@@ -63,7 +63,7 @@ class LongReload(ConsumerCase):
 
 
 class Failures(ConsumerCase):
-    def test_inbox_says_why_a_program_failed(self):
+    def test_inbox_row_stores_why_the_consumers_program_failed(self):
         cases = {
             "sh -c 'exit 3'": "sh exited with 3",
             "sh -c 'exit 65'": "sh exited with 65",
@@ -82,8 +82,9 @@ class Failures(ConsumerCase):
 
 class Receipts(ForwardCase):
     def test_own_receipt_requests_and_their_answers_are_not_forwarded(self):
-        """A forwarded receipt request or answer would itself need a receipt,
-        and so cause another request without end."""
+        """The relay must not forward its own receipt requests or their
+        answers. A forwarded one would itself need a receipt. That would cause
+        another request, and so on for ever."""
         self.start_brokers()
         self.forward(postbag="receipt_topic = gw/receipts")
         for level in ("ask", "answer", "asked"):
@@ -99,13 +100,13 @@ class Mistakes(ConsumerCase):
         self.assertEqual(result.returncode, OK, result.err)
         return result.err
 
-    def test_list_of_filters_causes_a_warning(self):
+    def test_comma_separated_list_in_the_filter_option_causes_a_warning(self):
         for header in ("[consumer a]", "[forward a]\nuri = tcp://127.0.0.1:2"):
             for topics in ("a/b, a/c", "a/b,a/c"):
                 self.assertIn("warning: filter is one topic filter",
                               self.warnings(f"{header}\nfilter = {topics}"))
 
-    def test_forwards_that_duplicate_messages_cause_a_warning(self):
+    def test_two_forward_sections_for_the_same_messages_cause_a_warning(self):
         first = "[forward a]\nuri = tcp://127.0.0.1:2\nfilter = a/#\n"
         for port, more, warns in (
                 (2, "filter = a/alarm\npriority = 1", True),
@@ -121,7 +122,7 @@ class Mistakes(ConsumerCase):
                     f"uri = tcp://127.0.0.1:{port}")
                 self.assertEqual(text.count("forwarded twice"), warns, text)
 
-    def test_sections_that_do_not_interfere_cause_no_warning(self):
+    def test_forward_sections_that_do_not_overlap_cause_no_warning(self):
         for first, port, second in (
                 ("filter = #\nexclude = a/#", 2, "filter = a/#"),
                 ("filter = $SYS/#", 2, "filter = $SYS/#"),
@@ -136,7 +137,7 @@ class Mistakes(ConsumerCase):
                     f"[forward b]\nuri = tcp://127.0.0.1:{port}\n{second}"),
                     "")
 
-    def test_a_rule_for_the_relays_own_state_causes_a_warning(self):
+    def test_forwarding_the_relays_own_state_topic_causes_a_warning(self):
         for rule, key, words in (
                 ("up both 1", "remote_state_topic = up", "up both with up"),
                 ("up in 1", "[postbag]\nhealth_topic = up", "up in from up")):
@@ -152,7 +153,7 @@ class Mistakes(ConsumerCase):
         for topic in ("one", "two"):
             self.assertIn(f"the rule {topic} out to {topic} has QoS 0", text)
 
-    def test_next_does_not_create_a_file_named_dash(self):
+    def test_inbox_next_subcommand_refuses_a_dash_as_its_output_file(self):
         self.init()
         self.refused(USAGE, "--out needs a file",
                      "inbox", "next", self.db, "a", "--out", "-")

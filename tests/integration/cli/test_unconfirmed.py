@@ -66,7 +66,7 @@ class Unconfirmed(RelayCase):
         return [(row["seq"], row["state"], row["unconfirmed"]) for row
                 in self.json("ls", self.db, "--limit", "999")]
 
-    def test_ls_and_show_mark_what_waits_for_a_receipt(self):
+    def test_ls_and_show_subcommands_mark_unconfirmed_messages(self):
         self.put("gw/event", "x")
         self.put("gw/other", "x")
         relay = self.relay(self.port,
@@ -93,7 +93,7 @@ class Unconfirmed(RelayCase):
         self.wait_for_status(delivered=4, unconfirmed=4, receipts=1,
                              replayed=0)
 
-    def test_commands_leave_the_schema_with_receipt_tables_unchanged(self):
+    def test_cli_subcommands_do_not_change_a_schema_that_has_receipts(self):
         self.assertEqual(self.deliver_three().stop(), OK)
         before = self.sql(SCHEMA)
         self.put("gw/a", "x")
@@ -122,7 +122,7 @@ class Unconfirmed(RelayCase):
         self.assertIn("schema 1\n", self.ok("status", self.db))
         self.ok("verify", self.db)
 
-    def test_relay_once_ends_a_pause_caused_by_a_relay_without_receipts(self):
+    def test_relay_with_once_flag_ends_a_pause_from_turning_receipts_off(self):
         self.assertEqual(self.deliver_three().stop(), OK)
         self.sql("UPDATE outbox_meta SET value = 1000 WHERE key = 'max_rows'",
                  "UPDATE outbox_receipt SET extra_rows = 1000")
@@ -131,7 +131,7 @@ class Unconfirmed(RelayCase):
         self.assertEqual(result.returncode, OK, result.err)
         self.wait_for_status(delivered=6, paused=0)
 
-    def test_once_still_fails_after_postbag_pause(self):
+    def test_relay_with_once_flag_fails_if_an_operator_paused_sending(self):
         self.assertEqual(self.deliver_three().stop(), OK)
         self.ok("pause", self.db)
         result = self.once(self.config(self.port, more=RECEIPTS))

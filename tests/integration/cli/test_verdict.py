@@ -64,7 +64,7 @@ class Verdict(RelayCase):
         self.sql("INSERT INTO outbox(topic, payload, created_ms) VALUES"
                  f" ('{topic}', '', (strftime('%s') - 600) * 1000)")
 
-    def test_check_metrics_status_and_doctor_report_a_hung_idle_relay(self):
+    def test_diagnostic_subcommands_report_a_relay_that_hangs_while_idle(self):
         self.run_dir = tempfile.mkdtemp(dir="/dev/shm")
         self.addCleanup(shutil.rmtree, self.run_dir)
         relay = self.start()
@@ -134,7 +134,7 @@ class Verdict(RelayCase):
         self.start("receipt_topic = gw/r\nraw_topics = gw/raw\n")
         self.wait_for_status(delivered=2, unconfirmed=1, receipts_exempt=1)
 
-    def test_risky_command_settings_are_logged(self):
+    def test_relay_logs_risky_settings_for_command_ids_and_replies(self):
         relay = self.start("receipt_topic = gw/r\nreply_topics = gw/res\n"
                            "[consumer a]\nfilter = gw/cmd\n")
         self.command(b'{"id":"door"}\n' * 3)
@@ -144,8 +144,9 @@ class Verdict(RelayCase):
         self.assertIn("replies need a receipt", relay.log_text())
 
     def fill(self, mib, rows):
-        """Fills a small disk. Returns the fraction of the successful puts that
-        came before check's first warning."""
+        """Puts messages until a small disk is full, and runs `postbag check`
+        after each put. Returns the fraction of the puts after which it did not
+        warn."""
         if not CAN_MOUNT:
             self.skipTest("not permitted: mount")
         disk = self.path("disk")

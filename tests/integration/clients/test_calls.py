@@ -173,7 +173,7 @@ class Python(languages.Case):
                 postbag.put(self.own, "t", "x")
         self.assertEqual(self.count("outbox"), 0)
 
-    def test_full_outbox_rolls_back_the_applications_writes(self):
+    def test_applications_writes_are_rolled_back_if_the_outbox_is_full(self):
         self.db.run("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
                     " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
         with self.assertRaises(postbag.OutboxFull):

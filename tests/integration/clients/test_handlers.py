@@ -80,7 +80,7 @@ class Handlers:
             [row for row in self.inbox("result, reply") if row[1]],
             self.kept("payload, reply"))
 
-    def test_handler_gets_exact_attributes_and_large_integers(self):
+    def test_attributes_and_large_integers_reach_the_handler_unchanged(self):
         attributes = dict(
             source="/cloud", content_type="text/plain", key="5",
             key_version=2**63 - 1, previous_version=2**53 + 1)
@@ -153,7 +153,7 @@ class Handlers:
         self.once()
         self.assertEqual(self.reasons(), list(cases.values()))
 
-    def test_command_name_is_the_topic_after_cmd_or_its_last_level(self):
+    def test_command_name_is_the_text_after_cmd_or_else_the_last_level(self):
         names = {"gw/gw1/cmd/valve/open": "valve/open", "a/b/c": "c",
                  "gw/cmd/cmd/open": "open", "gw/gw1/cmd/a/cmd/b": "a/cmd/b",
                  "gw/cmd/a/b": "b", "gw/gw1/cmd/": "", "open": "open"}
@@ -162,7 +162,7 @@ class Handlers:
         self.once()
         self.assertEqual(dict(self.kept("id, payload")), names)
 
-    def test_arguments_are_the_same_with_and_without_an_envelope(self):
+    def test_command_arguments_are_the_same_with_and_without_an_envelope(self):
         event = {"specversion": "1.0", "id": "1"}
         for number, value in enumerate((
                 {"data": 5}, {**event, "data": {"data": 5}},
@@ -174,7 +174,7 @@ class Handlers:
                          [(None, '[{"data":5}]')] * 3
                          + [(None, "[null]"), ("rejected", "")])
 
-    def test_reply_too_large_to_store_is_still_sent(self):
+    def test_reply_is_sent_even_if_it_is_too_large_for_the_inbox_row(self):
         self.postbag("init", self.db_path, "--max-payload", "100000")
         self.store("large")
         self.once()
@@ -196,19 +196,20 @@ class Handlers:
         self.assertEqual(self.inbox("state, error"), [
             ("dead", "the transaction ended while the handler ran")])
 
-    def test_transactions_nest_in_a_handler(self):
+    def test_handler_can_use_a_nested_transaction(self):
         self.store("nested")
         self.once()
         self.assertEqual(self.effects(), ["nested"])
         self.assertEqual(self.db.rows("SELECT payload FROM outbox"),
                          [("nested",)])
 
-    def test_handler_crashes_count_as_attempts_and_block_no_other(self):
+    def test_command_that_crashes_its_handler_dies_while_others_are_done(self):
         self.store("ok", id="before")
         self.store("crash")
         self.store("ok", id="after")
-        # Three crashes use up only two attempts. The first crash follows a
-        # successful command, and the client does not count such a crash.
+        # Three crashes use up only two attempts. The client does not count a
+        # crash that directly follows a successful command, and the first crash
+        # here follows the command "before".
         for _ in range(3):
             self.db.run("UPDATE inbox SET due_ms = NULL")
             self.once(code=-9, maxAttempts=2)
@@ -236,7 +237,8 @@ class Handlers:
         self.assertEqual(self.effects(), ["other key"])
         due_ms, = self.inbox("due_ms")[0]
         self.assertTrue(before + 149000 < due_ms < mono_ms() + 301000)
-        # A jump of the wall clock does not end the wait, but a reboot does.
+        # The failed command waits for its retry. A jump of the wall clock does
+        # not end that wait, but a reboot does.
         self.once(wallMs=WALL_MS + 99 * HOUR_MS)
         self.assertEqual(self.inbox("attempts")[0], (1,))
         self.db.run("UPDATE inbox SET due_boot = ? WHERE due_ms", OTHER_BOOT)
@@ -263,7 +265,7 @@ class Handlers:
                                            " 8)") if row[0] == "dead"],
             [(0, "expired:")] * 3)
 
-    def test_put_into_a_full_outbox_counts_no_attempt(self):
+    def test_command_keeps_its_attempts_if_the_outbox_is_full(self):
         self.db.run("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
                     " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
         self.store("put")
@@ -280,7 +282,7 @@ class Handlers:
         self.assertEqual(self.effects(), ["ok", "put"])
         self.assertEqual(self.count("outbox"), 1)
 
-    def test_full_database_counts_no_attempt(self):
+    def test_command_keeps_its_attempts_if_the_database_is_full(self):
         self.store("grow")
         pages = self.db.value("PRAGMA page_count") + 20
         self.once(maxAttempts=1, pragma=f"max_page_count = {pages}")
@@ -288,7 +290,7 @@ class Handlers:
                          [("due", 0, "database or disk is full")])
         self.assertEqual(self.effects(), [])
 
-    def test_locked_database_counts_an_attempt_only_if_the_lock_persists(self):
+    def test_locked_database_uses_up_an_attempt_only_if_it_stays_locked(self):
         old_ms, locked = mono_ms() - HOUR_MS, "database is locked"
         self.store("own lock", id="new", error=locked)
         self.store("own lock", id="old", mono_ms=old_ms)
@@ -325,7 +327,7 @@ class Handlers:
         self.assertEqual(self.count("inbox_reply"), len(ids))
         self.assertEqual(sum(app.out().count("\n") for app in apps), len(ids))
 
-    def test_consumer_with_exec_is_left_to_the_relay(self):
+    def test_client_skips_commands_of_a_consumer_with_the_exec_option(self):
         save = "REPLACE INTO outbox_meta VALUES ('consumers/main', ?)"
         self.db.run(save, '{"valve":"exec"}')
         self.store("ok")
@@ -378,7 +380,7 @@ class Handlers:
         app = self.once(code=1, pragma="synchronous = NORMAL")
         self.assertIn("synchronous = FULL", app.err())
 
-    def test_client_uses_the_sql_of_the_examples(self):
+    def test_client_contains_the_same_sql_as_the_example_files(self):
         client = self.CLIENT.read_text()
         for file, names in (("commands", ["next"]),
                             ("replies", ["create", "keep"])):
@@ -393,7 +395,7 @@ class Python(Handlers, languages.Python, languages.Case):
 
 
 class Node(Handlers, languages.Node, languages.Case):
-    def test_iterator_left_open_by_a_handler_stops_the_inbox_with_error(self):
+    def test_inbox_fails_if_a_handler_leaves_an_iterator_open(self):
         self.store("iterator")
         app = self.app(retryMs=300000)
         app.wait_err("left an iterator open")

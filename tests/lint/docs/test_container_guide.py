@@ -110,7 +110,7 @@ class Guide(harness.CliTest):
             self.container(words, command), stdout=subprocess.DEVNULL,
             timeout=harness.DEADLINE_S, check=False).returncode == 0
 
-    def test_the_relay_sends_is_healthy_and_stops_in_time(self):
+    def test_relay_in_a_container_delivers_a_message_and_stops_in_time(self):
         if b"tmpfs" in subprocess.check_output(["stat", "-f", self.folder]):
             self.skipTest("a machine id on a tmpfs does not count")
         certificate, key = self.path("cert.pem"), self.path("key.pem")

@@ -16,8 +16,9 @@ from reader import Reader
 
 PAGE = pages.read("docs/guides/production.md")
 LAST_COMMAND = "kill $gateway $backend $broker\n"
-# Recovery needs two reconnects with backoff, and the relay asks for receipts
-# only once a minute.
+# How long to wait for recovery after the kills. It is slow because it takes
+# two reconnects with backoff, and because the relay asks for receipts only
+# once a minute.
 RECOVERY_S = 150
 
 
@@ -79,15 +80,16 @@ class Production(harness.CliTest):
 
     def test_each_reading_alarm_and_command_has_one_effect(self):
         self.follow()
-        # With the back end down, only the broker holds the messages that it
-        # acknowledges.  Killing the broker then loses them.
+        # While the back end is down, acknowledged messages wait in the broker.
+        # Killing the broker then loses those copies.
         self.kill("backend")
         self.send()
         self.wait_for_reading()
         self.wait_for_reading()
         self.kill("broker", "gateway")
         self.start("broker", "gateway")
-        # The restarted gateway also raises an alarm with this reading.
+        # The gateway raises an alarm together with its first reading after the
+        # restart.
         self.wait_for_reading()
         self.send()
         self.start("backend")

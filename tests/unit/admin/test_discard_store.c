@@ -32,7 +32,7 @@ CASE(test_discard_is_recorded_and_counted)
     assert_int_equal(sql_get(w->t.app, "SELECT count(*) FROM outbox_held"), 1);
 }
 
-CASE(test_discard_by_id_ignores_the_seq)
+CASE(test_discard_selects_the_row_by_id_if_both_id_and_seq_are_given)
 {
     struct postbag_id id;
 
@@ -45,7 +45,7 @@ CASE(test_discard_by_id_ignores_the_seq)
 
 /* Each case gives the states of rows 1 to 4, the key and lane of row 2, the row
  * to discard, and the states that remain.  The other rows have key k. */
-CASE(test_discard_releases_the_next_row_of_its_key)
+CASE(test_discarding_a_held_row_unblocks_the_next_row_of_its_key)
 {
     static const struct {
         const char *what, *states[4], *key_two, *outcome;

@@ -38,7 +38,7 @@ static void *observe_many(void *m)
     return NULL;
 }
 
-PLAIN_CASE(test_sum_from_two_threads_is_exact_beyond_32_bits)
+PLAIN_CASE(test_histogram_sum_above_32_bits_is_exact_when_two_threads_add_to_it)
 {
     static struct meter m;
     pthread_t other;

@@ -26,7 +26,7 @@ static void hash(const char *text, size_t len, size_t piece, char out[65])
     to_hex(sum, out);
 }
 
-PLAIN_CASE(test_published_messages_give_published_sums)
+PLAIN_CASE(test_fips_example_messages_give_the_published_hashes)
 {
     static const struct {
         const char *text, *sum;

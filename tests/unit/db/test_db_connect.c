@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the options single_process and sector_padding. Postbag applies them to
- * each connection that it opens, and requires them of the application's
- * connection. The tests also check their effect on the files. */
+/* Tests the options single_process and sector_padding, and their effect on the
+ * files. Postbag applies these options to each connection that it opens. The
+ * application's own connection must use them too. */
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -92,7 +92,7 @@ static int try_writer(struct desk *d, struct postbag_fault *why)
     return err;
 }
 
-CASE(test_options_apply_to_all_engine_connections)
+CASE(test_all_engine_connections_use_single_process_and_sector_padding)
 {
     d->c.single_process = d->c.sector_padding = 1;
     add_inbound(d);
@@ -109,7 +109,7 @@ CASE(test_options_apply_to_all_engine_connections)
     assert_int_equal(d->sim.calls[SIM_RESERVE_PAGES], 0);
 }
 
-CASE(test_options_apply_to_all_admin_connections)
+CASE(test_admin_connections_use_single_process_and_sector_padding)
 {
     char to[160];
     struct postbag_salvage how = {.struct_size = sizeof(how), .to = to};
@@ -263,9 +263,9 @@ CASE(test_path_is_not_parsed_as_a_uri_with_sector_padding)
     assert_int_equal(seen.padded, seen.all);
 }
 
-/* Returns whether the next write to the WAL would touch a sector that holds
- * part of the last commit. SQLite pads a commit by repeating its last frame, so
- * such a repeated frame does not count as part of the commit. */
+/* Returns whether the next write to the WAL would touch a sector that contains part
+ * of the last commit. Padding does not count as part of the commit. SQLite pads by
+ * repeating the commit's last frame. */
 static int is_last_commit_exposed(const struct desk *d)
 {
     unsigned char last[8];
@@ -288,14 +288,14 @@ static int is_last_commit_exposed(const struct desk *d)
     return (needed - 1) / SECTOR == end / SECTOR;
 }
 
-CASE(test_padded_commit_shares_no_sector_with_the_next_write)
+CASE(test_sector_padding_keeps_the_next_write_out_of_the_last_commits_sector)
 {
     d->c.sector_padding = 1;
     open_it(d);
     assert_false(is_last_commit_exposed(d));
 }
 
-CASE(test_unpadded_commit_shares_its_last_sector_with_the_next_write)
+CASE(test_commit_shares_a_sector_with_the_next_write_without_sector_padding)
 {
     open_it(d);
     assert_true(is_last_commit_exposed(d));
@@ -323,7 +323,7 @@ CASE(test_connection_uses_the_sector_padding_stored_in_the_database)
     postbag__db_close(&db);
 }
 
-CASE(test_writer_on_an_unpadded_connection_adds_the_stored_padding)
+CASE(test_writer_pads_its_commits_if_the_database_has_sector_padding_stored)
 {
     struct postbag_writer_config c = {.struct_size = sizeof(c),
         .port = d->c.port,

@@ -121,8 +121,8 @@ static int quota_is_over(sqlite3_vfs *vfs, int size, char *text)
     return EDQUOT;
 }
 
-/* SQLite's result code says only which operation failed, such as an open. errno
- * gives the cause, so EDQUOT turns the error into POSTBAG_ENOSPC. */
+/* SQLite's result code says only which operation failed, such as an open. The cause
+ * comes from errno. For example, EDQUOT is reported as POSTBAG_ENOSPC. */
 PLAIN_CASE(test_error_for_a_failed_file_operation_depends_on_errno)
 {
     sqlite3_vfs vfs = *sqlite3_vfs_find(NULL);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests which files and connections are accepted, and how ours are
- * configured. */
+/* Tests which files and connections Postbag accepts, and how it configures its own
+ * connections. */
 #include <limits.h>
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -62,7 +62,7 @@ static void make_file(const char *sql)
     sql_run(t.app, "%s", sql);
 }
 
-CASE(test_open_creates_a_file_only_with_db_create)
+CASE(test_open_creates_a_file_only_if_the_flag_db_create_is_given)
 {
     assert_int_equal(open_and_close(DB_READ), POSTBAG_EIO);
     assert_int_equal(open_and_close(DB_WRITE), POSTBAG_EIO);
@@ -213,7 +213,7 @@ CASE(test_db_path_resolves_a_symbolic_link)
     postbag__db_close(&db);
 }
 
-CASE(test_open_with_db_full_sets_synchronous_full)
+CASE(test_open_sets_synchronous_to_full_if_the_flag_db_full_is_given)
 {
     struct db db;
 
@@ -303,7 +303,7 @@ CASE(test_checkpoint_safety_depends_on_the_sqlite_version)
             postbag__db_checkpoint_is_sound(all[i].version), all[i].is_sound);
 }
 
-CASE(test_library_version_is_the_runtime_version)
+CASE(test_reported_sqlite_version_is_that_of_the_loaded_library)
 {
     assert_ok(postbag__db_library_check(NULL));
     assert_int_equal(

@@ -74,9 +74,9 @@ static void assert_expired_rows_yield(size_t bytes)
     assert_int_equal(lost("ttl"), 1485);
 }
 
-/* Fills the disk with the WAL while no relay runs, and checks that a new relay
- * recovers.  The new relay has a changed option, so it must write when it
- * starts. */
+/* Lets the WAL fill the disk while no relay runs, and checks that a new relay
+ * recovers. The new relay gets a changed option, which forces it to write to the
+ * full disk at its start. */
 static void assert_full_wal_recovers(
     int mib, int autocheckpoint, const char *sql)
 {
@@ -158,7 +158,7 @@ CASE(test_plain_sql_puts_leave_space_for_alarms_and_commands)
     assert_reserve();
 }
 
-CASE(test_full_disk_also_refuses_rows_that_carry_a_boot_stamp)
+CASE(test_insert_with_a_boot_timestamp_is_also_refused_on_a_full_disk)
 {
     start_on(8);
     go_offline();
@@ -185,7 +185,7 @@ CASE(test_dead_commands_are_dropped_to_free_space)
         600);
 }
 
-CASE(test_dead_messages_are_deleted_after_delivered_ones)
+CASE(test_delivered_messages_are_deleted_before_dead_ones_on_a_full_disk)
 {
     make_device(8, 0);
     dev.options.keep_s = DAY_S;
@@ -203,7 +203,7 @@ CASE(test_dead_messages_are_deleted_after_delivered_ones)
     assert_in_range(lost("dead_overflow"), 60, 85);
 }
 
-CASE(test_refused_message_does_not_lose_the_backlog_of_its_key)
+CASE(test_backlog_behind_a_refused_message_is_not_lost_on_a_full_disk)
 {
     struct postbag_message m = {
         .topic = "bad", .key = "k", .payload_len = 3000};
@@ -222,7 +222,7 @@ CASE(test_refused_message_does_not_lose_the_backlog_of_its_key)
     assert_int_equal(lost("*"), 0);
 }
 
-CASE(test_stored_replies_are_deleted_but_ids_stay)
+CASE(test_full_disk_deletes_stored_replies_but_keeps_the_command_ids)
 {
     start_on(8);
     dev.reply_bytes = 50000;
@@ -257,7 +257,7 @@ CASE(test_unsent_replies_leave_space_for_an_alarm)
     assert_int_equal(dev.replies, dev.commands);
 }
 
-CASE(test_absent_consumer_leaves_room_for_the_outbox)
+CASE(test_commands_that_nobody_pulls_leave_disk_space_for_the_outbox)
 {
     start_on(8);
     while (send_command("pull", 20000) == POSTBAG_OK)
@@ -327,7 +327,7 @@ CASE(test_drop_oldest_applies_when_the_disk_is_full)
     assert_true(dev.has[1] && !dev.has[2] && dev.has[2501]);
 }
 
-CASE(test_disk_filled_by_other_files_drops_no_backlog)
+CASE(test_backlog_is_kept_if_other_files_fill_the_disk)
 {
     make_device(64, 0);
     dev.options.overflow = "drop_oldest";
@@ -354,13 +354,14 @@ CASE(test_relay_recovers_after_large_puts_fill_the_disk_with_wal)
     assert_full_wal_recovers(8, 0, BULK_SQL(60000));
 }
 
-CASE(test_relay_recovers_a_full_disk_with_default_autocheckpoints)
+CASE(test_relay_recovers_after_the_wal_fills_the_disk_despite_autocheckpoints)
 {
     assert_full_wal_recovers(24, 1000, BULK_SQL(60000));
 }
 
-/* While the relay is stopped, the WAL fills the disk.  The relay's spare file,
- * which reserves space for the checkpoint, may be smaller than that WAL. */
+/* The WAL fills the disk while the relay is stopped. The relay keeps a spare file
+ * to reserve space for a checkpoint. It must recover even if that file is smaller
+ * than the WAL. */
 CASE(test_relay_recovers_after_it_stopped_on_a_nearly_full_disk)
 {
     static const struct {
@@ -377,8 +378,9 @@ CASE(test_relay_recovers_after_it_stopped_on_a_nearly_full_disk)
             run_ms(100);
         }
         stop_cleanly();
-        /* The checkpoint truncates the database file, so the WAL can also take the
-         * space that was preallocated in that file. */
+        /* This checkpoint truncates the database file, which frees the file's
+         * preallocated space. The puts below can then fill that space with WAL
+         * too. */
         sql_run(dev.t.app, "INSERT INTO own VALUES (1); PRAGMA wal_checkpoint");
         assert_true(repeat(BULK_SQL(60000)) >= 2);
         start_relay();
@@ -387,8 +389,9 @@ CASE(test_relay_recovers_after_it_stopped_on_a_nearly_full_disk)
     }
 }
 
-/* The spare file reserves disk space for checkpoints.  A large max_payload keeps
- * that file small although the disk has free space, and puts must still work. */
+/* The relay reserves disk space for checkpoints in a spare file. With a large
+ * max_payload, that file stays small even on an empty disk. Puts must work in spite
+ * of the small reserve. */
 CASE(test_puts_can_use_half_of_the_disk_while_the_relay_is_stopped)
 {
     make_device(14, 0);
@@ -401,7 +404,7 @@ CASE(test_puts_can_use_half_of_the_disk_while_the_relay_is_stopped)
     assert_int_equal(lost("*"), 0);
 }
 
-CASE(test_stop_removes_the_disk_limit_trigger_if_space_is_reserved)
+CASE(test_clean_stop_removes_the_disk_limit_trigger_if_space_is_reserved)
 {
     start_on(16);
     assert_true(has_guard());
@@ -438,7 +441,7 @@ CASE(test_purge_recovers_a_disk_that_was_full_for_hours)
     empty_own_table();
 }
 
-CASE(test_file_shrinks_after_a_drain)
+CASE(test_database_file_shrinks_after_the_backlog_is_sent)
 {
     make_device(64, 1);
     assert_in_range(file_after_a_drain(), 1, MIB);

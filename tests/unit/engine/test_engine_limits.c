@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests which limits the options set, which stored limits stay, and which
- * changes are logged. */
+/* Tests the size limits: how the options set them, when the limits stored in the
+ * database stay in force, and which changes are logged. */
 #include "outbox/limit_store.h"
 #include "relay.h"
 #include "unit.h"
@@ -54,8 +54,8 @@ CASE(test_limits_from_the_options_are_enforced)
     assert_string_equal(stored(b), "0 0 262144 reject");
 }
 
-/* The options are omitted when a relay for another destination opens the database,
- * or when the same relay restarts with fewer options. */
+/* A relay may open the database without the limit options. It may serve another
+ * destination, or have been restarted with fewer options. */
 CASE(test_stored_limits_stay_when_the_options_are_omitted)
 {
     open_once(b);

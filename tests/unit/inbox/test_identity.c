@@ -327,8 +327,9 @@ CASE(test_id_is_not_taken_from_trace_properties)
 }
 
 /*
- * SQLite must accept every JSON path that the option `identity` allows, whatever
- * the payload. After an SQL error, the command would be refused at each redelivery.
+ * No JSON path that the option `identity` allows may cause an SQL error, whatever
+ * the payload. Such an error would make the inbox refuse the command at every
+ * redelivery.
  */
 CASE(test_allowed_json_path_causes_no_error_on_any_payload)
 {
@@ -365,7 +366,7 @@ CASE(test_missing_id_is_replaced_by_the_content_hash_if_configured)
     assert_memory_not_equal(a.id, b.id, SHA256_BYTES);
 }
 
-CASE(test_no_identity_unprotected_gives_each_delivery_a_new_id)
+CASE(test_command_without_an_id_gets_a_new_one_each_time_in_unprotected_mode)
 {
     struct postbag_frame f = frame("open");
     struct identity a;
@@ -406,7 +407,7 @@ CASE_OF(set_up, tear_down, struct world *w,
  * Two requesters may both number their Correlation Data from 1. The content hash
  * includes the response topic, so that their commands are not taken for duplicates.
  */
-CASE(test_response_topic_is_hashed_if_the_id_is_correlation_data)
+CASE(test_content_hash_covers_the_response_topic_if_the_id_is_correlation_data)
 {
     struct postbag_frame f = frame("open");
     struct identity a;

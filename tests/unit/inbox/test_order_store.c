@@ -25,7 +25,7 @@ CASE(test_handler_is_told_how_each_version_relates_to_the_previous_one)
  * The sender restarts its versions at 1 after version 9. Only version 1 is reported
  * as a step back. Version 2 then counts as the next one, although it is below 9.
  */
-CASE(test_versions_continue_from_a_version_that_went_back)
+CASE(test_version_is_compared_with_the_latest_one_rather_than_the_highest)
 {
     send_all(w, "912");
     work(w);
@@ -149,9 +149,9 @@ CASE(test_last_version_is_deleted_with_the_last_command_of_its_key)
 }
 
 /*
- * Version 3 waits for version 2 while the command with version 1 is deleted. The
- * key's last version must stay on record, or version 2 would count as the key's
- * first.
+ * Version 3 is deferred until version 2 arrives. Meanwhile, the command with
+ * version 1 is deleted. The inbox must still remember version 1, or it would treat
+ * version 2 as the key's first command.
  */
 CASE(test_last_version_is_kept_while_a_command_of_its_key_is_deferred)
 {

@@ -158,7 +158,7 @@ CASE(test_payload_values_cannot_add_levels_or_wildcards_to_a_reply_topic)
     expect(f, TOPICS, "res/{topic:1}/{topic:1}");
 }
 
-CASE(test_reply_topic_from_a_template_must_match_reply_topics)
+CASE(test_templated_reply_topic_is_refused_unless_option_reply_topics_allows_it)
 {
     start(f, "any", "#");
     assert_int_equal(SET(f, .reply_topic = "{topic:2}/x"), POSTBAG_OK);
@@ -219,7 +219,7 @@ CASE(test_aws_job_with_a_new_timestamp_is_still_a_duplicate)
         "{\"status\":\"SUCCEEDED\",\"executionNumber\":1}");
 }
 
-CASE(test_old_aws_notification_does_not_cancel_the_next_job)
+CASE(test_aws_job_runs_if_it_is_announced_again_after_an_empty_notification)
 {
     start(f, "aws", NEXT);
     receive(f, NEXT, JOB("j", "2"));
@@ -230,7 +230,7 @@ CASE(test_old_aws_notification_does_not_cancel_the_next_job)
     expect(f, STATES, "done2");
 }
 
-CASE(test_job_reply_has_no_execution_number_if_the_id_is_customized)
+CASE(test_aws_job_reply_omits_the_execution_number_if_identity_is_configured)
 {
     start(f, "aws", NEXT);
     assert_int_equal(
@@ -242,8 +242,8 @@ CASE(test_job_reply_has_no_execution_number_if_the_id_is_customized)
 
 /*
  * The profile "aws" has a built-in rule that takes the id from the topic. The
- * option `identity` comes first, so that programs older than that rule keep their
- * ids.
+ * option `identity` takes precedence over that rule. This way, programs that set
+ * the option before the rule was added still get the same ids.
  */
 CASE(test_option_identity_takes_precedence_over_the_aws_id_rule)
 {

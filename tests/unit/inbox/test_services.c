@@ -34,7 +34,7 @@ CASE(test_aws_start_next_request_is_repeated_until_it_is_accepted)
     assert_int_equal(polls_after_s(d, 600), 4);
 }
 
-CASE(test_aws_job_is_stored_directly_if_the_filter_has_a_wildcard_thing)
+CASE(test_aws_job_notification_is_stored_if_the_filter_matches_any_thing_name)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
@@ -177,8 +177,9 @@ CASE(test_same_id_under_a_new_request_number_is_a_duplicate)
     static const char *const topics[][2] = {{"a/request/1", "a/request/22"},
         {"a/req/1", "a/req/2"}, {"rpc/1", "rpc/2"}, {"a/?$rid=1", "a/?$rid=x"},
         /*
-         * In the remaining pairs, the second topic is not a repeat of the same
-         * call. The id is the same, so the second command is a conflict.
+         * In the remaining pairs, the two topics belong to different calls. Both
+         * commands still have the same id, so the second one is a conflict and
+         * becomes dead.
          */
         {"a/req/1", "b/req/1"}, {"a/myreq/1", "a/myreq/2"},
         {"a/req/1", "a/req/"}, {"a/req/1", "a/req/1x"}};
@@ -324,7 +325,7 @@ CASE(test_two_consumers_of_aws_jobs_cause_only_one_start_next_request)
     assert_string_equal(inbox(d, "consumer, id"), "a|j/1 b|j/1");
 }
 
-CASE(test_rejected_start_next_is_retried_despite_an_earlier_acceptance)
+CASE(test_aws_start_next_request_is_repeated_if_the_latest_answer_rejects_it)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";

@@ -179,7 +179,7 @@ static void reconnect(struct desk *d)
     step_ms(d, 3000);
 }
 
-CASE(test_disconnect_for_a_refused_command_is_not_logged_as_a_missing_suback)
+CASE(test_missing_suback_is_not_logged_if_the_engine_itself_disconnected)
 {
     struct desk *d = attach_broker(state);
 
@@ -208,7 +208,7 @@ CASE(test_filter_granted_at_qos_0_is_reported_until_qos_1_is_granted)
     assert_int_equal(stats(d).filters_qos0.count, 0);
 }
 
-CASE(test_each_shortened_session_expiry_is_logged_once)
+CASE(test_session_expiry_that_the_broker_shortens_is_logged_once_per_value)
 {
     struct desk *d = attach_broker(state);
 
@@ -326,7 +326,7 @@ static int deliver_large(struct desk *d)
     return arrive(d, &f);
 }
 
-CASE(test_engine_reconnects_for_a_command_only_when_the_disk_has_room)
+CASE(test_engine_waits_for_disk_space_before_it_reconnects_for_a_redelivery)
 {
     struct desk *d = attach_broker(state);
     unsigned connects;

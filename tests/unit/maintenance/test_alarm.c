@@ -75,8 +75,8 @@ CASE(test_pressure_is_checked_at_most_ten_times_a_second)
     b->r.options.max_rows = 228; /* bulk may use 200 of the 228 rows */
     r = up(b, &t);
     relay_run_ms(r, 500);
-    /* This put makes the alarm check the fill level.  The burst of puts below is
-     * then too early for another check. */
+    /* This put makes the relay check the fill level. The 99 puts below follow
+     * within a tenth of a second, so they must cause no further check. */
     relay_put(r, "t", 1);
     relay_run_ms(r, 1);
     b->w.sim.calls[SIM_ROOM] = 0;
@@ -94,7 +94,7 @@ CASE(test_pressure_is_checked_at_most_ten_times_a_second)
     expect(&t, 1, 50);
 }
 
-CASE(test_alarm_detects_a_disk_filled_by_other_programs)
+CASE(test_pressure_is_reported_when_other_programs_fill_the_disk)
 {
     struct told t;
     struct relay *r;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* If a destination lags so far that the log cannot be purged, another destination's
- * relay detaches it: it drops that backlog.  The dropped rows are recorded exactly,
- * and the lagging destination resumes after them. */
+/* Tests detaching. A destination that lags far behind keeps the log from being
+ * purged. The relay of another destination then drops the lagging one's backlog.
+ * The dropped rows are recorded exactly, and the lagging destination resumes after
+ * them. */
 #include "maintenance/detach.h"
 
 #include <sqlite3.h>
@@ -184,8 +185,8 @@ CASE(test_age_comes_from_the_boot_clock_if_the_wall_clock_was_unset)
     assert_detached(p, 1);
 }
 
-/* One row is from another boot and one has no boot id, and the wall clock was unset
- * for both.  So their age is unknown. */
+/* The age of these two rows is unknown. Both were put while the wall clock was
+ * unset, and neither has the id of the current boot. */
 CASE(test_detach_ignores_rows_of_unknown_age)
 {
     open_a(p, HOUR_S, 0);
@@ -197,7 +198,8 @@ CASE(test_detach_ignores_rows_of_unknown_age)
     assert_detached(p, 0);
 }
 
-/* Just after a start, the other destinations' relays may still be starting. */
+/* A relay detaches nothing in its first minute, because the relays of the other
+ * destinations may still be starting. */
 CASE(test_detach_waits_a_minute_after_the_start)
 {
     put(p, 20, 0, "");
@@ -210,8 +212,8 @@ CASE(test_detach_waits_a_minute_after_the_start)
     assert_detached(p, 1);
 }
 
-/* The relay of "main" gets no PUBACKs either.  Dropping the backlog of "cloud"
- * would free no rows, so that backlog stays. */
+/* Both destinations are offline. "main" still needs every row, so dropping the
+ * backlog of "cloud" would free no space. That backlog must therefore stay. */
 CASE(test_offline_relay_does_not_detach_another_destination)
 {
     p->a.out->auto_settle = 0;
@@ -291,7 +293,7 @@ CASE(test_detach_records_exact_ranges_of_each_lane)
         "dropped dropped passed dropped dropped dropped dropped retry passed");
 }
 
-CASE(test_rows_for_other_destinations_are_skipped_without_a_loss)
+CASE(test_offline_destination_passes_rows_for_main_and_is_not_detached)
 {
     open_a(p, 0, 100);
     put(p, 300, 0, "main");
@@ -301,8 +303,8 @@ CASE(test_rows_for_other_destinations_are_skipped_without_a_loss)
     assert_in_range(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 1, 50);
 }
 
-/* Dropping this backlog takes three transactions, and each raises the epoch of the
- * lease of "cloud".  Still, only one line is logged. */
+/* Dropping this backlog takes three transactions, and each one raises the lease
+ * epoch of "cloud". The detach must still be logged only once. */
 CASE(test_detach_of_many_rows_is_recorded_and_logged_once)
 {
     const char *first;
@@ -364,7 +366,7 @@ CASE(test_detach_changes_nothing_if_the_loss_cannot_be_recorded)
     assert_has(p->a.log, "20 messages (200 bytes)");
 }
 
-CASE(test_detach_ends_if_the_destination_is_removed)
+CASE(test_running_detach_stops_without_error_if_its_destination_is_removed)
 {
     struct db db;
 
@@ -498,7 +500,7 @@ CASE(test_detach_also_drops_rows_that_are_in_flight)
     assert_int_equal(status(p, "cloud").dropped, 12);
 }
 
-CASE(test_destination_without_a_lag_is_not_detached)
+CASE(test_destination_that_keeps_up_is_not_detached)
 {
     int64_t epoch;
 
@@ -564,7 +566,7 @@ static void assert_waits_then_arrives(struct pair *p, int wait_s, int more_s)
     assert_int_equal(status(p, "cloud").delivered, 1);
 }
 
-CASE(test_waiting_batch_is_sent_before_the_detach_age_is_reached)
+CASE(test_waiting_batch_is_sent_before_detach_after_s_is_reached)
 {
     open_a(p, 120, 0);
     open_waiting_b(p);
@@ -572,7 +574,7 @@ CASE(test_waiting_batch_is_sent_before_the_detach_age_is_reached)
     assert_waits_then_arrives(p, 50, 100);
 }
 
-CASE(test_waiting_batch_is_sent_if_a_detach_age_is_set_later)
+CASE(test_waiting_batch_is_sent_if_detach_after_s_is_set_during_the_wait)
 {
     open_waiting_b(p);
     put(p, 1, 0, "");
@@ -582,10 +584,10 @@ CASE(test_waiting_batch_is_sent_if_a_detach_age_is_set_later)
     assert_waits_then_arrives(p, 0, 80);
 }
 
-/* The cursor of "cloud" stays before the row that waits for a batch.  So the later
- * rows for "main" count towards detach_after_bytes, and the batch must be sent
- * before that limit is reached. */
-CASE(test_waiting_batch_is_sent_before_the_detach_size_is_reached)
+/* The first row waits for a batch, so the cursor of "cloud" cannot advance. All
+ * later rows then count as backlog of "cloud", even those for "main". The batch
+ * must be sent before this backlog reaches detach_after_bytes. */
+CASE(test_waiting_batch_is_sent_before_detach_after_bytes_is_reached)
 {
     open_a(p, 0, 1000);
     p->b.options.detach_after_bytes = 1000;
@@ -599,7 +601,7 @@ CASE(test_waiting_batch_is_sent_before_the_detach_size_is_reached)
     assert_detached(p, 0);
 }
 
-CASE(test_removed_detach_age_no_longer_shortens_the_batch_wait)
+CASE(test_batch_is_not_sent_early_after_detach_after_s_is_removed)
 {
     open_a(p, 60, 0);
     relay_close(&p->a);

@@ -59,10 +59,11 @@ PLAIN_CASE(test_comparison_tells_copied_and_restored_databases_apart)
 {
     static const struct {
         const char *what;
-        /* `here` describes the database now, `record` the ids stored in it, and
-         * `left` the -witness file.  The numbers are the stream, machine, file,
-         * path and newest seq.  A first number of -1 means that `record` or `left`
-         * is missing. */
+        /* `here` is the database's actual state, `record` is what the database has
+         * stored about itself, and `left` is the note in the -witness file. Each
+         * array has the stream, machine and file. `here` and `left` also have the
+         * path and the newest seq. An array that starts with -1 stands for missing
+         * data. */
         int64_t here[5], record[3], left[5];
         enum witness_verdict verdict;
     } all[] = {

@@ -7,12 +7,25 @@
 #include "postbag/transport.h"
 #include "unit.h"
 
-/* The letters give the expected reaction to each reason code.  For CONNACK and
- * DISCONNECT: a = connect again, s = use a slow backoff, o = try another server, t
- * = the session was taken over, b = blame the messages in flight, q = a quota is
- * exceeded.  For PUBACK: d = the message is dead, r = retry it, t = throttle, c =
- * reconnect.  A code that is not valid in a packet is usually treated as a
- * temporary failure. */
+/*
+ * The letters give the expected reaction to each reason code.
+ *
+ * For CONNACK and DISCONNECT:
+ *   a  connect again
+ *   s  use a slow backoff
+ *   o  try another server
+ *   t  the session was taken over
+ *   b  blame the messages in flight
+ *   q  a quota is exceeded
+ *
+ * For PUBACK:
+ *   d  the message is dead
+ *   r  retry the message
+ *   t  throttle
+ *   c  reconnect
+ *
+ * A code that is not valid in a packet is usually treated as a temporary failure.
+ */
 static const struct {
     int code;
     const char *name;

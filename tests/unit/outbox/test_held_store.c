@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the SQL for held rows: copies that outlive the log, due times and
- * keys. */
+/* Tests the SQL for held rows: their due times, their order within a key, and that
+ * they stay readable after the log row is deleted. */
 #include <sqlite3.h>
 
 #include "held_shelf.h"
@@ -130,7 +130,7 @@ CASE(test_next_due_time_is_the_earliest_of_all_held_rows)
     assert_int_equal(ms, 0); /* 0 means that a row is due now. */
 }
 
-CASE(test_held_due_time_too_far_ahead_counts_as_due)
+CASE(test_held_row_is_due_at_once_if_its_retry_time_is_implausibly_far_ahead)
 {
     struct due now = at(100);
     int64_t ms;

@@ -93,9 +93,9 @@ CASE(test_settled_rows_are_counted_by_their_outcome)
     assert_int_equal(l->gain.passed, 1);
 }
 
-/* `gain` holds the changes to the ledger that are not yet saved. Each run of
- * consecutive coalesced rows gets its own range of seqs in `gain.replaced`.
- * When that array is full, its last range takes all further coalesced rows. */
+/* `gain` collects the ledger changes that are not yet saved. Its array `replaced`
+ * gets one range of seqs for each series of consecutive coalesced rows. When the
+ * array is full, further coalesced rows extend its last range. */
 CASE(test_each_run_of_coalesced_rows_is_recorded_as_its_own_range)
 {
     enum { LAST = POSTBAG__LANE_RANGES - 1 };
@@ -124,7 +124,7 @@ CASE(test_settled_row_is_not_counted_until_the_cursor_passes_it)
     assert_int_equal(l->gain.rows, 0);
 }
 
-CASE(test_release_makes_only_in_flight_rows_ready)
+CASE(test_lane_release_resets_rows_in_flight_to_ready_but_keeps_settled_rows)
 {
     for (int64_t seq = 101; seq <= 103; seq++)
         postbag__lane_push(l, seq, 10, 0)->state = ENTRY_FLYING;
@@ -137,7 +137,7 @@ CASE(test_release_makes_only_in_flight_rows_ready)
     assert_int_equal(postbag__lane_find(l, 104)->state, ENTRY_READY);
 }
 
-CASE(test_restart_discards_the_rows_and_the_unsaved_counts)
+CASE(test_lane_restart_discards_its_rows_and_unsaved_counts)
 {
     (void)postbag__lane_push(l, 101, 10, 0);
     settle(l, 101);
@@ -332,7 +332,7 @@ CASE(test_oldest_row_counts_as_overtaken_once_a_later_row_is_delivered)
     assert_null(postbag__lane_overtaken(l));
 }
 
-CASE(test_has_follower_finds_later_unsettled_rows_of_a_key)
+CASE(test_lane_reports_whether_a_key_has_a_later_unsettled_row)
 {
     postbag__lane_restart(l, 0, 0);
     for (int64_t seq = 1; seq <= 5; seq++)
@@ -346,7 +346,7 @@ CASE(test_has_follower_finds_later_unsettled_rows_of_a_key)
         postbag__lane_has_follower(l, postbag__lane_find(l, 2)), 0);
 }
 
-CASE(test_has_older_finds_older_unsettled_rows_of_a_key)
+CASE(test_lane_reports_whether_a_key_has_an_older_unsettled_row)
 {
     postbag__lane_restart(l, 100, 0);
     (void)postbag__lane_push(l, 101, 10, 5);

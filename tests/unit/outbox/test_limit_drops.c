@@ -28,7 +28,8 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Returns the lowest limit whose share for bulk rows is `bulk`. */
+/* Returns the lowest limit that lets bulk messages use `bulk` rows or bytes. An
+ * eighth of each limit is kept for urgent messages. */
 static uint32_t limit_for(uint32_t bulk)
 {
     uint32_t urgent = bulk / 7;
@@ -125,9 +126,9 @@ CASE(test_drops_free_as_many_bytes_as_a_put_needs)
     expect_balance();
 }
 
-/* The limit trigger first scans only a few of the oldest rows. This large put
- * needs more rows dropped than that scan covers. The payloads are blobs, whose
- * bytes must count too. */
+/* The trigger that enforces the limit first scans only a few of the oldest rows. To
+ * fit this large put, it must drop more rows than that. The test also checks that
+ * the bytes of blob payloads are counted. */
 CASE(test_large_put_drops_many_small_rows)
 {
     set(0, 1000);
@@ -263,7 +264,7 @@ CASE(test_drops_are_counted_for_each_destination)
     expect_balance();
 }
 
-CASE(test_drops_are_undone_by_a_rollback)
+CASE(test_drops_are_undone_if_the_transaction_rolls_back)
 {
     set(2, 0);
     put_bulk(2);
@@ -330,7 +331,7 @@ CASE(test_one_put_can_drop_more_than_10000_small_rows)
     expect_balance();
 }
 
-CASE(test_coalescing_put_with_another_key_still_drops_the_oldest_row)
+CASE(test_put_with_the_same_coalesce_but_another_key_drops_the_oldest_row)
 {
     set(3, 0);
     put_many(5, "0, i, 'c'");
@@ -353,7 +354,7 @@ CASE(test_row_can_be_dropped_once_it_is_no_longer_reserved)
     expect_balance();
 }
 
-CASE(test_drops_stop_when_the_policy_becomes_reject)
+CASE(test_full_outbox_refuses_puts_after_overflow_is_changed_to_reject)
 {
     const struct limits reject = {.max_rows = 2};
     struct limits l;

@@ -47,7 +47,7 @@ CASE(test_delivered_rows_are_not_sent_again)
 }
 
 /* The count of delivered rows is capped at the number of settled rows. */
-CASE(test_damaged_counter_is_capped)
+CASE(test_salvage_caps_the_delivered_count_at_the_number_of_settled_rows)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -55,7 +55,7 @@ CASE(test_damaged_counter_is_capped)
     assert_string_equal(sql_text(w->out, counted), "20|0");
 }
 
-CASE(test_earlier_drops_are_counted_as_passed)
+CASE(test_salvage_counts_rows_that_were_dropped_earlier_as_passed)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -105,8 +105,8 @@ CASE(test_row_that_waited_behind_a_lost_row_is_retried)
         "6|retry 8|behind");
 }
 
-/* A held row above the cursor is still to be sent, so it is restored to the
- * log. */
+/* A held row whose seq is above the cursor has not been settled yet. The salvage
+ * copies it back into the log, so that it is still sent. */
 CASE(test_held_row_above_the_cursor_is_restored_to_the_log)
 {
     put_messages(w, 30);
@@ -168,7 +168,7 @@ CASE(test_rows_dropped_earlier_are_not_counted_as_damaged)
     assert_string_equal(sql_text(w->out, lost), "20|20|1|1");
 }
 
-CASE(test_lost_held_rows_are_counted)
+CASE(test_salvage_records_held_rows_on_a_damaged_page_as_lost)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -195,7 +195,7 @@ CASE(test_lost_destination_is_restored_from_its_cursors)
     assert_int_equal(w->s.messages, 10);
 }
 
-CASE(test_ids_of_commands_are_kept_and_recounted)
+CASE(test_salvage_keeps_command_ids_and_corrects_the_inbox_counters)
 {
     sql_run(w->t.app,
         "INSERT INTO inbox(consumer, id, content_hash, state, received_ms,"

@@ -135,11 +135,11 @@ CASE(test_order_of_held_messages_survives_a_restart)
     assert_string_equal(held(b), "");
 }
 
-/* The messages a1 and a2 share a key.  The broker accepts a1 and refuses a2, which
- * is held.  An older message is still in flight, so the cursor stays before a1.
- * The relay is killed and resends a1.  If a1 is refused now, a2 must wait for
- * it. */
-CASE(test_older_row_refused_after_a_crash_blocks_newer_rows)
+/* The messages a1 and a2 share a key. The broker accepts a1 but refuses a2, so a2
+ * is held. The cursor cannot pass a1, because an older message is still in flight.
+ * After a kill, the next relay therefore resends a1. This time the broker refuses
+ * a1, so a2 must wait for a1. */
+CASE(test_held_row_waits_if_an_older_row_of_its_key_is_refused_after_a_crash)
 {
     struct relay *r = bench_up(b);
 
@@ -300,7 +300,8 @@ static unsigned draw(unsigned *random, unsigned below)
     return (*random >> 16) % below;
 }
 
-/* Answers random messages with random reasons, and sometimes drops the link. */
+/* Answers a random half of the messages in flight with random PUBACK reason codes,
+ * and sometimes drops the link. */
 static void fate(struct relay *r, unsigned *random)
 {
     static const int reasons[] = {0, 0, 0, 0, REFUSED, TOO_LARGE, 0x97, 0x10};

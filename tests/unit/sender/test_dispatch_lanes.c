@@ -27,7 +27,8 @@ static void put_lane(
 }
 
 /*
- * Acknowledges the oldest message in flight and runs a step, `pubacks` times.
+ * Repeats this `pubacks` times: acknowledge the oldest message in flight, and run a
+ * relay step.
  */
 static void settle(struct relay *r, int pubacks)
 {
@@ -97,9 +98,10 @@ CASE(test_every_lane_gets_its_share_with_a_receive_maximum_of_one)
     assert_int_equal(count_topic(r, "l3", 0, 512), 343);
 }
 
-/* After seven alarms, lane_share gives bulk the next send.  The eighth alarm must
- * still be sent in the same step, because it fits into the free window_bytes. */
-CASE(test_share_of_bulk_does_not_delay_an_alarm_that_fits_the_window)
+/* After seven alarms, the option lane_share gives the bulk lane a turn. The eighth
+ * alarm must still be sent in the same relay step, because window_bytes has room
+ * for it. */
+CASE(test_alarm_that_fits_the_window_is_not_delayed_by_the_bulk_lanes_turn)
 {
     struct relay *r;
 
@@ -114,8 +116,9 @@ CASE(test_share_of_bulk_does_not_delay_an_alarm_that_fits_the_window)
     assert_int_equal(fake_count(r->out, "bulk"), 24);
 }
 
-/* After seven urgent sends, lane_share entitles bulk to the next send.  But no
- * higher lane is waiting, so bulk leaves the window's last slot free for alarms. */
+/* After seven urgent sends, the option lane_share gives the bulk lane a turn. Only
+ * the window's last slot is free. Bulk may take that slot only while urgent rows
+ * are waiting. None waits here, so the slot stays free for an alarm. */
 CASE(test_bulk_leaves_the_last_slot_free_if_no_urgent_row_waits)
 {
     struct relay *r;
@@ -219,7 +222,7 @@ CASE(test_retries_of_bulk_leave_a_window_slot_for_an_alarm)
     assert_string_equal(r->out->sent[14].topic, "alarm");
 }
 
-CASE(test_retries_of_bulk_get_only_their_share_beside_urgent_rows)
+CASE(test_bulk_retries_get_only_their_lane_share_while_urgent_rows_wait)
 {
     struct relay *r;
 
@@ -243,7 +246,8 @@ CASE(test_retries_of_bulk_get_only_their_share_beside_urgent_rows)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-/* A due retry is considered after each PUBACK, not only on a timer. */
+/* The relay must look for due retries after each PUBACK. Otherwise the backlog
+ * would take every window slot that becomes free. */
 CASE(test_backlog_does_not_starve_the_retry_of_a_held_message)
 {
     struct relay *r;
@@ -296,7 +300,7 @@ CASE(test_retries_alternate_with_new_messages)
 
 /* The held messages exceed the broker's new packet limit.  Each becomes dead in a
  * relay step of its own, and the next step follows without a delay. */
-CASE(test_unsendable_held_messages_are_dead_at_once)
+CASE(test_held_messages_above_a_new_packet_limit_become_dead_at_once)
 {
     struct relay *r;
 
@@ -338,9 +342,10 @@ CASE(test_held_messages_are_retried_while_held_max_rows_is_reached)
 
 /* ---- unreadable rows ---- */
 
-/* Makes one bulk row unreadable, as a damaged page would, and checks that only its
- * lane stops.  bulk_before is the number of rows before it.  With many, the
- * read-ahead scan fails on the row.  With few, fetching it for the send fails. */
+/* Makes one bulk row unreadable, as a damaged page would, and checks that only the
+ * bulk lane stops. `bulk_before` is the number of rows before that row. If it is
+ * large, the error occurs while the lane scans ahead. If it is small, the error
+ * occurs when the row is fetched for sending. */
 static void check_unreadable(struct bench *b, int bulk_before)
 {
     struct relay *r = bench_up(b);

@@ -58,7 +58,7 @@ CASE(test_row_without_a_timestamp_expires_while_the_link_is_down)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-CASE(test_time_before_the_relay_first_saw_a_row_does_not_count)
+CASE(test_row_age_excludes_the_time_before_the_relay_first_saw_the_row)
 {
     struct relay *r;
 
@@ -146,8 +146,9 @@ CASE(test_row_age_restarts_if_the_clock_is_unset_after_the_reboot)
     check_begins_anew(b, in_another_boot(b, -b->w.sim.wall_ms));
 }
 
-/* The relay stores the time at which it first saw the row.  It corrects that time
- * when the clock is set in the same boot, so the row's age survives a reboot. */
+/* The relay first sees the row while the wall clock is unset, and stores that wrong
+ * time. When the clock is set in the same boot, the relay corrects the stored time.
+ * The row's age is therefore still known after a reboot. */
 CASE(test_row_age_survives_a_reboot_if_the_clock_was_set_after_the_put)
 {
     struct relay *r;
@@ -165,8 +166,8 @@ CASE(test_row_age_survives_a_reboot_if_the_clock_was_set_after_the_put)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-/* The row has a timestamp, but from another boot whose clock was not set.  So its
- * age counts from when the relay first sees it. */
+/* The row was put in an earlier boot while the wall clock was unset, so its
+ * timestamp is useless. Its age counts from when the relay first sees it. */
 CASE(test_row_put_with_an_unset_clock_in_an_earlier_boot_expires)
 {
     struct relay *r;

@@ -31,7 +31,7 @@ PLAIN_CASE(test_held_limit_of_one_allows_one_row)
 
 /* The limit counts as reached until an eighth of it is free again.  This prevents a
  * flood of log lines when the usage hovers around the limit. */
-PLAIN_CASE(test_held_limit_is_reported_once_until_an_eighth_is_free)
+PLAIN_CASE(test_held_limit_is_reported_again_only_after_an_eighth_was_free)
 {
     static const struct {
         int64_t rows, bytes;

@@ -31,8 +31,7 @@ static void arm(void)
     fails_after_commit = 1;
 }
 
-/* Runs a relay step in which rereading the held rows fails after the next
- * commit. */
+/* Runs a relay step that commits, and then fails to reread the held rows. */
 static void step_blindly(struct relay *r)
 {
     arm();
@@ -166,10 +165,10 @@ static int64_t slow_clock_us(void *sim)
     return ((struct sim_port *)sim)->mono_us += 1000;
 }
 
-/* The clock advances each time it is read, as on a slow device.  So a relay step
- * reads the held rows at a later time than it started.  A due retry must still be
- * sent in that step. */
-CASE(test_steady_puts_on_a_slow_device_delay_no_retry)
+/* The clock advances each time it is read, as on a slow device. A relay step
+ * therefore reads the held rows some time after the step began. That difference
+ * must not keep the step from sending a due retry. */
+CASE(test_retry_is_sent_despite_steady_puts_on_a_slow_device)
 {
     struct relay *r = holding(b, 1000);
 
@@ -183,8 +182,9 @@ CASE(test_steady_puts_on_a_slow_device_delay_no_retry)
     assert_string_equal(held(b), "");
 }
 
-/* An overdue retry gives the current time as the relay's deadline.  A deadline far
- * in the past would look like a stalled engine to a watchdog. */
+/* If a retry is overdue, the relay must report the current time as its deadline. A
+ * deadline far in the past would make a watchdog think that the engine has
+ * stalled. */
 CASE(test_deadline_of_an_overdue_retry_is_the_current_time)
 {
     struct relay *r = holding(b, 5000);

@@ -38,8 +38,9 @@ CASE(test_clean_stop_counts_no_crash_against_a_row_in_flight)
 }
 
 /*
- * Held and dropped rows stay reserved even if they were never sent.  Otherwise
- * a trigger that drops unreserved rows would drop and count them again.
+ * A clean stop must leave held and dropped rows marked as reserved, even if they
+ * were never sent. The outbox's triggers may drop any unreserved row, so they would
+ * otherwise count these rows a second time.
  */
 CASE(test_clean_stop_keeps_held_rows_reserved)
 {
@@ -93,7 +94,7 @@ CASE(test_standby_takes_over_at_once_after_a_clean_stop)
     relay_close(&other);
 }
 
-CASE(test_stopped_engine_can_resume)
+CASE(test_stopped_engine_retakes_the_lease_and_sends_when_it_runs_again)
 {
     struct relay *r = bench_up(b);
 
@@ -120,7 +121,7 @@ static unsigned count_syncs(struct bench *b, int was_orderly)
         sql_run(b->w.t.app, "UPDATE outbox_dest SET owner = NULL");
     wal_syncs = 0;
     (void)bench_up(b);
-    /* The window of 64, less one urgent slot. */
+    /* The window has 64 slots, and one of them is kept free for urgent rows. */
     assert_int_equal(r->out->in_flight, 63);
     assert_string_equal(mark(b, 0), was_orderly ? "0|0" : "101|1");
     r->out->auto_settle = 1;
@@ -175,8 +176,8 @@ CASE(test_power_cuts_while_offline_are_not_counted_as_crashes)
 }
 
 /*
- * The link is lost without an answer before the power fails, so no message is
- * in flight at the crash.
+ * The link goes down before the broker answers, and the power fails later. No
+ * message is in flight by then, so the power cut must not be blamed on one.
  */
 CASE(test_power_cut_after_a_disconnect_is_not_counted_as_a_crash)
 {
@@ -198,7 +199,7 @@ CASE(test_power_cut_after_a_disconnect_is_not_counted_as_a_crash)
     }
 }
 
-CASE(test_disconnect_lowers_the_crash_count_once_the_lock_is_free)
+CASE(test_crash_count_is_lowered_after_a_disconnect_despite_a_locked_database)
 {
     struct relay *r = &b->r;
 
@@ -250,8 +251,9 @@ CASE(test_rows_are_sent_one_at_a_time_after_three_crashes)
     expect_no_trace(b, 105);
 }
 
-/* While the database is locked, the relay tries each of the four lanes but cannot
- * send.  The later crash must count only against the row that was really sent. */
+/* While the database is locked, the relay tries to send a row from each of the four
+ * lanes, and fails. The later crash must count only against the row that was really
+ * sent. */
 CASE(test_crash_does_not_count_against_an_unsent_row)
 {
     struct relay *r = &b->r;
@@ -294,7 +296,7 @@ CASE(test_rows_are_still_sent_one_at_a_time_after_another_crash)
     assert_string_equal(mark(b, 0), "4|4");
 }
 
-CASE(test_full_window_is_used_again_after_a_window_of_answers)
+CASE(test_sending_one_row_at_a_time_ends_after_one_window_of_pubacks)
 {
     struct relay *r = &b->r;
 
@@ -316,8 +318,8 @@ CASE(test_full_window_is_used_again_after_a_window_of_answers)
         relay_step(r);
     }
     assert_true(r->out->in_flight > 1);
-    /* The stored crash count of 3 for row 4 has no effect, as that row is
-     * settled. */
+    /* The database still records 3 crashes for row 4. That row is settled, so the
+     * next relay must not go back to sending one row at a time. */
     assert_string_equal(mark(b, 0), "4|3");
     die(b);
     (void)bench_up(b);

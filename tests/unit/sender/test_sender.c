@@ -73,7 +73,7 @@ CASE(test_sender_writes_nothing_while_idle)
     assert_int_equal(sql_get(b->w.t.app, "PRAGMA data_version"), before);
 }
 
-CASE(test_delivery_times_are_stored_with_keep_s)
+CASE(test_delivery_times_are_stored_if_keep_s_is_set)
 {
     struct relay *r;
 
@@ -262,7 +262,8 @@ CASE(test_sender_has_work_until_the_cursor_is_saved)
 }
 
 /* The application has added a trigger that calls a function unknown to the relay.
- * The relay could never write that table, so it must fail at its start. */
+ * Each write by the relay to the trigger's table would fail. So the relay must
+ * refuse to start. */
 CASE(test_sender_fails_to_open_if_it_cannot_write_a_table)
 {
     static const char *const writes[] = {"UPDATE ON outbox_cursor",

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Every attempt sends the same frame, whatever happened in between.  Only the
- * remaining TTL decreases.
+ * Every attempt to send a message must use the same frame, even after a disconnect,
+ * a refusal or a restart. Only the remaining TTL decreases.
  */
 #include "sender/sender.h"
 
