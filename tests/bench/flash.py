@@ -9,11 +9,11 @@ import sqlite3
 from lab import Row
 
 # The log counts as purged when fewer rows than this remain.  A running relay
-# purges in batches, so it never deletes them all.
+# purges only whole batches of rows, so some rows always remain.
 PURGED = 640
-# The backlog, in rows, for measurements in which a writer keeps committing.
-# The log then shrinks by only one row per commit, so this number determines
-# how long such a measurement takes.
+# The rows of backlog for measurements in which a writer keeps committing
+# during the purge.  In those, the log shrinks by only one row per commit.  So
+# a larger backlog makes the measurement take longer.
 PACED_BACKLOG = 4000
 SLOW_FLASH = {"flash": 1, "pause_us": 5000}
 FIXED_SQLITE = 3051003
@@ -79,8 +79,8 @@ def written_bytes():
 
 
 def plain_delete(lab, rows):
-    """The baseline: the bytes written per row when SQLite deletes 256 rows at
-    a time, with no trigger and no cursor."""
+    """Returns the baseline for a purge: the bytes written per row when plain
+    SQL deletes 256 rows at a time, with no trigger and no cursor."""
     with lab.backlog(rows) as folder, contextlib.closing(
             sqlite3.connect(f"{folder}/db", isolation_level=None)) as db:
         db.executescript("DROP TRIGGER outbox_newest;"

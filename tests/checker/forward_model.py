@@ -26,9 +26,11 @@ class Published:
     payload: bytes
     retain: bool
     at: float
-    # The index in History.configs of the configuration that applied at `at`.
+    # The configuration in force at the time `at`, as an index into
+    # History.configs.
     config: int
-    # The relay's subscriptions at this broker at `at`, as (client id, filter).
+    # The relay's subscriptions at this broker when the message was published,
+    # as pairs of (client id, filter).
     filters: frozenset
 
     def __str__(self):
@@ -57,7 +59,8 @@ class History:
     consumed: frozenset = frozenset()
     outbox: Outbox = None
     local_sends: list = field(default_factory=list)
-    # When a connection to the local broker ended, for any reason.
+    # The times at which a connection to the local broker ended, for any
+    # reason.
     local_closings: list = field(default_factory=list)
 
 
@@ -116,11 +119,12 @@ class View:
                    for at in wipes))
 
     def may_return(self, one, side, topic):
-        """The message `one` was forwarded to `topic` at the broker `side`.
-        Returns whether the relay may forward that copy back.  It may if it
-        expects another retained value on that topic, as after a change at both
-        brokers.  It also may if a rule was added later, because that rule does
-        not recognize the copy as an echo."""
+        """Whether the relay may forward a copy of `one` back to the broker
+        that it came from.  The copy is on `topic` at the broker `side`.
+        Forwarding it back is allowed in two cases.  First, the relay expects a
+        different retained value on that topic, as after a change at both
+        brokers.  Second, a rule was added later, and that rule does not
+        recognize the copy as an echo."""
         takers = {tuple(crossing.section.name
                         for crossing in crossings(sections, side, topic))
                   for sections in self.configs_from(one)}
@@ -150,10 +154,10 @@ class View:
 
     def may_lose_retain(self, one, side, send):
         """Whether the relay may forward the retained message `one` without
-        RETAIN.  It may only in a retry, and only if the topic has a newer
-        value or the outbox has this value twice.  After a disconnect, even the
-        first send to the remote broker counts as a retry, because a relay that
-        stops holds the rows that others have overtaken."""
+        RETAIN.  Two conditions must hold.  First, the topic has a newer value,
+        or the outbox has this value twice.  Second, the send is a retry.  A
+        relay that stops marks overtaken rows as held for a retry.  So after a
+        disconnect, even the first send to the remote broker can be a retry."""
         if self.copies[side, send.topic, send.payload][0] is send and not (
                 side == REMOTE and self.had_break([side], one.at, send.at)):
             return False
@@ -197,9 +201,10 @@ class View:
             for at in self.history.local_closings if rows))
 
     def may_be_replayed(self, one):
-        """Whether the retained message `one` may be forwarded a second time,
-        when the broker replays it for a new subscription.  With MQTT 3.1.1
-        that is always allowed, because only the replay has the RETAIN flag."""
+        """Whether the retained message `one` may be forwarded again when the
+        broker replays it for a new subscription.  With MQTT 3.1.1 that is
+        always allowed.  There, the first delivery lacks the RETAIN flag, so
+        only the replay can set the retained value."""
         return one.retain and (
             self.history.versions[one.side] != 5 or self.is_forgotten(one))
 
@@ -246,8 +251,8 @@ def out_of_order(view):
         seen.add(one)
         is_wiped = any(at > one.at for at in view.history.wipes[REMOTE])
         if send.topic not in view.owed(one) or is_wiped and one.retain:
-            # This may be a retained value that the broker has replayed, which
-            # can come in any order.
+            # Skip the order check.  This send may come from the broker's
+            # replay of retained values, and a replay has no fixed order.
             continue
         if newest and position[one] < position[newest]:
             yield f"{one} after {newest}"
@@ -283,10 +288,11 @@ def repeated(view):
 
 
 def stays_local(view, local_topic, local_payload):
-    """Whether a local program published `local_payload`, and no rule keeps it
-    as a retained value at the remote broker, as with `retain = no`.  The two
-    brokers may then differ: a value that the remote broker replays has no
-    timestamp, so it must not replace the local value."""
+    """Whether `local_payload` is a value that only the local broker retains.
+    That is so if a local program published it, and no rule forwards it as a
+    retained value (for example with `retain = no`).  The two brokers may then
+    retain different values.  The relay cannot tell whether a value that the
+    remote broker replays is newer, so it must keep the local value."""
     one = view.by_payload.get(local_payload)
     _, sections = view.history.configs[-1]
     return one and one.side == LOCAL and not any(
@@ -296,10 +302,10 @@ def stays_local(view, local_topic, local_payload):
 
 @rule("F4", "a retained value differs between the brokers")
 def diverged(view, values):
-    """Yields each retained value that is missing at the other broker.
+    """Yields each retained value that one broker has and the other lacks.
     `values` has each broker's retained payloads by topic, read after the relay
-    has connected without faults.  A value must be forwarded only from the
-    broker at which a program published it."""
+    has connected without faults.  Only values that a program published at a
+    broker need to be forwarded from that broker."""
     history = view.history
     _, sections = history.configs[-1]
     fates = {send.topic: send.fate for send in history.outbox.sends
@@ -308,9 +314,10 @@ def diverged(view, values):
     for side in (LOCAL, REMOTE):
         for topic, payload in values[side].items():
             one = view.by_payload.get(payload)
-            # Skip values that the relay has published here.  That includes a
-            # value that is older than this broker's loss of data, because only
-            # the relay can have put it back.
+            # Skip values that the relay, not a program, published at this
+            # broker.  If the broker lost its data after a program published
+            # the value, only the relay can have put the value back.  So skip
+            # that value too.
             if not one or one.side != side \
                     or any(at > one.at for at in history.wipes[side]):
                 continue
@@ -345,9 +352,10 @@ def resent(view, since):
 
 @rule("F5", "a state topic is wrong")
 def wrong_state(value, is_up):
-    """The retained value of a state topic must be "1" exactly while the relay
-    is connected to the remote broker.  At other times it may be missing,
-    because a broker may have lost its data."""
+    """Reports a wrong retained value of a state topic.  The value must be "1"
+    if and only if the relay is connected to the remote broker.  While the
+    relay is disconnected, a missing value is valid too, because a broker may
+    have lost its data."""
     if (value == b"1") != is_up:
         yield f"{value} while the uplink is {'up' if is_up else 'down'}"
 

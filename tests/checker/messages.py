@@ -20,8 +20,8 @@ JSON_VALUES = ('1', '-0.50', '1e3', 'true', 'null', '"a b"', '"\\u00e9 \\""',
 BLANKS = ("", "", " ", "\n", "\t", "\r\n")
 OWN_PROPERTIES = {"source": "plc7", "sequence": "42", "type": "reading",
                   "unit": "kWh", "id": None}
-# The topic for messages to be forwarded that already have a user property
-# `source`, `id` or `sequence` from their publisher.
+# The topic for forwarded messages whose publisher has already set the user
+# property `source`, `id` or `sequence`.
 FOREIGN_TOPIC = "local/foreign"
 
 Publication = namedtuple("Publication", "topic payload properties retain",

@@ -27,7 +27,8 @@ ENVELOPE_BYTES = 450
 # How many settled rows may wait in the log for a purge.  The relay purges only
 # after every 256 rows, and only up to a seq that is a multiple of 256.
 PURGE_SLACK_ROWS = 600
-# A held row and its index entries add less than this to the payload.
+# A held row and its index entries take fewer bytes than this, not counting the
+# payload.
 HELD_ROW_BYTES = 400
 RESTORE_NOTICE_S = 3
 # outbox_lost records dropped messages as ranges of seqs.  When it has more
@@ -144,11 +145,10 @@ class View:
 
     @functools.cached_property
     def beyond_share(self):
-        """Returns the messages that the relay may drop because held and dead
-        messages fill too much of a small disk.  That is every message that may
-        have been held or dead, if together they can exceed an eighth of the
-        disk.  The set is empty if the broker has accepted no message at
-        all."""
+        """Returns the messages that the relay may drop to free space on a
+        small disk.  The candidates are all messages that may have been held or
+        dead.  They are returned only if together they can exceed an eighth of
+        the disk, and the broker has accepted at least one message."""
         held, keys = set(), set()
         may_give_way = self.trail.disk_bytes and self.last_accepted
         for m in self.known if may_give_way else ():
@@ -156,14 +156,15 @@ class View:
                     or m.key and (m.key, m.lane) in keys):
                 held.add(m)
                 keys.add((m.key, m.lane))
-        # Count each row twice, because it can leave almost half of its page
-        # unused.
+        # Double each row's size, because a row can leave almost half of its
+        # database page unused.
         most = sum(2 * (len(m.payload) + HELD_ROW_BYTES) for m in held)
         return held if held and most > self.trail.disk_bytes // 8 else set()
 
     def may_be_detached(self, message):
-        """Whether the relay of another destination may drop this bulk message
-        for this slower destination, as overflow = drop_oldest allows."""
+        """Whether this message may be dropped because this destination is
+        slower than another one.  With overflow = drop_oldest, the faster
+        destination's relay may drop the slower one's bulk messages."""
         return (self.trail.has_other_dest and message.lane == 0
                 and message.may_overflow)
 
@@ -213,8 +214,9 @@ class View:
         not record its PUBACK."""
         return (message.rewound or message.discarded or any(
             send.doubted and send.fate != "refused"
-            # A send without an envelope gets no receipt, so the message may be
-            # dropped if it needs one later.
+            # A message that was sent without an envelope gets no receipt.  If
+            # the message needs a receipt later, it stays unconfirmed and may
+            # be dropped.
             or not send.is_readable and self.may_need_receipt(message)
             for send in self.trail.sent(message)))
 
@@ -240,13 +242,14 @@ class View:
 
     @functools.cached_property
     def matching(self):
-        """Returns a Matching of messages to the rows of outbox_lost.  A row
-        takes at most as many messages as it counts.  Messages that never
-        arrived are assigned first, and then any others that may be counted as
-        dropped."""
+        """Returns a Matching that assigns messages to the rows of outbox_lost.
+        Each row gets at most as many messages as its count says.  The messages
+        that never arrived are assigned first.  Then come the other messages
+        that may be counted as dropped."""
         matching = Matching({loss: loss.n for loss in self.state.losses})
-        # Unsent messages are assigned first.  If the counts are too low, a
-        # message that was sent is more likely to be the unrecorded loss.
+        # Assign the unsent messages first.  If outbox_lost counts too few
+        # messages, a sent message is then left over and reported.  A sent
+        # message is the more likely one to be lost without a record.
         for message in sorted(self.missing,
                               key=lambda m: bool(self.trail.sent(m))):
             matching.add(message, self.records[message])
@@ -310,11 +313,12 @@ def falsely_dead(view):
         if error.startswith("refused"):
             applies = view.had(message, "refused")
         elif error.startswith("no receipt"):
-            # The message was lost, or it was refused after a restore.  A
-            # restored backup lacks the receipts that came later, so the relay
-            # asks again.  The back end has already deleted those sequence
-            # numbers, so the relay resends the messages, and refusals use up
-            # their attempts.
+            # This error is valid if the broker lost the message.  It is also
+            # valid if the broker refused the message after a backup was
+            # restored.  The backup lacks the later receipts, so the relay asks
+            # for them again.  The back end no longer remembers those messages,
+            # so the relay resends them.  Refusals can then use up their
+            # attempts.
             applies = view.had(message, "lost") or (
                 message.rewound and view.had(message, "refused"))
             # When another destination's relay drops this destination's
@@ -355,9 +359,10 @@ def changed(view):
 
 @rule(1, "accepted by a broker, but never stored")
 def not_stored(payloads, stored):
-    """Yields the payloads of forwarded messages and of replies to commands
-    that the relay should have put in the outbox, but did not.  A row that was
-    purged before the checker saw it may be any one of them."""
+    """Yields the payloads that are missing from the outbox.  `payloads` has
+    the forwarded messages and the replies that the relay should have put.  The
+    checker does not know the payload of a row that was purged before the
+    checker saw it.  So each such row excuses one missing payload."""
     seen = {message.payload for message in stored}
     missing = [payload for payload in payloads if payload not in seen]
     if len(missing) > sum(message.topic is None for message in stored):
@@ -397,8 +402,8 @@ def out_of_order(view):
                 and not (message.replays or taken[0].replay)):
             first[message] = taken[0].at
     for group in groups(first, lambda m: (m.key, m.lane)):
-        # Walk from the highest seq down.  Of the messages passed so far,
-        # `newer` is the one that was sent first.
+        # Walk from the highest seq down.  Among the messages visited so far,
+        # `newer` is the one with the earliest first send.
         newer = group[-1]
         for message in reversed(group):
             if first[message] <= first[newer]:
@@ -436,14 +441,14 @@ def repeated(view):
     for message in view.known:
         taken = [send for send in view.trail.sent(message)
                  if send.fate != "refused"]
-        # The message may be a reply, which is sent again each time its command
-        # arrives again.
+        # If the message is a reply, it may be sent once for each delivery of
+        # its command.
         firsts = max(1, view.trail.commands.count(message.payload))
         if (len(taken) > firsts + message.replays
                 + sum(send.doubted for send in taken)
                 and not message.rewound and not view.may_need_receipt(message)
-                # If the send lacks the message's id, it may belong to another
-                # row with the same payload.
+                # A send without this message's id may belong to another row
+                # with the same payload.  It then proves no repeat.
                 and (taken[0].id == message.id or twins[message.payload] < 2)):
             yield view.describe(message)
 
@@ -468,8 +473,9 @@ def wrong_limit(puts, has_small_disk):
         sizes = [len(m.topic) + len(m.payload) for m in accepted]
         excess = max(sizes, default=0)
         if limits["overflow"] == "drop_oldest":
-            # A message that is larger than the limit drops at most the limit's
-            # worth of older bytes, so the backlog can grow by the rest.
+            # To make room for a message, the outbox drops no more bytes than
+            # the limit.  So a message that is larger than the limit can grow
+            # the backlog by the difference.
             excess += sum(max(0, size - limit_of(limits, "bytes", m.lane))
                           for size, m in zip(sizes, accepted))
         if (after.rows > max(before.rows, limit_of(limits, "rows", lane))
@@ -514,10 +520,10 @@ def unbounded_log(trails, state):
 
 @rule(5, "a lane is held up below its receipt window")
 def held_up(view):
-    """Yields each lane that has pending messages, but does not send although
-    its receipt_window has room.  Call this only while the relay is connected
-    and the broker refuses nothing.  `postbag check` cannot report such a
-    stall, so the stall itself is the violation."""
+    """Yields each lane that has pending messages and room in its
+    receipt_window, but sends nothing.  Call this only while the relay is
+    connected and the broker accepts every message.  The stall is a violation
+    whatever `postbag check` says, because that command cannot detect it."""
     trail, state = view.trail, view.state
     chosen = trail.options[-1][1]
     if (state.paused or state.max_bytes or trail.rewinds
@@ -526,9 +532,9 @@ def held_up(view):
     for lane in groups(view.own, lambda message: message.lane):
         waiting = [m for m in lane if m.seq in state.pending]
         sends = [send for message in lane for send in trail.sent(message)]
-        # Skip a lane that may wait for a valid reason: bulk_hours holds it
-        # back, or the broker has lost some of its messages, which shrinks the
-        # lane's receipt window.
+        # Skip a lane that has a valid reason to wait.  One reason is
+        # bulk_hours.  The other is that the broker has lost some of the lane's
+        # messages, because a loss shrinks the receipt window.
         if not waiting or waiting[0].lane == 0 and "bulk_hours" in chosen \
                 or any(send.replay or send.fate == "lost"
                        and send.at < trail.answered_at for send in sends):
@@ -548,10 +554,10 @@ def limit_drops(view):
 
 @rule(5, "check is OK although a message is overdue")
 def overdue(view, verdict, before):
-    """Yields the messages that have waited since earlier than the time
-    `before`, if `postbag check` still gave the `verdict` OK.  A wait for a
-    receipt counts from when the relay can ask for it, which is after both the
-    PUBACK and the last connect."""
+    """If the `verdict` of `postbag check` is OK, yields each message whose
+    wait began before the time `before`.  A wait for a receipt begins when the
+    relay can ask for the receipt.  To ask, the relay needs both the PUBACK and
+    a connection."""
     if verdict != "OK":
         return
     bulk_waits = view.trail.ever("bulk_hours")
@@ -569,8 +575,8 @@ def overdue(view, verdict, before):
 
 
 def lapsed(view):
-    """Yields the messages that the broker lost since the relay's last start,
-    and that then expired."""
+    """Yields each message that expired after the broker had lost it.  Only
+    losses since the relay's last start count."""
     for message in view.missing:
         sends = view.trail.sent(message)
         if (message.ttl_ms and sends and sends[-1].fate == "lost"

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Firmware, port and transport of each release run with today's library."""
+"""Tests that each release's firmware, port and transport still run with the
+current library."""
 import os
 import subprocess
 
@@ -47,7 +48,7 @@ discarded 0
 
 
 class Firmware(release.Case):
-    def test_released_firmware_runs_with_its_own_and_all_later_headers(self):
+    def test_old_firmware_runs_when_built_with_its_own_or_newer_headers(self):
         for at, version in enumerate(release.RELEASES):
             for headers in (*release.RELEASES[at:], "current"):
                 with self.subTest(version, headers=headers):

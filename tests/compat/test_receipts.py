@@ -86,7 +86,7 @@ class Receipts(Case):
         self.finish(self.mosquitto, self.expected)
         self.assertEqual(self.status()["dead"], 2)
 
-    def test_copied_database_delivers_requeued_dead_messages_in_batches(self):
+    def test_dead_messages_requeued_in_a_database_copy_are_delivered(self):
         self.ok("dead requeue", "--all")
         self.expected.update(messages("receipts.db", DEAD))
         self.finish(self.mosquitto, self.expected, batch_max=10)
@@ -94,9 +94,9 @@ class Receipts(Case):
 
 
 class Streams(Case):
-    """The databases streams.db and copies.db each hold five messages that the
-    back end has yet to confirm. PAYLOADS lists them. A sixth message was
-    coalesced, and all other messages need no receipt."""
+    """The databases streams.db and copies.db each contain five unconfirmed
+    messages, which PAYLOADS lists. A sixth message was dropped by coalescing.
+    The remaining messages need no receipt."""
     PAYLOADS = (b"owed", b"newest", b"second run", b"third run", b"pending")
 
     def complete(self, name, **options):

@@ -24,13 +24,13 @@ class FullDisk(single.Case):
         if words is SINGLE:
             self.assertLessEqual(self.count("Sending PUBLISH to"), 3)
 
-    def test_small_command_is_handled_after_a_full_disk_drains(self):
+    def test_small_command_is_handled_once_sending_frees_a_full_disk(self):
         self.recovers(2000, SINGLE)
 
-    def test_medium_command_is_handled_after_a_full_disk_drains(self):
+    def test_medium_command_is_handled_once_sending_frees_a_full_disk(self):
         self.recovers(100000, SINGLE)
 
-    def test_large_command_is_handled_after_a_full_disk_drains(self):
+    def test_large_command_is_handled_once_sending_frees_a_full_disk(self):
         self.recovers(400000, SINGLE)
 
     def test_medium_command_survives_a_full_disk_on_two_connections(self):
@@ -49,10 +49,10 @@ class FullDisk(single.Case):
 
 
 class RoomForOneCopy(single.Case):
-    """The database file has room for the command only once, and the disk is
-    full. Counting an attempt rewrites the command's row, which needs room for
-    a second copy. The database must not outgrow its file then, or no
-    checkpoint would succeed again."""
+    """The disk is full, and the database file has room for only one copy of
+    the command. Counting an attempt rewrites the command's row, which needs
+    room for a second copy. That write must not make the database larger than
+    its file. The file cannot grow, so every later checkpoint would fail."""
 
     def start(self, *words):
         super().start(*words)
@@ -64,8 +64,9 @@ class RoomForOneCopy(single.Case):
     def check(self, words):
         self.start_on_full_disk(0, 850000, *words)
         self.wait_stored()
-        # Either outcome is right. Command handling pauses for lack of space,
-        # unless a checkpoint happens to run before the handler.
+        # Two outcomes are right. If a checkpoint happens to run before the
+        # handler, the command is handled. Otherwise command handling pauses
+        # for lack of space.
         rig.wait_for(
             lambda: "command handling is paused" in self.firmware.err()
             or self.own.rows("SELECT 1 FROM inbox WHERE state = 'done'"),

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Any headers that a writer can store in the outbox are sent as a valid
-CloudEvent on MQTT 3.1.1, and no value is lost."""
+"""Tests that a message with any headers is sent as a valid CloudEvent on MQTT
+3.1.1, and that the event keeps every header value."""
 import json
 import os
 import sqlite3
@@ -33,9 +33,9 @@ class Events(rig.Case):
 
     def put(self, headers):
         """Inserts a message with these headers, which may be JSON5. Before
-        SQLite 3.42, the trigger outbox_check refuses JSON5. On such a version
-        the trigger is dropped for the insert, to get the row that a writer
-        with a newer SQLite would store."""
+        SQLite 3.42, the trigger outbox_check refuses JSON5. With such an old
+        SQLite, this method drops the trigger for the insert. The row is then
+        the same as one that a writer with a newer SQLite would store."""
         trigger = self.db.value(
             "SELECT sql FROM sqlite_schema WHERE name = 'outbox_check'")
         is_old = sqlite3.sqlite_version_info < (3, 42)
@@ -103,7 +103,7 @@ class Events(rig.Case):
         self.assert_attributes({"subject": "", "dataschema": "v 2"},
                                {"xsubject": "", "xdataschema": "v 2"})
 
-    def test_an_invalid_time_is_kept_under_another_name(self):
+    def test_invalid_time_header_is_sent_under_the_name_xtime(self):
         self.start()
         for time in ("2024-02-29T23:59:60Z", "2026-01-01t00:00:00.5-03:30"):
             self.assertEqual(

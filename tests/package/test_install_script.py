@@ -60,7 +60,7 @@ class Install(unittest.TestCase):
         self.assertIn("apt has no sqlite3", output)
         self.assertIn("--no-install-recommends cmake\n", output)
 
-    def test_without_apt_only_what_is_missing_is_named(self):
+    def test_script_lists_only_the_missing_tools_on_a_system_without_apt(self):
         for name in ("cmake", "pkg-config", "openssl", "sqlite3", "mosquitto",
                      "mosquitto_sub", "psql"):
             self.mock(name)

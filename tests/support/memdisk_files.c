@@ -257,8 +257,8 @@ static uint64_t luck_of(const struct file *f, uint64_t seed)
 }
 
 /*
- * Reduces the file to what survives a power cut. It undoes the unsynced changes
- * that are at risk, and then reapplies those that `left` lets survive.
+ * Reduces the file to what survives a power cut. First undoes the unsynced changes
+ * that the cut could lose. Then reapplies some of them, as selected by `left`.
  */
 static void leave_some(struct image *i, enum memdisk_left left, int is_last)
 {

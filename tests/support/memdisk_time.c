@@ -38,8 +38,8 @@ uint64_t memdisk_draw(uint64_t *state)
 }
 
 /*
- * Seeds the random numbers that this VFS gives to SQLite. Also resets SQLite's
- * own generator, which otherwise asks the VFS for a seed only once.
+ * Seeds the random numbers that this VFS gives to SQLite. SQLite asks the VFS for a
+ * seed only once, so this also resets SQLite's own generator to make it ask again.
  */
 void memdisk_begin_luck(uint64_t seed)
 {

@@ -237,7 +237,8 @@ static int close_file(sqlite3_file *f)
     return SQLITE_OK;
 }
 
-/* A negative *arg reads the flag into *arg. Any other value sets the flag. */
+/* If *arg is negative, copies the flag to *arg. Otherwise sets the flag from
+ * *arg. */
 static int flag(int *flag, int *arg)
 {
     if (*arg < 0)
@@ -323,8 +324,9 @@ static int call_by_name(
     return caller_is_dead(d, path) ? SQLITE_IOERR : rc;
 }
 
-/* Announces a change to the callback of memdisk_watch. Returns 0 if the calling
- * simulated process is dead afterwards, because the callback may kill it. */
+/* Reports a change to the callback of memdisk_watch. That callback may kill the
+ * simulated process that makes the change. Returns 0 if that process is then
+ * dead. */
 static int change_by_name(
     struct memdisk *d, const char *path, enum memdisk_call how)
 {

@@ -53,8 +53,9 @@ CASE(test_message_without_a_puback_stays_unsettled)
 }
 
 /* Sends MANY messages, and checks that each gets its own result although the
-   PUBACKs arrive out of order.  The broker refuses every second message, so a
-   PUBACK that is matched to the wrong message shows. */
+   PUBACKs arrive out of order.  The broker refuses every second message.  So
+   matching a PUBACK to the wrong message can give a wrong result, which the test
+   detects. */
 static void shuffle(struct rig *rig)
 {
     rig_up(rig);

@@ -359,7 +359,7 @@ PLAIN_CASE(test_newer_struct_with_an_unknown_field_set_returns_eversion)
     assert_null(t);
 }
 
-PLAIN_CASE(test_older_struct_is_accepted)
+PLAIN_CASE(test_shorter_config_struct_of_an_older_release_is_accepted)
 {
     struct postbag_paho_config c = good();
     c.struct_size = offsetof(struct postbag_paho_config, username);

@@ -145,8 +145,8 @@ CASE(test_power_cut_may_undo_an_unsynced_deletion)
     assert_int_equal(b->len, -1);
 }
 
-/* The first sync of a journal also syncs the directory, which makes the deletion of
- * other files durable. */
+/* The first sync of a journal also syncs the directory. That directory sync makes
+ * earlier deletions of other files durable. */
 CASE(test_first_sync_of_a_journal_makes_earlier_deletions_durable)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);

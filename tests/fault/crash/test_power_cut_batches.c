@@ -47,12 +47,12 @@ static void batches(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-PLAIN_CASE(test_power_cut_loses_nothing_of_a_pipelined_key)
+PLAIN_CASE(test_power_cut_loses_no_message_when_keys_are_pipelined)
 {
     power_cut_prove("F11_pipelined", pipeline, 5);
 }
 
-PLAIN_CASE(test_power_cut_loses_nothing_of_a_batch)
+PLAIN_CASE(test_power_cut_loses_no_message_that_is_sent_in_a_batch)
 {
     power_cut_prove("F11_batch", batches, 5);
 }

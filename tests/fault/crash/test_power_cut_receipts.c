@@ -16,8 +16,8 @@
 
 enum { BEFORE = 2, REFUSED = 5, CONFIRMED = 10 };
 
-/* The number of messages to put. POSTBAG_FULL raises it, so that switching
- * receipts off needs several transactions. */
+/* The number of messages to put. With POSTBAG_FULL, there are so many that
+ * switching receipts off needs several transactions. */
 static int messages = 14;
 
 struct scene {
@@ -107,8 +107,9 @@ static void begin(struct scene *s, struct power_cut *c)
     assert_int_equal(sqlite3_close(app), SQLITE_OK);
     open_db(s);
     assert_ok(postbag__schema_ensure(&s->db, 0));
-    /* A purge stops only at a row that stores a running total of bytes. A large
-     * payload makes row CONFIRMED such a row. */
+    /* A purge can end only at a row that stores a running total of bytes. Rows with
+     * a large payload store that total. So give row CONFIRMED a large payload, to
+     * let the purge end there. */
     sql_run(s->db.handle,
         "INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS (VALUES(1)"
         " UNION ALL SELECT i + 1 FROM n WHERE i < %d)"
@@ -191,7 +192,8 @@ static void migrate_without_transaction(struct power_cut *c)
     end(&s);
 }
 
-PLAIN_CASE(test_check_detects_a_half_finished_schema_migration)
+PLAIN_CASE(
+    test_power_cut_test_fails_if_the_migration_runs_without_a_transaction)
 {
     power_cut_control(
         "F12_receipts", "no_transaction", migrate_without_transaction, APART);

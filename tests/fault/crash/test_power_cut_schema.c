@@ -134,9 +134,9 @@ static void ensure(struct schema_cut *s)
     assert_ok(make_tables(s, s->cut->disk));
 }
 
-/* Even seeds start with no database or with a rollback journal, and odd seeds with
- * a WAL. In WAL mode the application keeps a connection open, so that closing
- * another one does not checkpoint the WAL. */
+/* With an even seed, the database is missing or uses a rollback journal. With an
+ * odd seed, it uses a WAL. The application then keeps a connection open, so that
+ * closing Postbag's connection does not checkpoint the WAL. */
 static void migrate(struct power_cut *c)
 {
     static const char *const modes[] = {NULL, "DELETE", "TRUNCATE"};
@@ -199,7 +199,8 @@ static void one_by_one(struct power_cut *c)
     memdisk_free(other);
 }
 
-PLAIN_CASE(test_check_detects_tables_created_in_separate_transactions)
+PLAIN_CASE(
+    test_power_cut_test_fails_if_tables_are_created_in_separate_transactions)
 {
     power_cut_control("F12_migrate", "no_transaction", one_by_one, APART);
 }

@@ -83,7 +83,8 @@ class Case(rig.Case):
         self.addCleanup(broker.clean_up)
         self.link = faultproxy.Proxy(broker.port, framed=False)
         self.addCleanup(self.link.close)
-        # a reserved port, which no other server can take during an outage
+        # Move the proxy to a reserved port, so that no other server can take
+        # its port during an outage.
         self.link.close_door()
         self.link.port = rig.free_port()
         self.link.open_door()
@@ -114,8 +115,8 @@ class Case(rig.Case):
 
     def start(self, gateway, synchronous="FULL", gap_ms=0, options=None):
         """Starts the firmware with its writer paused. Raises Loss if the
-        database lacks a commit that the firmware had reported, or one whose
-        message has already arrived."""
+        database lacks a known commit. A commit is known if the firmware has
+        reported it, or if its message has arrived."""
         name = gateway.name
         if options is None:
             options = f"receipt_topic={name}/receipts {QUICK_RETRIES}"
@@ -139,7 +140,8 @@ class Case(rig.Case):
                        f"mv /tmp/size /tmp/{gateway.name}.size")
 
     def command(self, gateway):
-        """Sends a new command, and an old one again."""
+        """Sends a new command, and then repeats a random one of the commands
+        sent so far."""
         gateway.commands.append(f"c{len(gateway.commands)}")
         for name in gateway.commands[-1], self.random.choice(gateway.commands):
             self.backend.publish(f"{gateway.name}/command",
@@ -162,9 +164,9 @@ class Case(rig.Case):
         self.wait(f"{gateway.name} delivers all", gateway.is_drained)
 
     def inspect(self, gateway):
-        """Runs `postbag verify` on a copy of the database, so that the
-        firmware still has to recover the original. Returns the firmware's
-        counter and the ids of the commands that took effect."""
+        """Runs `postbag verify` on a copy of the database. The original stays
+        untouched, so that the firmware is the one to recover it. Returns the
+        firmware's counter and the ids of the commands that took effect."""
         code, text = self.guest.attempt(f"""
             rm -rf /tmp/copy; mkdir /tmp/copy; cd /tmp/copy
             cp /tmp/{gateway.name}/gw.db* .; postbag verify gw.db >log 2>&1 ||

@@ -91,9 +91,9 @@ static void answer_connect(struct world *w, struct wire *wire)
         send_unsolicited(w, wire);
 }
 
-/* Sends the SUBACK, which may refuse some filters. The broker delivers commands
- * only once every filter is granted. So the test fails unless the relay requests
- * a refused filter again. */
+/* Sends the SUBACK, which may refuse some filters. This broker delivers commands
+ * only once every filter is granted. So a relay that never repeats a refused filter
+ * gets no commands, and fails the test. */
 static void answer_subscriptions(struct world *w, struct wire *wire)
 {
     for (size_t i = 0; i < wire->request_count; i++) {
@@ -135,7 +135,8 @@ static void answer(
 }
 
 /* Returns the index of the packet in flight whose PUBACK is due first, or -1 if
- * none is due yet. So other PUBACKs overtake a delayed one. */
+ * none is due yet. Choosing by due time lets other PUBACKs overtake a delayed
+ * one. */
 static int first_due(const struct world *w, const struct wire *wire)
 {
     int first = -1;

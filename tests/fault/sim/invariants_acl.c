@@ -27,8 +27,9 @@ static int was_later_one_accepted(
     return 0;
 }
 
-/* Checks that the ACL alone has not made m dead. That includes death as a
- * suspect, when the broker denies m by closing the connection. */
+/* Checks that m has not become dead merely because the ACL denies it. A broker may
+ * deny m by closing the connection. That makes m a suspect, but must not make it
+ * dead either. */
 void A1_not_dead_of_the_acl(
     struct world *w, const struct message *m, const char *error)
 {
@@ -70,10 +71,10 @@ static int waits_behind_denied(const struct world *w, const struct message *m)
     return 0;
 }
 
-/* Returns 1 if each message has its own topic and each denial ends the
- * connection. The relay then needs a reconnect for each denied message, so the
- * test does not require the allowed messages to arrive in time. This is a known
- * limit. */
+/* Returns 1 if each message has its own topic and the broker denies a message by
+ * ending the connection. The relay then has to reconnect for each denied message,
+ * which delays the allowed messages. This is a known limit, so the test accepts
+ * that delay. */
 static int are_denials_too_dear(const struct world *w)
 {
     return w->p.topics == 0 && w->acl.manner != ACL_REFUSES;

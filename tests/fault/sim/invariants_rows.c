@@ -47,9 +47,9 @@ static int lets_go(struct world *w, struct message *m)
     return 1;
 }
 
-/* Returns 1 if m may be sent before the PUBACK of `older`, which has the same
- * key. Both must be in one batch, or be pipelined on the same connection and
- * topic. */
+/* Returns 1 if m may be sent before the PUBACK of `older`, which has the same key.
+ * That is allowed if the two messages are in one batch, or are pipelined on the
+ * same connection and topic. */
 static int may_follow(
     struct world *w, const struct message *older, const struct message *m)
 {
@@ -80,10 +80,10 @@ void S7_key_in_order(struct world *w, const struct message *m)
     }
 }
 
-/* Checks that the messages of each key first reached the broker in seq order. A
- * message that was dead may be late. So may one that can expire or be coalesced:
- * a relay may drop it and crash before saving that, and the next relay sends
- * it. */
+/* Checks that the messages of each key first reached the broker in seq order. Two
+ * kinds of message may be late. One is a message that was dead. The other is a
+ * message that can expire or be coalesced: if a relay drops it and crashes before
+ * saving the drop, the next relay sends it. */
 void S7_first_deliveries_ascend(struct world *w)
 {
     struct book *b = &w->book;
@@ -131,9 +131,10 @@ void S9_not_before_it_is_due(struct world *w, const struct message *m)
     if (m->state == 0)
         return;
     state = look_state(w, m->seq, &due_ms, &is_of_boot);
-    /* Before it sends a message that may crash the process, the relay postpones
-     * it or marks it dead. So a send is wrong only if the previous read of the
-     * database already showed that state. */
+    /* The relay may postpone a message or mark it dead just before sending it, in
+     * case the send crashes the process. Such a send is valid. So a send is wrong
+     * only if the message was already in that state at the previous read of the
+     * database. */
     if ((state == 'b' || state == 'd') && m->state == state)
         broken(w, "S9_not_before_it_is_due", "m%d is sent, and is %s",
             number_of(w, m), state == 'b' ? "behind" : "dead");
@@ -171,9 +172,9 @@ static int is_like(const char *text, const char *beginning)
     return strncmp(text, beginning, strlen(beginning)) == 0;
 }
 
-/* Checks a held row. Its attempts must not exceed the broker's refusals, and must
- * not decrease, unless a power cut has undone some. Its retry must be due within
- * retry_cap_ms. */
+/* Checks a held row. Its count of attempts must not exceed the number of the
+ * broker's refusals. The count may decrease only through a power cut. The row's
+ * retry must be due within retry_cap_ms. */
 void S9_attempts_and_delay(struct world *w, const struct message *m,
     int64_t attempts, char state, int due_is_of_boot, int64_t due_ms,
     const char *error)
@@ -228,8 +229,9 @@ static int is_a_reason(const struct world *w, const struct message *m,
     if (is_like(error, "refused:"))
         return attempts >= (int64_t)most && m->refused >= most;
     if (is_like(error, "the relay died with it in flight: 5 times"))
-        /* Of the five crashes, two may have been caused by other messages that
-         * were in flight. So m itself needs three, and then max_attempts more. */
+        /* The error names five crashes, but other messages in flight may have
+         * caused two of them. So m must have caused at least three crashes, plus
+         * max_attempts more. */
         return m->deaths >= 3 + most;
     /* Three disconnects make a message a suspect, and it can become dead only
      * after a fourth. */
@@ -248,9 +250,9 @@ void S10_dead_for_a_reason(struct world *w, const struct message *m, char state,
         broken(w, "S10_dead_for_a_reason",
             "m%d is dead after %" PRId64 " attempts: %s", number_of(w, m),
             attempts, error);
-    /* A message must be dead after max_attempts refusals. If it waits for a
-     * forbidden topic (is_parked), its last refusal cannot make it dead, so
-     * subtract that one. */
+    /* A message must be dead after max_attempts refusals. The exception is a
+     * message that waits because its topic is forbidden (is_parked). Its last
+     * refusal does not count toward that limit. */
     if (state == 'r' && is_like(error, "refused:") &&
         attempts - m->is_parked >= max_attempts(w))
         broken(w, "S10_dead_for_a_reason",

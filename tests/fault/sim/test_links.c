@@ -21,8 +21,9 @@ static void put(
         (int)count, topic, (int)bytes, strcmp(topic, "alarm") == 0);
 }
 
-/* Returns a random number from `least` to least * 2^doublings. Each doubling of
- * the range is equally likely. */
+/* Returns a random number from `least` to least * 2^doublings. The result is as
+ * likely to be within [least, 2 * least] as within [2 * least, 4 * least], and so
+ * on. */
 static int64_t draw(struct radio *r, int64_t least, uint32_t doublings)
 {
     least <<= luck_below(&r->luck, doublings);
@@ -160,8 +161,9 @@ static void outages_kill_no_message(struct radio *r)
     assert_int_equal(r->bench.r.sender->flow.delivered, 41);
 }
 
-/* With this seed, a proxy hides four outages from the relay. Each ends before the
- * relay reconnects, so it looks as if the large message broke the connection. */
+/* With this seed, a proxy hides four outages from the relay. Each outage ends
+ * before the relay reconnects. So the relay sees only that the connection broke
+ * four times while the large message was in flight. */
 static void hidden_outages_kill_no_message(struct radio *r)
 {
     r->luck.state = 43;
@@ -173,8 +175,8 @@ static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
     start_with_outages(
         r, luck_hits(&r->luck, 500) ? 4 * MINUTE_MS : 999 * MINUTE_MS);
     if (r->outage == OUTAGE_BEHIND_PROXY)
-        /* Have no outages: behind a proxy, the relay could not tell the broker's
-         * late hang-up from an outage. */
+        /* Switch the outages off. Behind a proxy, an outage would look the same to
+         * the relay as a late hang-up by the broker. */
         r->down_ms = 0;
     put(r, luck_hits(&r->luck, 500) ? "poison" : "oversize", 1,
         draw(r, 200, 8));
@@ -185,9 +187,9 @@ static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
         1);
 }
 
-/* The broker's kernel acknowledges much of the message before the broker reads
- * its size and hangs up. The message must become dead despite that apparent
- * progress. */
+/* The broker's TCP stack acknowledges much of the message before the broker reads
+ * the message's size and hangs up. To the relay, those TCP acknowledgements look
+ * like progress. The message must still become dead. */
 static void an_oversized_message_dies_on_a_fast_link(struct radio *r)
 {
     r->rate = 1000000;

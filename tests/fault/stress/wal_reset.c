@@ -307,9 +307,9 @@ static void let_drain(void)
     sqlite3_close(db);
 }
 
-/* Puts one message and waits until it is settled. By then the relay protects
- * writers from the WAL-reset bug, which it cannot do earlier. Returns the number
- * of messages put. */
+/* Puts one message and waits until it is settled, which shows that the relay is
+ * running. Only a running relay protects writers from the WAL-reset bug. Returns
+ * the number of messages put. */
 static long see_it_at_work(void)
 {
     struct writer w = {.name = "outbox"};

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Scenarios in which a broker delivers a fixed list of unusual commands, and
- * redelivers any that the engine refuses. Whichever call fails, each command that
- * should run has one effect and at most one reply. The other commands have
- * neither.
+ * redelivers any that the engine refuses. No matter which call is made to fail,
+ * each command that should run must have one effect and at most one reply. The
+ * other commands must have no effect and no reply.
  */
 #include "lives.h"
 
@@ -136,8 +136,8 @@ static enum postbag_outcome handle(
     return err == POSTBAG_OK ? POSTBAG_DONE : POSTBAG_RETRY;
 }
 
-/* A log callback. It counts in numbers[0] the lines which report that the reply
- * to a dead command was not put. */
+/* A log callback. Some log lines report that the reply to a dead command could not
+ * be put. This counts those lines in numbers[0]. */
 static void keep_line(void *ctx, const struct postbag_log_line *line)
 {
     struct torture *t = ctx;
@@ -230,8 +230,8 @@ static int has_lost_qos0(struct torture *t)
            stats.qos0_lost.count > 0;
 }
 
-/* Runs the engine on without faults and without a restart. All commands must then
- * have their effects and replies. */
+/* Keeps the same engine running, now without faults. All commands must then have
+ * their effects and replies. */
 static void tear_down(struct torture *t)
 {
     const struct script *s = t->life->detail;
@@ -330,9 +330,9 @@ static void prepare_loop(struct torture *t)
 static const struct request loop_requests[] = {
     {.topic = "cmd/loop", .payload = "{\"id\":1}"}, {0}};
 
-/* The handler's output comes back as a command. An identical repeat counts as 8
- * steps, and inbox_loop_limit is 8. So the third run's output exceeds the limit,
- * and the handler runs three times. */
+/* The handler's output comes back as a command. Each identical repeat adds 8 to the
+ * loop count, and inbox_loop_limit is 8. The outputs of the first two runs are
+ * within that limit, but the third is not. So the handler runs three times. */
 LIFE(feedback_loop, 0, .prepare = prepare_loop, .requests = loop_requests,
     .effects = "cmd/loop cmd/loop cmd/loop");
 

@@ -82,9 +82,9 @@ class Kills(unittest.TestCase):
                          (GATEWAYS * MESSAGES, GATEWAYS * COMMANDS))
         self.fleet.check_commands()
         self.assertEqual(self.fleet.sql("SELECT error FROM postbag_dead"), "")
-        # The back end deletes the sequence numbers of confirmed messages,
-        # except those that each gateway last asked about. So the table stays
-        # small.
+        # The back end keeps only the sequence numbers that each gateway last
+        # asked about, and deletes the other confirmed ones. So the table
+        # postbag_sequence must stay small.
         if rig.PROVE:
             self.assertLessEqual(
                 int(self.fleet.sql("SELECT count(*) FROM postbag_sequence")),

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What an operator uses: the probe, metrics, alerts, options, logs, retention,
-the unit and the wheel."""
+"""Tests what an operator of the back end uses: the readiness probe, metrics,
+alerts, options, logs, retention, the systemd unit and the Python wheel."""
 import contextlib
 import http.client
 import os
@@ -133,7 +133,7 @@ class Short(Case):
         self.assertRegex(self.mosquitto.err(), "as won .*u'backend'")
         self.assertEqual(worker.err(), "")
 
-    def test_invalid_variable_or_busy_port_is_named_in_the_error(self):
+    def test_invalid_environment_variable_or_busy_port_gives_an_error(self):
         for name, value in (("ALONE", "maybe"), ("MQTT_VERSION", "4"),
                             ("KEEP_MESSAGES", "30"), ("LISTEN", "::1")):
             name = PREFIX + name
@@ -144,7 +144,7 @@ class Short(Case):
             "run", self.mosquitto.uri(), f"--listen={self.mosquitto.port}",
             code=1))
 
-    def test_error_for_an_invalid_variable_lists_the_valid_values(self):
+    def test_error_for_a_bad_environment_variable_lists_the_valid_values(self):
         for name, choices in (("LOG_LEVEL", "debug, info, warning, error"),
                               ("MQTT_VERSION", "5, 3.1.1"),
                               ("ALONE", "1, true, yes, 0, false, no")):
@@ -152,7 +152,7 @@ class Short(Case):
                 self.assertIn(f"'loud' is not one of {choices}\n", self.call(
                     "run", self.mosquitto.uri(), code=2))
 
-    def test_a_misspelt_variable_gets_a_warning(self):
+    def test_misspelt_environment_variable_causes_a_warning(self):
         typos = {"HANDELR": "HANDLER", "PASSWORD": "PASSWORD_FILE",
                  "DBB": "DB", "keep_days": "KEEP_DAYS"}
         of_kubernetes = {
@@ -273,7 +273,7 @@ class Long(Case):
         print(f"{rate:.0f} statements a second")
         self.assertTrue(0 < rate < 15 and worker.is_running(), rate)
 
-    def test_metrics_listen_on_ipv6(self):
+    def test_metrics_server_answers_on_an_ipv6_address(self):
         try:
             socket.create_server(("::1", 0), family=socket.AF_INET6).close()
         except OSError:

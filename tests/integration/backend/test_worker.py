@@ -27,7 +27,7 @@ RELEASE = "8f005116"  # the git commit of release 0.4.0
 
 
 class Short(workers.Case):
-    def test_the_first_readme_command_loses_nothing_at_a_restart(self):
+    def test_worker_run_as_in_the_readme_loses_no_message_at_a_restart(self):
         first = pages.blocks(pages.read("port/backend/README.md"), "sh")[0]
         mode = re.findall("--alone", first)
         self.assertEqual(self.worker(*mode).end(), 0)
@@ -72,7 +72,7 @@ class Short(workers.Case):
         self.wait_count("staging.postbag_message", 20)
         staging.end()
 
-    def test_commands_obey_a_mock_brokers_limit_and_carry_an_expiry(self):
+    def test_worker_sends_commands_within_receive_maximum_with_an_expiry(self):
         mock = self.fake_broker("recvmax=10", "hold=1")
         self.worker("--alone", uri=mock.uri())
         mock.tell("publish gw/a/data x")
@@ -87,7 +87,7 @@ class Short(workers.Case):
             max(map(int, re.findall(r"inflight=(\d+)", mock.log()))), 10)
         self.assertEqual(len(re.findall(r" 0x02=\d\d\b", mock.log())), 16)
 
-    def test_send_passes_the_key_version_and_headers_to_the_gateway(self):
+    def test_send_subcommand_passes_key_version_and_headers_to_a_gateway(self):
         self.worker(url="backend.db")
         self.relay("a", self.mosquitto.uri(), []).wait_err("subscribed")
         send = "send", "a", "echo", "--id=1", "--header=correlationid=a=b"
@@ -113,7 +113,7 @@ class Long(workers.Case):
             self.assertEqual(each.end(), 0)
             self.assertNotIn("another back end", each.err())
 
-    def test_message_that_ends_the_database_session_blocks_no_other(self):
+    def test_worker_postpones_a_message_that_ends_its_database_session(self):
         self.worker(STORE, "--alone", url=self.url + "&options="
                     "-cidle_in_transaction_session_timeout%3D500")
         self.feed("sleep 0.8", *"x" * 49)
@@ -127,7 +127,7 @@ class Long(workers.Case):
         self.wait_count("effect", 1)
         self.assertEqual(self.count("postbag_postponed"), 2)
 
-    def test_a_slow_handler_keeps_the_connection_to_a_mock_broker(self):
+    def test_worker_keeps_pinging_the_broker_during_a_slow_handler(self):
         mock = self.fake_broker("keepalive=1")
         worker = self.worker(STORE, "--alone", uri=mock.uri())
         mock.tell("publish gw/a/data sleep600")
@@ -147,9 +147,10 @@ class Long(workers.Case):
         self.assertEqual(worker.popen.wait(), 0)
 
     def test_each_message_is_applied_once_although_handlers_deadlock(self):
-        """The workers put many messages in one transaction, which would take
-        longer than PostgreSQL's deadlock_timeout. If they retried such a
-        transaction as a whole, they would keep aborting each other."""
+        """The handlers of several workers deadlock. Each worker handles many
+        messages in one transaction, which takes longer than PostgreSQL's
+        deadlock_timeout. If the workers retried whole transactions, they would
+        keep aborting each other."""
         self.server.sql("CREATE TABLE total AS SELECT 0 AS n, name"
                         " FROM generate_series(0, 999) AS name")
         self.call("init", "--db", self.url)
@@ -173,7 +174,7 @@ class Long(workers.Case):
             [names.count(name) for name in range(1000)])
         self.assertEqual(self.count("postbag_dead"), 0)
 
-    def test_a_command_does_not_wait_for_a_slow_backlog(self):
+    def test_worker_sends_a_command_before_it_finishes_a_slow_backlog(self):
         worker = self.worker(STORE, "--alone")
         worker.pause()
         self.feed(*["sleep 0.25"] * 480)
@@ -183,7 +184,7 @@ class Long(workers.Case):
         self.mosquitto.wait_err("'gw/a/cmd/echo'")
         self.assertLess(self.count("effect"), 100)
 
-    def test_migration_lock_shows_as_a_stall_and_makes_no_dead_letter(self):
+    def test_locked_table_stalls_the_worker_but_makes_no_message_dead(self):
         self.worker(STORE, "--alone")
         self.feed(*"x" * 20)
         self.wait_count("effect", 20)
@@ -207,7 +208,7 @@ class Long(workers.Case):
             self.wait_count("effect", 50 * turn)
         self.assertNotIn("ERROR", self.server.output()[log:])
 
-    def test_no_statement_is_prepared_behind_pgbouncer(self):
+    def test_worker_uses_no_prepared_statements_through_pgbouncer(self):
         worker = self.worker("--handler=app:look", "--alone",
                              url=self.pooler())
         worker.pause()

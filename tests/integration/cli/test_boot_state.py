@@ -77,8 +77,8 @@ class Clock(ForwardCase):
             self.init()
             self.put_under("plain", None)
             self.put_under("allowed", ALLOW)
-            # FAIL without an errno makes adjtimex return 0, which means that
-            # the clock is synchronized.
+            # With FAIL but no errno, the filter makes adjtimex return 0.  That
+            # result means that the clock is synchronized.
             self.put_under("synchronized", FAIL)
             self.put_under("unreadable", FAIL | errno.EPERM)
             self.put_under("fatal", KILL)
@@ -131,8 +131,8 @@ class Machine(ForwardCase):
     def boot(self, machine_id, is_transient):
         """Runs the relay once with this machine id. Returns the stream id."""
         folder = self.path("run")
-        # A persistent id must be on a disk. The test's folder may be on a
-        # tmpfs, so use the build folder.
+        # A machine id counts as persistent only if its file is on a disk. The
+        # test's folder may be on a tmpfs, so use the build folder.
         if not is_transient:
             folder = subprocess.check_output(
                 ["mktemp", "-d", "-p", os.path.dirname(POSTBAG)],

@@ -74,7 +74,7 @@ class Reload(TwoWayCase):
         self.assertEqual(self.connects(), (1, 1))
 
     @LONG
-    def test_new_in_rule_reconnects_only_to_the_upstream_broker(self):
+    def test_adding_an_inbound_rule_reconnects_only_the_upstream_link(self):
         relay = self.bridge("t both")
         self.reload(relay, "t both", forward=self.other("cmd in"))
         self.upstream.wait_err("gw 1 cmd", 2)
@@ -83,7 +83,7 @@ class Reload(TwoWayCase):
         self.assertEqual(self.connects(), (1, 2))
 
     @LONG
-    def test_the_first_in_rule_can_be_added_and_the_last_removed(self):
+    def test_reload_can_add_and_remove_the_only_inbound_rule(self):
         relay = self.forward(filter="t")
         self.wait_for_status(link="up")
         self.reload(relay, "t")
@@ -101,7 +101,7 @@ class Reload(TwoWayCase):
         self.assertNotRegex(self.upstream.err().split(" as gw ")[-1],
                             "Sending PUBLISH to gw ")
 
-    def test_in_rule_added_during_a_connect_gets_a_persistent_session(self):
+    def test_new_inbound_rule_during_a_connect_gets_a_persistent_session(self):
         far = SlowLink(self.upstream)
         self.addCleanup(far.close)
         parts = {"local": self.waking(self.local), "upstream": far.uri()}
@@ -117,7 +117,7 @@ class Reload(TwoWayCase):
         self.site.until("queued")
         self.assertNotIn("reports no session", relay.log_text())
 
-    def test_alarm_is_forwarded_while_a_reload_waits_for_a_program(self):
+    def test_forwarding_continues_while_a_reload_waits_for_a_handler(self):
         begun, fifo = self.path("begun"), self.path("fifo")
         os.mkfifo(fifo)
         script = self.write("job", f"#!/bin/sh\ntouch {begun}\ncat {fifo}\n",
@@ -178,7 +178,7 @@ class Reload(TwoWayCase):
         self.reload(relay, upstream=far, forward=other)
         self.site.until("kept")
 
-    def test_blocked_local_link_stays_reported_after_an_engine_restart(self):
+    def test_local_broker_outage_is_still_reported_after_engine_restart(self):
         near = self.link(self.local)
         near.down()
         relay = self.launch(local=near.uri())
@@ -202,7 +202,7 @@ class Reload(TwoWayCase):
             self.assert_crossed()
         self.assertNotIn("old configuration", relay.log_text())
 
-    def test_reload_stops_the_relay_of_a_deleted_database_only(self):
+    def test_reload_stops_only_the_relay_whose_database_was_deleted(self):
         for name in "ab":
             self.ok("init", self.path(f"app-{name}.db"))
         self.db, own = self.path("app-*.db"), self.db

@@ -46,7 +46,7 @@ class WayIn(TwoWayCase):
         self.assertEqual(c[:4], ("site/c", b"", 0, {}))
         self.wait_counters(forwarded_in=6, forwarded=2)
 
-    def test_an_unstorable_message_is_counted_and_blocks_nothing(self):
+    def test_unstorable_message_counts_as_lost_and_later_messages_pass(self):
         self.begin()
         self.bridge("# in 1 a/ gw/", postbag="max_payload = 300000",
                     forward=f"[forward b]\nuri = {self.local.uri()}\n"
@@ -95,7 +95,7 @@ class WayIn(TwoWayCase):
         self.assert_crossed(back=on("cmd", ["lasting"]))
         self.assertEqual(self.waiting("dead"), 1)
 
-    def test_a_message_waits_until_the_local_acl_is_right(self):
+    def test_incoming_message_waits_until_the_local_acl_allows_its_topic(self):
         self.write("acl", "topic readwrite mark/#\ntopic read cmd\n")
         self.begin(local=[f"acl_file {self.path('acl')}"])
         relay = self.bridge("cmd in",
@@ -137,7 +137,7 @@ class WayIn(TwoWayCase):
         self.assertEqual(self.waiting("dead"), 0)
 
     @LONG
-    def test_a_message_that_ends_the_local_connection_blocks_nothing(self):
+    def test_later_messages_pass_one_that_makes_the_local_broker_hang_up(self):
         self.begin(local=["max_packet_size 1000"])
         self.bridge("cmd in", forward="mqtt_version = 4",
                     postbag="max_attempts = 2\nretry_base_ms = 10")
@@ -196,8 +196,8 @@ class WayIn(TwoWayCase):
 
     @LONG
     def test_full_outbox_loses_no_message_over_tls(self):
-        """No rule forwards inwards, so the relay disconnects from the local
-        broker while the outbox is full."""
+        """This configuration has no `in` rule. Without one, the relay
+        disconnects from the local broker while the outbox is full."""
         self.begin()
         uri, keys = self.with_tls("local")
         self.site = self.peer(self.local)
@@ -250,7 +250,7 @@ class WayIn(TwoWayCase):
                 self.stop(relay)
 
     @LONG
-    def test_a_single_connection_also_serves_a_consumer(self):
+    def test_forwarding_and_a_consumer_can_share_a_single_connection(self):
         self.begin()
         self.bridge("t both", postbag="single_connection = 1\n"
                     "reply_topics = res", forward="[consumer job]\n"
@@ -262,7 +262,7 @@ class WayIn(TwoWayCase):
         self.exchange("t", "t")
         self.assertEqual(self.upstream.err().count(" as gw"), 1)
 
-    def test_relay_once_and_doctor_do_not_clear_the_remote_session(self):
+    def test_remote_session_survives_doctor_and_a_one_shot_relay_run(self):
         self.begin()
         self.stop(self.bridge("cmd in"))
         self.cloud.send("cmd", "1")
@@ -295,12 +295,12 @@ class WayIn(TwoWayCase):
         self.assert_way_out_works("subrefuse=135", "refused the filter t")
 
     @LONG
-    def test_hang_up_at_subscribe_does_not_stop_outgoing_messages(self):
+    def test_outgoing_messages_pass_if_the_broker_hangs_up_on_subscribe(self):
         self.assert_way_out_works("subcut=t", "going on without subscribing")
 
 
 class Keys(TwoWayCase):
-    def test_retain_no_clears_the_flag_and_exclude_skips_its_topics(self):
+    def test_forward_section_obeys_its_retain_and_exclude_options(self):
         self.begin(upstream=["retain_available false"])
         self.site.send("s/old", "1", retain=1)
         self.bridge('s/# both 1 "" gw/', "s/+/set in 1 \"\" gw/",
@@ -312,7 +312,7 @@ class Keys(TwoWayCase):
                             [("s/raw/a", "3", 0)])
         self.wait_counters(unsolicited=0)
 
-    def test_exclude_matches_remote_topics_but_not_an_exact_in_rule(self):
+    def test_exclude_option_blocks_remote_topics_unless_a_rule_names_one(self):
         self.begin()
         self.bridge("s/# out", "s/set in", "# in 1 far/ gw/",
                     forward="exclude = s/set , gw/secret")
@@ -332,14 +332,14 @@ class Keys(TwoWayCase):
         self.assert_crossed([("gw/a", "1", 0), ("r/b", "2", 0)],
                             [("x-c", "3", 0)])
 
-    def test_leading_wildcard_does_not_match_a_topic_with_a_dollar(self):
+    def test_leading_wildcard_skips_topics_that_start_with_a_dollar(self):
         self.begin()
         self.bridge('+/t out 1 "" wide/', '$x/t out 1 "" own/',
                     forward="exclude = +/t")
         self.site.send("$x/t", "x")
         self.assert_crossed(on("own/$x/t", "x"))
 
-    def test_coalesce_keeps_only_the_last_message_of_each_topic(self):
+    def test_coalesce_option_forwards_only_the_last_message_per_topic(self):
         self.begin()
         self.ok("pause", self.db)
         self.bridge("s/# out", forward="coalesce = yes")
@@ -375,14 +375,14 @@ class Keys(TwoWayCase):
 
 
 class Sessions(TwoWayCase):
-    def test_the_local_session_never_expires(self):
+    def test_relay_asks_the_local_broker_for_a_session_without_expiry(self):
         self.begin()
         near, far = self.link(self.local), self.link(self.upstream)
         self.bridge("t both", local=near.uri(), upstream=far.uri())
         self.assertEqual([link.connects[0][0x11] for link in (near, far)],
                          [0xFFFFFFFF, 604800])
 
-    def test_old_filters_of_restored_sessions_are_unsubscribed(self):
+    def test_relay_unsubscribes_old_filters_that_a_broker_has_restored(self):
         self.begin(self.persistence("local"), self.persistence("upstream"))
         near, far = self.link(self.local), self.link(self.upstream)
         parts = {"local": near.uri(), "upstream": far.uri()}
@@ -484,8 +484,8 @@ class Loops(TwoWayCase):
         self.local.wait_err("Received SUBACK")
         self.site = self.peer(self.local)
         relay = self.forward(filter="site/#", forward="prefix = gw/7/")
-        # The relay detects a loop by its rate of repeats. With twenty messages
-        # circling, the rate is high enough even on a slow machine.
+        # The relay detects a loop by how fast a message repeats. Twenty
+        # messages in the loop repeat fast enough even on a slow machine.
         self.site.burst("site/lamp", ["on"] * 20)
         self.wait_log(relay, "is there a loop")
         self.assert_check(1, "loop")
@@ -538,7 +538,7 @@ class Mistakes(TwoWayCase):
                 ("a" * 4096, "4095 bytes")):
             self.assert_refused(words, "fine", line)
 
-    def test_invalid_keys_are_refused(self):
+    def test_invalid_options_in_a_forward_section_are_refused(self):
         self.assert_refused("exclude", "a", forward="exclude = a, b/#/c")
         self.assert_refused("exclude", "a", forward="exclude = a,,b")
         self.assert_refused("state_topic", "a", forward="state_topic = a/+")
@@ -571,14 +571,14 @@ class Mistakes(TwoWayCase):
             result = self.judge(*topics, forward=old + more)
             self.assertEqual(result.returncode, 0, result.err)
 
-    def test_in_rule_without_a_client_id_is_refused(self):
+    def test_inbound_rule_without_a_client_id_is_refused(self):
         self.refused(USAGE, "the way in needs client_id", "relay", "--check",
                      "--config", self.write("gw.ini", (
                          f"[postbag]\ndb = {self.db}\n[mqtt]\n"
                          "uri = tcp://127.0.0.1:1\n[forward f]\n"
                          "uri = tcp://127.0.0.1:2\ntopic = a in\n")))
 
-    def test_overlapping_rule_is_refused_if_a_profile_has_one_connection(self):
+    def test_single_connection_refuses_a_rule_that_overlaps_a_consumer(self):
         job = "[consumer job]\nfilter = job\nexec = true"
         self.assert_refused("single connection", "# in", forward=job,
                             postbag="profile = thingsboard")

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""How commands find the database and the relay's state file: through --config
-in place of the DB argument, and when /run is not writable."""
+"""Tests how subcommands find the database and the relay's state file.  The
+cases include --config in place of the DB argument, and a /run that is not
+writable."""
 import glob
 import os
 import shutil
@@ -25,7 +26,7 @@ class Locate(RelayCase):
         self.refused(NOT_FOUND, "no.ini", "ls", "-c", self.path("no.ini"))
         self.refused(3, "db is missing", "check", "-c", "/dev/null")
 
-    def test_configured_dest_is_the_default_for_commands_other_than_put(self):
+    def test_dest_in_the_config_file_applies_to_pause_but_not_to_put(self):
         self.ok("dest", "add", self.db, "cloud")
         config = self.config(1, more="[postbag]\ndest = cloud\n")
         self.ok("init", "-c", config)
@@ -36,7 +37,7 @@ class Locate(RelayCase):
              for d in self.json("status", self.db)["destinations"]},
             {"main": (1, 0), "cloud": (1, 1)})
 
-    def test_commands_need_only_the_variables_in_the_database_path(self):
+    def test_ls_needs_only_the_config_variables_that_the_db_path_uses(self):
         config = self.write("v.ini", (
             "[variables]\nID = env:UNSET_ID\nDIR = env:DB_DIR\n"
             "[postbag]\ndb = ${DIR}/gw.db\nsource = /gw/${ID}\n"))
@@ -46,7 +47,7 @@ class Locate(RelayCase):
         self.refused(USAGE, "db has a *", "ls", "-c", several)
 
     @unittest.skipUnless(os.geteuid() == 0, "needs root to change the user")
-    def test_commands_find_the_state_file_of_another_users_relay(self):
+    def test_status_finds_the_state_file_of_a_relay_run_by_another_user(self):
         user = 200000 + os.getpid() % 50000
         try:
             for path in (self.folder, *glob.glob(self.folder + "/*")):
@@ -106,7 +107,7 @@ class OnlyConfiguration(RelayCase):
         self.assertEqual(result.returncode, code, (line, result.stdout))
         self.assertIn(text, result.stdout)
 
-    def test_reading_commands_default_to_the_only_configuration_in_etc(self):
+    def test_read_only_subcommands_use_the_only_ini_file_in_etc(self):
         self.install("gateway.ini", self.broker().port)
         self.install("gateway.ini.old")
         for line, text in {
@@ -119,7 +120,7 @@ class OnlyConfiguration(RelayCase):
             self.says(OK, text, line)
         self.says(2, "no relay is running", "check")
 
-    def test_writing_commands_require_a_database_or_configuration(self):
+    def test_subcommands_that_write_need_a_database_or_config_argument(self):
         self.install("gateway.ini")
         for line in ("init", "put t -m x", "pause", "purge --yes", "vacuum",
                      "dead requeue --all", "inbox next c", "inbox done 1",
@@ -127,13 +128,13 @@ class OnlyConfiguration(RelayCase):
             self.says(USAGE, "missing argument", line)
         self.says(USAGE, "--config", "relay --once")
 
-    def test_an_ambiguous_argument_is_still_taken_as_the_database(self):
+    def test_number_is_taken_as_the_database_path_if_it_could_be_one(self):
         self.install("gateway.ini")
         self.says(NOT_FOUND, "7: No such file", "ls 7")
         self.says(NOT_FOUND, "7: No such file", "inbox show 7 --id c1")
         self.says(USAGE, "missing argument", "show gw.db")
 
-    def test_omitting_the_database_fails_unless_etc_has_exactly_one_ini(self):
+    def test_omitting_the_database_fails_with_zero_or_two_ini_files(self):
         self.says(USAGE, "/etc/postbag has no *.ini", "status")
         self.install("b.ini")
         self.install("a.ini")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The install commands of the clients' READMEs, outside the checkout."""
+"""Runs the install commands from the clients' READMEs, in a folder outside the
+checkout."""
 import os
 import re
 import shlex
@@ -44,8 +45,8 @@ class Install(languages.Case):
         self.assertTrue((self.project / "postbag/py.typed").exists())
 
     def npm(self, line, *flags):
-        """Runs an npm command of the README. better-sqlite3 is linked in
-        afterwards, to avoid compiling it again."""
+        """Runs an npm command of the README. Then adds a symlink to an
+        installed better-sqlite3, so that it need not be compiled again."""
         node_tools.install()
         del os.environ["NODE_PATH"]
         (self.project / "package.json").write_text("{}")

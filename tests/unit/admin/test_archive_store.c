@@ -34,9 +34,8 @@ static int set_up(void **state)
         " SELECT 'main', seq, 'dead', 'why', 1, 2, id, topic, payload,"
         "  priority, retain, created_ms FROM outbox WHERE seq = 2;"
         "INSERT INTO outbox_lost VALUES ('main', 4, 4, 1, 2, 'ttl', 1, 1),"
-        /* This entry counts coalesced rows somewhere between seq 1 and 9.  It is
-         * not exact, so it must not keep the stored rows in that range from being
-         * exported. */
+        /* This entry says that two rows between seq 1 and 9 were coalesced, but not
+         * which.  The stored rows in that range must still be exported. */
         " ('main', 1, 9, 2, 4, 'coalesced', 0, 1);"
         "UPDATE outbox_cursor SET acked = 8, sent_hi = 9 WHERE lane = 0");
     *state = &w;
@@ -100,7 +99,7 @@ CASE(test_archive_continues_where_the_last_batch_ended)
     assert_string_equal(next(w, 2), "");
 }
 
-CASE(test_archive_returns_lookup_and_callback_errors)
+CASE(test_archive_fails_for_an_unknown_destination_or_a_failing_callback)
 {
     assert_int_equal(
         postbag__archive_next(&w->db, "mars", 9, note, w, &w->batch),
@@ -135,7 +134,7 @@ CASE(test_archive_counts_rows_that_were_already_purged)
     assert_int_equal(w->batch.gone, 0);
 }
 
-CASE(test_archive_starts_at_the_destinations_first_seq)
+CASE(test_archive_starts_at_the_first_seq_of_its_destination)
 {
     sql_run(w->t.app, "UPDATE outbox_dest SET first_seq = 6");
     assert_string_equal(next(w, 100), "6 published|");

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Requeued dead rows are retried, after the older rows of their key. */
+/* Tests requeuing dead rows.  A requeued row is retried only after the older rows
+ * of its key. */
 #include "admin/repair_store.h"
 
 #include "held_rows.h"
@@ -29,7 +30,7 @@ CASE(test_requeued_row_is_due_at_once_with_its_attempts_reset)
         "0|NULL|NULL|NULL|0");
 }
 
-CASE(test_requeue_by_id_ignores_the_seq)
+CASE(test_requeue_selects_by_id_if_both_an_id_and_a_seq_are_given)
 {
     struct postbag_id id;
 
@@ -54,7 +55,7 @@ CASE(test_requeue_of_all_rows_affects_only_dead_rows)
         states(w), "1|retry 2|retry 3|suspect 4|retry 5|behind");
 }
 
-CASE(test_requeue_by_seq_or_id_makes_a_retry_due_at_once)
+CASE(test_requeuing_a_row_that_waits_for_a_retry_makes_it_due_at_once)
 {
     struct postbag_id id;
 
@@ -73,7 +74,7 @@ CASE(test_requeue_by_seq_or_id_makes_a_retry_due_at_once)
         "now 5 5,now 5 5,99 5 5");
 }
 
-CASE(test_requeue_skips_a_row_that_is_missing_or_in_state_behind)
+CASE(test_requeue_skips_a_missing_row_and_a_row_that_waits_behind_another)
 {
     struct postbag_id id;
 
@@ -132,7 +133,7 @@ CASE(test_requeue_is_not_blocked_by_an_older_dead_row)
     assert_string_equal(states(w), "1|dead 2|retry");
 }
 
-CASE(test_requeue_is_not_blocked_by_another_destination)
+CASE(test_requeued_row_does_not_wait_behind_a_row_of_another_destination)
 {
     hold(w, "other", 1, "retry", "k", 0);
     hold(w, "main", 2, "dead", "k", 0);

@@ -16,7 +16,7 @@ static int puts_in_burst(struct burst *b, int64_t every_us)
     return count;
 }
 
-PLAIN_CASE(test_burst_is_more_than_a_thousand_puts_a_second)
+PLAIN_CASE(test_more_than_a_thousand_puts_a_second_count_as_a_burst)
 {
     struct burst b = {0};
 

@@ -100,7 +100,7 @@ PLAIN_CASE(test_reporting_an_error_to_a_null_fault_returns_the_code)
     assert_int_equal(postbag__fail(NULL, POSTBAG_EBUSY, "busy"), POSTBAG_EBUSY);
 }
 
-PLAIN_CASE(test_passing_an_error_on_copies_the_whole_fault)
+PLAIN_CASE(test_propagating_an_error_copies_every_field_of_the_fault)
 {
     const struct postbag_fault from = {
         .code = POSTBAG_EIO, .cause = 778, .text = "disk"};

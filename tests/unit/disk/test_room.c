@@ -87,7 +87,7 @@ CASE(test_free_space_is_measured_every_10_ms_while_it_is_ample)
     assert_int_equal(d->sim.calls[SIM_ROOM], 100);
 }
 
-CASE(test_free_space_is_measured_for_each_put_while_it_is_short)
+CASE(test_free_space_is_measured_for_each_put_while_the_disk_is_nearly_full)
 {
     assert_ok(postbag__room_set(&d->db, 1000));
     d->sim.room.free_bytes = 1 << 20;
@@ -128,7 +128,7 @@ static void use_copy_on_write(struct world *d)
     assert_ok(postbag__room_init(&room, &d->db, &d->sim.port));
 }
 
-CASE(test_free_pages_do_not_count_as_free_space_with_copy_on_write)
+CASE(test_free_pages_do_not_count_as_free_space_on_a_copy_on_write_disk)
 {
     struct postbag_pressure p;
 
@@ -142,10 +142,11 @@ CASE(test_free_pages_do_not_count_as_free_space_with_copy_on_write)
     assert_int_equal(p.free_bytes, 100000);
 }
 
-/* The database file never shrinks. On a copy-on-write file system, puts must
- * therefore be refused before the free space falls to min_free_bytes. Otherwise
+/* A purge does not shrink the database file, so it frees no disk space. On a
+ * copy-on-write file system, even reusing the purged pages needs free space. So
+ * puts must be refused before the free space falls to min_free_bytes. Otherwise
  * they would still be refused after a purge. */
-CASE(test_puts_are_accepted_again_after_a_purge_with_copy_on_write)
+CASE(test_copy_on_write_disk_accepts_puts_again_after_a_purge)
 {
     use_copy_on_write(d);
     sql_run(d->t.app, "CREATE TABLE big AS SELECT zeroblob(2000000)");
@@ -155,7 +156,7 @@ CASE(test_puts_are_accepted_again_after_a_purge_with_copy_on_write)
     assert_ok(check(d));
 }
 
-CASE(test_put_needs_space_for_a_copy_of_the_wal_with_copy_on_write)
+CASE(test_put_on_a_copy_on_write_disk_needs_free_space_for_a_copy_of_the_wal)
 {
     use_copy_on_write(d);
     sql_run(d->t.app, "CREATE TABLE big AS SELECT zeroblob(2000000) AS a;"
@@ -185,7 +186,7 @@ CASE(test_no_put_is_refused_if_the_free_space_is_unknown)
     assert_int_equal(p.free_fill, 0);
 }
 
-CASE(test_disk_fill_level_is_1000_exactly_when_puts_are_refused)
+CASE(test_puts_are_refused_if_and_only_if_the_disk_is_1000_per_mille_full)
 {
     static const struct {
         int64_t free_bytes, fill;
@@ -245,9 +246,9 @@ static void leave_guard_behind(struct world *d)
     assert_ok(postbag__sql_guard_step(&space, d->sim.mono_us, 1));
 }
 
-/* A killed relay has left behind its trigger that refuses inserts on a full
- * disk. Once the disk has space again, postbag_put must succeed, although plain
- * SQL is still refused. */
+/* A killed relay has left behind the trigger that refuses inserts on a full disk.
+ * Once the disk has space again, postbag_put must succeed. The trigger still
+ * refuses an INSERT in plain SQL. */
 CASE(test_leftover_full_disk_trigger_does_not_refuse_postbag_put)
 {
     struct postbag_writer_config c = {

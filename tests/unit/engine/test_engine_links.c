@@ -122,7 +122,7 @@ static const char *live_state(const struct relay *r)
     return text;
 }
 
-CASE(test_live_state_file_keeps_certificate_expiry_times_offline)
+CASE(test_live_state_file_keeps_certificate_expiry_times_while_the_link_is_down)
 {
     struct relay *r = &b->r;
 
@@ -213,8 +213,9 @@ CASE(test_engine_logs_dead_messages_at_shutdown)
 
 /* ---- the clock ---- */
 
-/* A hint that the network is down delays connecting by reconnect_cap_ms.  The delay
- * starts when the hint arrives, not when the relay later gets the lease. */
+/* A hint that the network is down delays connecting by reconnect_cap_ms.  In this
+ * test the relay gets the lease only after the hint.  The delay must still count
+ * from the hint. */
 CASE(test_delay_after_a_network_down_hint_starts_at_the_hint)
 {
     struct relay *r = &b->r;

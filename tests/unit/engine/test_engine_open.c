@@ -65,9 +65,9 @@ CASE(test_open_names_the_option_that_is_wrong)
     assert_has(why.text, "/nowhere/at/all/gw.db");
 }
 
-/* If the inbox forgets a command before the broker does, a redelivery is
- * handled twice. */
-CASE(test_open_warns_if_the_inbox_forgets_ids_before_the_broker)
+/* If the inbox forgets a command's id while the broker can still redeliver the
+ * command, the command may be handled twice. */
+CASE(test_engine_warns_if_inbox_keep_s_is_shorter_than_the_broker_session)
 {
     b->r.options.inbox_keep_s = 604799;
     relay_open(&b->r);
@@ -136,7 +136,7 @@ static void open_once(struct bench *b)
     relay_init(&b->r, &b->w);
 }
 
-CASE(test_second_open_writes_nothing)
+CASE(test_opening_the_engine_a_second_time_writes_nothing_to_the_database)
 {
     int64_t before;
 
@@ -149,7 +149,7 @@ CASE(test_second_open_writes_nothing)
 
 /* A normal open takes no write lock, so a long transaction does not block
  * it. */
-CASE(test_open_does_not_wait_for_a_long_write_transaction)
+CASE(test_opening_the_engine_does_not_wait_for_a_long_write_transaction)
 {
     open_once(b);
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");
@@ -176,8 +176,9 @@ CASE(test_open_of_an_unknown_destination_is_refused)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_dest"), 1);
 }
 
-/* Starts a relay that adds its destination after t1 and t2 were put, with `from` as
- * the option dest_from.  Then puts u1, and checks which topics are sent. */
+/* Puts t1 and t2.  Then starts a relay that adds a new destination, with the option
+ * dest_from set to `from`.  Then puts u1, and checks that the relay sends exactly
+ * `topics`. */
 static void assert_sends(struct bench *b, const char *from, const char *topics)
 {
     struct relay *r = &b->r;
@@ -192,12 +193,12 @@ static void assert_sends(struct bench *b, const char *from, const char *topics)
     assert_has(r->log, "destination cloud is new");
 }
 
-CASE(test_new_destination_from_oldest_gets_the_existing_backlog)
+CASE(test_new_destination_gets_the_backlog_if_dest_from_is_oldest)
 {
     assert_sends(b, "oldest", "t1 t2 u1");
 }
 
-CASE(test_new_destination_from_now_gets_only_new_messages)
+CASE(test_new_destination_gets_only_new_messages_if_dest_from_is_now)
 {
     assert_sends(b, "now", "u1");
 }

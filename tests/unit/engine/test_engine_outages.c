@@ -68,8 +68,8 @@ static void expect_all_delivered(struct bench *b, int64_t rows)
         sql_get(b->w.t.app, "SELECT sum(delivered) FROM outbox_cursor"), rows);
 }
 
-/* Returns the connection attempts expected in `ms`, if the jitter is always in
- * the middle of its range. */
+/* Returns how many connection attempts fit in `ms`, assuming that the jitter of
+ * each backoff is in the middle of its range. */
 static unsigned attempts_in(const struct relay *r, int64_t ms)
 {
     unsigned attempts = 0;
@@ -174,8 +174,9 @@ CASE(test_month_long_outage_with_reboots_at_1970_loses_no_message)
     assert_int_equal(r->errors, 0);
 }
 
-/* Each day the link is up too briefly for a PUBACK, and later the power fails.  The
- * link was lost before the power cut, so the messages are not blamed for it. */
+/* Each day the link comes up, and is lost before any PUBACK arrives.  Later that
+ * day the power fails.  No message is in flight by then, so the relay must not
+ * suspect any message of causing a crash. */
 CASE(test_brief_connections_during_an_outage_count_no_attempts)
 {
     struct relay *r = &b->r;

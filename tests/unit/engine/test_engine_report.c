@@ -80,7 +80,7 @@ CASE(test_command_latency_ignores_implausible_send_times)
     assert_int_equal(s.command_sent_to_done.buckets[0], 0);
 }
 
-CASE(test_stats_respect_the_struct_size_of_an_older_caller)
+CASE(test_postbag_stats_writes_nothing_beyond_the_given_struct_size)
 {
     struct postbag_stats s = {.sent = 7, .nacks = 7};
 

@@ -111,7 +111,7 @@ CASE(test_malformed_stored_loss_counts_are_replaced)
     assert_has(health(r), "\"losses\":{\"forward_lost\":1}");
 }
 
-CASE(test_new_problem_sends_a_health_message_before_the_interval)
+CASE(test_health_message_is_sent_early_when_a_new_problem_appears)
 {
     struct relay *r = up(b);
 
@@ -121,7 +121,7 @@ CASE(test_new_problem_sends_a_health_message_before_the_interval)
     assert_has(health(r), "\"pressure\":\"CRITICAL\"");
 }
 
-CASE(test_heartbeat_is_written_only_to_a_run_dir_in_ram)
+CASE(test_idle_relay_rewrites_its_state_file_only_if_run_dir_is_in_ram)
 {
     unsigned *writes = &b->w.sim.calls[SIM_REPLACE_FILE];
 

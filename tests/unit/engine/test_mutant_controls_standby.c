@@ -74,9 +74,10 @@ CASE(test_standby_does_not_write_the_live_state_file)
     assert_string_equal(after, before);
 }
 
-/* The owner has already reserved further seqs, so it could send without a write
- * that would reveal the takeover.  Once its lease has run out, it must therefore
- * check before each send that it still holds the lease. */
+/* A relay normally notices a takeover when it writes to the database.  But the old
+ * owner can send the seqs that it has already reserved without any write.  So once
+ * its lease time has run out, it must check before each send whether another relay
+ * has taken over. */
 CASE(test_replaced_relay_does_not_send_even_its_reserved_rows)
 {
     relay_put(&p->owner, "t", 1);

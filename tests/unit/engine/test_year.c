@@ -87,8 +87,8 @@ static void assert_bounds(void)
                       "'outbox_seen', 'inbox_key')");
     if (dev.engine == NULL || put_bulk(0) == POSTBAG_OK)
         return;
-    /* The disk is full, so most dead messages, dead commands and stored replies
-     * must have been deleted. */
+    /* The disk is full.  By now, the engine must have freed space by deleting most
+     * dead messages, dead commands and stored replies. */
     assert_at_most(13, "SELECT sum(dead_bytes) FROM outbox_cursor");
     assert_at_most(
         13, "SELECT total(length(payload)) FROM inbox WHERE state = 'dead'");
@@ -142,8 +142,8 @@ CASE_WITH(NULL, remove_device, test_year_of_faults_loses_no_required_message)
     for (int first = draw(FAULTS); day < 365; first = (first + 1) % FAULTS) {
         unsigned faults = 1u << first;
 
-        /* A second fault comes after the first one, which may or may not
-         * continue. */
+        /* Run with one fault, and then with a second.  A random draw decides
+         * whether the first fault continues during the second. */
         live_through(faults, 14 + draw(14));
         if (first == STOPPED_RELAY)
             assert_recovers();

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Each crash of a handler uses one of its command's attempts, until the command is
- * dead. Other commands continue. To count a crash, the worker must commit the
- * attempt before it calls the handler. It usually skips that extra commit for a
- * handler that has not crashed.
+ * dead. Other commands continue. A crash is counted only if the worker has
+ * committed the attempt before calling the handler. Once a handler has run without
+ * crashing, the worker usually skips that extra commit.
  */
 #include "file_limit.h"
 #include "inbox_life.h"
@@ -82,9 +82,10 @@ CASE(test_crashing_command_does_not_block_other_commands)
 }
 
 /*
- * The handler succeeds for other commands before it crashes on "x". So the worker
- * trusts it, and does not count the first crash. It counts all later crashes,
- * although command "0" keeps retrying ahead of "x".
+ * The handler succeeds for other commands before it crashes on "x". After those
+ * successes, the worker no longer commits each attempt in advance. So the first
+ * crash is not counted. All later crashes must be counted, although the retries of
+ * command "0" run before "x" each time.
  */
 CASE(test_crashing_command_becomes_dead_even_if_others_run_before_it)
 {
@@ -173,7 +174,7 @@ static void fill_disk(void *ctx, const char *point)
 }
 
 CASE_OF(set_up, tear_down, struct inbox_world *w,
-    test_failed_commit_gives_back_the_attempt_counted_in_advance)
+    test_command_uses_no_attempt_if_the_commit_after_its_handler_fails)
 {
     int64_t next_us;
     int did;
@@ -193,8 +194,8 @@ CASE_OF(set_up, tear_down, struct inbox_world *w,
 }
 
 /*
- * The worker commits the attempt count before it first runs a handler. If that
- * commit fails, a crash would go uncounted, so the handler must not run.
+ * The worker commits the attempt count before a handler's first run. If that commit
+ * fails, the handler must not run, because a crash in it would go uncounted.
  */
 CASE_OF(set_up, tear_down, struct inbox_world *w,
     test_handler_does_not_run_if_its_attempt_cannot_be_counted)

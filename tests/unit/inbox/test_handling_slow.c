@@ -128,14 +128,15 @@ static void run_with_a_late_result(struct inbox_world *w)
     assert_int_equal(attempts(w), 1);
 }
 
-CASE(test_success_of_an_outside_effect_is_recorded_once_writes_work)
+CASE(
+    test_successful_outside_effect_is_recorded_when_the_database_has_room_again)
 {
     run_with_a_late_result(w);
     assert_int_equal(in_state(w, "done"), 1);
     assert_int_equal(effects(w), 1);
 }
 
-CASE(test_failure_of_an_outside_effect_is_recorded_once_writes_work)
+CASE(test_failed_outside_effect_is_recorded_when_the_database_has_room_again)
 {
     slow.outcome = POSTBAG_RETRY;
     run_with_a_late_result(w);
@@ -156,8 +157,8 @@ CASE(test_inconsistent_consumer_options_are_refused)
 /* ---- no locks are held ------------------------------------------------- */
 
 /*
- * Writes and checkpoints on another connection. One of the two fails if the worker,
- * which runs the handlers, has a transaction or a statement open.
+ * Runs a write and a checkpoint on another connection. If the worker has a
+ * transaction or a statement open, the write or the checkpoint fails.
  */
 static void write_and_checkpoint(struct inbox_world *w)
 {
@@ -185,8 +186,9 @@ static void pass_the_gate(struct inbox_world *w)
 }
 
 /*
- * The gate is the lock at which the engine's threads queue to write to the
- * database. The slow part can take it only if the worker has released it.
+ * The engine's threads take a lock, called the gate, before they write to the
+ * database. This test's slow part tries to take the gate, which succeeds only if
+ * the worker has released it.
  */
 CASE(test_other_threads_may_write_while_the_slow_part_runs)
 {
@@ -307,7 +309,7 @@ CASE(test_lack_of_memory_before_the_slow_part_uses_no_attempt)
 
 /* ---- outcomes ---------------------------------------------------------- */
 
-CASE(test_retry_by_the_slow_part_uses_an_attempt_and_backs_off)
+CASE(test_retry_requested_by_the_slow_part_uses_an_attempt_and_is_delayed)
 {
     slow.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
@@ -393,7 +395,8 @@ CASE(test_handler_is_skipped_if_the_command_was_discarded_meanwhile)
     assert_string_equal(script.ids, "2 ");
 }
 
-CASE(test_discarded_command_stays_done_if_the_slow_part_rejects_it)
+CASE(
+    test_command_discarded_during_its_slow_part_is_not_made_dead_by_a_rejection)
 {
     slow.meanwhile = discard;
     slow.outcome = POSTBAG_REJECT;
@@ -497,8 +500,8 @@ static pthread_t owner;
 static void *let_go(void *arg)
 {
     /*
-     * Hold the write lock for longer than the worker would wait for it if the
-     * consumer had no slow part.
+     * Hold the write lock for 1.4 s. Without a slow part, the worker would stop
+     * waiting for the lock before then.
      */
     const struct timespec longer = {.tv_sec = 1, .tv_nsec = 400000000};
 

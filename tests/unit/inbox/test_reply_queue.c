@@ -114,10 +114,11 @@ CASE(test_waiting_reply_to_a_forbidden_topic_is_dropped_and_logged)
 }
 
 /*
- * This engine's reply_topics does not allow the two waiting replies. It must not
- * drop them, because another engine, which runs their consumer, may allow them.
+ * This engine's reply_topics forbids the topics of the two waiting replies. The
+ * engine must keep them anyway. Their consumer runs in another engine, whose
+ * reply_topics may allow those topics.
  */
-CASE(test_engine_without_consumers_does_not_drop_forbidden_replies)
+CASE(test_engine_without_consumers_keeps_replies_that_its_reply_topics_forbids)
 {
     fill_outbox(d);
     open_it(d);
@@ -167,7 +168,7 @@ CASE(test_invalid_reply_is_refused_even_if_the_outbox_is_full)
     assert_int_equal(kept(d), 1);
 }
 
-CASE(test_reply_or_keep_needs_a_transaction)
+CASE(test_postbag_reply_or_keep_fails_outside_a_transaction)
 {
     const struct postbag_message m = {.struct_size = sizeof(m)};
     const struct postbag_command cmd = {
@@ -183,9 +184,9 @@ CASE(test_reply_or_keep_needs_a_transaction)
 }
 
 /*
- * A reply to a cloud service, here an RPC response, gets an urgent priority only
- * when it moves to the outbox. It must still overtake a bulk reply that waits for
- * room.
+ * A reply to a cloud service (here an RPC response) waits without a priority, and
+ * becomes urgent when it moves to the outbox. Even so, it must overtake a bulk
+ * reply that is also waiting for room.
  */
 CASE(test_reply_to_a_cloud_service_overtakes_waiting_bulk_replies)
 {
@@ -220,7 +221,7 @@ CASE(test_many_replies_that_wait_for_room_are_sent_in_order)
         assert_int_equal(strtol(d->out->sent[8 + i].topic + 3, NULL, 10), i);
 }
 
-CASE(test_replies_to_duplicates_use_at_most_half_of_inbox_max_bytes)
+CASE(test_waiting_replies_to_repeated_commands_fill_at_most_half_of_the_inbox)
 {
     static const char zeros[300];
     const struct postbag_message m = {

@@ -42,7 +42,7 @@ CASE(test_second_relay_does_the_housekeeping_when_the_first_dies)
     relay_close(&second);
 }
 
-CASE(test_failed_lock_file_is_reported_and_retried)
+CASE(test_relay_reports_a_failure_to_lock_for_housekeeping_and_tries_again)
 {
     struct relay *r = &b->r;
 
@@ -52,7 +52,8 @@ CASE(test_failed_lock_file_is_reported_and_retried)
     relay_run_ms(r, 1000);
     assert_true(has_long_wal(b));
     assert_has(r->log, "housekeeping");
-    /* The failure must stay visible between two attempts to lock. */
+    /* The relay must keep reporting the failure while it waits to try the lock file
+     * again. */
     relay_idle_ms(r, 3000);
     assert_true(is_failing(r));
     b->w.sim.fails[SIM_LOCK_FILE] = 0;

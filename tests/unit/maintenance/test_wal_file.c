@@ -65,10 +65,11 @@ CASE(test_checkpoint_shrinks_a_vacuumed_file)
     assert_intact(b);
 }
 
-/* The application was the last to close the database, with nothing to checkpoint,
- * so the file kept its preallocated space.  SQLite then counts that space as pages,
- * and would report a shortened file as corrupt. */
-CASE(test_database_file_that_was_left_large_is_not_truncated)
+/* If the application closes the database last and has nothing to checkpoint, the
+ * file keeps its preallocated space.  SQLite then counts that space as database
+ * pages.  The relay must not truncate such a file, because SQLite would report it
+ * as corrupt. */
+CASE(test_preallocated_space_that_sqlite_counts_as_pages_is_not_truncated)
 {
     assert_ok(sqlite3_close(b->w.t.app));
     assert_ok(truncate(b->w.t.path, 4096 * KIB));
@@ -83,7 +84,7 @@ CASE(test_database_file_that_was_left_large_is_not_truncated)
  * the preallocated space from the database file. */
 static void start_and_truncate_file(struct bench *b)
 {
-    /* So the relay does not block other checkpoints. */
+    /* Without the WAL-reset bug, the relay lets other programs checkpoint. */
     sqlite_version = WITHOUT_RESET_BUG;
     b->r.options.checkpoint_frames = 100000;
     relay_put(start(b), "t", 1);
@@ -91,7 +92,7 @@ static void start_and_truncate_file(struct bench *b)
     assert_int_equal(bytes_ahead(b), 0);
 }
 
-CASE(test_truncated_file_grows_again)
+CASE(test_relay_enlarges_the_database_file_again_after_a_checkpoint_shrinks_it)
 {
     start_and_truncate_file(b);
     commit_and_step(b, 1);
@@ -109,9 +110,10 @@ static void checkpoint_lock(struct bench *b, int action)
         SQLITE_OK);
 }
 
-/* Without fallocate, the file is enlarged by writing zeros.  These could overwrite
- * a page that another program's checkpoint has just copied. */
-CASE(test_file_does_not_grow_during_a_checkpoint)
+/* Without fallocate, the relay enlarges the database file by writing zeros.  It
+ * must not do so during another program's checkpoint, because the zeros could
+ * overwrite a page that the checkpoint has just copied. */
+CASE(test_relay_does_not_enlarge_the_database_file_during_another_checkpoint)
 {
     int64_t before;
 
@@ -165,7 +167,7 @@ CASE(test_wal_that_grew_large_before_the_start_is_truncated)
     assert_cut_and_idle(b);
 }
 
-CASE(test_large_wal_is_truncated_without_the_reset_bug_too)
+CASE(test_large_wal_is_also_truncated_if_sqlite_has_no_wal_reset_bug)
 {
     sqlite_version = WITHOUT_RESET_BUG;
     (void)start(b);
@@ -173,7 +175,7 @@ CASE(test_large_wal_is_truncated_without_the_reset_bug_too)
     assert_cut_and_idle(b);
 }
 
-CASE(test_wal_truncation_waits_for_a_reader_without_writing)
+CASE(test_relay_commits_nothing_while_a_reader_delays_the_wal_truncation)
 {
     sqlite3 *reader;
     int64_t commits;
@@ -190,8 +192,9 @@ CASE(test_wal_truncation_waits_for_a_reader_without_writing)
     assert_cut_and_idle(b);
 }
 
-/* A reader makes the WAL grow, and a write fails with free_bytes left on the disk.
- * The reader closes wait_ms later.  Checks that the WAL is then truncated. */
+/* An open reader makes the WAL grow.  Then a write fails, while the disk has
+ * free_bytes left.  The reader closes wait_ms later.  Checks that the relay then
+ * truncates the WAL. */
 static void assert_cut_after_failed_write(
     struct bench *b, int64_t free_bytes, int wait_ms)
 {
@@ -213,12 +216,12 @@ static void assert_cut_after_failed_write(
     assert_int_equal(b->r.errors, 0);
 }
 
-CASE(test_wal_is_truncated_after_a_failed_write_once_a_reader_ends)
+CASE(test_after_a_failed_write_the_wal_is_truncated_when_the_reader_closes)
 {
     assert_cut_after_failed_write(b, 1024 * MIB, 0);
 }
 
-CASE(test_wal_is_truncated_on_low_space_once_a_long_reader_ends)
+CASE(test_wal_on_a_nearly_full_disk_is_truncated_when_a_long_read_ends)
 {
     assert_cut_after_failed_write(b, 400 * KIB, 10000);
 }

@@ -129,8 +129,8 @@ CASE(test_same_database_keeps_its_stream_id)
     assert_int_equal(noted(b), 5);
 }
 
-/* The database may come from an image that was made for many devices, with the
- * tables already in it.  So the first relay must choose a new stream id. */
+/* The database may come from a disk image that many devices share.  They would all
+ * have the same stream id, so the first relay must choose a new one. */
 CASE(test_first_relay_chooses_a_new_stream_id)
 {
     remember(b);
@@ -149,8 +149,9 @@ static struct {
     int countdown; /* statements left until this second relay starts */
 } rival;
 
-/* This SQLite trace callback counts down the statements outside transactions.  At
- * zero, it runs a second relay, which sends three messages and stops. */
+/* This SQLite trace callback decrements rival.countdown for each statement outside
+ * a transaction.  At zero, it runs a second relay, which sends three messages and
+ * stops. */
 static int start_rival(unsigned event, void *bench, void *stmt, void *sql)
 {
     struct bench *b = bench;
@@ -196,7 +197,7 @@ CASE(test_relays_that_start_together_agree_on_the_stream_id)
 
 /* ---- a different database ---- */
 
-CASE(test_older_copy_gets_a_new_stream_and_its_pending_rows_are_sent)
+CASE(test_older_database_copy_sends_its_pending_rows_under_a_new_stream_id)
 {
     live(b);
     /* Simulate a copy from before row 3 was put and row 2 was delivered. */
@@ -212,7 +213,8 @@ CASE(test_copied_database_gets_a_new_stream_id)
 {
     live(b);
     b->w.sim.file = 77;
-    /* The stream stays, as the -witness file shows that no row is missing. */
+    /* The stream id stays the same, because the -witness file shows that no row is
+     * missing. */
     assert_same(b);
     b->w.sim.file = 78;
     assert_int_equal(unlink(witness_path(b)), 0);
@@ -291,8 +293,9 @@ CASE(test_unreadable_witness_file_is_ignored)
     assert_null(strstr(b->r.log, "cannot be read"));
 }
 
-/* The -witness file may name only rows that are on disk.  If it named others, a
- * power cut would make the database look like an older copy. */
+/* The -witness file must record only rows that are synced to disk.  Otherwise a
+ * power cut could undo a recorded row, and the database would then look like an
+ * older copy. */
 CASE(test_witness_file_records_only_rows_that_are_synced)
 {
     struct relay *r;

@@ -6,7 +6,7 @@
 
 /* ---- connecting ---- */
 
-CASE(test_link_comes_up_with_the_connack_values)
+CASE(test_link_stores_the_values_of_the_connack_when_it_comes_up)
 {
     w->t->link.receive_max = 7;
     w->t->link.session_present = 1;
@@ -139,9 +139,10 @@ CASE(test_link_backoff_uses_its_whole_range)
     }
 }
 
-/* Makes three connects fail, connects, and loses the link after life_ms.  was_used
- * says that a message was sent, and `proved` that the broker answered one.  Returns
- * the link's failure count, which determines the next backoff. */
+/* Lets three connects fail and the fourth succeed.  Then loses the link after
+ * life_ms.  was_used says that a message was sent on the link.  `proved` says that
+ * the broker answered a message.  Returns the link's failure count, which
+ * determines the next backoff. */
 static uint32_t failures_after(
     struct wire *w, int64_t life_ms, int was_used, int proved)
 {
@@ -162,7 +163,7 @@ static uint32_t failures_after(
     return w->l.failures;
 }
 
-CASE(test_backoff_resets_only_if_a_used_link_was_stable_and_answered)
+CASE(test_backoff_reset_after_sending_needs_a_stable_link_and_a_broker_answer)
 {
     assert_int_equal(failures_after(w, STABLE_MS, 1, 1), 1);
     assert_int_equal(failures_after(w, STABLE_MS - 1, 1, 1), 4);
@@ -187,7 +188,8 @@ CASE(test_lowering_the_failure_count_shortens_the_backoff)
     assert_int_equal(w->l.next_us - w->sim.mono_us, 2 * BASE_MS * 1000);
     assert_has(w->log, "next try in 2000 ms");
     assert_int_equal(wait_after(w, 1000, POSTBAG_ELINK, 0), 4 * BASE_MS);
-    /* Easing to a higher failure count, here 9, does not lengthen the wait. */
+    /* A request to lower the failure count to 9, which is above the current count,
+     * must not lengthen the wait. */
     postbag__link_ease(&w->l, w->sim.mono_us, 9, "eased");
     assert_int_equal(w->l.next_us - w->sim.mono_us, 4 * BASE_MS * 1000);
 }
@@ -269,7 +271,7 @@ CASE(test_connection_number_skips_values_whose_low_16_bits_are_zero)
     assert_int_equal(w->t->connect.generation, 0x10001);
 }
 
-CASE(test_reported_failure_aborts_only_an_open_connection)
+CASE(test_link_aborts_on_a_reported_failure_only_if_it_is_connected)
 {
     postbag__link_fail(&w->l, w->sim.mono_us, "x");
     assert_int_equal(w->l.state, LINK_OFF);

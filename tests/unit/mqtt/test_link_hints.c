@@ -14,8 +14,8 @@ static void wait_long(struct wire *w)
     assert_int_equal(w->l.state, LINK_WAITING);
 }
 
-/* Runs `attempts` failed attempts with the longest backoffs, and leaves the
- * link waiting. */
+/* Lets `attempts` connects fail.  The jitter gives each backoff its longest value.
+ * The link is left waiting for its next connect. */
 static void wait_long_failing(struct wire *w, int attempts)
 {
     w->sim.random_byte = 0xff;
@@ -40,7 +40,8 @@ CASE(test_link_retries_at_once_when_the_network_is_back)
     hint(w, 1);
     assert_int_equal(w->l.state, LINK_WAITING);
     assert_int_equal(w->t->connects, 6);
-    /* The attempt failed, so the backoff continues from its previous value. */
+    /* The connect that the hint caused has failed.  The hint did not reset the
+     * backoff, so the backoff keeps growing. */
     assert_int_equal(
         postbag__link_deadline(&w->l) - w->sim.mono_us, 32 * BASE_MS * 1000);
     w->t->connect_err = 0;
@@ -73,7 +74,7 @@ CASE(test_connects_are_suspended_while_the_network_is_gone)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-CASE(test_link_retries_after_the_longest_backoff_without_a_network)
+CASE(test_link_retries_after_the_longest_backoff_even_if_the_network_is_gone)
 {
     wait_long(w);
     hint(w, 0);
@@ -93,9 +94,10 @@ CASE(test_network_gone_hint_does_not_close_an_open_connection)
         postbag__link_deadline(&w->l) - w->sim.mono_us, CAP_MS * 1000);
 }
 
-/* The connection is lost one second after the hint that the network is gone.  The
- * pause in connecting counts from the hint, and the log announces that time. */
-CASE(test_pause_in_connecting_counts_from_the_network_gone_hint)
+/* A hint that the network is gone pauses connects for CAP_MS.  Here the connection
+ * is lost one second after the hint.  So the remaining pause is one second shorter,
+ * and the log must say so. */
+CASE(test_pause_before_reconnecting_starts_when_the_network_is_reported_gone)
 {
     come_up(w);
     hint(w, 0);
@@ -133,8 +135,9 @@ CASE(test_second_network_gone_hint_extends_the_pause_in_connecting)
     assert_has(w->log, "notified that the network is gone");
 }
 
-/* The link is connected to the second server when the network is reported gone.  It
- * stays there, because a connect to the first server would fail. */
+/* The link is connected to the second server when the network is reported gone.
+ * The link must stay on that server, because a connect to the first server would
+ * fail. */
 CASE(test_network_gone_hint_delays_the_return_to_the_first_server)
 {
     w->t->servers = 2;
@@ -210,9 +213,9 @@ CASE(test_credential_renewal_does_not_interrupt_a_connect)
     assert_int_equal(w->t->connects, 1);
 }
 
-/* The credentials are renewed during a connect, which may have read the old
- * password.  So if that connect fails, the link retries once without a backoff. */
-CASE(test_connect_that_fails_during_a_renewal_gets_one_early_retry)
+/* The credentials are renewed while a connect is in progress.  That connect may use
+ * the old password.  So if it fails, the link retries once without a backoff. */
+CASE(test_failed_connect_is_retried_at_once_if_credentials_changed_during_it)
 {
     w->t->auto_up = 0;
     postbag__link_start(&w->l, w->sim.mono_us);
@@ -253,8 +256,9 @@ CASE(test_link_that_comes_up_clears_the_network_gone_hint)
         postbag__link_deadline(&w->l) - w->sim.mono_us <= BASE_MS * 1000);
 }
 
-/* After a power cut, a whole fleet gets its network and its time at once.
- * Neither event may shorten the start jitter. */
+/* After a power cut, all devices of a fleet get their network and set their clocks
+ * at the same moment.  If either event shortened the start jitter, the devices
+ * would all connect at once. */
 CASE(test_start_jitter_ignores_hints_and_clock_changes)
 {
     int64_t first_us;
@@ -291,7 +295,7 @@ CASE(test_link_retries_at_once_when_the_clock_is_set)
     assert_int_equal(w->t->connects, 8);
 }
 
-CASE(test_setting_the_clock_causes_no_connect_without_a_network)
+CASE(test_link_keeps_waiting_if_the_clock_is_set_while_the_network_is_gone)
 {
     wait_long(w);
     hint(w, 0);

@@ -82,7 +82,7 @@ CASE(test_every_column_is_copied_to_its_field)
     assert_int_equal(postbag__row_bytes(r), 6);
 }
 
-CASE(test_row_null_columns_are_null_or_zero)
+CASE(test_null_columns_are_read_as_null_pointers_or_zero)
 {
     static const uint8_t zeros[BOOT_MARK];
 
@@ -266,7 +266,8 @@ PLAIN_CASE(test_row_ttl_ignores_a_boot_id_without_mono_ms)
     assert_int_equal(postbag__row_ttl_left_ms(&row, &now), 9000);
 }
 
-PLAIN_CASE(test_row_expiry_uses_only_trusted_timestamps)
+PLAIN_CASE(
+    test_row_with_untrusted_timestamps_expires_a_ttl_after_it_was_first_seen)
 {
     static const struct {
         int64_t created_ms, mono_ms, seen_ms, over_in_ms;

@@ -140,7 +140,7 @@ CASE(test_commits_persist_after_a_stray_close_drops_the_file_locks)
     }
 }
 
-CASE(test_open_engine_keeps_plain_sql_commits_safe_after_locks_are_lost)
+CASE(test_plain_sql_commit_survives_lost_file_locks_while_an_engine_is_open)
 {
     open_engine();
     drop_locks("");
@@ -160,10 +160,10 @@ CASE(test_closing_a_writer_leaves_the_file_locks_of_sqlite_unchanged)
         sql_text(t.app, "PRAGMA journal_mode=DELETE"), "delete");
 }
 
-/* A guard is the port's object that protects a connection's file locks. Each
- * guard locks one of 510 bytes of the database file. The test creates and frees
- * 510 guards, so one of them shares the writer's byte and releases the writer's
- * locks too. */
+/* A guard is a port object that protects a connection's file locks. Each guard
+ * locks one of 510 bytes of the database file. The test creates and frees 510 more
+ * guards, so one of them uses the same byte as the writer's guard. Freeing that one
+ * also releases the writer's locks. */
 CASE(test_writer_retakes_file_locks_that_another_handle_released)
 {
     struct flock in_use = {
@@ -185,7 +185,7 @@ CASE(test_writer_retakes_file_locks_that_another_handle_released)
     assert_ok(close(shm));
 }
 
-CASE(test_connection_that_has_lost_its_wal_is_refused)
+CASE(test_writer_refuses_to_open_on_a_connection_whose_wal_was_deleted)
 {
     drop_locks("");
     assert_int_equal(visit(), 0);
@@ -193,7 +193,7 @@ CASE(test_connection_that_has_lost_its_wal_is_refused)
     assert_has(why.text, "locks");
 }
 
-CASE(test_commit_with_an_older_port_fails_after_the_wal_was_deleted)
+CASE(test_commit_through_a_version_3_port_fails_after_the_wal_was_deleted)
 {
     port = postbag_linux_port_v3();
     assert_ok(open_writer(&w));
@@ -247,7 +247,7 @@ CASE(test_commit_fails_after_the_exclusive_lock_was_lost)
     assert_true(has_failed(commit_one(), POSTBAG_ESTORAGE, "locks"));
 }
 
-CASE(test_exclusive_locking_mode_still_works)
+CASE(test_writer_commits_in_sqlite_exclusive_locking_mode)
 {
     sql_run(t.app, "PRAGMA locking_mode=EXCLUSIVE");
     assert_ok(open_writer(&w));
@@ -255,7 +255,7 @@ CASE(test_exclusive_locking_mode_still_works)
     assert_ok(commit_one());
 }
 
-CASE(test_commit_fails_after_a_file_was_deleted)
+CASE(test_commit_fails_after_the_database_or_its_wal_or_shm_file_was_deleted)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};
 
@@ -275,7 +275,7 @@ CASE(test_commit_fails_after_a_file_was_deleted)
     }
 }
 
-CASE(test_open_admin_handle_keeps_other_processes_from_deleting_the_wal)
+CASE(test_other_processes_cannot_delete_the_wal_while_an_admin_handle_is_open)
 {
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
         .db_path = t.path,
@@ -376,8 +376,9 @@ CASE(test_in_memory_database_accepts_puts_only_without_an_engine)
     for (int i = 0; i < 300; i++)
         assert_ok(commit_one());
     assert_int_equal(sql_get(memory, "SELECT count(*) FROM outbox"), 300);
-    /* An engine opens a file, so it could never see the messages in memory. A
-     * writer with an engine must therefore be refused. */
+    /* An engine opens its database from a file, so it cannot see messages in an
+     * in-memory database. Opening a writer with an engine must therefore fail on
+     * such a database. */
     open_engine();
     assert_int_equal(open_writer(&second), POSTBAG_ESTORAGE);
     assert_has(why.text, "memory");
@@ -409,8 +410,9 @@ CASE(test_descriptor_opened_by_another_thread_causes_no_data_race)
     assert_ok(open_writer(&w));
     assert_ok(commit_one());
     assert_ok(pthread_join(thread, NULL));
-    /* The other thread's descriptor has the lowest number. So the writer found
-     * that one first when it searched for a descriptor of the database file. */
+    /* The writer searches for an open descriptor of the database file, starting at
+     * the lowest number. Check that it must have found the other thread's
+     * descriptor first. */
     assert_int_equal(fd, lowest);
     assert_ok(close(fd));
 }

@@ -18,7 +18,7 @@ static void salvage_same(struct world *w, const char *sql, const char *query)
     assert_string_equal(w->told, "");
 }
 
-CASE(test_rowids_are_kept_if_a_column_has_a_name_of_the_rowid)
+CASE(test_salvage_keeps_rowids_if_a_column_hides_one_name_of_the_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_ROWID_, v); INSERT INTO x(rowid, _rowid_, v) VALUES"
@@ -26,7 +26,7 @@ CASE(test_rowids_are_kept_if_a_column_has_a_name_of_the_rowid)
         "SELECT rowid, * FROM x");
 }
 
-CASE(test_rowids_are_kept_if_two_columns_have_names_of_the_rowid)
+CASE(test_salvage_keeps_rowids_if_columns_hide_two_names_of_the_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid); INSERT INTO x(oid, rowid, _rowid_)"
@@ -34,8 +34,9 @@ CASE(test_rowids_are_kept_if_two_columns_have_names_of_the_rowid)
         "SELECT oid, * FROM x");
 }
 
-/* Columns use all three names of the rowid.  No query can read the real rowids, so
- * the salvage need not keep them. */
+/* The table has columns named _rowid_, rowid and oid, which hide all three names of
+ * the rowid.  No query can read the real rowids, so the salvage need not keep
+ * them. */
 CASE(test_rows_are_copied_if_columns_hide_all_names_of_the_rowid)
 {
     salvage_same(*state,
@@ -83,7 +84,7 @@ CASE_OF(set_up, tear_down, struct world *w,
 }
 
 CASE_OF(set_up, tear_down, struct world *w,
-    test_hidden_rowids_out_of_order_are_reported_as_a_loss)
+    test_salvage_reports_a_loss_if_damage_puts_hidden_rowids_out_of_order)
 {
     put_hidden(w);
     salvage_with_leaf(w, "x", 250, 400);

@@ -38,7 +38,7 @@ enum { LOG = 20000, LIFE_MS = 400 * 1000 };
 struct scene {
     struct world w;
     const char *poison; /* sending this topic kills the process */
-    /* The process is killed when this countdown of sends ends.  0 disables it. */
+    /* The number of sends until the process is killed, or 0 for no such kill. */
     int sends_left;
     int is_silent; /* the broker answers nothing */
     uint32_t max_attempts;
@@ -98,8 +98,9 @@ static void live(struct scene *sc, int64_t ms)
     _exit(r.errors == 0 ? 0 : 2);
 }
 
-/* Runs a relay in a child process, and returns 1 if it was killed.  The test's
- * database connection is closed first, because it must not cross a fork. */
+/* Runs a relay in a child process, and returns 1 if the child was killed.  The test
+ * closes its own database connection first, because an SQLite connection must not
+ * stay open across a fork. */
 static int run_life(struct scene *sc, int64_t ms)
 {
     pid_t child;
@@ -307,9 +308,9 @@ CASE(test_random_crashes_make_no_message_dead)
     expect_recovery(sc);
 }
 
-/* The device reboots at its first send every time, as when the modem causes a
- * brownout.  No message is at fault. */
-CASE(test_crash_at_every_first_send_makes_no_message_dead)
+/* After every boot, the first send makes the device reboot, as when the modem
+ * causes a brownout.  No message is at fault. */
+CASE(test_crash_at_the_first_send_of_every_run_makes_no_message_dead)
 {
     for (int i = 0; i < 200; i++)
         put(sc, "t", "");
@@ -325,7 +326,8 @@ CASE(test_crash_at_every_first_send_makes_no_message_dead)
 }
 
 /* The application keeps crashing for a reason unrelated to any message.  The first
- * `for` loop of crashes creates a suspect.  The second must not make it dead. */
+ * 8 crashes make a message a suspect.  The crashes in the next 40 runs must not
+ * make that message dead. */
 CASE(test_unrelated_crash_loop_makes_no_message_dead)
 {
     for (int i = 0; i < 50; i++)

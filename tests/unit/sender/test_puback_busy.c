@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests send results that cannot be written.  If the database is busy, the
- * results wait.  After other errors, the rows are sent again.
+ * Tests what happens when the relay cannot write the result of a send to the
+ * database.  If the database is busy, the relay writes the result later.  After any
+ * other error, the relay sends the row again.
  */
 #include "sender/sender.h"
 
@@ -99,7 +100,7 @@ static struct relay *sending_held(struct bench *b, size_t n)
     return r;
 }
 
-CASE(test_answered_held_rows_are_not_resent_during_a_write_lock)
+CASE(test_retried_row_is_not_resent_while_its_result_waits_for_the_write_lock)
 {
     static const int reasons[] = {0, REFUSED, TOO_LARGE};
     struct relay *r = sending_held(b, 3);
@@ -125,9 +126,10 @@ CASE(test_answered_held_rows_are_not_resent_during_a_write_lock)
         1);
 }
 
-/* The relay needs the write lock to hold the refused row.  The two PUBACKs that
- * arrive after the refusal wait for that lock too. */
-CASE(test_refused_row_is_not_resent_during_a_write_lock)
+/* The relay needs the write lock to record the refused row as held.  While it waits
+ * for the lock, it also delays handling the two PUBACKs that arrive after the
+ * refusal. */
+CASE(test_refused_row_is_not_resent_while_the_database_is_locked)
 {
     struct relay *r = sending(b, 3);
 
@@ -146,9 +148,10 @@ CASE(test_refused_row_is_not_resent_during_a_write_lock)
     assert_int_equal(postbag__sender_status(r->sender).in_flight, 0);
 }
 
-/* The link is lost while another writer locks the database.  The PUBACKs of u1 and
- * u2 need no write, so they still count.  Only the held row t1 is sent again. */
-CASE(test_lost_link_resends_only_rows_whose_result_needed_the_lock)
+/* Three PUBACKs arrive while another writer locks the database, and then the link
+ * is lost.  The PUBACKs of u1 and u2 need no write, so those rows count as
+ * delivered.  The PUBACK of the held row t1 needs a write, so t1 is sent again. */
+CASE(test_row_is_resent_if_the_link_is_lost_while_its_puback_waits_for_the_lock)
 {
     struct relay *r = sending_held(b, 1);
 

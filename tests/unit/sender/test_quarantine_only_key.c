@@ -18,8 +18,9 @@ static void discard(struct bench *b, int64_t seq)
     postbag_admin_close(a);
 }
 
-/* The unanswered message is held although there is no other key to send instead.
- * An operator can then discard it, and the rest of its key is delivered. */
+/* The relay must hold the unanswered message, even though no message of another key
+ * is waiting.  An operator can then discard the held message, and the later
+ * messages of its key are delivered. */
 CASE(test_unanswered_first_message_is_held_and_can_be_discarded)
 {
     struct relay *r = bench_up(b);
@@ -43,9 +44,10 @@ CASE(test_unanswered_first_message_is_held_and_can_be_discarded)
     assert_int_equal(delivered(b), 2);
 }
 
-/* All other messages wait for the suspect, which has their key.  None of them can
- * show that the connection works, so the suspect must be retried regardless. */
-CASE(test_suspect_is_retried_when_its_key_is_at_held_max_per_key)
+/* The relay normally retries a suspect after another message has shown that the
+ * connection works.  Here all other messages have the suspect's key and wait behind
+ * it.  So the relay must retry the suspect without that proof. */
+CASE(test_suspect_is_retried_even_if_its_key_has_reached_the_limit_of_held_rows)
 {
     struct relay *r;
 
@@ -60,9 +62,10 @@ CASE(test_suspect_is_retried_when_its_key_is_at_held_max_per_key)
     assert_int_equal(delivered(b), 5);
 }
 
-/* The PUBACK of a message in flight may still show that the connection works.
- * Until then the suspect is not retried, and new messages are sent as usual. */
-CASE(test_waiting_suspect_does_not_block_messages_without_its_key)
+/* While another message is in flight, the relay delays the suspect's retry.  That
+ * message's PUBACK may yet show that the connection works.  New messages must still
+ * be sent during this delay. */
+CASE(test_keyless_messages_are_sent_while_a_suspect_waits_for_its_retry)
 {
     struct relay *r;
 

@@ -30,8 +30,8 @@ static void put_other_rows(struct relay *r)
 }
 
 /*
- * Loses the value "open" on its way to the consumer, and purges it from the
- * log.
+ * Sends the value "open", which is lost before it reaches the consumer.  Then lets
+ * the relay purge the value's row from the log.
  */
 static struct relay *lose_open(struct bench *b)
 {
@@ -48,7 +48,7 @@ static struct relay *lose_open(struct bench *b)
     return r;
 }
 
-CASE(test_a_lost_value_is_not_resent_after_a_newer_value)
+CASE(test_lost_value_is_not_resent_once_a_newer_value_has_replaced_it)
 {
     struct relay *r = lose_open(*state);
 
@@ -59,7 +59,7 @@ CASE(test_a_lost_value_is_not_resent_after_a_newer_value)
     assert_string_equal(losses(*state), "coalesced|1|9");
 }
 
-CASE(test_a_lost_value_is_not_resent_after_a_newer_one_was_purged)
+CASE(test_lost_value_stays_replaced_even_after_the_newer_value_is_purged)
 {
     struct relay *r = lose_open(*state);
 
@@ -86,7 +86,7 @@ CASE_OF(set_up, tear_down, struct bench *b,
     assert_string_equal(losses(b), "");
 }
 
-CASE(test_turning_receipts_off_does_not_resend_a_replaced_value)
+CASE(test_replaced_value_is_not_resent_when_receipts_are_turned_off)
 {
     struct relay *r = lose_open(*state);
 
@@ -98,7 +98,7 @@ CASE(test_turning_receipts_off_does_not_resend_a_replaced_value)
     assert_string_equal(losses(*state), "coalesced|1|9");
 }
 
-CASE(test_new_value_replaces_a_resend_caused_by_disabling_receipts)
+CASE(test_new_value_replaces_a_value_being_resent_after_receipts_are_turned_off)
 {
     struct relay *r;
 
@@ -118,7 +118,7 @@ CASE(test_new_value_replaces_a_resend_caused_by_disabling_receipts)
 }
 
 CASE_OF(set_up, tear_down, struct bench *b,
-    test_lost_rows_that_expired_are_recorded_once)
+    test_unconfirmed_rows_that_expire_are_recorded_as_dropped_only_once)
 {
     struct relay *r = bench_up(b);
 
@@ -143,8 +143,9 @@ CASE_OF(set_up, tear_down, struct bench *b,
     assert_string_equal(losses(b), "ttl|10|20");
 }
 
-/* The drop_oldest trigger of an earlier release records a range of seqs as dropped,
- * but keeps some rows in that range.  Those rows still need their receipts. */
+/* The drop_oldest trigger of an earlier release records a whole range of seqs as
+ * dropped, although it keeps some rows of that range.  The relay must still wait
+ * for the receipts of the kept rows. */
 CASE_OF(set_up, tear_down, struct bench *b,
     test_rows_that_survive_drop_oldest_still_need_a_receipt)
 {
@@ -190,7 +191,7 @@ static void assert_a_pause_bounds_the_log(struct bench *b, struct relay *r)
     assert_in_range(sql_get(b->w.t.app, "SELECT count(*) FROM outbox"), 1, 600);
 }
 
-CASE(test_expired_rows_are_purged_during_a_pause)
+CASE(test_expired_rows_are_purged_while_the_destination_is_paused)
 {
     struct relay *r = bench_up(*state);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A backlog that the broker refuses waits, as in an outage.  Default options, a
- * mock broker with an ACL, and simulated time. */
+/* Tests that a backlog waits while the broker refuses it, as it does in an outage.
+ * The tests use default options, a mock broker with an ACL, and simulated time. */
 #include <fnmatch.h>
 
 #include "hooked_vfs.h"
@@ -151,8 +151,9 @@ static void refuse_then_allow(struct bench *b, int allowed, const char *values)
         broker.sends - allowed, (long long)total(b, "dead_rows"),
         (long long)refused_bytes);
     assert_int_equal(total(b, "dead_rows"), 0);
-    /* Allow 8000 written bytes per row.  The first 100 refusals add a fixed amount
-     * of commits, so a small backlog gets an extra 15 MB. */
+    /* Allow 8000 written bytes per row.  The first 100 refusals cause extra
+     * commits, whatever the size of the backlog.  A small backlog is allowed 15 MB
+     * more for those commits. */
     assert_in_range(
         written, 0, rows == 60000 ? 8000 * rows : 8000 * rows + 15000000);
     assert_in_range(broker.sends - allowed, 0, rows + 1500 + 8 * minutes);
@@ -162,22 +163,22 @@ static void refuse_then_allow(struct bench *b, int allowed, const char *values)
     assert_int_equal(broker.repeats, 0);
 }
 
-CASE(test_backlog_of_one_refused_topic_waits)
+CASE(test_refused_backlog_waits_if_all_messages_have_one_topic)
 {
     refuse_then_allow(b, 0, "'no/a', NULL, 0");
 }
 
-CASE(test_backlog_with_a_topic_per_message_waits)
+CASE(test_refused_backlog_waits_if_each_message_has_its_own_topic)
 {
     refuse_then_allow(b, 0, "'no/' || i, NULL, 0");
 }
 
-CASE(test_refused_backlog_with_fifty_keys_waits)
+CASE(test_refused_backlog_waits_if_its_messages_have_50_keys)
 {
     refuse_then_allow(b, 0, "'no/a', i % 50, 0");
 }
 
-CASE(test_refused_backlog_with_many_keys_waits)
+CASE(test_refused_backlog_waits_if_its_messages_have_1000_keys)
 {
     refuse_then_allow(b, 0, "'no/a', i * 617 % 1000, 0");
 }
@@ -192,7 +193,7 @@ CASE(test_refused_key_does_not_block_an_allowed_key)
     refuse_then_allow(b, rows, "iif(i % 2, 'no/a', 'ok'), i % 2, 0");
 }
 
-CASE(test_topic_that_is_allowed_again_drains_while_another_is_refused)
+CASE(test_newly_allowed_topic_drains_while_another_topic_is_still_refused)
 {
     int sends;
 
@@ -206,7 +207,7 @@ CASE(test_topic_that_is_allowed_again_drains_while_another_is_refused)
     assert_in_range(broker.sends - sends, 5, 100);
 }
 
-CASE(test_with_max_attempts_at_most_100_refused_messages_die)
+CASE(test_max_attempts_makes_at_most_100_refused_messages_dead)
 {
     for (int i = 0; i < 8; i++) {
         b->r.options.max_attempts = 12;
@@ -220,8 +221,8 @@ CASE(test_with_max_attempts_at_most_100_refused_messages_die)
     b->r.options.max_attempts = 12;
     connect_broker(&b->r);
     assert_all_arrive(b);
-    /* All messages have arrived, so the count of 100 refused messages starts
-     * anew. */
+    /* The backlog has drained, which resets the relay's count of refused messages.
+     * So the next refused messages can die again. */
     broker.denied = "no/*";
     put(b, 3, "'no/a', NULL, 0");
     run_minutes(b, 30);
@@ -240,7 +241,7 @@ CASE(test_bad_messages_on_an_accepted_topic_die)
     assert_all_arrive(b);
 }
 
-CASE(test_kills_and_outages_lose_nothing)
+CASE(test_refused_backlog_survives_relay_kills_and_outages)
 {
     put(b, 1500, "iif(i % 5, 'no/a', 'ok'), iif(i % 3, i % 50, NULL), 0");
     for (int i = 0; i < 16; i++) {
@@ -261,7 +262,7 @@ CASE(test_kills_and_outages_lose_nothing)
     assert_int_equal(broker.accepted, 1500);
 }
 
-CASE(test_refused_rows_die_and_make_room_at_held_max_rows)
+CASE(test_refused_rows_become_dead_when_held_max_rows_is_reached)
 {
     b->r.options.held_max_rows = 200;
     b->r.options.max_attempts = 9;

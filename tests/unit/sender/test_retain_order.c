@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The newest retained value of a topic wins, whatever the priorities. */
+/* Tests that the broker ends up retaining a topic's newest value, whatever the
+ * priorities of the messages. */
 #include <string.h>
 
 #include "relay.h"
@@ -46,7 +47,7 @@ static void restart(struct bench *b)
     relay_init(&b->r, &b->w);
 }
 
-CASE(test_newest_value_wins_for_every_pair_of_priorities)
+CASE(test_newest_value_is_retained_for_every_pair_of_priorities)
 {
     for (int i = 0; i < 16; i++) {
         const char topic[] = {(char)('a' + i), '\0'};
@@ -63,7 +64,7 @@ CASE(test_newest_value_wins_for_every_pair_of_priorities)
     }
 }
 
-CASE(test_newest_value_wins_after_a_backlog_and_a_restart)
+CASE(test_overtaken_value_is_sent_without_the_retain_flag_even_after_a_restart)
 {
     relay_put(&b->r, "reading", 600);
     put(b, "valve", "old", 0);
@@ -82,7 +83,7 @@ CASE(test_newest_value_wins_after_a_backlog_and_a_restart)
     assert_string_equal(retained(&b->r, "valve"), "newest");
 }
 
-CASE(test_older_value_keeps_retain_if_the_newer_one_is_refused)
+CASE(test_older_value_keeps_its_retain_flag_if_the_newer_one_is_refused)
 {
     put(b, "valve", "old", 0);
     put(b, "valve", "new", 3);
@@ -93,7 +94,8 @@ CASE(test_older_value_keeps_retain_if_the_newer_one_is_refused)
     assert_string_equal(retained(&b->r, "valve"), "old");
 }
 
-CASE(test_value_keeps_retain_if_a_newer_one_is_for_another_destination)
+CASE(
+    test_value_keeps_its_retain_flag_if_the_newer_one_is_for_another_destination)
 {
     struct db db;
 
@@ -112,7 +114,7 @@ CASE(test_value_keeps_retain_if_a_newer_one_is_for_another_destination)
     assert_string_equal(retained(&b->r, "valve"), "old");
 }
 
-CASE(test_outbox_overtaken_is_created_on_demand_and_stays_small)
+CASE(test_table_of_overtaken_values_is_created_on_demand_and_stays_small)
 {
     put(b, "door", "old", 0);
     put(b, "valve", "new", 3);
