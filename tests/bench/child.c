@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* A system under test that commits, and then lets another program publish. The
- * argument child=COMMAND names that program. For each message to publish, the
- * program reads one byte from stdin. It writes 's' to stdout when it is ready or
- * has stored a message, and 'a' for each PUBACK. */
+ * argument child=COMMAND names that program. The program reads one byte from stdin
+ * for each message to publish. It writes 's' to stdout once it is ready, and again
+ * for each message that it has stored. It writes 'a' for each PUBACK. */
 #include <pthread.h>
 #include <semaphore.h>
 #include <sys/socket.h>

@@ -15,8 +15,9 @@ from mqttwire import (CONNECT, DISCONNECT, PUBLISH, SUBSCRIBE, packet, packets,
 
 CLIENT_ID = "consumer"
 # consumer_sqlite.py stores payloads in the table `reading`, which has no id
-# column.  So this trigger records each message's source and id in the same
-# order.
+# column.  This trigger records each message's source and id in the table
+# `journal`.  Both tables get their rows in the same order, so the rowid links
+# a payload to its id.
 JOURNAL = """
 CREATE TABLE journal(source, id);
 CREATE TRIGGER note AFTER INSERT ON seen BEGIN

@@ -108,9 +108,9 @@ class Tests:
                     "PYTHONPATH": f"{backend.PACKAGE}:{self.frozen}"}
 
     def lines(self, name):
-        """Returns the lines of the expected-results file `name` of this
-        release only. The results depend on the rows in this release's
-        database."""
+        """Returns the lines of the file `name`, which has expected results.
+        They depend on the rows in the database, so the file is read only from
+        the release that this database comes from."""
         return release.lines(f"backend/{name}", self.version)
 
     def rows(self, sql):
@@ -143,16 +143,17 @@ class Tests:
         return worker
 
     def start_other_consumers(self):
-        """A subclass starts a worker here for each further consumer in its
-        database. The back end confirms a message only when every consumer has
-        committed it."""
+        """Does nothing here.  If a release's database has more than one
+        consumer, the subclass overrides this to start a worker for each extra
+        consumer.  Those workers are needed because the back end confirms a
+        message only when every consumer has committed it."""
 
     def repeat(self, topic, attributes, payload):
         self.publish(self.mosquitto, topic, payload.decode(), *(
             word for pair in json.loads(attributes).items()
             for word in ("-D", "publish", "user-property", *pair)))
 
-    def test_gateway_and_worker_finish_the_work_that_a_release_left(self):
+    def test_gateway_and_worker_finish_pending_work_after_an_upgrade(self):
         before = self.rows(MESSAGES)
         commands = self.rows(COMMANDS)
         worker = self.start_worker()
@@ -275,7 +276,7 @@ class Tests050(Tests):
         return [tuple(json.loads(row))
                 for row, in self.rows("SELECT * FROM audited")]
 
-    def test_consumer_keeps_its_seen_ids_key_versions_and_retries(self):
+    def test_upgrade_keeps_the_seen_ids_key_versions_and_pending_retries(self):
         before = self.audited()
         self.output("dead retry 1 --consumer audit")
         self.start_other_consumers()
@@ -294,7 +295,7 @@ class Tests050(Tests):
             *before, ("later", 2), ("refused", None), ("4", 3)])
         self.assertEqual(self.rows("SELECT * FROM postbag_postponed"), [])
 
-    def test_worker_keeps_client_id_and_sends_stored_command_attributes(self):
+    def test_upgrade_keeps_the_client_id_and_stored_command_attributes(self):
         (name,), = self.rows("SELECT name FROM postbag_name")
         port = rig.free_port()
         self.start_worker("--listen", str(port))

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Each released header path, included alone, declares all that it did."""
+"""Tests that each public header, included alone, still declares everything
+that it declared in a release."""
 import os
 import re
 import subprocess
@@ -43,7 +44,7 @@ def errors(source):
 
 
 class Headers(unittest.TestCase):
-    def test_each_header_keeps_its_released_declarations_without_warning(self):
+    def test_released_declarations_of_each_header_still_compile_cleanly(self):
         for version in release.RELEASES:
             include = release.include(version)
             paths = headers.paths(include)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""No command or repair changes the application's schema or rows, or calls
-them damaged."""
+"""Tests that Postbag's subcommands and repairs leave the application's schema
+and rows unchanged, and never wrongly report them as damaged."""
 import os
 import pathlib
 import random
@@ -169,7 +169,7 @@ class Seeded(Case):
         self.assert_same(before, "salvage after the rebuild")
         self.calmly("verify DB")
 
-    def test_commands_and_repairs_keep_the_applications_schema_and_rows(self):
+    def test_subcommands_and_repairs_keep_application_schema_and_rows(self):
         print("SQLite", sqlite3.sqlite_version)
         self.uri = self.broker().uri()
         for n in range(30 if rig.PROVE else 2):
@@ -262,11 +262,12 @@ class Refusals(Case):
 
     def test_mock_of_an_encrypted_file_is_refused_and_left_unchanged(self):
         pathlib.Path(self.db_path).write_bytes(self.random.randbytes(40960))
-        # For this file the commands return different exit codes. Released
-        # versions returned these, so they must stay.
+        # For this file, the exit codes differ from the usual ones in
+        # assert_refused. They must stay, because released versions return
+        # them.
         self.assert_refused("encrypted", (1, 2, 5, 6))
 
-    def test_mock_file_of_a_newer_sqlite_is_refused_and_left_unchanged(self):
+    def test_file_in_a_newer_sqlite_format_is_refused_and_left_unchanged(self):
         self.start()
         with app.connect(self.db_path) as db:
             db.executescript("CREATE TABLE t(a);" + app.edit(")", ") X", "t"))

@@ -57,7 +57,7 @@ class Routes(routes.Case):
         broker.wait_err("Received DISCONNECT from gw", len(cases))
         proxy.wait_out(f"CONNECT localhost:{self.ports['ssl']} ")
 
-    def test_wrong_certificate_name_is_refused_over_wss_and_proxy(self):
+    def test_certificate_for_another_host_is_refused_over_wss_or_a_proxy(self):
         broker = self.listeners()
         via = "proxy = " + self.proxy().url()
         for scheme, *more in (("wss",), ("ssl", via), ("wss", via)):
@@ -71,7 +71,7 @@ class Routes(routes.Case):
         self.assert_fails("unknown CA", self.route("wss")[0])
         self.assertNotIn(" as gw ", broker.err())
 
-    def test_http_proxy_variables_are_ignored_but_no_proxy_is_obeyed(self):
+    def test_relay_ignores_env_http_proxy_but_obeys_env_no_proxy(self):
         subscriber = self.subscriber(self.listeners())
         dead = f"http://127.0.0.1:{rig.refusing_port()}"
         env = {"http_proxy": dead, "https_proxy": dead,
@@ -83,7 +83,7 @@ class Routes(routes.Case):
         self.assert_delivers(subscriber, *self.route("ssl"), f"proxy = {dead}",
                              env={"no_proxy": "example.org, localhost"})
 
-    def test_both_connections_handle_websocket_fragments_and_pings(self):
+    def test_messages_and_commands_survive_websocket_fragments_and_pings(self):
         broker = self.broker()
         subscriber = self.subscriber(broker, topic="t")
         certificate, key = self.certify("front")
@@ -123,7 +123,7 @@ class Routes(routes.Case):
         self.assertEqual(broker.err().count("PUBACK from gateway "), 1)
         self.assertEqual(broker.err().count(" as gateway "), 1)
 
-    def test_proxy_gets_the_brokers_name_its_default_port_and_the_login(self):
+    def test_proxy_request_has_broker_host_default_port_and_proxy_login(self):
         mock = self.keep(routes.Front(answer=b"HTTP/1.1 502 Bad\r\n\r\n"))
         for uri, target in (("wss://broker.invalid/x", "broker.invalid:443"),
                             ("ws://[::1]", "[::1]:80")):
@@ -137,7 +137,7 @@ class Routes(routes.Case):
                 headers["Proxy-Authorization"],
                 "Basic " + base64.b64encode(b"dom\\gw:p@:%/").decode())
 
-    def test_proxy_errors_name_the_cause_and_no_credentials(self):
+    def test_proxy_errors_name_the_cause_and_hide_the_credentials(self):
         proxy = self.proxy("ConnectPort 443")
         for text, url in (
                 ("407: it needs user:password@", proxy.url("")),
@@ -233,7 +233,7 @@ class Routes(routes.Case):
                 rig.wait_for(lambda m=mock: m.closes, "our Close frame")
                 self.assertEqual(mock.closes[0], answer.to_bytes(2, "big"))
 
-    def test_only_a_websocket_has_a_shorter_default_keep_alive(self):
+    def test_default_keep_alive_is_40_s_for_websocket_and_60_s_otherwise(self):
         broker = self.listeners()
         ws, tcp = self.route("ws")[0], self.route("tcp")[0]
         for count, (seconds, *mqtt) in enumerate((

@@ -13,7 +13,7 @@ class Kill(test_commands_kill.Commands):
                 if is_killed else rig.LAST_LIFE)
         return super().firmware("single_connection=1", *more, *words)
 
-    def test_no_command_is_doubled_and_no_message_is_lost(self):
+    def test_kills_neither_repeat_a_command_nor_lose_a_message(self):
         subscriber = self.subscriber(self.link, topic="gw/data")
         self.kill_and_compare()
         self.firmware("fail_commits=0")

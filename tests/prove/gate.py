@@ -34,9 +34,10 @@ def found_seeds():
 
 
 def environment(section, seed):
-    """Returns the environment variables that set a test's size and seed.  A
-    seed that once failed in `tests/run --search` runs at the largest test
-    size, as it did then."""
+    """Returns the environment variables that set a test's size and seed.
+
+    A job has a seed if the test once failed with it in `tests/run --search`.
+    The search uses the largest test size, so such a job uses that size too."""
     if seed is None:
         return section.build.size
     return {**sections.LARGEST, "POSTBAG_SEED": seed}
@@ -93,8 +94,8 @@ def run_round(jobs):
         section = next(iter(batch.values())).section
         for result in ctest.run(section.build.preset, batch,
                                 environment(section, seed)):
-            # ctest also runs the fixtures that a test needs.  Do not store
-            # their results.
+            # ctest also runs the fixtures that a test needs.  A fixture is not
+            # one of the jobs, so its result is not stored.
             if result.name in batch:
                 keep(batch[result.name], result)
     return len(due)

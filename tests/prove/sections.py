@@ -13,22 +13,24 @@ ASAN = Build("asan-all", "asan", {}, "slow_asan")
 TSAN = Build("tsan-all", "tsan", {}, None)
 LARGEST = {"POSTBAG_FULL": "1", "POSTBAG_PROVE": "1"}
 
-# A section is a named group of tests.  A test belongs to the first section of
-# its build whose pattern `tests` matches the start of the test's name.
-# `tests/run --search` runs all tests of a section.  The release gate runs only
-# those that match the pattern `share` or have the build's label, and none with
-# the label `search`.  `share` leaves out the tests that CI already runs at the
-# same size.
+# A section is a named group of tests.  Its field `tests` is a pattern for the
+# start of a test's name.  A test belongs to the first matching section of its
+# build.
+#
+# `tests/run --search` runs all tests of a section.  The release gate runs
+# fewer, to avoid repeating what CI runs at the same size.  It runs a test that
+# matches the pattern `share` or has the build's label.  It always skips a test
+# with the label `search`.
 Section = collections.namedtuple(
     "Section", "name tests about build share is_searched",
     defaults=(PLAIN, "", True))
 NONE = "$"
 
-# Each inner tuple is a round: one ctest process runs all its sections
-# together, so that tests that mostly wait share the cores with tests that
-# compute.  Tests that run compilers get a separate round, because they would
-# starve the relays, which have a low priority.  The round that fails most
-# often comes first.
+# Each inner tuple is a round.  One ctest process runs all sections of a round
+# together, so that tests that mostly wait overlap with tests that compute.
+# Tests that run compilers get a separate round, because compilers would take
+# the CPU from the low-priority relays of other tests.  The round that fails
+# most often comes first.
 ROUNDS = (
     (Section("simulation", "sim_", "simulated device lifetimes with faults"),
      Section("power_cuts", "crash_power_cut_",
@@ -97,8 +99,8 @@ SECTIONS = {section.name: section for group in ROUNDS for section in group}
 
 
 def members(section, tests):
-    """Returns those of `tests` that belong to `section`, which is the first
-    section whose pattern matches their names."""
+    """Returns those of `tests` that belong to `section`.  A test belongs to
+    the first section whose pattern matches its name."""
     def owner(test):
         return next((other for other in SECTIONS.values()
                      if other.build == section.build

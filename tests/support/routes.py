@@ -50,13 +50,12 @@ def read_frame(file):
 
 class Front:
     """A mock WebSocket front end.  It forwards ws://localhost:PORT/N to port N
-    of 127.0.0.1.  It splits the broker's data into fragments with pings
-    between them, and writes the frames in pieces.
+    of 127.0.0.1.  It splits the broker's data into WebSocket fragments, with
+    pings between them.  It writes each frame to the socket in pieces.
 
-    If `answer` is given, it only sends those bytes and disconnects.  If
-    `reply` is given too, it also answers the client's first frame with
-    `reply`, and waits for the client's Close frame before it disconnects.
-    """
+    If `answer` is given, the mock forwards nothing.  It sends those bytes and
+    disconnects.  If `reply` is given too, the mock first answers the client's
+    first frame with `reply`, and waits for the client's Close frame."""
 
     def __init__(self, certificate=None, key=None, answer=None, reply=None):
         self.requests, self.names, self.pongs, self.closes = [], [], [], []

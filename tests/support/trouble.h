@@ -37,8 +37,9 @@ const struct postbag_port *trouble_port(const struct trouble *t);
  * duration of each delivery if the option tell_accepts is set. */
 void trouble_watch(struct postbag_transport *inbound);
 
-/* Marks a named place at which a test can crash the process. Raises SIGKILL if
- * the options die_at and die_after select this place and this pass. */
+/* Marks a named point at which a test can crash the process. Raises SIGKILL if the
+ * option die_at names this point, and the point has now been reached die_after
+ * times. */
 void trouble_pass(const char *point);
 
 #endif

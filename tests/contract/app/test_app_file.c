@@ -155,7 +155,7 @@ static void use(int (*setup)(void *, struct postbag_app *), const char *name)
 
 /* ---- consumers ---- */
 
-CASE(test_commands_of_a_configured_consumer_without_handler_can_be_pulled)
+CASE(test_inbox_next_returns_the_commands_of_a_consumer_that_has_no_handler)
 {
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
 
@@ -197,17 +197,17 @@ static void assert_one_copy(const char *postbag, const char *name)
     assert_int_equal(handled, 1);
 }
 
-CASE(test_handler_with_a_narrower_filter_gets_one_copy_of_a_command)
+CASE(test_command_arrives_once_if_a_handler_filter_overlaps_a_configured_one)
 {
     assert_one_copy("single_connection = 1", "valve");
 }
 
-CASE(test_handler_named_like_a_configured_consumer_gets_a_command_once)
+CASE(test_handler_with_the_name_of_a_configured_consumer_gets_each_command_once)
 {
     assert_one_copy("", "commands");
 }
 
-CASE(test_postbag_on_needs_a_client_id_but_no_consumer_in_the_file)
+CASE(test_handler_registered_in_code_needs_only_a_client_id_in_the_file)
 {
     use(with_own, "valve");
     assert_ok(open_with("", "client_id = gw7"));
@@ -241,7 +241,7 @@ static int credentials(void *ctx, struct postbag_paho_credentials *out)
     return POSTBAG_OK;
 }
 
-CASE(test_code_may_set_callbacks_but_options_must_be_in_the_file)
+CASE(test_open_file_accepts_callbacks_but_refuses_options_set_in_code)
 {
     mqtt.credentials = credentials;
     assert_ok(open_with("", ""));
@@ -284,7 +284,7 @@ CASE(test_a_missing_file_is_reported)
 
 /* ---- reading the file inside an application's process ---- */
 
-CASE(test_the_environment_is_not_modified)
+CASE(test_open_file_does_not_unset_the_http_proxy_environment_variable)
 {
     assert_ok(setenv("http_proxy", "http://127.0.0.1:1", 1));
     assert_ok(setenv("no_proxy", "127.0.0.1", 1));

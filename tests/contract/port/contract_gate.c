@@ -162,10 +162,10 @@ static void play_match(struct match *m, struct player players[PLAYERS])
     drop(m->gate);
 }
 
-/* Checks that every entry into the gate (a lock) was counted.  After entry
-   number ENTRIES, each other thread enters once more, sees that count and stops.
-   If two threads had held the lock at once, the sums would differ and
-   ThreadSanitizer would report a race. */
+/* Checks that every entry into the gate (a lock) was counted.  One thread makes
+   entry number ENTRIES and stops.  Each other thread enters once more before it
+   stops, which adds PLAYERS - 1 entries.  If two threads had held the lock at once,
+   the counts could be wrong, and ThreadSanitizer would report a race. */
 static void expect_all_counted(const struct match *m)
 {
     unsigned sum = 0;
@@ -177,10 +177,10 @@ static void expect_all_counted(const struct match *m)
     assert_int_equal(sum, m->entries);
 }
 
-/* The gate is a lock with a FIFO queue, so no thread gets it twice in a row
-   while another waits.  m.repeats counts such repeats.  Some are allowed,
-   because a thread that is preempted before it queues up misses its turn.  With
-   a plain mutex, nearly all entries would be repeats. */
+/* The gate is a lock with a FIFO queue, so a thread should rarely get it twice in a
+   row. m.repeats counts how often that happens.  The test allows some repeats,
+   because the other threads may be preempted before they join the queue.  With a
+   plain mutex, nearly all entries would be repeats. */
 PLAIN_CASE(test_lock_is_exclusive_and_fair_under_contention)
 {
     struct match m = {0};

@@ -70,7 +70,7 @@ PLAIN_CASE(test_wait_with_a_past_deadline_returns_at_once)
     drop(w);
 }
 
-PLAIN_CASE(test_wait_returns_for_a_wake_up_that_came_before_it)
+PLAIN_CASE(test_wait_returns_at_once_if_wake_was_called_earlier)
 {
     struct postbag_wake *w = make();
 
@@ -80,7 +80,7 @@ PLAIN_CASE(test_wait_returns_for_a_wake_up_that_came_before_it)
     drop(w);
 }
 
-PLAIN_CASE(test_wait_merges_several_wakes_into_one)
+PLAIN_CASE(test_several_calls_of_wake_end_only_one_wait)
 {
     struct postbag_wake *w = make();
 
@@ -110,7 +110,7 @@ static void play(void *arg)
     }
 }
 
-PLAIN_CASE(test_wake_from_another_thread_ends_each_wait)
+PLAIN_CASE(test_each_wait_returns_when_another_thread_calls_wake)
 {
     struct game g = {0};
     struct postbag_thread *t;
@@ -151,8 +151,8 @@ static void expect_change(struct postbag_wake *w)
     assert_int_equal(wait_for(w, PATIENCE_MS), POSTBAG_FILE_CHANGED);
 }
 
-/* Waits until the file watch reports no more changes.  This takes a loop,
-   because one change of the file may end several waits. */
+/* Waits until the file watch reports no more changes.  A loop is needed, because
+   the watch may report one change of the file several times. */
 static void expect_quiet(struct postbag_wake *w)
 {
     int i;

@@ -40,8 +40,8 @@ int __wrap_MQTTAsync_send(MQTTAsync handle, const char *topic, int len,
         (void)sem_post(&stopped);
         (void)sem_wait(&goes_on);
     } else if (stops_at != 0) {
-        /* Fail this call, because the real MQTTAsync_send would wait for the
-           thread that the test has blocked. */
+        /* The test blocks another call of this function.  The real MQTTAsync_send
+           would wait for the blocked thread, so fail this call instead. */
         return MQTTASYNC_FAILURE;
     }
     return __real_MQTTAsync_send(handle, topic, len, payload, qos, retained, r);
@@ -106,7 +106,7 @@ CASE(test_buffered_message_is_copied_and_sent_after_the_next_puback)
         1));
 }
 
-CASE(test_refusing_puback_also_flushes_the_buffered_messages)
+CASE(test_puback_with_an_error_code_also_flushes_the_buffered_messages)
 {
     struct rig *rig = begin(state, "rc=0x87");
     broker_tell(rig->broker, "set hold=");
@@ -176,9 +176,10 @@ static void wait_for_the_test(void *ctx, const struct postbag_frame *f)
     (void)sem_wait(&goes_on);
 }
 
-/* By the time Paho reads the PUBACK, the broker has closed the connection.  So
-   the transport must not send the messages that were queued until that PUBACK. */
-CASE(test_puback_read_after_the_connection_closed_flushes_no_message)
+/* Normally a PUBACK makes the transport send its queued messages.  Here the broker
+   has closed the connection before Paho reads the PUBACK, so the transport must not
+   send them. */
+CASE(test_buffered_messages_are_not_sent_if_the_puback_is_read_after_a_close)
 {
     struct rig *rig = begin(state, "x");
     pthread_mutex_lock(&rig->r.lock);

@@ -106,9 +106,9 @@ static void run_cycles(
             resident = resident_bytes();
         }
         cycle(rig, i, is_cut_by_broker);
-        /* Wait for Paho's threads to end, because Paho does not join them.  If
-           the next connection's threads started earlier, they would get new
-           stacks and malloc arenas, which would look like a leak. */
+        /* Wait for Paho's threads to end, because Paho does not join them.  If they
+           overlapped with the next connection's threads, those would need new
+           stacks and malloc arenas.  That would look like a leak. */
         assert_true(resources_wait_threads(threads));
     }
     long growth = (resident_bytes() - resident) / (long)(count - warm_cycles());
@@ -116,9 +116,9 @@ static void run_cycles(
         count, descriptors, growth);
     assert_int_equal(count_descriptors(), descriptors);
     assert_int_equal(rig->r.late, 0);
-    /* Check the memory growth only in the long run (POSTBAG_FULL=1) and without
-       a sanitizer.  In a short run, one page would distort the average.  A
-       sanitizer retains freed memory. */
+    /* Check the memory growth only in the long run (POSTBAG_FULL=1), because in a
+       short run one page would distort the average.  Skip the check under a
+       sanitizer, because a sanitizer retains freed memory. */
     if (is_full && !IS_SANITIZED)
         assert_true(growth < most_growth);
 }

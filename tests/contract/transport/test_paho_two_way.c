@@ -16,9 +16,9 @@
 
 enum { PATIENCE_MS = 10000, LARGE_BYTES = 16 << 20 };
 
-/* While `stalls` is set, a socket that had a partial write becomes `stalled_fd`,
-   and further writes to it fail with EAGAIN.  This keeps Paho in the middle of a
-   packet. */
+/* While `stalls` is set, a partial write stores its socket in `stalled_fd`.
+   Further writes to that socket fail with EAGAIN.  This keeps Paho in the middle of
+   a packet. */
 static atomic_int stalls, stalled_fd = -1;
 
 ssize_t writev(int fd, const struct iovec *parts, int count)
@@ -71,8 +71,8 @@ CASE(test_pubacks_are_deferred_and_sent_in_order)
     assert_ok(acknowledge(rig, 2));
     assert_int_equal(pubacks_so_far(rig), 2);
     rig_disconnect(rig, 0);
-    /* This call comes after the disconnect.  It must not acknowledge a message
-       of the next connection. */
+    /* This acknowledgement comes after the disconnect, so it is too late.  It must
+       not be applied to a message of the next connection. */
     assert_ok(acknowledge(rig, 1));
     rig_up(rig);
     assert_true(recorder_wait(&rig->r, &rig->r.arrivals, 4));
@@ -130,7 +130,7 @@ static void send_retained(struct rig *rig, const char *payload)
     assert_true(recorder_wait(&rig->r, &rig->r.settled, token + 1));
 }
 
-CASE(test_subscription_flags_retained_replays_and_does_not_echo)
+CASE(test_two_way_subscription_marks_retained_replays_and_omits_own_messages)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct postbag_subscription list[] = {

@@ -154,7 +154,7 @@ CASE(test_persistent_session_is_present_after_a_reconnect)
     assert_int_equal(f->r.link.session_present, 1);
 }
 
-CASE(test_disconnect_returns_while_the_connack_is_outstanding)
+CASE(test_disconnect_returns_even_if_the_broker_never_sends_a_connack)
 {
     f->peer->stay_silent(f->peer->ctx);
     begin_connect(f, 1, 0);
@@ -173,7 +173,7 @@ CASE(test_disconnect_sends_a_disconnect_packet)
     assert_int_equal(f->peer->count_goodbyes(f->peer->ctx), 1);
 }
 
-CASE(test_abort_sends_no_disconnect_packet)
+CASE(test_aborting_a_connection_sends_no_disconnect_packet)
 {
     connect_up(f, 1, 0);
     disconnect(f, 1);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* A mock broker with one session, and a transport that connects to it. It uses no
- * heap memory, so in a shared mapping it can outlive a process. */
+/* A mock broker with one session, and a transport that connects to it. The broker
+ * uses no heap memory. A test can therefore keep it in shared memory, where it
+ * survives the death of a process. */
 #ifndef POSTBAG_TESTS_FAULT_BRIDGE_MOCK_BROKER_H
 #define POSTBAG_TESTS_FAULT_BRIDGE_MOCK_BROKER_H
 
@@ -9,8 +10,9 @@
 enum { TOPICS = 6, QUEUE_MAX = 1024 };
 extern const char *const topic_names[TOPICS];
 
-/* What the broker does with the Subscription Identifier when it sends a retained
- * message in answer to a SUBSCRIBE. With SENDS_NONE it sends no such message. */
+/* What the broker does with the Subscription Identifier when it answers a SUBSCRIBE
+ * with a retained message. SENDS_NONE means that the broker sends no retained
+ * messages at all. */
 enum habit { KEEPS_ID, OMITS_ID, REPLACES_ID, HAS_NO_IDS, SENDS_NONE, HABITS };
 
 /* How the broker refuses a message. */
@@ -24,8 +26,9 @@ struct message {
     unsigned retain;
     char sequence[64]; /* the envelope's property "sequence" */
     char mark[32];
-    /* These three are set only while the message is queued for the relay. `round`
-     * counts the bridge's SUBSCRIBEs before it was queued. */
+    /* The next three fields are set only while the message is queued for the relay.
+     * `round` is the number of SUBSCRIBEs that the bridge had sent when the message
+     * was queued. */
     unsigned round, is_replay, dup;
     /* The transport's token, if the relay sent this message. */
     uint32_t token;
@@ -38,7 +41,7 @@ struct mock_broker {
     int ignores_no_local, is_unreachable;
     /* Called for each message from the relay. Returns the PUBACK's reason code. */
     int (*judge)(struct mock_broker *b, const struct message *m);
-    void (*before_puback)(void); /* called before the relay acknowledges */
+    void (*before_puback)(void); /* runs before the relay sends a PUBACK */
 
     struct message retained[TOPICS];
     unsigned has_session, round, is_subscribed[TOPICS];
@@ -59,8 +62,9 @@ struct mock_broker {
 /* Resets the transport to the closed state and returns it. Call this for each new
  * process or engine. */
 struct postbag_transport *mock_transport(struct mock_broker *b);
-/* Publishes m as another client of the broker would. If is_kept is 0, m is not
- * queued for the relay, like a QoS 0 message while the relay is offline. */
+/* Publishes m as another client of the broker would. If is_kept is 0, the broker
+ * does not queue m for the relay. That simulates a QoS 0 message that is published
+ * while the relay is offline. */
 void mock_publish(struct mock_broker *b, struct message m, int is_kept);
 /* Handles up to `budget` packets each way.  Returns 1 if there were any. */
 int mock_step(struct mock_broker *b, unsigned budget);

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Simulates power cuts. A scenario, called a scene, runs on an in-memory disk
- * (memdisk.h). Before each change to a file, the test checks the disk images that
- * a cut could leave. An image has none of the unsynced writes, all of them, all
- * with the last one torn, or a random subset. If several moments leave the same
- * image, it is checked at the latest, when the most guarantees apply.
+ * (memdisk.h). Before each change to a file, the test checks the disk images that a
+ * cut could leave. The images differ in which unsynced writes survive: none, all,
+ * all but with the last one torn, or a random subset. Several moments can leave the
+ * same image. It is then checked only at the last of those moments, when the most
+ * data must be durable.
  *
  *     POSTBAG_SEED=N    sets the seed of the first scene
  *     POSTBAG_FULL=1    runs more scenes, with all page sizes
@@ -45,8 +46,8 @@ struct power_cut {
     uint64_t seed;
     enum finding (*look)(void *ctx, unsigned depth);
     void *ctx;
-    /* Images to check for each kind of cut that loses random writes. 0 means
-     * 1. */
+    /* The number of random images to check at each moment, for a torn write and for
+     * a random subset of the writes. 0 counts as 1. */
     unsigned draws;
     /* Continue after a failed check. Negative controls set this. */
     int goes_on;
@@ -56,8 +57,8 @@ struct power_cut {
     uint64_t images, found[FINDINGS];
     enum finding first;
     unsigned promises; /* incremented when more data must be durable */
-    /* The value of `promises` when an image without any unsynced write was last
-     * checked. */
+    /* The value of `promises` at the last check of an image that had lost all
+     * unsynced writes. */
     unsigned seen;
 };
 
@@ -66,14 +67,17 @@ void power_cut_install(void);
 
 /* ---- one run of a scenario ---- */
 
-/* Creates two empty disks. */
+/* Creates two empty disks: c->disk for the scene, and c->left for the image that a
+ * power cut leaves. */
 void power_cut_begin(struct power_cut *c);
-/* Makes the disk's current content durable. From then on, each change to a file
- * first checks the images that a power cut could leave. No file may be open. */
+/* Makes the disk's current content durable, and starts checking. From then on,
+ * before each change to a file, the test checks the images that a power cut could
+ * leave. All files must be closed when this is called. */
 void power_cut_watch(struct power_cut *c);
 /* Checks the images that a power cut would leave now, and then stops checking. */
 void power_cut_rest(struct power_cut *c);
-/* Starts checking again after power_cut_rest, such as after a long setup. */
+/* Resumes the checks that power_cut_rest has stopped. A scene can use the two calls
+ * to leave a long setup unchecked. */
 void power_cut_resume(struct power_cut *c);
 void power_cut_end(struct power_cut *c);
 /* Returns the database's path on that disk. It is valid until the next call. */
@@ -99,11 +103,13 @@ int power_cut_is_verified(const char *path);
 typedef void (*power_cut_scene)(struct power_cut *c);
 
 /* Runs the scenario with many seeds, and fails unless every disk image is SOUND.
- * `row` names the result in the report of tests/prove. `share` is this test's
- * percentage of the images that all power-cut tests check. */
+ * `row` names the result in the report of tests/prove. All power-cut tests together
+ * check a target number of images. `share` is the percentage of that number that
+ * this test must check. */
 void power_cut_prove(const char *row, power_cut_scene play, unsigned share);
-/* Runs a negative control, which fails unless some image has the expected finding.
- * FINDINGS accepts any finding other than SOUND. */
+/* Runs a negative control: a scene with a deliberate bug. At least one image must
+ * have the finding `expected`, or the test fails. Pass FINDINGS to accept any
+ * finding other than SOUND. */
 void power_cut_control(const char *row, const char *name, power_cut_scene play,
     enum finding expected);
 

@@ -72,8 +72,9 @@ static enum finding look_inside(const char *path)
     return is_bad || messages != MESSAGES || states != STATES ? APART : SOUND;
 }
 
-/* Checks the salvage's new database after a power cut. If it opens, it must be
- * complete. It must open if the salvage had returned before the cut. */
+/* Checks the new database that a salvage was writing when the power was cut. If
+ * that database opens, it must be complete. If the salvage had already returned,
+ * the database must open. */
 static enum finding look_at(struct salvage_cut *s, const char *path)
 {
     const struct postbag_admin_config c = {
@@ -155,8 +156,8 @@ PLAIN_CASE(test_salvaged_database_is_complete_or_does_not_open_after_a_cut)
     power_cut_prove("F12_salvage", salvage, 5);
 }
 
-/* A negative control: writes the same rows to a database that is not marked as
- * incomplete. */
+/* A negative control. It writes the same rows as a salvage, but does not mark the
+ * new database as incomplete meanwhile. The check must detect this. */
 static void into_an_open_one(struct power_cut *c)
 {
     struct salvage_cut s;
@@ -167,7 +168,7 @@ static void into_an_open_one(struct power_cut *c)
     end(&s);
 }
 
-PLAIN_CASE(test_check_detects_an_incomplete_salvaged_database_that_opens)
+PLAIN_CASE(test_negative_control_detects_an_incomplete_database_that_opens)
 {
     power_cut_control("F12_salvage", "no_mark", into_an_open_one, APART);
 }

@@ -78,8 +78,9 @@ static void draw(struct params *p, struct luck *l)
     draw_config(l, &p->config);
 }
 
-/* Chooses the MQTT version, where 4 means 3.1.1. It uses a separate random
- * generator, so that the seeds in seeds.txt still replay the same episodes. */
+/* Chooses the MQTT version, where 4 means 3.1.1. The choice has its own random
+ * generator. Using the main one would shift all later random numbers, and the seeds
+ * in seeds.txt would no longer replay their episodes. */
 static unsigned draw_version(uint64_t seed)
 {
     struct luck luck = {.state = seed ^ UINT64_C(0x3110)};
@@ -222,8 +223,9 @@ static void strike_power(struct world *w, enum sim_mark fault)
     world_cut(w);
 }
 
-/* The function that injects each fault between two steps. Faults without an
- * entry, such as KILL_IN_CALL, are injected where they occur, as in process.c. */
+/* For each fault, the function that injects it between two steps. Some faults, such
+ * as KILL_IN_CALL, have no entry. Other code, such as process.c, injects those at
+ * the place where they occur. */
 static void (*const strike[FAULTS])(struct world *w, enum sim_mark fault) = {
     [KILL] = strike_process,
     [RESTART] = strike_process,
@@ -421,8 +423,8 @@ static void rest_step(struct world *w)
         pass_time(w, 1000000);
 }
 
-/* Runs until every message is sent and every command is finished. If that takes
- * REST_STEPS steps, the invariant L1 or L2 is violated. */
+/* Runs until every message is sent and every command is finished. If work is left
+ * after REST_STEPS steps, this reports a broken invariant. */
 static void come_to_rest(struct world *w)
 {
     uint64_t last = w->steps + REST_STEPS;
@@ -476,7 +478,8 @@ static void await_arrivals(
 }
 
 /* Corrects a wrong ACL, after all other faults have stopped. Messages on allowed
- * topics must arrive before the correction, and the denied ones after it. */
+ * topics must arrive while the ACL is still wrong. Messages on denied topics must
+ * arrive after the correction. */
 static void heal_acl(struct world *w)
 {
     if (w->acl.denied == 0)

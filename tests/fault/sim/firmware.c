@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The simulated firmware. In one transaction it changes its own state (a row of
- * the table "story") and puts messages, through the writer or by plain SQL, and
- * with savepoints. It also handles commands. The book records the result of
- * each call.
+ * The simulated firmware. In each transaction it changes its own state (a row of
+ * the table "story") and puts messages, through the writer or by plain SQL. Some
+ * transactions use savepoints. The firmware also handles commands. The result of
+ * each call is recorded in w->book, for the checks.
  */
 #include <sqlite3.h>
 #include <stdio.h>
@@ -27,7 +27,8 @@ static int tell_story(sqlite3 *db, int txn, int command)
     return sqlite3_exec(db, sql, NULL, NULL, NULL);
 }
 
-/* Counts the command's effects, so that a second one is detected. */
+/* Increments the command's counter in the table `effects`. A count above 1 shows
+ * that the command took effect twice. */
 static int write_effect(sqlite3 *db, int command)
 {
     char sql[160];
@@ -69,9 +70,9 @@ static int is_lost(struct process *p)
     return 1;
 }
 
-/* Rolls back the open transaction of a process that ends. firmware.retry, the
- * transaction whose COMMIT had an unknown outcome, is kept for the next start. A
- * real firmware would keep its message ids in a file. */
+/* Rolls back the open transaction when a process ends. If an earlier COMMIT had an
+ * unknown outcome, firmware.retry still names that transaction at the next start.
+ * This models a firmware that keeps its message ids in a file. */
 void firmware_forget(struct process *p)
 {
     if (p->firmware.txn >= 0)
@@ -263,8 +264,9 @@ static void savepoint(struct process *p)
 
 /* ---- a COMMIT whose outcome is unknown ---- */
 
-/* Returns the last message that the transaction put, or NULL. The caller looks up
- * this one, because its put may have dropped the earlier ones from the outbox. */
+/* Returns the last message that the transaction put, or NULL. The caller searches
+ * the outbox for this message to learn whether the transaction committed. An
+ * earlier message would not do, because a later put may have dropped it. */
 static struct message *last_of(struct world *w, int txn)
 {
     for (int i = w->book.message_count - 1; i >= w->book.txns[txn].first; i--)

@@ -21,7 +21,7 @@ struct sqlite3;
 struct firmware {
     int txn; /* the open transaction's index, or -1 */
     int is_plain;
-    int savepoint; /* the message count at the savepoint, or -1 */
+    int savepoint; /* message count when the savepoint was set, or -1 */
     int retry;     /* the transaction whose outcome is unknown, or -1 */
     int pulled;    /* the command that this transaction handles, or -1 */
     int64_t arrival;
@@ -35,11 +35,11 @@ struct process {
     int is_alive;
     int is_dying;      /* killed within a call that has not returned yet */
     int64_t thaws_us;  /* it is paused until this time; 0 if not paused */
-    int64_t starts_us; /* when it is started again */
+    int64_t starts_us; /* the time at which the process restarts */
     int64_t next_us;   /* when the relay must be stepped next */
     int64_t work_us;   /* when the handlers must run next */
     unsigned spins;
-    int depth; /* number of calls into it that have not returned */
+    int depth; /* calls into this process that have not returned */
 
     struct postbag_port port;
     struct postbag *bag;
@@ -68,8 +68,8 @@ void process_cut_power(struct world *w);
 void process_stop(struct process *p);
 /* Kills the process as SIGKILL does, during a call into it or between calls. */
 void process_kill(struct process *p, const char *where);
-/* Frees a killed process once all calls into it have returned. Call it after
- * each call. Returns 1 if it freed the process. */
+/* Frees a killed process if no call into it is still running, and then returns 1.
+ * Use this after every call into a process. */
 int process_bury(struct process *p);
 /* Makes p the running process, and returns the previous one. */
 struct process *process_enter(struct process *p);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests lock contention. Another connection holds a lock during a scenario's k-th
- * call of a public function, or during that call and all later ones.
+ * Tests lock contention. For each k, another connection holds a database lock while
+ * the scenario makes its k-th call to the public API. In a second variant, it holds
+ * the lock during all later calls too.
  */
 #include "scene.h"
 
@@ -47,8 +48,8 @@ static void let_go(const struct torture *t)
 
 static void before(struct torture *t)
 {
-    /* Release the previous lock: a call through the macro NOTE does not run
-     * after(). */
+    /* The lock of the previous call may still be held, because calls through the
+     * macro NOTE skip after(). Release it now. */
     let_go(t);
     if (fuse_ask(FUSE_LOCK, LOCK_WRITE))
         take(t, "BEGIN IMMEDIATE");

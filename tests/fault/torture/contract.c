@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See contract.h. A comment belongs to the declaration that directly follows
- * it. */
+/* Implements contract.h. When this code parses a header, it assigns each comment to
+ * the declaration that directly follows the comment. */
 #include "contract.h"
 
 #include <ctype.h>
@@ -171,8 +171,9 @@ static int is_of_all_admins(int err)
 
 static int names(const struct promise *p, int err, int depth);
 
-/* Returns 1 if p's @return text refers to another function, as in "as postbag_x",
- * whose comment names err. */
+/* Returns 1 if p inherits the error `err` from another function. That is so if p's
+ * @return text mentions that function, as in "as postbag_x", and that function's
+ * comment lists err. */
 static int others_name(const struct promise *p, int err, int depth)
 {
     const char *said = strstr(p->comment, "@return");

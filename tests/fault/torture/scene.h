@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Fixtures for the scenarios, which are opened while no faults are injected.
- * Their port and transports ask the fault injector (fuse.h) whether each call
- * fails. */
+/* The handles and transports that the scenarios use. They are opened before fault
+ * injection begins. Afterwards, each call to the port or to a transport asks the
+ * fault injector (fuse.h) whether it should fail. */
 #ifndef POSTBAG_TORTURE_SCENE_H
 #define POSTBAG_TORTURE_SCENE_H
 
 #include "torture.h"
 
-/* An additional port call, numbered after those of enum sim_call. */
+/* Identifies the port call that starts a thread, so that a fault can be injected
+ * into it. Its number follows those of enum sim_call. */
 enum { FUSE_THREAD_START = SIM_CALLS };
 
 /* Setup and teardown of one trial. */
@@ -19,12 +20,12 @@ void scene_end(struct torture *t);
  * access. */
 struct sqlite3 *scene_eye(struct torture *t);
 void scene_shut_eye(struct torture *t);
-/* Runs a query on the connection of scene_eye. Returns its value, or -1 if there
- * is no row. */
+/* Runs a query on the connection that scene_eye returns. Returns the query's value,
+ * or -1 if there is no row. */
 int64_t scene_get(struct torture *t, const char *sql);
 
-/* Returns a hash of the database's contents, and closes the connection of
- * scene_eye. */
+/* Returns a hash of the database's contents. Also closes the connection that
+ * scene_eye has opened. */
 uint64_t scene_print(struct torture *t);
 
 /* A scenario's set_up and tear_down use these to open and close its handles. */

@@ -16,7 +16,7 @@ struct memdisk;
 enum stage_base {
     STAGE_NONE,      /* no file */
     STAGE_BARE,      /* the application's own tables, in WAL mode */
-    STAGE_FURNISHED, /* an outbox and an inbox that have been in use */
+    STAGE_FURNISHED, /* an outbox and an inbox that both contain rows */
     STAGE_BASES
 };
 

@@ -167,7 +167,7 @@ class Short(Case):
                 [(each, not has_id) for each in payloads], forms[name])
             relay.kill()
 
-    def test_receipts_commands_and_status_work_over_tls(self):
+    def test_receipts_and_commands_and_status_all_work_over_tls(self):
         self.call(program=["sh", f"{rig.HERE}/certificates.sh"])
         self.call("-c", "-b", "users", "u", "secret",
                   program=["mosquitto_passwd"])
@@ -222,7 +222,7 @@ class Short(Case):
                           scraper.getresponse().read())
         self.assertEqual(worker.end(), 0)
 
-    def test_send_prints_the_reason_of_a_rejection(self):
+    def test_send_subcommand_prints_why_a_command_was_rejected(self):
         broker = self.broker()
         self.start("run", broker.uri())
         for version in 4, 5:
@@ -235,7 +235,7 @@ class Short(Case):
             self.assertIn("(the gateway reports: rejected)",
                           self.call(*send, "refuse", code=3))
 
-    def test_a_command_that_cannot_arrive_does_not_block_its_key(self):
+    def test_undeliverable_command_is_refused_and_does_not_block_its_key(self):
         broker = self.broker()
         self.start("run", broker.uri())
         self.relay("a", broker.uri(), []).wait_err("subscribed")
@@ -302,7 +302,7 @@ class Long(Case):
         (sends,), = self.rows(1, "SELECT sends FROM postbag_command")
         self.assertGreater(sends, 1)
 
-    def test_a_property_that_paho_refuses_stops_no_other_message(self):
+    def test_message_with_a_property_paho_refuses_does_not_block_others(self):
         broker = self.broker()
         worker = self.start("run", broker.uri())
         worker.pause()
@@ -318,7 +318,7 @@ class Long(Case):
         self.assertEqual(self.rows(1, "SELECT payload FROM postbag_dead"),
                          [(b"bom",)])
 
-    def test_db_option_that_is_not_a_file_name_or_url_creates_no_file(self):
+    def test_invalid_value_of_the_db_option_creates_no_file(self):
         before = set(Path().iterdir())
         for place in "host=127.0.0.1 user=app", "service=prod", "$DB", "":
             for program in ([*PROGRAM, "init", f"--db={place}"], [

@@ -66,7 +66,7 @@ class OnPostgresql:
 
 
 class Contents:
-    def test_page_shows_totals_and_sorts_filters_and_searches_gateways(self):
+    def test_page_shows_totals_and_can_sort_filter_and_search_gateways(self):
         self.assertIn("No gateway has sent anything", self.text("/"))
         scene.ordinary(self.db)
         self.assertIn("6 Gateways 1 Critical 3 Warning 1 Away 18,528 Backlog"
@@ -174,7 +174,7 @@ class Sqlite(OnSqlite, Contents, Case):
         self.get("/", 501, "POST")
         self.assertEqual(self.get("/", method="HEAD"), "")
 
-    def test_idle_connections_block_no_request(self):
+    def test_page_is_served_although_idle_clients_use_all_connections(self):
         idle = [self.enterContext(socket.create_connection(
             ("127.0.0.1", self.port), 5))
             for _ in range(server.MAX_CONNECTIONS)]

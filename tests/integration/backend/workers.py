@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A test case with workers, PostgreSQL, and mosquitto's default limits."""
+"""A base class for tests that run back-end workers with PostgreSQL, and with
+mosquitto at its default limits."""
 import json
 import os
 import socket

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""The examples in boards/host/examples/clouds against mocks of the services.
-Only the address and the credentials differ from the committed files."""
+"""Runs the examples in boards/host/examples/clouds against mocks of the cloud
+services. The tests change only the address and the credentials in the
+examples' files."""
 import json
 import os
 import pathlib
@@ -78,14 +79,14 @@ class Case(CliTest):
         self.assertEqual(self.cloud.replies, list(replies))
 
     def wait_command(self, condition, what):
-        """Waits for `condition`, and tests it only every 0.3 s. This suits a
-        condition that runs the postbag command, because the relay updates its
-        state file only once a second."""
+        """Waits for a `condition` that runs the postbag command. It polls only
+        every 0.3 s. Faster polling would gain little, because the command
+        reads the relay's state file, which changes only once a second."""
         self.wait(lambda: time.sleep(0.3) or condition(), what)
 
     def wait_drained(self):
-        """Waits until no message is pending. If the test then closes the
-        connection, the relay has no reply to send again."""
+        """Waits until no message is pending. After that, the test can close
+        the connection without making the relay send a reply twice."""
         self.wait_command(lambda: self.status()["pending"] == 0, "PUBACKs")
 
     def telemetry(self, topic, body):
@@ -130,8 +131,9 @@ class IotHub(Case):
         self.wait(lambda: self.cloud.pubacks, "PUBACK")
         self.cloud.hang_up()
         self.wait_inbox(("done", 2))
-        # The back end repeats the message with other properties, which must
-        # not run it again. Then it sends a new message.
+        # The back end repeats the message with other properties. The repeat
+        # must not run the command again. Then the back end sends a new
+        # message.
         self.cloud.send_message("a/b&c=ü", {**OPEN, "id": 7}, attempt="2")
         self.cloud.send_message("next", {**CLOSE, "id": 7})
         self.wait_inbox(("done", 3), ("done", 1))
@@ -219,7 +221,7 @@ class ThingsBoard(Case):
     FILTERS = MOCK.RPC,
     CREDENTIALS = {"username": MOCK.TOKEN}
 
-    def test_telemetry_arrives_and_a_call_with_a_new_number_runs_once(self):
+    def test_telemetry_arrives_and_a_renumbered_repeat_call_runs_once(self):
         self.start()
         reading = {"ts": 1796083200000, "values": {"celsius": 21.5}}
         self.assertEqual(self.telemetry("v1/devices/me/telemetry", reading),
@@ -317,8 +319,9 @@ class Aws(Case):
         self.assertTrue(self.cloud.cancel())
         self.wait(lambda: self.cloud.pubacks == 2, "PUBACKs")
         self.ok("resume", self.db)
-        # Wait until the relay's start-next request has been sent. If it came
-        # after job j is added, it would fetch j a second time.
+        # Wait until the relay has sent its start-next request, which asks AWS
+        # for the next job. If job j existed by then, the relay would get j
+        # twice: by notification and in answer to that request.
         self.wait_drained()
         self.cloud.add_job("j", OPEN)
         self.wait_replies(("j", "SUCCEEDED"))
@@ -343,7 +346,7 @@ class Aws(Case):
         self.refused(NOT_FOUND, "no command", "inbox", "next", self.db, "jobs")
         self.wait_inbox(("dead", 1), ("dead", 1))
 
-    def test_without_start_next_a_job_is_taken_from_its_notification(self):
+    def test_job_arrives_by_notification_if_start_next_is_not_configured(self):
         self.start(PULLED, (", $aws/things/gw1/jobs/start-next", ""))
         self.cloud.add_job("first", OPEN)
         self.cloud.add_job("second", OPEN)
@@ -374,7 +377,7 @@ class Aws(Case):
         self.assertEqual(self.cloud.updates[1],
                          {"status": "SUCCEEDED", "executionNumber": 2})
 
-    def test_reply_that_reply_topics_forbids_is_logged(self):
+    def test_relay_logs_a_reply_that_the_reply_topics_option_forbids(self):
         self.start((", $aws/things/gw1/jobs/+/update", ""))
         self.cloud.add_job("j", OPEN)
         self.wait(lambda: f"reply_topics does not allow {self.cloud.JOBS}j/"

@@ -112,7 +112,7 @@ class EndToEnd(RelayCase):
 
 
 class Setup(EndToEnd):
-    def test_setup_takes_the_name_from_the_certificate_and_uses_receipts(self):
+    def test_setup_enables_receipts_and_uses_the_name_in_the_certificate(self):
         self.start_broker()
         self.start_back_end()
         result = self.setup()
@@ -154,7 +154,7 @@ class Setup(EndToEnd):
         self.assertIn("\nmqtt_version = 4\n",
                       Path(self.ini).read_text("utf-8"))
 
-    def test_refused_login_suggests_the_offline_flag_and_not_mqtt_311(self):
+    def test_setup_suggests_the_offline_flag_after_a_refused_login(self):
         result = self.setup_with_mock("refuse=0x86")
         self.assert_fails(result, "login", "bad user name")
         self.assertNotIn("3.1.1", result.out)
@@ -182,7 +182,7 @@ class Setup(EndToEnd):
             with self.subTest(words):
                 self.assert_fails(self.setup(url=url), step, words)
 
-    def test_the_printed_acl_lines_make_setup_succeed(self):
+    def test_acl_lines_printed_by_a_failed_setup_make_the_next_one_pass(self):
         self.start_broker("")
         result = self.setup("--name", "gw1")
         self.assert_fails(result, "publish", "not authorized")
@@ -192,7 +192,7 @@ class Setup(EndToEnd):
         result = self.setup("--name", "gw1", "--receipts")
         self.assertEqual(result.returncode, OK, result.err)
 
-    def test_a_write_only_acl_fails_although_the_suback_succeeds(self):
+    def test_setup_detects_a_write_only_acl_despite_a_successful_suback(self):
         self.start_broker("pattern write gw/%u/#")
         self.assert_fails(self.setup(), "receipt", "write, but not read.*ACL")
 
@@ -206,7 +206,7 @@ class Setup(EndToEnd):
         self.assert_fails(result, "login", "not authorized.*password_file")
         self.assertNotIn("wr0ng", result.out + result.err)
 
-    def test_a_host_name_that_does_not_resolve_is_named(self):
+    def test_setup_reports_the_host_name_that_it_cannot_resolve(self):
         isolated = ["unshare", "--map-root-user", "--net"]
         if subprocess.run([*isolated, "true"], capture_output=True,
                           check=False).returncode != 0:
@@ -230,7 +230,7 @@ class Setup(EndToEnd):
         self.assertNotRegex(text, rf"= {re.escape(socket.gethostname())}\n")
 
     @unittest.skipUnless(os.geteuid() == 0, "not permitted: setuid")
-    def test_setup_reads_the_tls_files_as_the_user_given_by_owner(self):
+    def test_setup_fails_if_the_user_in_owner_flag_cannot_read_tls_files(self):
         self.start_broker()
         self.assert_fails(self.setup("--owner", "nobody"), "TLS",
                           "Permission denied.*chown")
@@ -277,10 +277,10 @@ class Doctor(EndToEnd):
         rig.wait_for(lambda: len(self.json("inbox", "ls", self.db)) == 3,
                      "the commands that the broker has kept")
 
-    def test_doctor_consumes_and_stores_nothing_with_one_connection(self):
+    def test_doctor_has_no_side_effects_in_single_connection_mode(self):
         self.leaves_no_trace()
 
-    def test_doctor_consumes_and_stores_nothing_with_two_connections(self):
+    def test_doctor_has_no_side_effects_in_two_connection_mode(self):
         self.leaves_no_trace(single_connection=0)
 
     def test_doctor_keeps_commands_that_the_broker_queued_for_a_firmware(self):
@@ -311,7 +311,7 @@ class Doctor(EndToEnd):
             "connect": "ok", "login": "ok", "publish": "untested"})
         self.refused(USAGE, "--config", "doctor", self.db, "--end-to-end")
 
-    def test_doctor_suggests_the_acl_after_a_refused_filter_or_a_hang_up(self):
+    def test_doctor_blames_the_acl_for_a_refused_subscribe_or_a_hang_up(self):
         for step, setting in (("subscribe", "subrefuse=135"),
                               ("subscribe", "subcut=c"),
                               ("publish", "cuttopic=h")):
@@ -369,7 +369,7 @@ class BesideRelay(EndToEnd):
             self.assertRegex(self.said, "t: not authorized.*ACL")
             relay.process.send_signal(signal.SIGCONT)
 
-    def test_an_old_refusal_of_the_health_topic_is_only_a_warning(self):
+    def test_doctor_only_warns_about_an_earlier_refused_health_message(self):
         self.db = self.path("gw.db")
         self.put("t", "x")
         relay = self.relay(self.broker().port)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Tests the SQL script that `postbag init --sql` prints. They run it as an
-application's migrations and unit tests would."""
+"""Tests the SQL script that `postbag init --sql` prints. The tests run the
+script as an application's migrations and unit tests would."""
 import sqlite3
 import unittest
 
@@ -60,7 +60,7 @@ class InitSql(RelayCase):
         db.executescript(self.ok("init", "--sql", "--max-payload", "5"))
         self.assertEqual(list(db.iterdump()), before)
 
-    def test_the_script_refuses_a_taken_name_or_an_incomplete_outbox(self):
+    def test_script_fails_on_a_table_name_clash_or_an_incomplete_outbox(self):
         for path, change, name in (
                 (":memory:", "CREATE TABLE Inbox(x)", "Inbox"),
                 (self.db, "DROP TABLE outbox", "outbox_cursor")):
@@ -72,7 +72,7 @@ class InitSql(RelayCase):
                 db.executescript(self.ok("init", "--sql"))
             self.assertEqual(dump(db), before)
 
-    def test_init_sql_refuses_flags_that_need_a_database(self):
+    def test_init_with_sql_flag_refuses_other_flags_that_need_a_database(self):
         self.refused(USAGE, "no DB", "init", "--sql", self.db)
         for flag in ("--profile=aws", "--dest=a", "--page-size=512",
                      "--prepare=8M", "--single-process", "--sector-padding",

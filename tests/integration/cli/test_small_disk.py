@@ -123,25 +123,25 @@ class SpareFile(OnSmallDisk, RelayCase):
                            " VALUES ('gw/event', zeroblob(10000))")
         return db.execute("SELECT count(*) FROM outbox").fetchone()[0]
 
-    def test_a_relay_drains_a_wal_that_has_filled_the_disk(self):
+    def test_relay_delivers_all_messages_after_the_wal_filled_the_disk(self):
         count = self.fill_with_wal()
         self.relay(self.broker().port)
         self.wait_for_status(delivered=count)
 
-    def test_purge_frees_a_disk_that_the_wal_has_filled(self):
+    def test_purge_subcommand_frees_space_after_the_wal_filled_the_disk(self):
         self.fill_with_wal()
         self.ok("purge", self.db, "--yes")
         self.put("gw/event", "x")
 
     def test_put_without_a_relay_reuses_the_wal(self):
-        # Each commit adds a page to the WAL, so this many would fill the disk
-        # unless the WAL is reused.
+        # Each commit adds a page to the WAL. So `count` commits would fill the
+        # disk if the WAL were not reused.
         count = DISK_BYTES // 4096
         ids = self.ok("put", self.db, "gw/event", "--lines",
                       stdin=b"x\n" * count)
         self.assertEqual(len(ids.split()), count)
 
-    def test_link_in_place_of_the_reserve_file_does_not_alter_its_target(self):
+    def test_init_never_writes_through_a_linked_reserved_space_file(self):
         self.write("disk/other", "data")
         for link in (os.link, os.symlink):
             os.remove(self.db + "-reserved-space")

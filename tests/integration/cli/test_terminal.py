@@ -140,7 +140,7 @@ class Lists(TerminalCase):
         self.assertEqual([columns_of(line.split("not auth")[0])
                           for line in lines], [head.index("ERROR")] * 3)
 
-    def test_width_comes_from_the_terminal_then_columns_then_80(self):
+    def test_unknown_terminal_width_falls_back_to_env_columns_or_to_80(self):
         self.put(TOPICS[2], "x")
         for width, variable, wanted in ((50, "70", 50), (0, "70", 70),
                                         (0, "", 80), (0, "-5", 80)):
@@ -156,7 +156,7 @@ class Lists(TerminalCase):
             self.assertEqual(self.seen("ls", self.db, "-o", form, width=40),
                              self.ok("ls", self.db, "-o", form))
 
-    def test_long_and_growing_lists_lose_no_row(self):
+    def test_ls_and_tail_print_every_row_of_a_long_or_growing_outbox(self):
         self.assertRegex(self.seen("ls", self.db), r"^SEQ .* TOPIC.*\n$")
         self.put_many(200)
         self.assertEqual(re.findall(r"t/(\d+)", self.seen(
@@ -177,10 +177,11 @@ class Status(TerminalCase):
         self.wait_for_status(link="up")
 
     def put_in_lanes(self, priorities):
-        """Inserts one message for each digit in `priorities`, in one
-        transaction. A lane's first message makes the relay save its cursor.
-        With separate commits, that save could include messages that the tests
-        need to stay delivered but unsaved."""
+        """Inserts one message for each digit in `priorities`. The tests need
+        these messages to be delivered but not yet saved as delivered. The
+        relay saves its progress at a lane's first message. With separate
+        commits, that save could cover earlier messages, so this uses one
+        transaction."""
         self.sql(*("INSERT INTO outbox(topic, payload, priority)"
                    f" VALUES ('t', '1', {lane})" for lane in priorities))
 
@@ -192,7 +193,7 @@ class Status(TerminalCase):
         return re.findall(r"(?m)^ *\d+  ([a-z]+) ",
                           self.seen(*command, *self.ini))
 
-    def test_status_begins_with_the_verdict_of_check(self):
+    def test_status_on_a_terminal_begins_with_the_health_verdict(self):
         self.put("t", "x")
         self.sql(KILL.format(1), SETTLE.format(1))
         args = (self.db, "--run-dir", self.run_dir)
@@ -230,9 +231,9 @@ class Status(TerminalCase):
         self.assertRegex(self.seen("show", "3", *self.ini), "state +deliv")
         self.assertEqual(self.ok("ls", *self.ini).count(" sending "), 4)
 
-        # Freeze the relay, and then add a message that its state file does not
-        # count. That also happens in real use, because the file can be a
-        # second old.
+        # Freeze the relay, and then add a message, so that the relay's state
+        # file is out of date. In real use, too, the state file can be a second
+        # old and miss the newest messages.
         self.rewrite_state(self.running, rate_delivered_milli=10 ** 9)
         self.sql("INSERT INTO outbox(topic, payload, created_ms)"
                  " VALUES ('t', '', (strftime('%s') + 60) * 1000)")
@@ -253,7 +254,7 @@ class Status(TerminalCase):
         self.assertEqual(self.states("ls"),
                          ["delivered"] * 2 + ["sending"] * 2)
 
-    def test_bulk_that_waits_for_a_batch_is_pending(self):
+    def test_bulk_message_waiting_for_a_fuller_batch_is_shown_as_pending(self):
         self.start("batch_max = 3\nbatch_wait_ms = 14m\n")
         self.put_in_lanes("0001")
         self.wait_until_delivered(4)
@@ -270,7 +271,7 @@ class Status(TerminalCase):
 
 
 class Progress(TerminalCase):
-    def test_relay_once_keeps_its_progress_bar_apart_from_its_log(self):
+    def test_relay_with_once_flag_does_not_mix_progress_bar_and_log(self):
         self.put_many(30)
         port = self.broker().port
         config = self.config(port, more="[postbag]\nbulk_rate = 15\n"
@@ -285,7 +286,7 @@ class Progress(TerminalCase):
             self.assert_fits(bar, 39)
         self.assertNotIn("delivered in", self.once(config).err)
 
-    def test_relay_once_says_what_it_waits_for_at_the_end(self):
+    def test_relay_with_once_flag_shows_why_it_has_not_exited_yet(self):
         port = self.broker().port
         for more, why in (("60s", r"saving \(ack_delay_ms\)"),
                           ("10\nreceipt_topic = r", "waiting for receipts")):
@@ -296,7 +297,7 @@ class Progress(TerminalCase):
             screen.process.terminate()
             self.assertIn("\n3 delivered in", screen.text())
 
-    def test_put_lines_shows_how_many_messages_it_has_queued(self):
+    def test_put_with_lines_flag_shows_how_many_messages_it_has_queued(self):
         screen = self.screen("put", self.db, "t", "--lines",
                              stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
         with screen.process.stdin as lines:

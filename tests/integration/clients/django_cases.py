@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The unit tests of the Django project of test_frameworks.py."""
+"""Unit tests that run inside the Django project that test_frameworks.py
+creates."""
 import contextlib
 
 import postbag

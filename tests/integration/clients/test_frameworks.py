@@ -19,9 +19,10 @@ from node_tools import HERE, run
 
 GUIDE = pages.read("docs/guides/existing-application.md")
 COUNT = 1000
-# A program that stores COUNT readings, each with a message. Its pause lets the
-# relay write between the transactions. record() raises after its put if the
-# name begins with "bad", so those messages must be rolled back.
+# A program that stores COUNT readings, each with a message. It pauses between
+# transactions, so that the relay can write. For a name that begins with "bad",
+# record() puts the message and then raises an exception. Those messages must
+# be rolled back.
 LOAD = f"""
 import contextlib, time
 from record import record
@@ -146,8 +147,9 @@ class Frameworks(Project):
 
     def test_sqlalchemy_project_sends_one_message_per_committed_row(self):
         begin, include, upgrade, put = blocks("### SQLAlchemy and Alembic")
-        # SQLAlchemy 1.4 uses no pool by default, which makes this test three
-        # times as slow.
+        # By default SQLAlchemy 1.4 uses no connection pool, which would make
+        # this test three times as slow. So use a pool, except in the release
+        # gate.
         pool = "" if rig.PROVE else "poolclass=pool.QueuePool"
         self.append("models.py", "from sqlalchemy import *\n"
                     "from sqlalchemy import event, pool\n"
@@ -205,7 +207,7 @@ class Frameworks(Project):
         self.python("-c", "import postbag, sqlite3\nfrom pathlib import Path\n"
                     + blocks("## Unit tests")[0])
 
-    def test_guides_removal_steps_leave_only_the_applications_data(self):
+    def test_removing_postbag_as_documented_leaves_only_application_data(self):
         def dump():
             return subprocess.check_output(
                 ["sqlite3", self.db_path, ".dump", "PRAGMA journal_mode"])
@@ -230,7 +232,7 @@ class Frameworks(Project):
 
 
 class Text(unittest.TestCase):
-    def test_guides_removal_steps_name_every_postbag_table(self):
+    def test_documented_steps_to_remove_postbag_name_all_its_tables(self):
         code, = blocks("## Remove Postbag", "sh")
         names = set(re.findall(
             r"CREATE TABLE (?:IF NOT EXISTS )?(?:main\.)?(?:in|out)box(_\w+)",

@@ -25,8 +25,8 @@ from option_rows import output  # noqa: E402
 PART = re.compile(
     r"^(<!-- (include|options|commands) (.*?)-->\n).*?^(?=<!-- end -->)",
     re.DOTALL | re.MULTILINE)
-# A flag that at least this many commands have is described once, under "Shared
-# flags".
+# If this many commands or more have the same flag, the page describes that
+# flag only once, under "Shared flags".
 SHARED_FROM = 3
 # The generated page shows only the first line of a command's description.
 # These commands get their whole description, because they can lose data, or
@@ -74,8 +74,8 @@ def read_help(postbag, command):
 
 
 def takers(helps, flag):
-    """Returns a table cell that lists the commands with this flag.  If fewer
-    commands lack the flag, the cell says "all except" those."""
+    """Returns a table cell that lists the commands with this flag.  If most
+    commands have the flag, the cell says "all except" and lists the others."""
     have, lack = [], []
     for usage, _, flags in helps:
         name = re.match(r"postbag ([a-z ]*[a-z])", usage)[1]

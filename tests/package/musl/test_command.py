@@ -80,7 +80,7 @@ class Case(rig.Case):
 
 
 class Archive(Case):
-    def test_command_is_small_static_and_stripped(self):
+    def test_postbag_executable_is_small_static_and_stripped(self):
         command = self.top / "postbag"
         print(f"{command.stat().st_size} bytes")
         self.assertLess(command.stat().st_size, 5 << 20)
@@ -174,7 +174,7 @@ class Sysroot(rig.Case):
         run("cmake", ".", "--toolchain", SYSROOT / "toolchain.cmake", *options,
             cwd=self.folder)
 
-    def test_static_build_accepts_the_firmwares_paho_target(self):
+    def test_static_build_accepts_a_paho_target_defined_by_the_firmware(self):
         self.configure(OWN_PAHO, "-DPOSTBAG_STATIC=ON")
 
     def test_readme_example_links_with_cmake(self):

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The wall time of a past timestamp is either known, corrected with the boot
- * clock, or unknown. */
+/* Tests how the wall time of a past event is found. If the wall clock was set at
+ * the event, its value is used. Otherwise the time is computed from the monotonic
+ * clock, or reported as unknown. */
 #include "base/moment.h"
 
 #include "sim_port.h"
@@ -75,8 +76,8 @@ PLAIN_CASE(test_current_moment_is_read_from_the_clocks_of_the_port)
     assert_memory_equal(began.boot, boot, sizeof(boot));
 }
 
-/* The age counts only the time that the boot clock or the wall clock proves to have
- * passed, so the true age may be higher. */
+/* The age includes only time that has certainly passed, according to the monotonic
+ * clock or the wall clock. The true age may be higher. */
 PLAIN_CASE(test_age_of_a_timestamp_is_a_lower_bound)
 {
     const int64_t set = POSTBAG_CLOCK_IS_SET_MS;

@@ -69,7 +69,7 @@ PLAIN_CASE(test_only_real_dates_and_times_are_valid)
             fail_msg("%s", invalid[i]);
 }
 
-/* A command's expirytime may use these forms. */
+/* The attribute `expirytime` of a command may use any of these formats. */
 PLAIN_CASE(test_iso_8601_times_are_read_in_any_time_zone)
 {
     static const char *const same[] = {"2027-01-15T08:00Z", "20270115T080000",

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the durable mark, which is the highest seq known to be on disk, over its
- * whole 32-bit range.  Also tests the gate, the mutex that writers take in turn. */
+/* Tests two things that threads share.  One is the highest seq that is known to be
+ * on disk, of which only 32 bits are stored.  The other is the gate, a mutex that
+ * writers take in turn. */
 #include "base/shared.h"
 
 #include "sim_port.h"
@@ -16,9 +17,9 @@ PLAIN_CASE(test_all_seqs_up_to_the_last_synced_one_are_durable)
     for (size_t i = 0; i < COUNT(marks); i++) {
         struct shared s = {.port = NULL};
 
-        /* s.durable holds only the low 32 bits of the highest synced seq.  It can
-         * advance by less than 2^31 at a time, so start just below the seq under
-         * test. */
+        /* s.durable stores only the low 32 bits of the highest synced seq, so each
+         * advance must be smaller than 2^31.  Therefore start just below the seq
+         * under test. */
         atomic_init(&s.durable, (unsigned)(marks[i] - 5) & 0xffffffffu);
         postbag__note_durable(&s, marks[i]);
         assert_true(postbag__is_durable(&s, marks[i] - 1000));

@@ -64,9 +64,9 @@ CASE(test_connection_to_a_temporary_database_is_refused)
     assert_int_equal(sqlite3_close(temporary), SQLITE_OK);
 }
 
-/* A connection that was opened by another copy of SQLite uses a VFS that
- * Postbag's copy does not know. The test simulates that by unregistering the
- * connection's VFS. */
+/* A program can contain two copies of SQLite. A connection from the other copy uses
+ * a VFS that is not registered in Postbag's copy. The test simulates that by
+ * unregistering the connection's VFS. */
 CASE(test_connection_from_another_copy_of_sqlite_is_refused)
 {
     sqlite3_vfs theirs = *sqlite3_vfs_find(NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the content of the WAL after one of our connections has closed. */
+/* Tests the content of the WAL after Postbag has closed a connection. */
 #include <sys/stat.h>
 
 #include "db/db.h"
@@ -96,9 +96,10 @@ PLAIN_CASE(test_close_keeps_the_wal_valid_while_another_connection_is_open)
     assert_int_equal(rows_after("true"), 1);
 }
 
-/* The sync of the database file fails at the close, so the WAL must stay valid.
- * Copying the backup over the file simulates a power cut that undoes the
- * unsynced pages. */
+/* The sync of the database file fails at the close, so the WAL may have the only
+ * durable copy of the row. The test then simulates a power cut that undoes the
+ * unsynced pages, by copying the backup over the database file. The row must still
+ * be readable from the WAL. */
 PLAIN_CASE(test_close_keeps_the_wal_valid_if_the_database_sync_fails)
 {
     for (int is_copied = 0; is_copied <= 1; is_copied++) {

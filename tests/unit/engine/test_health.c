@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests when the relay sends its periodic health message, and that this message
- * never blocks outbox rows or gets them blamed for a disconnect. */
+/* Tests when the relay sends its periodic health message. That message must never
+ * block outbox rows. If it causes a disconnect, the relay must not blame a row for
+ * that. */
 #include "relay.h"
 #include "unit.h"
 
@@ -38,7 +39,7 @@ CASE(test_health_message_is_sent_periodically_without_a_commit)
     assert_int_equal(r->e.db.commits, commits);
 }
 
-CASE(test_health_changes_are_sent_early_but_at_a_limited_rate)
+CASE(test_change_of_health_is_reported_before_the_interval_but_rate_limited)
 {
     struct relay *r = up(state, 1);
 
@@ -93,7 +94,7 @@ CASE(test_health_message_waits_for_a_large_row_on_a_slow_link)
     assert_int_equal(r->out->disconnects, 0);
 }
 
-CASE(test_no_row_is_blamed_if_the_health_message_may_end_the_link)
+CASE(test_no_row_is_blamed_for_a_disconnect_the_health_message_may_have_caused)
 {
     struct relay *r = up(state, 0);
 
@@ -108,7 +109,7 @@ CASE(test_no_row_is_blamed_if_the_health_message_may_end_the_link)
     assert_has(r->log, "the reason may be one of");
 }
 
-CASE(test_rows_are_blamed_again_once_a_health_message_was_accepted)
+CASE(test_disconnect_is_blamed_on_rows_if_a_health_message_was_accepted_before)
 {
     struct relay *r = up(state, 1);
 
@@ -156,7 +157,7 @@ CASE(test_oversized_health_message_does_not_block_rows)
     assert_string_equal(fake_topics(up(state, 1)->out, 0), "t1");
 }
 
-CASE(test_clean_stop_triggers_the_last_will_on_the_health_topic)
+CASE(test_clean_stop_makes_the_broker_send_the_last_will_on_the_health_topic)
 {
     struct relay *r = up(state, 1);
 
@@ -192,7 +193,7 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
 {
     struct relay *r;
 
-    /* The simulated time is 08:00, so bulk must wait in a minute. */
+    /* The simulated time is 08:00, so bulk_hours ends in one minute. */
     b->r.options.bulk_hours = "07:00-08:01";
     b->r.options.health_topic = "h";
     b->r.out->auto_settle = 1;

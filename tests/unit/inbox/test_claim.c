@@ -70,7 +70,7 @@ CASE(test_same_id_with_other_content_is_a_conflict)
         sql_text(d->db, "SELECT state, seen FROM inbox"), "done|2");
 }
 
-CASE(test_other_consumer_source_or_id_makes_a_new_request)
+CASE(test_request_is_new_if_its_consumer_or_source_or_id_differs)
 {
     static const struct postbag_request all[] = {{.struct_size = sizeof(all[0]),
                                                      .consumer = "http",
@@ -181,7 +181,7 @@ CASE(test_claim_refuses_invalid_request_fields)
     postbag_rollback(d->w);
 }
 
-CASE(test_claim_refuses_null_and_unknown_struct_sizes)
+CASE(test_claim_refuses_null_arguments_and_a_wrong_struct_size)
 {
     struct postbag_request r = {.consumer = "c", .id = "a", .id_len = 1};
 
@@ -362,7 +362,7 @@ static void claim_alone(struct desk *d, enum point end)
     _exit(0);
 }
 
-CASE(test_crash_before_the_finish_leaves_the_request_in_progress)
+CASE(test_crash_between_claim_and_finish_leaves_the_request_in_progress)
 {
     static const enum point all[] = {COMMITTED, FINISHED};
 
@@ -414,8 +414,9 @@ CASE(test_request_is_done_after_a_failed_sync_and_a_crash)
 }
 
 /*
- * The COMMIT of a repeated claim syncs the WAL. So the result that the claim
- * returns is on disk, even if the commit that stored the result was not synced.
+ * The COMMIT of a repeated claim syncs the WAL. This puts the stored result on disk
+ * before the caller reports it, even if the commit that first stored the result was
+ * not synced.
  */
 CASE(test_commit_of_a_repeated_claim_syncs_the_wal)
 {

@@ -22,7 +22,7 @@ static int64_t commands(struct inbox_world *w)
 
 CASE(test_command_is_synced_before_every_puback)
 {
-    /* The first write also starts the WAL, so the test ignores its syncs. */
+    /* The first command also creates the WAL, so its syncs are not checked. */
     assert_int_equal(deliver(w, "0"), POSTBAG_OK);
     assert_int_equal(deliver(w, "1"), POSTBAG_OK);
     assert_int_equal(wal_syncs, 1);

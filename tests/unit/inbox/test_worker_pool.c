@@ -171,7 +171,7 @@ static void *let_end_later(void *arg)
     return NULL;
 }
 
-CASE(test_stop_waits_until_a_running_slow_consumer_has_committed)
+CASE(test_stopping_the_pool_waits_for_a_running_slow_consumer_to_commit)
 {
     pthread_t other;
 

@@ -17,7 +17,7 @@ static int set_up(void **state)
     return 0;
 }
 
-CASE(test_loss_event_stores_the_reason_code_and_the_text)
+CASE(test_connection_lost_event_stores_the_reason_code_and_the_text)
 {
     postbag__link_note_lost(&l, 7, POSTBAG_EREFUSED, 0x8e, "thrown out");
     assert_int_equal(atomic_load(&l.lost_generation), 7);
@@ -26,13 +26,13 @@ CASE(test_loss_event_stores_the_reason_code_and_the_text)
     assert_string_equal(l.lost.text, "thrown out");
 }
 
-CASE(test_loss_event_without_a_text_gets_the_text_of_its_error_code)
+CASE(test_connection_lost_event_without_a_text_describes_its_error_code)
 {
     postbag__link_note_lost(&l, 7, POSTBAG_ELINK, 0, NULL);
     assert_string_equal(l.lost.text, postbag_error_text(POSTBAG_ELINK));
 }
 
-CASE(test_long_text_of_a_loss_event_is_truncated)
+CASE(test_long_text_of_a_connection_lost_event_is_truncated)
 {
     char text[1000];
 
@@ -44,7 +44,7 @@ CASE(test_long_text_of_a_loss_event_is_truncated)
 
 /* The broker's text goes into the log and into one line of the relay's live state
  * file.  A newline in it could forge another line there. */
-CASE(test_control_characters_in_a_loss_event_are_replaced)
+CASE(test_control_characters_in_a_connection_lost_event_are_replaced)
 {
     postbag__link_note_lost(
         &l, 7, POSTBAG_EREFUSED, 0x87, "no\nrole=standby\x1b[2J");
@@ -62,7 +62,7 @@ CASE(test_connect_event_copies_the_connection_info)
     assert_int_equal(atomic_load(&l.lost_generation), 0);
 }
 
-CASE(test_subscribe_event_records_the_number_of_its_connection)
+CASE(test_subscribe_event_records_which_connection_it_belongs_to)
 {
     postbag__link_note_subscribed(&l, 9);
     assert_int_equal(atomic_load(&l.subscribed_generation), 9);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the limits on pending rows and bytes, which also bind plain SQL. */
+/* Tests the limits on pending rows and bytes. They apply to plain SQL too. */
 #include "outbox/limit_store.h"
 
 #include <sqlite3.h>
@@ -85,7 +85,7 @@ CASE(test_insert_is_refused_while_pending_rows_are_at_max_rows)
     settle(t, "main", 3, 2);
     put(t, 2);
     expect_full(t, "INSERT", full);
-    /* A statement whose rows do not all fit inserts none of them. */
+    /* If only some of a statement's rows would fit, it inserts none. */
     settle(t, "main", 0, 5);
     sql_fails(t->app, full,
         "INSERT INTO outbox(topic, payload, priority)"
@@ -98,8 +98,8 @@ CASE(test_insert_is_refused_while_pending_bytes_are_at_max_bytes)
     static const char full[] =
         "postbag: outbox is full: max_bytes (2991) bytes wait";
 
-    /* The 300 rows test both parts of the byte count: the running total that
-     * outbox_sum stores at row 256, and the rows after it. */
+    /* The byte count has two parts: the running total that outbox_sum stores at row
+     * 256, and the sizes of the later rows. 300 rows exercise both parts. */
     set(t, 0, 2991);
     put(t, 300);
     expect_full(t, "INSERT", full);
@@ -107,7 +107,8 @@ CASE(test_insert_is_refused_while_pending_bytes_are_at_max_bytes)
     put(t, 1);
     expect_full(t, "INSERT", full);
     settle(t, "main", 2, 300);
-    /* A message larger than the limit is accepted while any space is left. */
+    /* While the backlog is below max_bytes, a message of any size is accepted, even
+     * one that is larger than max_bytes. */
     sql_run(t->app, "INSERT INTO outbox(topic, payload, priority)"
                     " VALUES ('t', zeroblob(9999), 1)");
     expect_full(t, "INSERT", full);
@@ -219,7 +220,7 @@ CASE(test_held_and_dead_messages_do_not_count_against_the_limit)
     expect_full(t, "INSERT", "max_rows");
 }
 
-CASE(test_refusal_keeps_the_callers_other_changes)
+CASE(test_insert_refused_at_the_limit_keeps_the_transactions_other_changes)
 {
     set(t, 1, 0);
     put(t, 1);

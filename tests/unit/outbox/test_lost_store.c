@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Dropped rows are recorded in few entries, which an index seek finds. */
+/* Tests the table outbox_lost, which records ranges of dropped rows. The table must
+ * stay small, and lookups in it must use an index. */
 #include "outbox/lost_store.h"
 
 #include "tempdb.h"
@@ -57,7 +58,7 @@ CASE(test_consecutive_lost_rows_share_one_entry)
     assert_string_equal(entries(w), "main|3|7|5|50|ttl|7");
 }
 
-CASE(test_entry_is_still_extended_after_a_later_entry_was_added)
+CASE(test_lost_row_extends_the_adjacent_entry_even_if_a_newer_entry_exists)
 {
     note(w, 3, 3, "ttl");
     note(w, 9, 9, "ttl");
@@ -65,7 +66,7 @@ CASE(test_entry_is_still_extended_after_a_later_entry_was_added)
     assert_string_equal(entries(w), "main|3|4|2|20|ttl|4 main|9|9|1|10|ttl|9");
 }
 
-CASE(test_seq_gap_or_other_reason_or_destination_starts_a_new_entry)
+CASE(test_new_entry_starts_at_a_seq_gap_or_if_reason_or_destination_differs)
 {
     struct dest cloud;
     const struct lost lost = {.lo = 5, .hi = 5, .n = 1, .bytes = 1};
@@ -150,7 +151,7 @@ CASE(test_entry_with_the_lowest_seq_is_summarized_first)
     assert_string_equal(sums(w), "7|7|1|10|discarded|7");
 }
 
-CASE(test_entry_limit_is_per_destination)
+CASE(test_number_of_loss_entries_is_limited_per_destination)
 {
     struct dest cloud;
     const struct lost lost = {.lo = 1, .hi = 1, .n = 1, .bytes = 1};
@@ -172,9 +173,10 @@ CASE(test_entry_limit_is_per_destination)
         "cloud|1 main|1000");
 }
 
-/* An application's INSERT OR IGNORE, OR REPLACE or OR FAIL may fire a limit
- * trigger that records a drop. SQLite then applies that conflict policy to all
- * nested statements, including those that limit the size of outbox_lost. */
+/* An application's INSERT OR IGNORE, OR REPLACE or OR FAIL may fire a trigger that
+ * drops a row and records the drop. SQLite applies the INSERT's conflict policy to
+ * the trigger's statements too. The statements that limit the size of outbox_lost
+ * must therefore work under each policy. */
 CASE(test_number_of_entries_is_bounded_under_any_conflict_policy)
 {
     static const char *const policies[] = {"IGNORE", "REPLACE", "FAIL"};
@@ -199,7 +201,8 @@ CASE(test_deleting_an_entry_lowers_the_stored_count_of_entries)
     assert_string_equal(exact(w), "1|3|3|1|1");
 }
 
-/* Neither extending an entry nor reading the status view scans the table. */
+/* Extending an entry and reading the view outbox_status must both use an index,
+ * instead of scanning outbox_lost. */
 CASE(test_loss_entries_are_found_by_an_index_seek)
 {
     assert_has(

@@ -40,7 +40,7 @@ PLAIN_CASE(test_delivered_rows_are_kept_until_keep_s_has_passed)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_handles_more_ack_entries_than_one_step_reads)
+PLAIN_CASE(test_purge_deletes_1000_rows_that_each_have_their_own_delivery_time)
 {
     struct temp_db t;
 
@@ -96,8 +96,8 @@ PLAIN_CASE(test_keep_s_uses_the_wall_clock_across_boots_only_if_it_is_plausible)
 {
     assert_int_equal(expired(now_ms - hour_ms, 1, 1, now_ms, 0), 300);
     assert_int_equal(expired(now_ms - hour_ms + 1, 1, 1, now_ms, 0), 0);
-    /* Nothing is purged if the wall clock was not set at the delivery, is not
-     * set now, or showed a future time at the delivery. */
+    /* Nothing is purged in three cases: the wall clock was not set at the delivery,
+     * it is not set now, or the delivery time lies in the future. */
     assert_int_equal(expired(20000, 1, 1, now_ms, 0), 0);
     assert_int_equal(expired(now_ms - 9 * hour_ms, 1, 1, 20000, 0), 0);
     assert_int_equal(expired(now_ms + 9 * hour_ms, 1, 1, now_ms, 0), 0);
@@ -113,10 +113,10 @@ PLAIN_CASE(test_rows_of_an_earlier_boot_are_purged_once_uptime_reaches_keep_s)
     assert_int_equal(expired(now_ms + hour_ms, 1, 1, now_ms, hour_ms), 300);
 }
 
-/* Rows up to 100 were delivered while the clock was not set, so their age is
- * unknown. But rows up to 200 were delivered later, and are older than keep_s.
- * So all 200 rows are purged. */
-PLAIN_CASE(test_rows_of_unknown_age_are_purged_with_later_delivered_rows)
+/* Rows 1 to 100 were delivered while the clock was not set, so their age is
+ * unknown. Rows 101 to 200 were delivered after them, and are older than keep_s.
+ * Rows 1 to 100 must be older still, so all 200 rows are purged. */
+PLAIN_CASE(test_rows_of_unknown_age_are_purged_once_later_rows_are_old_enough)
 {
     struct temp_db t;
 
@@ -153,7 +153,7 @@ PLAIN_CASE(test_keep_rows_applies_to_each_lane_separately)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_keeps_rows_that_keep_s_or_keep_rows_retains)
+PLAIN_CASE(test_row_is_purged_only_if_both_keep_s_and_keep_rows_allow_it)
 {
     struct temp_db t;
     struct moment at = now();

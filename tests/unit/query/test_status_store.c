@@ -142,7 +142,7 @@ PLAIN_CASE(test_held_rows_are_counted_by_state_and_the_ledger_balances)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_settled_rows_without_an_outcome_show_as_a_ledger_gap)
+PLAIN_CASE(test_ledger_gap_counts_settled_rows_that_have_no_recorded_outcome)
 {
     struct temp_db t;
 
@@ -174,7 +174,7 @@ PLAIN_CASE(test_oldest_pending_row_is_searched_for_in_all_lanes)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_age_of_a_row_of_this_boot_comes_from_the_monotonic_clock)
+PLAIN_CASE(test_age_of_a_row_put_in_this_boot_uses_the_monotonic_clock)
 {
     struct temp_db t;
 
@@ -272,9 +272,9 @@ PLAIN_CASE(test_status_put_rate_ignores_idle_time_before_a_burst)
     temp_db_open(&t);
     put_aged(&t, 100, 0, INT64_C(86400000));
     put_aged(&t, 100, 0, 200);
-    /* The put rate covers the last 10 s, in which 100 rows were put. The search
-     * for the first of these rows doubles its step each time, so it may count
-     * as few as half of them. */
+    /* The put rate covers the last 10 s, in which 100 rows were put. The code
+     * estimates that number by looking back in steps that double. The estimate may
+     * be as low as 50 rows, so the rate is 5 to 10 rows per second. */
     assert_in_range(read_status(&t, "main").put_rate_milli, 5000, 10000);
     temp_db_close(&t);
 }
@@ -289,7 +289,7 @@ PLAIN_CASE(test_put_rate_is_zero_without_recent_puts)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_status_put_rate_over_a_few_ms_is_unknown)
+PLAIN_CASE(test_put_rate_is_unknown_if_all_rows_are_only_a_few_ms_old)
 {
     struct temp_db t;
 
@@ -346,9 +346,10 @@ PLAIN_CASE(test_status_counts_rows_suspected_of_a_crash)
     temp_db_hold(&t, 1, "retry");
     temp_db_hold(&t, 2, "dead");
     temp_db_hold(&t, 3, "retry");
-    /* `tried` is the row that a lane was sending, and `deaths` counts crashes.
-     * Two rows are suspected: held row 1, and row 4 in lane 0. Row 2 is dead,
-     * lane 1 has settled its tried row, and lane 2 had no crash. */
+    /* `tried` is the row that a lane was sending, and `deaths` counts crashes. Two
+     * rows are suspected of a crash: held row 1, and row 4 in lane 0. The others do
+     * not count: row 2 is already dead, lane 1 has settled the row that it tried,
+     * and lane 2 had no crash. */
     temp_db_run(&t, "UPDATE outbox_held SET deaths = 5 WHERE seq < 3;"
                     "UPDATE outbox_cursor SET acked = 3, tried = 4, deaths = 1"
                     " WHERE dest = 'main' AND lane = 0;"
@@ -360,7 +361,7 @@ PLAIN_CASE(test_status_counts_rows_suspected_of_a_crash)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_fill_level_is_1000_at_the_limit_for_bulk_rows)
+PLAIN_CASE(test_fill_level_is_1000_per_mille_when_bulk_rows_reach_their_limit)
 {
     const struct limits limits = {.max_rows = 8, .max_bytes = 10000};
     struct temp_db t;
@@ -378,7 +379,7 @@ PLAIN_CASE(test_fill_level_is_1000_at_the_limit_for_bulk_rows)
     temp_db_close(&t);
 }
 
-/* The limits apply to the largest backlog, whichever destination has it. */
+/* The size limits apply to the destination with the largest backlog. */
 PLAIN_CASE(test_database_status_reports_the_backlog_of_the_slowest_destination)
 {
     struct temp_db t;

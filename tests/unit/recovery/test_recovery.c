@@ -75,8 +75,9 @@ CASE(test_damaged_leaves_are_skipped_and_recorded)
     assert_recovered(b);
 }
 
-/* Rebuilding a damaged table expires the connection's prepared ROLLBACK statement.
- * A rollback must still work without memory to prepare it again. */
+/* After a damaged table is rebuilt, SQLite must compile the prepared ROLLBACK
+ * statement again, which needs memory. A later rollback must still work when no
+ * memory is available. */
 CASE(test_rollback_needs_no_memory_after_a_rebuild)
 {
     struct db *db;
@@ -108,8 +109,9 @@ CASE(test_damaged_first_leaf_loses_only_its_rows)
     assert_recovered(b);
 }
 
-/* A put needs the log's last leaf page, so puts fail until the log is rebuilt. */
-CASE(test_damaged_last_leaf_starts_a_new_stream)
+/* The rows on the last leaf page are lost, so the highest seq ever used is unknown.
+ * The relay starts a new stream, because a seq may be used again. */
+CASE(test_relay_starts_a_new_stream_if_the_last_leaf_page_is_damaged)
 {
     char stream[40];
     int64_t rows;
@@ -161,7 +163,7 @@ CASE(test_damaged_overflow_page_loses_one_row)
 
 /* One leaf page of the log is overwritten with a later one.  SQLite raises no error
  * for this damage: a scan just jumps ahead. */
-CASE(test_misplaced_copy_of_a_later_page_loses_only_one_page_of_rows)
+CASE(test_overwriting_a_page_with_a_later_one_loses_only_one_page_of_rows)
 {
     int64_t rows;
 
@@ -230,7 +232,7 @@ static void assert_lost_and_sound(struct bench *b, int64_t rows)
     assert_sound(&b->w.t);
 }
 
-CASE(test_lost_unconfirmed_rows_are_counted)
+CASE(test_unconfirmed_rows_on_damaged_pages_are_counted_as_lost)
 {
     int64_t rows;
 
@@ -321,7 +323,8 @@ CASE(test_rebuild_waits_for_free_disk_space)
     assert_recovered(b);
 }
 
-/* The search for the first readable row must not try every seq from 1. */
+/* The seqs start at 256 million. The search for the first readable row would be too
+ * slow if it tried every seq from 1. */
 CASE(test_damaged_first_page_is_repaired_in_a_log_with_high_seqs)
 {
     int64_t rows;
@@ -340,7 +343,7 @@ CASE(test_damaged_first_page_is_repaired_in_a_log_with_high_seqs)
     assert_int_equal(lost(b), rows);
 }
 
-CASE(test_every_destination_records_the_loss)
+CASE(test_rows_lost_to_damage_are_recorded_for_every_destination)
 {
     struct relay *other = calloc(1, sizeof(*other));
     int64_t rows;
@@ -396,7 +399,8 @@ static void add_objects(struct bench *b, const char *table)
 }
 
 /* Adds the application's indexes, view and trigger to the table, and damages a leaf
- * page.  Checks that they survive the relay's rebuild.  The relay stays open. */
+ * page.  Checks that these objects survive when the relay rebuilds the table.
+ * Leaves the relay open. */
 static void rebuild_beside_objects(struct bench *b, const char *table)
 {
     int64_t schema;
@@ -466,7 +470,7 @@ static int compare_lengths(
 
 /* The relay lacks the collation of the application's index, so it cannot rebuild
  * that index.  The repair waits until the application drops the index. */
-CASE(test_rebuild_waits_until_an_unknown_collation_is_out_of_use)
+CASE(test_rebuild_waits_until_an_index_with_an_unknown_collation_is_dropped)
 {
     int64_t rows;
 
@@ -505,9 +509,9 @@ static void assert_table_is_whole(struct bench *b, const char *name)
         200);
 }
 
-/* Damages the log in a database with auto-vacuum, and checks the rebuild.  Freeing
- * pages that come earlier in the file would make auto-vacuum move the damaged
- * page. */
+/* Damages the log in a database with auto-vacuum, and checks the rebuild.  Then
+ * frees pages near the start of the file.  Auto-vacuum fills the gap with later
+ * pages, and that must not spread the damage to another table. */
 static void rebuild_with_auto_vacuum(struct bench *b, int mode, int leaf)
 {
     const struct postbag_admin_config config = {.struct_size = sizeof(config),
@@ -520,7 +524,8 @@ static void rebuild_with_auto_vacuum(struct bench *b, int mode, int leaf)
     put(b, ROWS, 100, 0);
     add_table(b, "kept");
     rows = zero_leaf(b, "outbox", leaf);
-    /* This read also makes the connection load the auto-vacuum mode. */
+    /* Besides checking the table, this read makes the application's connection load
+     * the file's auto-vacuum mode. */
     assert_table_is_whole(b, "kept");
     run(b);
     assert_int_equal(b->r.out->count, ROWS - rows);
@@ -550,13 +555,13 @@ CASE(test_rebuild_works_with_incremental_auto_vacuum)
 
 /* With auto-vacuum, a new root page goes right after the existing root pages, and
  * SQLite moves the page that is there.  Here that page is the damaged one. */
-CASE(test_rebuild_works_with_auto_vacuum_and_damage_after_the_roots)
+CASE(test_rebuild_works_if_auto_vacuum_would_move_the_damaged_page)
 {
     rebuild_with_auto_vacuum(b, 1, 0);
 }
 
-/* Returns the big-endian 32-bit number at this offset of the file, and replaces
- * it unless value is negative. */
+/* Returns the big-endian 32-bit number at offset `at` of the file. If `value` is
+ * not negative, it also writes `value` there. */
 static int64_t access_number(struct bench *b, int64_t at, int64_t value)
 {
     FILE *file = fopen(b->w.t.path, "r+b");
@@ -584,8 +589,8 @@ static int64_t damage_beside_free_pages(struct bench *b)
     return zero_leaf(b, "outbox", 4);
 }
 
-/* Checks the pages by the method meant for encrypted files, although this file is
- * plain.  Asserts whether the freelist is reported as damaged. */
+/* Runs the page check with the views hidden, as is done for encrypted files.
+ * Asserts that it reports a damaged freelist exactly if is_damaged is set. */
 static void assert_check_without_views(struct bench *b, int is_damaged)
 {
     struct page_check check = {.hides_views = 1};
@@ -598,9 +603,9 @@ static void assert_check_without_views(struct bench *b, int is_damaged)
     postbag__db_close(&db);
 }
 
-/* Damages the log and the freelist, and checks the rebuild.  The number at offset
- * `at` of the first freelist page becomes a page that is in use if is_live is set,
- * and a huge value if not. */
+/* Damages the log and the freelist, and checks the rebuild.  The freelist is
+ * damaged by overwriting the number at offset `at` of its first page.  If is_live
+ * is set, the new number is that of a page in use.  Otherwise it is 2^30. */
 static void rebuild_with_bad_freelist(struct bench *b, int at, int is_live)
 {
     int64_t rows = damage_beside_free_pages(b);
@@ -627,8 +632,8 @@ CASE(test_rebuild_works_if_the_freelist_has_an_impossible_count)
     rebuild_with_bad_freelist(b, 4, 0);
 }
 
-/* The rebuild must use the free pages in the file, because the disk may have no
- * other space, as after postbag_prepare. */
+/* The rebuild must reuse the file's free pages, because they may be the only free
+ * space on the disk, for example after postbag_prepare. */
 CASE(test_rebuild_reuses_the_pages_of_an_intact_freelist)
 {
     int64_t rows = damage_beside_free_pages(b);
@@ -676,7 +681,7 @@ static void run_with_read_errors(struct bench *b, int64_t damaged)
     assert_int_equal(lost(b), damaged);
 }
 
-CASE(test_read_error_is_retried)
+CASE(test_relay_reads_a_page_again_after_a_read_error_and_loses_no_row)
 {
     put(b, ROWS, 100, 0);
     failing_at = (find(b, "pageno", "outbox", "leaf", 4) - 1) * PAGE;
@@ -704,8 +709,9 @@ CASE(test_rebuild_runs_if_the_free_space_is_unknown)
     assert_int_equal(lost(b), rows);
 }
 
-/* The lost page held delivered urgent rows and pending bulk rows.  Only the bulk
- * rows count as lost, so the range in outbox_lost is not marked as exact. */
+/* The damaged page contained delivered urgent rows and pending bulk rows.  Only the
+ * bulk rows count as lost.  The range of seqs in outbox_lost covers both kinds, so
+ * it is not marked as exact. */
 CASE(test_delivered_urgent_rows_do_not_count_as_lost)
 {
     int64_t bulk;

@@ -53,8 +53,9 @@ CASE(test_unreadable_schema_page_loses_only_its_tables)
     assert_has(w->told, "lost of sqlite_schema: ");
 }
 
-/* An invalid row appears in sqlite_schema if a page of another table overwrites one
- * of its pages, and the rowids happen to be in order. */
+/* The test inserts an invalid row into sqlite_schema. Real damage can do the same:
+ * a page of another table overwrites a page of sqlite_schema, and the rowids happen
+ * to be in order. */
 CASE(test_invalid_schema_row_is_left_out)
 {
     sql_run(w->t.app, "CREATE TABLE x(a); PRAGMA writable_schema=ON;"
@@ -83,7 +84,7 @@ CASE(test_autoincrement_values_are_not_reused)
         "x|99 y|7 z|30");
 }
 
-CASE(test_lost_sqlite_sequence_is_reported)
+CASE(test_salvage_reports_damage_to_the_sqlite_sequence_table)
 {
     sql_run(w->t.app, "CREATE TABLE x(n INTEGER PRIMARY KEY AUTOINCREMENT, v);"
                       "INSERT INTO x VALUES (10, 1)");
@@ -177,8 +178,8 @@ CASE(test_damaged_virtual_table_is_kept_as_plain_tables)
     assert_saved_is_sound(w);
 }
 
-/* The salvage copies the definition of a virtual table even if it lacks the table's
- * module. */
+/* The salvage copies the definition of a virtual table even if the table's SQLite
+ * module is not available. */
 CASE(test_virtual_table_with_an_unknown_module_is_copied)
 {
     sql_run(w->t.app,

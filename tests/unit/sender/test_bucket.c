@@ -44,8 +44,9 @@ PLAIN_CASE(test_bucket_starts_empty)
     assert_int_equal(postbag__bucket_ready_us(&b, 1), 500 + 25000);
 }
 
-/* After an idle hour, the bucket grants an eighth of a second's tokens at once, but
- * at least one.  From then on it grants tokens at the configured rate. */
+/* After an idle hour, the bucket grants one burst at once.  A burst is the tokens
+ * of 1/8 second, and at least one token.  From then on the bucket grants tokens at
+ * the configured rate. */
 PLAIN_CASE(test_idle_bucket_grants_one_burst_and_then_only_the_rate)
 {
     static const uint32_t rates[] = {1, 3, 7, 8, 9, 40, 1000, 333333};
@@ -68,7 +69,8 @@ PLAIN_CASE(test_bucket_grants_exactly_its_rate_over_a_day)
 }
 
 /*
- * A late caller, such as a busy engine, loses no tokens up to the burst size.
+ * A caller, such as a busy engine, may take its tokens late. The bucket saves them
+ * meanwhile, up to the burst size.
  */
 PLAIN_CASE(test_caller_that_comes_late_loses_no_tokens)
 {
@@ -90,7 +92,8 @@ PLAIN_CASE(test_full_bucket_grants_a_request_larger_than_its_capacity)
     assert_int_equal(postbag__bucket_ready_us(&b, 60), 75000);
     assert_int_equal(postbag__bucket_ready_us(&b, 5000), 125000);
     postbag__bucket_take(&b, 5000, 125000);
-    /* The debt of 4900 tokens is repaid before the next request is granted. */
+    /* The bucket had 100 tokens, so taking 5000 left a debt of 4900. The next
+     * request must wait until that debt is repaid. */
     assert_int_equal(
         postbag__bucket_ready_us(&b, 100), 125000 + 5000 * second / 800);
     assert_int_equal(

@@ -86,8 +86,8 @@ CASE(test_time_header_overrides_the_put_time)
     assert_string_equal(json(p, "$.time"), "text 2027-01-15T08:00:00.125Z");
 }
 
-/* CloudEvents allows only letters and digits in attribute names, so these header
- * names lose their underscores. */
+/* CloudEvents allows only letters and digits in attribute names. So the headers
+ * response_topic and correlation_data lose their underscores. */
 CASE(test_response_topic_and_correlation_data_become_attributes)
 {
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
@@ -147,7 +147,7 @@ static void press_old_row(struct press *p, const char *headers)
     assert_ok(postbag__envelope_build(&p->e, &p->row, 4, &p->now, &p->f));
 }
 
-CASE(test_time_of_a_put_with_an_unset_clock_is_corrected_or_omitted)
+CASE(test_event_time_is_corrected_or_omitted_if_the_clock_was_not_set)
 {
     memset(p->now.boot, 7, sizeof(p->now.boot));
     p->now.wall_ms = INT64_C(1800000060125);
@@ -308,8 +308,9 @@ CASE(test_baggage_header_is_not_sent)
     assert_null(memmem(p->f.payload, p->f.payload_len, "secret", 6));
 }
 
-/* Invalid headers can be in the outbox if a writer bypassed the trigger that checks
- * them, or if SQLite accepts them as JSON. */
+/* A trigger checks the headers of each new row. Invalid headers can still get into
+ * the outbox: a writer may bypass the trigger, or SQLite may accept them as valid
+ * JSON. */
 CASE(test_headers_with_malformed_json_or_invalid_utf8_are_refused)
 {
     static const struct {

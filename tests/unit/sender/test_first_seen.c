@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests how the ages of many rows follow from a few marks, also after a reboot.  A
- * mark records the time at which the relay first saw all rows up to a seq. */
+/* Tests how a row's age is estimated from a short list of entries, even after a
+ * reboot.  Each entry records when the relay first saw the rows up to some seq. */
 #include "sender/expiry/first_seen.h"
 
 #include "unit.h"
@@ -53,7 +53,7 @@ CASE(test_row_age_counts_from_the_first_time_its_seq_was_seen)
     assert_int_equal(age(21, 9000), 0);
 }
 
-CASE(test_newest_seen_seq_is_taken_only_from_the_current_boot)
+CASE(test_highest_seen_seq_ignores_entries_from_other_boots)
 {
     struct moment here = at(1, 0, 0);
     struct moment elsewhere = at(2, 0, 0);
@@ -96,8 +96,9 @@ CASE(test_first_seen_times_of_held_rows_are_kept)
     assert_int_equal(age(25, 5000), 2000);
 }
 
-/* Held row 10 was first seen in an earlier boot, so that time may not give its age.
- * The later entry from the current boot is kept as a fallback. */
+/* Held row 10 was first seen in an earlier boot, and a time from another boot may
+ * be useless for computing an age. So the later entry, from the current boot, is
+ * kept as a fallback. */
 CASE(test_held_row_keeps_a_first_seen_time_from_each_boot)
 {
     struct moment elsewhere = at(2, 500, 0);
@@ -131,7 +132,7 @@ CASE(test_ages_stay_roughly_right_when_old_entries_are_merged)
     }
 }
 
-CASE(test_age_spans_a_reboot_only_if_the_clock_was_set_in_both_boots)
+CASE(test_age_includes_an_earlier_boot_only_if_the_clock_was_set_in_both)
 {
     static const struct {
         int64_t then, now, age;
@@ -181,9 +182,9 @@ CASE(test_first_seen_times_are_corrected_when_the_clock_is_set)
     assert_int_equal(postbag__first_seen_age_ms(&s, 10, &later), 11000);
 }
 
-/* An entry from another boot whose clock was not set cannot give a row's age.  So
- * it is the first to be evicted when the list is full. */
-CASE(test_first_seen_times_that_give_no_age_are_evicted_first)
+/* One entry comes from another boot, in which the wall clock was not set.  No age
+ * can be computed from it, so it is evicted first when the list is full. */
+CASE(test_unusable_first_seen_times_are_evicted_first)
 {
     struct moment then = at(2, 50000, 5);
 

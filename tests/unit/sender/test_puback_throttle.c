@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests refusals that do not blame the message: "quota exceeded" (0x97) and
- * "packet id in use" (0x91), for all messages or always for the same one.
+ * Tests two refusals that need not be the message's fault: "quota exceeded" (0x97)
+ * and "packet id in use" (0x91). The broker refuses either all messages, or always
+ * the same ones. "Throttled" means refused with "quota exceeded".
  */
 #include "sender/sender.h"
 
@@ -49,8 +50,9 @@ static const char *error(struct bench *b)
         b->w.t.app, "SELECT error FROM outbox_held WHERE state = 'retry'");
 }
 
-/* The broker answers only "bad" with "quota exceeded".  More rows follow than the
- * relay reads ahead, so they can all arrive only if "bad" is held. */
+/* The broker answers the topic "bad" with "quota exceeded", and accepts the rest.
+ * The relay reads only a limited number of rows past an unsettled row.  More rows
+ * than that follow, so they all arrive only if the relay holds "bad". */
 CASE(test_single_throttled_row_is_held_and_the_others_arrive)
 {
     struct relay *r;
@@ -67,7 +69,7 @@ CASE(test_single_throttled_row_is_held_and_the_others_arrive)
     assert_string_equal(error(b), "refused: quota exceeded (0x97)");
 }
 
-CASE(test_throttled_row_uses_attempts_while_other_rows_are_accepted)
+CASE(test_throttled_row_dies_after_max_attempts_if_other_rows_are_accepted)
 {
     struct relay *r;
 
@@ -111,7 +113,8 @@ CASE(test_other_rows_arrive_if_every_second_row_is_throttled)
         relay_put(r, "t", 1);
     }
     answer(r, 2400 * 10, SLOW);
-    /* The last throttled row is held only once other rows are accepted after it. */
+    /* The relay holds a throttled row only after the broker has accepted later
+     * rows. So put five more rows, to get the last throttled row held. */
     relay_put(r, "u", 5);
     answer(r, 60 * 10, SLOW);
     assert_int_equal(delivered(b), 305);
@@ -135,7 +138,7 @@ CASE(test_other_rows_arrive_if_one_is_throttled_with_a_disconnect)
     assert_int_equal(delivered(b), 200);
 }
 
-CASE(test_other_rows_arrive_if_one_always_gets_packet_id_in_use)
+CASE(test_other_rows_arrive_if_one_is_always_refused_as_packet_id_in_use)
 {
     struct relay *r;
 
@@ -151,9 +154,10 @@ CASE(test_other_rows_arrive_if_one_always_gets_packet_id_in_use)
     assert_int_equal(delivered(b), 200);
 }
 
-/* "Quota exceeded" for every message uses nobody's attempts.  Even "bad1" survives,
- * which was refused earlier and has only one attempt left. */
-CASE(test_throttling_all_rows_for_a_day_uses_no_attempt)
+/* While the broker answers every message with "quota exceeded", no message uses up
+ * an attempt.  Even "bad1" survives, although an earlier refusal has left it only
+ * one attempt. */
+CASE(test_no_attempt_is_counted_while_the_broker_throttles_all_rows)
 {
     struct relay *r;
 
@@ -172,9 +176,9 @@ CASE(test_throttling_all_rows_for_a_day_uses_no_attempt)
     assert_int_equal(delivered(b), 16);
 }
 
-/* Both messages are first held as "not authorized" and then always throttled.  The
- * relay watches one throttled message at a time, so they die one after the
- * other. */
+/* Both messages are first refused as "not authorized", and become held.  After
+ * that, the broker throttles every retry.  The relay counts attempts for only one
+ * throttled message at a time, so the two die one after the other. */
 CASE(test_throttled_held_rows_die_after_max_attempts)
 {
     struct relay *r;

@@ -7,7 +7,7 @@
 #include "ends.h"
 #include "unit.h"
 
-PLAIN_CASE(test_rows_are_sent_singly_after_two_unanswered_disconnects)
+PLAIN_CASE(test_rows_are_sent_singly_after_two_connections_end_without_a_puback)
 {
     struct suspicion s = {0};
 
@@ -17,7 +17,8 @@ PLAIN_CASE(test_rows_are_sent_singly_after_two_unanswered_disconnects)
     assert_int_equal(suspicion_isolates(&s), 1);
 }
 
-PLAIN_CASE(test_bad_message_is_set_aside_despite_accepted_alarms)
+PLAIN_CASE(
+    test_row_that_causes_hang_ups_is_set_aside_although_others_are_accepted)
 {
     struct suspicion s = {0};
     const struct disconnect d = {0};
@@ -37,7 +38,7 @@ PLAIN_CASE(test_bad_message_is_set_aside_despite_accepted_alarms)
     assert_int_equal(s.oldest, 7);
 }
 
-PLAIN_CASE(test_answer_resets_the_disconnect_count)
+PLAIN_CASE(test_puback_resets_the_count_of_consecutive_disconnects)
 {
     struct suspicion s = {0};
 
@@ -76,7 +77,7 @@ PLAIN_CASE(test_failed_connects_are_not_counted_against_a_row)
     assert_int_equal(s.disconnects, 0);
 }
 
-PLAIN_CASE(test_rows_are_sent_singly_at_once_if_the_broker_blames_a_row)
+PLAIN_CASE(test_rows_are_sent_singly_after_one_disconnect_that_blames_a_row)
 {
     struct suspicion s = {0};
 
@@ -97,7 +98,7 @@ PLAIN_CASE(test_sending_singly_ends_when_all_interrupted_rows_are_settled)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-PLAIN_CASE(test_row_is_set_aside_after_three_disconnects_alone_in_flight)
+PLAIN_CASE(test_row_is_set_aside_if_it_was_alone_in_flight_at_three_disconnects)
 {
     struct suspicion s = {0};
 
@@ -122,7 +123,7 @@ PLAIN_CASE(test_disconnect_counts_against_a_row_only_if_it_was_sent_alone)
     assert_int_equal(die(&s, 0, "b", 0), SUSPICION_NONE);
 }
 
-PLAIN_CASE(test_row_that_is_set_aside_counts_towards_the_end_of_isolation)
+PLAIN_CASE(test_sending_singly_ends_when_each_row_is_answered_or_set_aside)
 {
     struct suspicion s = {0};
 
@@ -158,7 +159,7 @@ static enum suspicion_verdict hang_up_after(
         s, SUSPICION_HANG_UP, &(struct disconnect){.is_suspect = is_suspect});
 }
 
-PLAIN_CASE(test_refusal_does_not_prove_that_the_connection_works)
+PLAIN_CASE(test_refusal_before_a_hang_up_does_not_count_as_a_successful_send)
 {
     struct suspicion s = {0};
 
@@ -202,8 +203,9 @@ PLAIN_CASE(test_row_skipped_three_times_is_set_aside)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-/* The broker skips row "a" once.  On the next two connections, no other row is left
- * to send, but their ack timeouts still count against "a". */
+/* The broker skips row "a" once.  On the next two connections, "a" is the only row,
+ * so there is no later row that the broker could answer.  The ack timeouts of those
+ * connections must still count against "a". */
 PLAIN_CASE(test_ack_timeouts_count_against_a_row_that_was_skipped_before)
 {
     struct suspicion s = {0};
@@ -213,7 +215,7 @@ PLAIN_CASE(test_ack_timeouts_count_against_a_row_that_was_skipped_before)
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_SET_ASIDE);
 }
 
-PLAIN_CASE(test_skipping_one_row_does_not_count_against_another)
+PLAIN_CASE(test_row_is_not_blamed_when_the_broker_skips_a_different_row)
 {
     struct suspicion s = {0};
 
@@ -223,8 +225,8 @@ PLAIN_CASE(test_skipping_one_row_does_not_count_against_another)
         assert_int_equal(fall_silent(&s, 0, "z"), SUSPICION_NONE);
 }
 
-/* The broker answered only sends before the rows in flight.  It has skipped no row,
- * so the ack timeout counts against none. */
+/* The broker answers the first sends, and then stops answering altogether.  So it
+ * has not skipped any row, and no row is blamed for the ack timeout. */
 PLAIN_CASE(test_ack_timeout_is_not_counted_if_no_row_was_skipped)
 {
     struct suspicion s = {0};
@@ -237,8 +239,9 @@ PLAIN_CASE(test_ack_timeout_is_not_counted_if_no_row_was_skipped)
     assert_int_equal(s.disconnects, 0);
 }
 
-/* An unanswered row can block all others, for example with a window of one.  No
- * later row can then be answered, so the ack timeouts alone must count. */
+/* Normally an ack timeout counts against a row only if the broker has answered a
+ * later row.  But an unanswered row can block all later rows, for example with a
+ * window of one.  Its ack timeouts must then count without that evidence. */
 PLAIN_CASE(test_unanswered_row_that_blocks_others_is_set_aside)
 {
     static const enum suspicion_verdict expected[] = {
@@ -319,7 +322,7 @@ PLAIN_CASE(test_disconnects_unrelated_to_rows_are_ignored)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-PLAIN_CASE(test_count_of_rows_set_aside_is_reset_by_an_accepted_message)
+PLAIN_CASE(test_accepted_message_resets_the_counter_of_set_aside_rows)
 {
     struct suspicion s = {0};
 
