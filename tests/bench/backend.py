@@ -183,9 +183,10 @@ class Package(Subscriber):
                 self.server.url())
 
     def is_done(self):
-        # drain() pauses the subscriber.  If that lasts longer than the
-        # keepalive, the subscriber reconnects and loses the backlog, because
-        # these messages have no receipts.  Fail at once in that case.
+        # drain() pauses the subscriber. If the pause lasts longer than the
+        # keepalive, the subscriber must reconnect and loses the backlog. These
+        # messages use no receipts, so nothing sends them again. In that case,
+        # fail at once instead of waiting.
         assert "trying again" not in self.process.err(), self.process.err()
         return self.messages == self.value(
             "SELECT max(number) FROM postbag_message")
@@ -205,7 +206,8 @@ def show(name, *rounds):
 
 
 def measure(stack, rounds, size):
-    """Returns (name, value, upper bound) for each target."""
+    """Runs the benchmark. Returns a tuple (name, measured value, upper limit)
+    for each figure that has a limit."""
     traffic = Traffic()
     bare, example, package = Bare(stack), Example(stack), Package(stack)
     print(f"{'CPU microseconds per message':36} subscriber PostgreSQL"

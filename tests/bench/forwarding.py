@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Measures forwarding on slow flash, against targets and mosquitto bridges.
+"""Measures forwarding on slow flash, and compares the results with target
+values and with mosquitto bridges.
 
-docs/benchmarks.md describes the method.  Only a lost message fails this part.
-Byte counts and rates are only reported, because timing decides how many
-messages share a commit.
+docs/benchmarks.md describes the method. This benchmark fails only if a message
+is lost. Byte counts and rates are only reported. They vary between runs,
+because timing decides how many messages share a commit.
 """
 import collections
 import contextlib

@@ -22,9 +22,10 @@ SECTION = r"(?m)^ \.(?:text|rodata)\S*\s+(0x\w+) +(0x\w+) (.+)"
 
 
 def our_bytes(link_map):
-    """Returns the size of Postbag's code and constants in a linker map.  The
-    map may show the old size of a section whose strings were merged into
-    another, so each section is counted only up to the start of the next."""
+    """Returns the size of Postbag's code and constants in a linker map. The
+    linker may merge the strings of one section into another, and the map may
+    still show the old size. So each section is counted only up to the start of
+    the next section."""
     placed = link_map.split("Linker script and memory map")[1]
     sections = [(int(at, 16), int(size, 16), file)
                 for at, size, file in re.findall(SECTION, placed)]

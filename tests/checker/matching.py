@@ -9,8 +9,7 @@ class Matching:
 
     def __init__(self, capacities):
         self.capacities = capacities
-        # For each bin, maps each item in it to all the bins that the item may
-        # use.
+        # contents[bin][item] holds all the bins that could take this item.
         self.contents = {name: {} for name in capacities}
         self.placed = set()
         self._closed = set()  # full bins from which no item can move

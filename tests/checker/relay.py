@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""One `postbag relay` with its proxy and its history."""
+"""Runs one `postbag relay` behind a proxy, and records what it sends."""
 import contextlib
 import os
 import signal
@@ -62,9 +62,9 @@ class Relay:
         return self.process is not None and self.process.is_running()
 
     def _starts(self):
-        """Counts the starts and reloads that the relay has logged.  A SIGHUP
-        with an unchanged configuration file logs only a reconnect, so that
-        counts too."""
+        """Counts the starts and reloads that the relay has logged. If the
+        configuration file is unchanged, a reload logs only "reconnect
+        requested". So that line is counted too."""
         log = self.process.err()
         return log.count("relaying\n") + log.count("reconnect requested")
 
@@ -110,8 +110,9 @@ class Relay:
         if self.is_running():
             with self.interrupted():
                 self.process.kill() if kill else self.process.end()
-            # Count a stop on a full disk as a kill.  The relay cannot record
-            # its clean stop then, so its next start assumes a crash.
+            # If the disk was full at shutdown, count the stop as a kill. The
+            # relay could not record its clean stop, so it will assume a crash
+            # when it next starts.
             self.trail.kills += kill or (
                 "at shutdown: database or disk is full" in self.process.err())
         self.process = None
@@ -126,10 +127,10 @@ class Relay:
 
     @contextlib.contextmanager
     def interrupted(self):
-        """A context for any action that ends the relay's connection.  It marks
-        the last send of each unsettled message as `doubted`: the relay may not
-        have recorded the PUBACK.  The rules then allow that message to be
-        repeated, or counted as dropped."""
+        """A context manager for any action that ends the relay's connection.
+        The relay may then fail to record a PUBACK. So this marks the last send
+        of each unsettled message as `doubted`. The checker's rules allow such
+        a message to be sent again, or to be counted as dropped."""
         before = self.state()
         with self.proxy.held():
             yield
@@ -144,9 +145,9 @@ class Relay:
 
     def reported_state(self):
         """Returns the State of the tables, plus what `postbag ls` and `postbag
-        lost ls` report.  The commands run first.  So if they call a message
-        dropped or confirmed and the tables disagree, the commands were
-        wrong."""
+        lost ls` report. These commands run before the tables are read. So a
+        message that they show as dropped or confirmed must have that state in
+        the tables too."""
         rows = self.device.rows("ls", self.dest)
         losses = [
             Loss(row["first"], row["last"], row["messages"], row["reason"],

@@ -181,8 +181,8 @@ class World:
         relay.stop(kill)
 
     def take_over(self, relay, kill, inherits):
-        # A standby may be unable to start on a full disk, so only stop the
-        # relay.
+        # A standby may be unable to start on a full disk. So on a small disk,
+        # stop the relay first. take_over() then does nothing.
         if self.has_small_disk:
             relay.stop(kill)
         relay.take_over(kill, inherits)
@@ -196,9 +196,9 @@ class World:
         relay.configure(options.changed(relay.chosen, changes))
         relay.reload() if relay.is_running() else relay.start()
         relay.observe()
-        # If the new options need no receipt for an unconfirmed message, the
-        # relay sends that message once more.  `handed_back` tells the rules to
-        # allow this.
+        # A message may still be unconfirmed when the new options stop
+        # requiring a receipt for it. The relay then sends it once more.
+        # `handed_back` tells the checker's rules to allow that duplicate.
         for m in relay.trail.own():
             m.handed_back += bool(
                 m.topic and state.is_unfinished(m)
@@ -235,9 +235,10 @@ class World:
                 and (send.source, send.id) not in commits]
 
     def kill_broker(self, _):
-        """Kills the broker, which loses its queued messages.  If one of them
-        needs no receipt, Postbag could not recover it.  In that case the
-        broker stays up, and only the connections are cut."""
+        """Kills the broker, which loses its queued messages. Postbag can
+        recover only messages that need a receipt. So if any other message is
+        queued, this leaves the broker running and only cuts the
+        connections."""
         with contextlib.ExitStack() as stack:
             for relay in self.relays:
                 stack.enter_context(relay.interrupted())
@@ -283,8 +284,9 @@ class World:
         relay.device.cli("dead requeue", "--dest", relay.dest, "--all")
         relay.observe()
         for message in relay.trail.own():
-            # A message that was refused or lost may have become dead after
-            # `held` was read, so it may have been requeued too.
+            # Also mark each message with a refused or lost send. It may have
+            # become dead after `held` was read, and then the command has
+            # requeued it too.
             message.requeued |= message.seq in held or any(
                 send.fate != "passed" for send in relay.trail.sent(message))
 
@@ -345,18 +347,20 @@ class World:
         gateway.open()
 
     def restore(self, relay, how):
-        """Restores the backup.  If `how` is "running", "stopped" or "killed",
-        it copies the content as sqlite3's `.restore` does, with the relays in
-        that state. "file" replaces the database file. "image" also replaces
-        the -witness file, by which Postbag detects a restore."""
+        """Restores the gateway's backup in the way that `how` selects. With
+        "running", "stopped" or "killed", the relays are in that state while
+        the content is copied, as by sqlite3's `.restore`. With "file", the
+        database file is replaced. With "image", the -witness file is replaced
+        too. Postbag uses that file to detect a restore."""
         gateway = relay.device if relay.device.backup else self.devices[0]
         backup = gateway.backup
         if backup is None:
             return
         self.free_disk()
         for each in gateway.relays:
-            # Stop the relays on a small disk too.  It may lack the room for
-            # `.restore`, so the file is replaced instead.
+            # On a small disk, always stop the relays. Such a disk may lack the
+            # room for `.restore`, so the code below replaces the database
+            # file, and that needs stopped relays.
             if how != "running" or self.has_small_disk:
                 each.stop(kill=how == "killed")
             each.observe()
@@ -374,9 +378,10 @@ class World:
             self.start(gateway.relays[0])
 
     def clone(self, relay, beside):
-        """Starts a copy of the gateway with the same source, machine id and
-        path.  Unless `beside` is set, the original is stopped until a later
-        start event."""
+        """Starts a copy of the gateway. The copy has the same `source` option,
+        machine id and database path. If `beside` is set, the original keeps
+        running. Otherwise the original is stopped until a later "start"
+        event."""
         original = relay.device
         backup = self._take_backup(original)
         gateway = self._add_device("clone")

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Runs the frozen consumer of 0.2.0, which 0.3.0 shipped unchanged.
+"""Runs a frozen copy of the back-end script of releases 0.2.0 and 0.3.0.
 
-It was written for paho-mqtt 1.6.  Version 2 needs another first argument.
+The script was written for paho-mqtt 1.6. In paho-mqtt 2, Client() needs an
+extra first argument, which this wrapper supplies.
 """
 import functools
 import runpy

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""The programs of the releases, and a test case that runs them.
+"""Builds the programs of earlier releases, and has a test case that runs them.
 
-They are built from the git history.  The builds stay in today's build folder,
-so all tests share them.  POSTBAG_RELEASE_COMMAND names an existing `postbag`
-of the last release instead.  The command of 0.1.0 needs libinih-dev.
+The sources come from the git history. The builds are kept in the current build
+folder, so that all tests share them. To skip building the last release's
+command, set POSTBAG_RELEASE_COMMAND to an existing `postbag` of that release.
+Building the command of 0.1.0 needs libinih-dev.
 """
 import fcntl
 import functools
@@ -76,8 +77,8 @@ def only_in_proof(*classes):
 
 
 class Case(test_receipts.Case):
-    """A test case in which the programs of several releases, and today's, use
-    one database one after the other."""
+    """A test case in which programs of earlier releases and of the current
+    source use the same database, one after the other."""
     options = {}
     starts = 0
 

@@ -108,9 +108,10 @@ static void check_frame(const struct postbag_frame *f, const struct row *r,
     const struct topic_rule *rule =
         postbag__profile_rule(postbag_profile_find("any"), r->topic);
 
-    /* A message that is forwarded from another broker is sent with its payload
-     * unchanged, and may have its own id. So check it as one without an
-     * envelope. */
+    /* Two kinds of message keep their payload unchanged, so check them as messages
+     * without an envelope. One is an MQTT 3.1.1 message on a topic with a fixed
+     * format. The other is a message forwarded from another broker, which may have
+     * its own id. */
     if ((version == 4 && rule->is_fixed_format) || postbag__is_forwarded(r))
         kind = ENVELOPE_RAW;
     MUST(strcmp(f->topic, r->topic) == 0);

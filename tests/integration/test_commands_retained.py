@@ -68,7 +68,7 @@ class Retained(rig.Case):
     def test_command_with_an_id_runs_once(self):
         self.once('{"id":"r%d"}')
 
-    def test_command_identified_by_its_hash_runs_once_on_3_1_1(self):
+    def test_command_identified_by_its_hash_runs_once_on_mqtt_311(self):
         self.once("state %d", "no_identity=hash", "mqtt_version=4")
 
     def test_retained_command_without_an_id_runs_once(self):
@@ -101,7 +101,7 @@ class Retained(rig.Case):
             self.own.rows("SELECT topic FROM inbox WHERE state = 'dead'"),
             [("cmd/never-retained",)])
 
-    def test_retained_command_is_not_answered_at_every_connect(self):
+    def test_retained_command_is_answered_only_once_despite_a_restart(self):
         self.restart("reply_topics=reply/#")
         self.publish(self.link, "cmd/a", '{"id":"r"}', "-r",
                      "-D", "publish", "response-topic", "reply/a")

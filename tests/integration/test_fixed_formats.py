@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""The envelope keeps what a message means to MQTT and to services with a fixed
-format.  mosquitto stands in for the services: it shows what they would get."""
+"""Tests messages that an envelope could break: those whose payload has a
+meaning in MQTT, and those for cloud services that expect a fixed format.
+mosquitto stands in for the services, and shows what they would receive."""
 import json
 import subprocess
 
@@ -122,7 +123,7 @@ class FixedFormats(rig.Case):
             self.assertEqual(got.topic,
                              expected.format(json.loads(got.payload)["id"]))
 
-    def test_envelope_raw_adds_no_id_to_the_topic(self):
+    def test_raw_envelope_adds_no_message_id_to_the_topic(self):
         self.start("profile=iothub", "envelope=raw")
         self.assert_bare(EVENTS + "/")
 

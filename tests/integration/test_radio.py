@@ -54,7 +54,7 @@ class Radio(unittest.TestCase):
 
         rig.wait_for(is_counted, f"status shows {key}", interval=1)
 
-    def test_relay_reconnects_after_an_address_change_and_counts_bytes(self):
+    def test_relay_reconnects_cheaply_after_its_ip_address_changes(self):
         self.start("1000/1000/0.02/0/64000", reconnect_base_ms="5m")
         self.wait_log("subscribed")
         self.link.device.ip(
@@ -71,9 +71,10 @@ class Radio(unittest.TestCase):
         self.wait_log("subscribed", 2)
         self.deliver("second")
         self.assertLess(self.link.billed() - first, 0.6 * first)
-        # Only the sent bytes are compared with the link's count here. The link
-        # also counts the broker's packets to the old address, which the relay
-        # never receives.
+        # Compare only the sent bytes with the emulated link's count. The
+        # received bytes would differ, because the link also counts packets
+        # that the broker sends to the old address. The relay never receives
+        # those.
         self.wait_counted("bytes_sent", self.link.up)
 
     def test_connection_closed_after_a_timeout_retransmits_nothing(self):

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Mutual TLS with a key that is generated in SoftHSM and cannot leave it.
+"""Tests mutual TLS with a key that is generated in a SoftHSM token and cannot
+leave it.
 
-OpenSC's pkcs11-spy sits in front of the token and logs each call.  Debian 12
-has only libp11's engine, so the provider is a mock.  To test a real one, set
-POSTBAG_PKCS11_PROVIDER to its module.  The TPM is swtpm.
+OpenSC's pkcs11-spy logs each call to the token. OpenSSL reaches a token
+through an engine or a provider. Debian 12 has only an engine (libp11), so the
+tests use a mock provider. To test a real provider, set POSTBAG_PKCS11_PROVIDER
+to its module. The TPM tests use the emulator swtpm.
 """
 import base64
 import glob
@@ -60,8 +62,9 @@ class Case(routes.Case):
         """Waits until the relay logs the error `text`, and then until three
         more connection attempts have failed with it."""
         relay.wait_err(text)
-        # Each connection attempt reads cert_file. While that file is hidden,
-        # the relay logs another error, so the next `text` proves a retry.
+        # Detect each retry by hiding cert_file for a while. Each connection
+        # attempt reads that file, so the relay then logs a different error.
+        # When `text` is logged again after that, it comes from a new attempt.
         for _ in range(3):
             os.rename(self.path("device.pem"), self.path("away.pem"))
             relay.wait_err("cert_file", relay.err().count("cert_file") + 1)
@@ -101,7 +104,7 @@ class TokenKey(Case):
         with open(self.path("spy"), encoding="utf-8") as file:
             return file.read().count(f": {name}\n")
 
-    def test_ec_key_signs_in_the_token(self):
+    def test_relay_delivers_with_an_ec_key_that_stays_in_the_token(self):
         subscriber = self.subscriber(self.make_token())
         for scheme, *key in (
                 ("ssl", f"key_file = {KEY}", f"key_password = {PIN}"),
@@ -159,7 +162,7 @@ class TokenKey(Case):
         self.assertNotIn("rejected", relay.err())
         self.assertNotIn(" as gw ", broker.err())
 
-    def test_check_warns_of_a_missing_pin_file(self):
+    def test_relay_check_flag_warns_of_a_missing_pin_file(self):
         pin = self.path("pin")
         for source in (f"?pin-source=file:{pin}", f";pin-source={pin};id=%01"):
             check = (rig.COMMAND, "relay", "--check", "--config", self.config(
@@ -170,7 +173,7 @@ class TokenKey(Case):
             self.assertNotIn("pin-source", self.tool(*check))
             os.remove(pin)
 
-    def test_errors_name_the_cause_and_not_the_pin(self):
+    def test_token_errors_give_the_cause_without_revealing_the_pin(self):
         self.make_token()
         key = f"key_file = {KEY};pin-value=pin%3b4711"
         for text, env, *mqtt in (
@@ -204,8 +207,8 @@ class TokenKey(Case):
 
 class RealProvider(TokenKey):
     """Repeats the tests of TokenKey with a real OpenSSL PKCS#11 provider and
-    no OpenSSL engine. A provider lists the tokens only once, so the test of a
-    token that appears late is switched off."""
+    no OpenSSL engine. A provider looks for tokens only once, and would miss a
+    token that appears later. So the test for that case is switched off."""
 
     test_relay_connects_once_the_token_with_its_rsa_key_appears = None
     test_openssl_engine_is_used_if_the_provider_finds_no_token = None
@@ -229,7 +232,7 @@ class RealProvider(TokenKey):
 
 
 class MockProvider(Case):
-    def test_relay_waits_for_a_missing_key_and_tries_a_wrong_pin_once(self):
+    def test_wrong_pin_is_tried_only_once_if_the_key_appears_late(self):
         self.certify("device")
         broker = self.listeners_for_device()
         self.write_pin("bad-4712")

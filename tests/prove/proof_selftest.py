@@ -191,7 +191,7 @@ raise SystemExit(1)""")
         self.assertEqual((self.root / "tests/prove/seeds").read_text(),
                          "b b2 7\nb b2 9\n")
 
-    def test_failing_seed_is_recorded_even_if_time_ends_before_the_test(self):
+    def test_failing_seed_is_recorded_even_if_the_search_times_out(self):
         self.call("gate.py")
         self.append("tests/two/test_b2.py", "import signal\n"
                     "print('seed 9: FAILED, POSTBAG_SEED=9', flush=True)\n"

@@ -6,8 +6,9 @@
 #include "postbag/transport.h"
 
 /*
- * Makes each later send to this topic raise SIGKILL. Only one transport per
- * process can be changed in this way. The topic is borrowed.
+ * Changes the transport so that each later send to `topic` raises SIGKILL. Only one
+ * transport per process can be changed in this way. The string `topic` is not
+ * copied, so it must stay valid.
  */
 void deadly_make(struct postbag_transport *t, const char *topic);
 

@@ -339,7 +339,8 @@ unsigned char *memdisk_bytes(
     *len_out = 0;
     if (f == NULL || !f->is_there)
         return NULL;
-    /* Allocate, so that an empty file does not return NULL. */
+    /* Allocate one spare byte. Otherwise this function could return NULL for an
+     * empty file. */
     bytes_resize(&f->now, f->now.len + 1);
     f->now.len--;
     *len_out = f->now.len;

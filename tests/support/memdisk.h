@@ -87,8 +87,8 @@ void memdisk_copy(struct memdisk *to, const struct memdisk *from);
  * cannot open a connection.
  */
 void memdisk_process(struct memdisk *d, unsigned process);
-/* Starts a new simulated process under the number of a killed one. The killed
- * process's connections stay dead. */
+/* Starts a new simulated process that reuses the number of a killed process. The
+ * connections of the killed process stay dead. */
 void memdisk_revive(struct memdisk *d, unsigned process);
 /* Kills a simulated process, as SIGKILL would. */
 void memdisk_kill(struct memdisk *d, unsigned process);
@@ -113,11 +113,11 @@ void memdisk_die_at(struct memdisk *d, int process, enum memdisk_call call,
 /* ---- Failing calls ----------------------------------------------------- */
 
 /*
- * Makes the nth call of this kind from now on return rc without effect.
- * Examples of rc are SQLITE_IOERR_WRITE, SQLITE_FULL and SQLITE_NOMEM. With
- * for_good, all later calls of the kind fail too. With is_half, a failing write
- * still writes half its data. An nth of 0 cancels the failure. Unlocks and
- * barriers never fail and are not counted.
+ * Makes the nth call of the kind `call` from now on fail. That call does nothing
+ * and returns `rc`, such as SQLITE_IOERR_WRITE, SQLITE_FULL or SQLITE_NOMEM. If
+ * `for_good` is set, all later calls of that kind fail too. If `is_half` is set, a
+ * failing write still writes half its data. An `nth` of 0 cancels the failure.
+ * Unlock and barrier calls never fail and are not counted.
  */
 void memdisk_fail(struct memdisk *d, enum memdisk_call call, uint64_t nth,
     int rc, int for_good, int is_half);
@@ -143,10 +143,10 @@ void memdisk_sector(struct memdisk *d, unsigned bytes);
 /* ---- Watching ---------------------------------------------------------- */
 
 /*
- * Sets a callback that runs just before each change to the disk; NULL removes
- * it. Creating a file is reported as MEMDISK_OPEN. In the callback, everything
- * reported as durable so far must already be on the disk. The callback may kill
- * processes, cut the power, and open connections to other disks.
+ * Sets a callback that runs just before each change to the disk. NULL removes the
+ * callback. The creation of a file is reported as MEMDISK_OPEN. When the callback
+ * runs, all data that was reported as durable must already be on the disk. The
+ * callback may kill processes, cut the power, and open connections to other disks.
  */
 void memdisk_watch(struct memdisk *d,
     void (*changing)(void *ctx, enum memdisk_call how), void *ctx);

@@ -160,8 +160,8 @@ class Connection(asyncio.Protocol):
 
 
 class Queued:
-    """A message for the device.  Until its PUBACK arrives, it is sent once on
-    each connection that subscribes to its filter."""
+    """A message for the device. It is sent again on each new connection that
+    subscribes to its filter, until the device acknowledges it."""
 
     def __init__(self, wanted, topic, body):
         self.filter, self.topic, self.body = wanted, topic, body
@@ -356,8 +356,8 @@ class Aws(Cloud):
         super().__init__(folder)
 
     def admits(self, c):
-        """Accepts only the thing's name as the client id, as a policy
-        would."""
+        """Accepts a connection only if its client id is the device's name, as
+        an AWS IoT policy would."""
         require(30 <= c.keepalive <= 1200, "keep alive")
         return c.client == DEVICE
 
@@ -386,9 +386,10 @@ class Aws(Cloud):
             self.telemetry.append((topic, properties, payload))
 
     def judge(self, name, body, is_open):
-        """Returns AWS's response to the final status of a command or job:
-        "accepted" if it is still open, or else "rejected".  The device gets
-        this response without subscribing to it."""
+        """Returns AWS's response when the device reports the final status of a
+        command or job. The response is "accepted" if the command or job is
+        still open, and otherwise "rejected". The device gets the response even
+        without a subscription."""
         require(body.get("status") in self.FINAL, f"status in {body}")
         self.replies.append((name, body["status"]))
         if is_open:

@@ -52,7 +52,7 @@ CASE(test_locks_on_different_files_are_independent)
     unlock(second);
 }
 
-CASE(test_lock_survives_closing_another_descriptor)
+CASE(test_file_stays_locked_when_another_descriptor_of_it_is_closed)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *l = NULL;
@@ -67,7 +67,7 @@ CASE(test_lock_survives_closing_another_descriptor)
     unlock(l);
 }
 
-CASE(test_lock_in_a_missing_folder_fails_but_not_with_ebusy)
+CASE(test_locking_in_a_missing_folder_gives_an_error_other_than_ebusy)
 {
     struct postbag_lock *l = NULL;
     int err = lock(in_folder(*state, "none/lock"), &l);
@@ -150,7 +150,7 @@ static void expect_content(const char *path, const char *text)
     assert_string_equal(buf, text);
 }
 
-CASE(test_replace_with_shorter_content_leaves_no_old_bytes)
+CASE(test_replacing_a_file_with_shorter_content_leaves_no_old_bytes)
 {
     const char *path = in_folder(*state, "state");
 
@@ -223,7 +223,7 @@ static void read_on(void *arg)
     }
 }
 
-CASE(test_replace_is_atomic_for_a_concurrent_reader)
+CASE(test_replacing_a_file_is_atomic_for_a_concurrent_reader)
 {
     struct reading r = {.path = in_folder(*state, "state")};
     char longer[LONG];
@@ -354,7 +354,7 @@ CASE(test_storage_check_accepts_a_local_folder)
     assert_int_equal(port->storage_check(port->ctx, path), POSTBAG_OK);
 }
 
-CASE(test_storage_check_of_a_missing_folder_fails_but_not_with_estorage)
+CASE(test_storage_check_of_a_missing_folder_gives_an_error_other_than_estorage)
 {
     int err = port->storage_check(port->ctx, in_folder(*state, "none/app.db"));
 
@@ -397,9 +397,9 @@ CASE(test_reserved_pages_get_disk_blocks_and_keep_their_content)
     assert_true(st.st_blocks * 512 >= (off_t)len);
 }
 
-/* Pages beyond the end of the file stand in for a full disk: in both cases a
-   write would raise SIGBUS. */
-CASE(test_pages_that_cannot_be_reserved_return_enospc)
+/* The test maps pages beyond the end of the file, to simulate a full disk. A write
+   to such a page would raise SIGBUS, as it would on a full disk. */
+CASE(test_reserve_pages_returns_enospc_if_the_pages_cannot_be_stored)
 {
     const size_t page = (size_t)sysconf(_SC_PAGESIZE);
     char *at;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Replaces writev in the tests.  If Paho was built with PAHO_HIGH_PERFORMANCE,
-   it calls postbag_paho_writev, as paho.h advises.  With an ordinary Paho, it
-   makes the plain system call. */
+/* Replaces libc's writev in the tests. If Paho was built with
+   PAHO_HIGH_PERFORMANCE, this writev calls postbag_paho_writev, as paho.h advises.
+   With any other Paho, this writev makes the plain system call. */
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>

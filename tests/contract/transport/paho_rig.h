@@ -27,10 +27,10 @@ struct rig *rig_fake(const char *const settings[]);
 /* Creates a rig with mosquitto and stores it in *state. */
 struct rig *rig_mosquitto(void **state, const struct broker_options *o);
 
-/* With Paho 1.3.16, a transport that has tried to connect keeps Paho's threads
-   and two descriptors.  This function keeps such a transport until the program
-   exits.  So a test's first count of threads and descriptors already includes
-   Paho's. */
+/* With Paho 1.3.16, Paho's threads and two descriptors exist as long as a transport
+   that has tried to connect exists. This function creates such a transport and
+   keeps it until the program exits. So these threads and descriptors do not look
+   like a leak when a test compares its counts. */
 void rig_start_paho(void);
 
 /* cmocka fixtures.  Setup creates a rig with a default scripted broker.
@@ -40,11 +40,11 @@ int rig_tear_down(void **state);
 /* Replaces the rig in *state with a new one whose broker has this setting. */
 struct rig *rig_again(void **state, const char *setting);
 
-/* Starts a connection attempt with the parameters in rig->connect, after it has
-   incremented their `generation`, which numbers the attempts. */
+/* Increments rig->connect.generation, which numbers the connection attempts. Then
+   starts an attempt with the parameters in rig->connect. */
 void rig_connect(struct rig *rig);
-/* Both start to connect.  rig_up then waits for the transport's `up` event, and
-   rig_lost for its `lost` event. */
+/* Both functions start a connection attempt. rig_up then waits for the transport's
+   `up` event, and rig_lost waits for its `lost` event. */
 void rig_up(struct rig *rig);
 void rig_lost(struct rig *rig);
 void rig_disconnect(struct rig *rig, unsigned abort);

@@ -158,9 +158,9 @@ void silence_open(struct silence *s)
         s->fillers[i] = -1;
 }
 
-/* Makes the kernel drop the SYN of each new connection, by filling the
-   listener's accept queue.  The queue holds one connection, so it is full after
-   the second connection at the latest. */
+/* Fills the listener's accept queue, so that the kernel drops the SYN of each new
+   connection. The queue has room for one connection, so two connections are always
+   enough to fill it. */
 void silence_deepen(struct silence *s)
 {
     struct sockaddr_in a = {

@@ -96,7 +96,7 @@ static inline void cut(struct bench *b, enum memdisk_left left, uint64_t seed)
     look(b, b->left);
 }
 
-/* Counts the sectors of the block whose first byte is `with`. */
+/* Counts the sectors in `block` that start with the byte `with`. */
 static inline int sectors(const struct bench *b, int block, char with)
 {
     int count = 0;

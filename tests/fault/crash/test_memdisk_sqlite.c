@@ -216,9 +216,10 @@ static void begin_with_100_rows(sqlite3 *db)
                 " SELECT zeroblob(4000) FROM n");
 }
 
-/* SQLite's rollback removes all uncommitted frames from the WAL index. After a
- * process is killed, such frames may belong to another process. So the simulated
- * disk must not let the killed process's ROLLBACK change the index. */
+/* SQLite's rollback removes all uncommitted frames from the WAL index. A killed
+ * process still runs in this simulation, but another process may have written those
+ * frames since the kill. So the killed process's ROLLBACK must leave the index
+ * unchanged. */
 CASE(test_rollback_by_a_killed_process_does_not_change_the_wal_index)
 {
     sqlite3 *one = join_wal(b, 1);

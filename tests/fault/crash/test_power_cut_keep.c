@@ -11,8 +11,9 @@ static int64_t rows(struct outbox_cut *b)
     return sql_get(b->before.t.app, "SELECT count(*) FROM outbox");
 }
 
-/* Every 256th outbox row stores a running total of the bytes put. A purge deletes
- * rows only up to such a row, so a test must put more than SUMMED rows. */
+/* Every 256th outbox row stores a running total of the bytes put. A purge must end
+ * at a row with such a total. So a test must put more than SUMMED rows, or nothing
+ * would be purged. */
 enum { SUMMED = 256 };
 
 /* A restarted relay purges the settled rows as soon as its housekeeping starts. */
@@ -38,7 +39,8 @@ static void purge(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* Returns how often the WAL has restarted: its checkpoint sequence number. */
+/* Returns how often the WAL has restarted. The WAL's header stores this count as
+ * the "checkpoint sequence number". */
 static int times_anew(struct memdisk *disk)
 {
     size_t len;
@@ -48,7 +50,8 @@ static int times_anew(struct memdisk *disk)
     return wal[14] * 256 + wal[15];
 }
 
-/* Every few puts, a checkpoint copies the WAL to the database and restarts it. */
+/* Runs a checkpoint every few puts. Each one copies the WAL into the database and
+ * restarts the WAL. */
 static void checkpoint(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -80,7 +83,8 @@ PLAIN_CASE(test_power_cut_in_a_checkpoint_loses_nothing)
 
 /* ---- negative controls -------------------------------------------------- */
 
-/* Advances the cursor over messages that got no PUBACK, so that they are purged. */
+/* Causes a fault on purpose: moves the cursor past messages that got no PUBACK, so
+ * that the relay purges them. */
 static void purge_too_much(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -98,8 +102,8 @@ static void purge_too_much(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* The disk ignores syncs, so a checkpoint copies pages that are not yet durable in
- * the WAL. */
+/* Causes a fault on purpose: the disk ignores syncs. So a checkpoint copies pages
+ * into the database before they are durable in the WAL. */
 static void checkpoint_without_a_sync(struct power_cut *c)
 {
     struct outbox_cut b;

@@ -113,8 +113,9 @@ class F2fs(Disk):
 
 
 class Jffs2OnNor(Medium):
-    """The flash is a file of the host, mapped as the memory of a PCI device.
-    JFFS2 writes to NOR at once, so there is no cache to lose."""
+    """JFFS2 on NOR flash. The flash is a file on the host, which the guest
+    sees as the memory of a PCI device. JFFS2 writes to NOR flash at once, so a
+    power cut loses no cached data."""
     has_cache = False
     single_process = True
 
@@ -151,8 +152,9 @@ class Jffs2OnNand(Nand):
     the flash is copied before JFFS2 flushes its write buffer. That copy is
     restored after the unmount."""
     single_process = True
-    # Some runs pause between commits. Without a pause, the next transaction
-    # would flush an unsynced commit, and hide a missing sync.
+    # Some runs pause between commits. Otherwise the next transaction would at
+    # once flush the previous commit, and the test could not detect a commit
+    # that lacks its sync.
     gaps_ms = (0, 150)
     DUMP = "/usr/sbin/nanddump -q --noecc --oob --bb=dumpbad /dev/mtd1"
 
@@ -181,9 +183,9 @@ class Jffs2OnNand(Nand):
 
 
 class Ubifs(Nand):
-    """UBIFS, with power cuts by its debug switch tst_recovery. The kernel
-    picks a write or an erase, damages the write, and refuses all later
-    ones."""
+    """UBIFS, with power cuts that its debug switch tst_recovery simulates. The
+    kernel picks a write or an erase as the moment of the cut. If it is a
+    write, the kernel damages the data. All later writes and erases fail."""
     SWITCH = "/sys/kernel/debug/ubifs/ubi0_0/tst_recovery"
 
     def format(self, guest):
@@ -195,9 +197,10 @@ class Ubifs(Nand):
         self.mount(guest)
 
     def mount(self, guest):
-        """Mounts UBIFS so that a simulated power cut will come without delay.
-        In half of the mounts, the kernel's tst_recovery chooses a long delay
-        at the first write. So this remounts until it chooses none."""
+        """Mounts UBIFS so that a later simulated power cut comes at once. At
+        the first write after a mount, the kernel's tst_recovery switch decides
+        whether to delay the cut for a long time. It does so in half of the
+        mounts. So this function remounts until the kernel chooses no delay."""
         guest.run(f"""
             dmesg -n 1
             for try in $(seq 40); do

@@ -74,8 +74,8 @@ struct message *book_put(struct world *w, int txn, const uint8_t id[16])
     return m;
 }
 
-/* Marks a failed put. The message stays in the reference model (the book), as it
- * does after a rollback. */
+/* Marks a message whose put has failed. The message stays in the reference model
+ * (the book), like a message that was rolled back. */
 void book_take_back(struct world *w, struct message *m)
 {
     (void)w;

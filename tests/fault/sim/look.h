@@ -58,8 +58,9 @@ struct look {
     int64_t inbox_open, inbox_done, inbox_dead;
 };
 
-/* Rereads the tables if the database has changed, or always if is_full is set.
- * With is_full, it also forgets the seqs of transactions that were undone. */
+/* Rereads the tables if the database has changed. If `is_full` is set, it rereads
+ * them in any case, and also forgets the seqs of messages whose transaction was
+ * undone. */
 void look_again(struct world *w, int is_full);
 void look_close(struct world *w);
 /* Returns the first letter of the row's state in outbox_held ('r', 'b', 'd' or

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Negative controls, which show that the invariants detect faults. They break
- * the library's assumptions or the recorded results on purpose, but not the
- * library itself. tests/fault/mutants does that.
+ * Tests that the simulation's checks detect faults. Each test causes a fault on
+ * purpose: it violates an assumption of the library, or falsifies the recorded
+ * results. The library's code is not changed here. Tests with changed code are in
+ * tests/fault/mutants.
  */
 #include "unit.h"
 
@@ -57,7 +58,8 @@ static void tune_no_barrier(struct params *p, struct luck *l)
     p->rates[POWER_CUT] = 20;
 }
 
-PLAIN_CASE(test_relay_that_skips_its_sync_sends_messages_a_power_cut_undoes)
+PLAIN_CASE(
+    test_check_detects_a_relay_that_sends_messages_before_they_are_synced)
 {
     trials_must_break(&(struct trials){.test = __func__,
                           .row = "T2_sim",

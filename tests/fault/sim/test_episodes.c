@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Episodes with all faults at once. The seeds that have found bugs run first.
- * The last test fails if some event never occurred, because it was then not
- * tested.
+ * Runs simulations, called episodes, that mix all kinds of fault. The seeds that
+ * once found bugs run first. The last test checks that each kind of event has
+ * occurred, so that none is left untested.
  */
 #include "unit.h"
 
@@ -62,8 +62,9 @@ PLAIN_CASE(test_invariants_hold_when_messages_wait_for_a_fuller_batch)
         .marks = {BATCHED, MARKS}});
 }
 
-/* Sets up a wrong ACL, with backlogs that are longer than the part of the outbox
- * that the relay reads ahead. The other faults become rarer. */
+/* Sets up a broker whose ACL wrongly denies topics. The backlogs are longer than
+ * the number of rows that the relay reads ahead. All other faults are made
+ * rarer. */
 static void tune_acl(struct params *p, struct luck *l)
 {
     episode_tune_acl(p, l);
@@ -127,15 +128,16 @@ static int missing(uint64_t least)
 {
     int count = 0;
 
-    /* The events after QUIET need batches or a wrong ACL, which other tests
-     * cover. */
+    /* Check only the kinds of event up to QUIET. The later kinds occur only with
+     * batches or a wrong ACL, and other tests cover them. */
     for (int i = 0; i <= QUIET; i++)
         count += all.count[i] < least;
     return count;
 }
 
-/* Every fault and outcome must have occurred, or its handling is untested. Extra
- * episodes run if a rare one is missing. */
+/* Each kind of fault and outcome must have occurred in some episode. Otherwise the
+ * code that handles it was not tested. If a rare kind is still missing, this test
+ * runs more episodes. */
 PLAIN_CASE(test_simulation_has_produced_every_kind_of_fault_and_outcome)
 {
     uint64_t least = getenv("POSTBAG_PROVE") != NULL ? 20 : 1;

@@ -259,7 +259,8 @@ int scene_run_ms(struct torture *t, int64_t ms)
         if (first == POSTBAG_OK)
             first = err;
         EXPECT(t, next_us >= 0, "a step does not say when to come again");
-        /* A locked database is logged only if it stays locked. */
+        /* A failed step must log its error. EBUSY is exempt, because the engine
+         * logs a locked database only if it stays locked. */
         EXPECT(t,
             err == POSTBAG_OK || err == POSTBAG_EBUSY || t->log[0] != '\0',
             "a step failed with %s, and no line of the log says so",

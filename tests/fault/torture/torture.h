@@ -69,8 +69,8 @@ struct torture {
     char wrong[600]; /* the first failed check, or "" */
 };
 
-/* A scenario returns this if the application's own SQL failed, and not a Postbag
- * function. */
+/* A scenario returns this if the failure was in the application's own SQL rather
+ * than in a Postbag function. */
 enum { APP_FAILED = -1 };
 
 struct life {
@@ -93,12 +93,12 @@ enum life_flag {
     LIFE_LOCKS = 2,  /* the scenario may still hold locks after act() */
     LIFE_ALONE = 4,  /* the scenario needs exclusive database access */
     LIFE_NO_IDS = 8, /* the sent frames do not identify their messages */
-    /* Short runs include the scenario only when they make SQL statements fail. */
+    /* A short run uses this scenario only for failures of SQL statements. */
     LIFE_LONG = 16,
-    /* Even short runs make each of Postbag's allocations in the scenario fail. */
+    /* Even in a short run, each of Postbag's allocations is made to fail. */
     LIFE_EACH = 32,
-    /* Short runs do not make the scenario's SQL statements fail, because another
-     * scenario runs the same statements. */
+    /* A short run skips this scenario for failures of SQL statements, because
+     * another scenario runs the same statements. */
     LIFE_SAME = 64
 };
 
@@ -135,9 +135,9 @@ void torture_wrong(struct torture *t, const char *format, ...) PRINTF_OF(2, 3);
 /* ---- The programs ------------------------------------------------------- */
 
 /* Runs the scenarios with each fault in `blows`, and returns the exit code. The
- * caller first installs its wrappers that make calls fail. `names` is a
- * NULL-terminated list of scenarios; an empty list selects all. `row` names the
- * result in the report of tests/prove. */
+ * caller must first install the wrappers that make calls fail. `names` is a
+ * NULL-terminated list of the scenarios to run. An empty list selects all. `row` is
+ * the name under which tests/prove reports the result. */
 int torture_main(
     char **names, const char *row, const struct blow *blows, size_t count);
 

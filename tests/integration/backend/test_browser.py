@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The fleet page in Chromium, at a desktop's and a phone's width."""
+"""Tests the fleet page in Chromium, at the screen widths of a desktop and of a
+phone."""
 import contextlib
 import importlib.util
 import itertools

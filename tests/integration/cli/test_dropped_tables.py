@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Another program has dropped some of our tables, indexes or triggers.
+"""Tests what happens after another program has dropped some of Postbag's
+tables, indexes or triggers.
 
-ROUNDS in the environment sets the number of random subsets per database.
+The environment variable ROUNDS sets how many random sets of these objects are
+dropped for each database.
 """
 import os
 import pathlib
@@ -57,7 +59,7 @@ class Init(Case):
         self.init()
         self.assertIn(REPORT, self.check())
 
-    def test_check_stops_reporting_dropped_objects_after_a_day(self):
+    def test_postbag_check_reports_dropped_objects_for_only_a_day(self):
         self.drop(self.objects("index"))
         self.assertNotIn("lost", self.recover())
         for change, is_reported in (("'$.mono_ms', -86400000", False),
@@ -67,7 +69,7 @@ class Init(Case):
                      f" {change}) WHERE key = 'recreated'")
             self.assertEqual(REPORT in self.check(), is_reported, change)
 
-    def test_check_notices_any_dropped_table_index_or_trigger(self):
+    def test_postbag_check_notices_any_dropped_table_index_or_trigger(self):
         complete, self.db = COMPAT / "0.2.0/receipts.db", self.path("0.db")
         shutil.copyfile(complete, self.db)
         for kind, name in self.objects("table", "index", "trigger"):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The relay's configuration and secret files as people write them."""
+"""Tests the relay's configuration files and secret files in the forms that
+people write by hand, including their mistakes."""
 import os
 import subprocess
 import unittest
@@ -36,7 +37,7 @@ class Case(RelayCase):
 
 
 class Configuration(Case):
-    def test_check_writes_nothing_and_names_missing_files(self):
+    def test_relay_check_flag_reports_missing_files_without_creating_any(self):
         text = (self.head + MQTT).replace("gw.db", "new.db")
         path = self.file("c.ini", text + "password_file = /no/such\n")
         before = sorted(os.listdir(self.folder))
@@ -46,7 +47,7 @@ class Configuration(Case):
         self.assertIn("password_file: /no/such is missing", result.err)
         self.assertEqual(sorted(os.listdir(self.folder)), before)
 
-    def test_errors_name_line_key_and_what_is_allowed(self):
+    def test_config_errors_show_the_line_the_key_and_the_allowed_values(self):
         for line, cause in (
                 ("envelope = plain", "option envelope is plain; it must be"),
                 ("overflow = drop", "option overflow is drop; it must be"),
@@ -68,7 +69,7 @@ class Configuration(Case):
         self.refused(USAGE, "is no text file", "relay", "-c", self.db)
         self.refused(USAGE, "is no text file", "relay", "-c", "/dev/zero")
 
-    def test_identities_and_secrets_stay_literal_with_a_warning(self):
+    def test_odd_looking_credentials_are_read_as_written_with_a_warning(self):
         for key in ("client_id", "username", "password", "will_payload"):
             for value, how in (('"abc"', "its quotes"), ("none", '"none"'),
                                ("abc # d", "what looks like a comment"),
@@ -84,12 +85,12 @@ class Configuration(Case):
         result = self.check(self.head + "envelope = RAW\n" + MQTT)
         self.assertEqual((result.returncode, result.err), (OK, ""))
 
-    def test_will_topic_none_switches_the_will_off(self):
+    def test_setting_will_topic_to_none_disables_the_mqtt_will(self):
         result = self.check(self.head + "health_topic = h\n" + MQTT +
                             "will_topic = none\nwill_payload = x\n")
         self.assertEqual((result.returncode, result.err), (OK, ""))
 
-    def test_world_readable_cert_file_without_a_key_file_gets_a_warning(self):
+    def test_world_readable_cert_file_is_reported_if_key_file_is_unset(self):
         both = self.write("both.pem", "x", 0o644)
         path = self.file("c.ini", self.head + MQTT.replace("tcp", "ssl") +
                          f"cert_file = {both}\n")
@@ -108,7 +109,7 @@ class Running(Case):
             self.assertEqual(self.status()["pending"], 0)
         self.ok("relay", self.db, "--uri", "tls://[::1]:8883/", "--check")
 
-    def test_a_comment_after_db_is_literal_only_if_that_file_exists(self):
+    def test_comment_is_part_of_the_db_path_only_if_such_a_file_exists(self):
         text = (self.head.replace("gw.db", "gw.db  # ours") +
                 f"[mqtt]\nuri = tcp://127.0.0.1:{self.broker().port}\n")
         self.assertNotIn("warning: db", self.delivers(text))

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Arguments and payload files as people write them, and CSV output."""
+"""Tests arguments and payload files in the forms that people write by hand.
+Also tests CSV output."""
 import csv
 import json
 import os
@@ -38,7 +39,7 @@ class Inputs(CliTest):
         self.ok("put", self.db, "t", "-f", self.file(data))
         self.assertEqual(self.payloads(), [data])
 
-    def test_lines_that_are_no_utf8_text_are_refused(self):
+    def test_lines_that_are_not_utf8_text_are_refused(self):
         put = ("put", self.db, "t", "--lines")
         for encoding in ("utf-16", "utf-16-le", "utf-16-be", "utf-32"):
             data = "open\r\nshut\r\n".encode(encoding)
@@ -87,7 +88,7 @@ class Inputs(CliTest):
         exact = json.loads(self.ok("ls", self.db, "-o", "json"))
         self.assertEqual([row["topic"] for row in exact[:-1]], texts)
 
-    def test_put_refuses_a_stored_id_with_different_content(self):
+    def test_put_refuses_to_reuse_an_id_for_different_content(self):
         more = ("--key", "k", "--headers", '{"a": "b"}', "--retain")
         ident = self.put("t", "x", *more)
         self.assertEqual(self.put("t", "x", *more, "--id", ident), ident)
@@ -97,7 +98,7 @@ class Inputs(CliTest):
                          self.db, *args, "--id", ident)
         self.assertEqual(self.payloads(), [b"x"])
 
-    def test_put_of_a_stored_id_names_the_field_that_differs(self):
+    def test_put_that_reuses_an_id_reports_which_field_differs(self):
         same = ("put", self.db, "t", "--key", "k", "--id",
                 self.put("t", "", "--key", "k"))
         self.ok(*same, "-m", "")

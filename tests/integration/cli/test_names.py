@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Tests of the device's name: where a configuration for a whole fleet takes it
-from, and how a program can read it. They also check what Postbag reports when
-the broker refuses topics because the name is wrong."""
+"""Tests the device's name. A configuration that a whole fleet shares must find
+each device's name, and programs must be able to read that name. If the broker
+refuses topics because the name is wrong, Postbag must report that."""
 import json
 import os
 import re
@@ -95,7 +95,7 @@ class Image(NameCase):
                 os.unlink(self.db + suffix)
         self.assertNotIn("Denied", self.mosquitto.err())
 
-    def test_nothing_starts_without_a_usable_certificate(self):
+    def test_relay_and_firmware_need_a_usable_certificate_to_start(self):
         self.set_up_image()
         path = self.path("device.pem")
         for words, prepare in (
@@ -152,7 +152,7 @@ class Config(NameCase):
             f"secret = file:/none\n[postbag]\ndb = {db}\n[mqtt]\n"
             f"password = ${{secret}}\n{mqtt}")
 
-    def test_config_prints_resolved_values_and_needs_no_secret(self):
+    def test_config_subcommand_prints_values_with_variables_replaced(self):
         flags = "-c", self.file("client_id = gw-${serial}", "/${serial}.db")
         for words, out in ((["name"], "gw-it's \"7\"\n"),
                            (["db"], "/it's \"7\".db\n"),
@@ -161,7 +161,7 @@ class Config(NameCase):
             self.assertEqual(self.ok("config", *words, *flags,
                                      env={"SERIAL": "it's \"7\""}), out)
 
-    def test_config_db_works_without_the_name(self):
+    def test_config_subcommand_prints_db_path_without_the_device_name(self):
         self.assertEqual(
             self.ok("config", "db", "-c", self.file("client_id = ${serial}")),
             "/data/a b.db\n")
@@ -225,7 +225,7 @@ class WrongName(NameCase):
             self.run_cli("doctor", "-c", self.ini, "--end-to-end").out,
             '"0a1b" differs from the certificate\'s name "SN-0003"')
 
-    def test_a_changed_name_is_reported_at_each_start_even_if_idle(self):
+    def test_even_an_idle_relay_reports_a_changed_name_at_each_start(self):
         self.ran_offline_as("gw1")
         self.without_certificate()
         for _ in range(2):
@@ -245,8 +245,8 @@ class WrongName(NameCase):
                  "the finding is cleared")
 
     def test_a_changed_name_is_reported_if_the_login_is_refused(self):
-        """The mock refuses the login, as a real broker may do if the topic of
-        the will contains the wrong name."""
+        """The mock broker refuses the login. A real broker may do that if the
+        wrong name is part of the topic of the MQTT will message."""
         mock = rig.FakeBroker(self.folder, "refuse=0x87")
         self.addCleanup(mock.clean_up)
         self.ran_offline_as("gw1")
@@ -254,13 +254,13 @@ class WrongName(NameCase):
         self.start("0a1b")
         self.assert_says('name "0a1b" differs from its earlier name "gw1"')
 
-    def test_on_mqtt_311_missing_receipts_reveal_a_wrong_name(self):
+    def test_wrong_name_is_reported_on_mqtt_311_if_receipts_are_missing(self):
         self.edit(keepalive_s="60\nmqtt_version = 4", receipt_s="1")
         self.put("gw/0a1b/data", "x")
         self.start("0a1b")
         self.running.wait_err('"0a1b" differs from its certificate\'s name')
 
-    def test_a_changed_name_is_not_reported_if_nothing_is_refused(self):
+    def test_changed_name_is_not_reported_if_all_messages_are_accepted(self):
         self.ran_offline_as("0a1b")
         self.without_certificate()
         self.put("gw/gw1/data", "x")
@@ -269,7 +269,7 @@ class WrongName(NameCase):
         self.assertNotIn("name", self.findings())
         self.assertNotIn("differs", self.running.log_text())
 
-    def test_a_refusal_with_the_right_name_points_to_the_acl(self):
+    def test_refused_topic_is_blamed_on_the_acl_if_the_name_is_right(self):
         self.put("other/topic", "x")
         self.start("SN-0003")
         wait_for(lambda: "ACL" in self.findings().get("refused", ""),

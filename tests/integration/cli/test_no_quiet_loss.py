@@ -155,7 +155,8 @@ class Ways(RelayCase):
         wait_for(lambda: "database_damage" in self.findings(), "the repair")
 
     def salvage_of_held_messages(self):
-        # The second destination keeps the messages in the table `outbox`.
+        # The second destination still needs the messages, so they are not
+        # purged from the table `outbox`.
         self.ok("dest", "add", self.db, "cloud")
         self.make_dead()
         self.spoil_table("outbox_held")
@@ -176,10 +177,10 @@ class Ways(RelayCase):
         return {one["check"] for one in json.loads(report)["findings"]}
 
     def views(self):
-        """Yields a pair for each place that shows the states of messages: its
-        name, and a dict from seq to state. The commands `ls`, `show` and
-        `archive` print what the admin API returns, so they test that API
-        too."""
+        """Yields a pair (name, states) for each command or view that shows the
+        states of messages. `states` is a dict from seq to state. The commands
+        `ls`, `show` and `archive` print what the admin API returns, so they
+        test that API too."""
         listed = self.json("ls", self.db, "--limit", "9999")
         shown = self.run_cli("show", self.db, "1", "-o", "json").out
         archived = self.run_cli("archive", self.db, "--to", "-").out
@@ -203,18 +204,20 @@ class Ways(RelayCase):
         if way is not Ways.rebuild:
             self.ok("verify", self.db)
 
-    def test_messages_of_a_dropped_outbox_held_can_be_replayed(self):
+    def test_held_messages_can_be_replayed_after_their_table_is_dropped(self):
         self.dropped_outbox_held()
         self.ok("replay", self.db, "--from", "1")
         self.assertEqual(self.status()["held_retry"], 4)
 
-    def test_salvage_lowers_an_overtaken_seq_that_is_beyond_the_last_row(self):
+    def test_salvage_lowers_the_seq_in_outbox_overtaken_to_the_log_end(self):
         self.insert(column="retain", value=1)
         self.insert(column="retain, priority", value="1, 3")
         self.drain()
-        # Pretend that the retained message that overtook had seq 99, and that
-        # its row was lost. Salvage must lower the number, or new messages that
-        # reuse the seqs below 99 would lose their RETAIN flag.
+        # outbox_overtaken has the seq of the retained message that overtook an
+        # older one. Pretend that this seq was 99, and that its outbox row was
+        # lost. New messages will reuse the seqs below 99. They would count as
+        # overtaken and lose their RETAIN flag, so salvage must lower the
+        # stored seq.
         self.sql("UPDATE outbox_overtaken SET seq = 99")
         self.salvage()
         self.assertEqual(self.sql("SELECT seq FROM outbox_overtaken"), [(3,)])

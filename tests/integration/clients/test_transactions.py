@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The Python client on the application's own connections: a put is atomic with
-the application's writes, or it raises an exception."""
+"""Tests the Python client on the application's own database connections. A put
+must either be atomic with the application's writes, or raise an exception."""
 import asyncio
 import contextlib
 import errno
@@ -64,13 +64,13 @@ class Case(languages.Python, languages.Case):
 
 
 class Sqlite3(Case):
-    def test_put_may_be_first_in_the_drivers_transaction(self):
+    def test_put_is_atomic_as_the_first_statement_of_a_transaction(self):
         for mode in IMPLICIT + ALWAYS_OPEN:
             own = self.connect(**mode)
             self.assert_atomic(lambda: own,
                                lambda db: put(db) or db.execute(INSERT))
 
-    def test_transaction_is_atomic_and_refuses_autocommit_false(self):
+    def test_transaction_block_is_atomic_in_each_mode_that_it_accepts(self):
         for mode in IMPLICIT + EXPLICIT:
             self.assert_atomic(
                 lambda: postbag.transaction(self.connect(**mode)),
@@ -80,13 +80,13 @@ class Sqlite3(Case):
                 with postbag.transaction(self.connect(**mode)):
                     pass
 
-    def test_put_that_would_commit_alone_is_refused(self):
+    def test_put_outside_a_transaction_is_refused(self):
         for mode in EXPLICIT:
             with self.connect(**mode) as db:
                 self.assertRaisesRegex(postbag.Error, "needs a", put, db)
         self.assert_both(0)
 
-    def test_writes_after_a_rollback_in_a_block_are_not_committed(self):
+    def test_transaction_block_commits_nothing_after_a_manual_rollback(self):
         for rest in put, lambda db: db.execute(INSERT):
             with self.assertRaisesRegex(postbag.Error, "transaction"):
                 with postbag.transaction(self.connect()) as db:
@@ -114,7 +114,7 @@ class Sqlite3(Case):
                              .fetchall(), [(rowid,)])
             db.commit() if rowid == 0 else db.rollback()
 
-    def test_first_put_does_not_disturb_a_select(self):
+    def test_first_put_does_not_abort_a_running_select(self):
         for _ in range(3):
             self.db.run(INSERT)
         with postbag.transaction(self.connect()) as db:
@@ -152,7 +152,7 @@ class Sqlite3(Case):
         self.assertEqual(self.db.rows("SELECT boot, mono_ms FROM outbox"),
                          [(None, None)])
 
-    def test_put_stores_the_same_boot_and_uptime_as_c_under_seccomp(self):
+    def test_python_and_c_puts_agree_on_boot_and_uptime_under_seccomp(self):
         os.environ["POSTBAG"] = rig.COMMAND
         import test_boot_state as boot
         in_c = [rig.COMMAND, "put", self.db_path, "t", "-m", "x"]
@@ -206,7 +206,7 @@ class Async(Case):
         both()
         self.assert_both(2)
 
-    def test_unrelated_task_cannot_join_a_transaction(self):
+    def test_unrelated_asyncio_task_cannot_join_an_open_transaction(self):
         db = self.connect()
 
         async def write():
@@ -243,7 +243,7 @@ class SqlAlchemy(Case):
                     orm.sessionmaker(self.engine(connect_args=mode)).begin,
                     lambda s: s.add(State()) or put(target(s)))
 
-    def test_put_works_during_a_flush_and_is_undone_with_its_savepoint(self):
+    def test_put_works_in_a_flush_hook_and_a_savepoint_of_an_orm_session(self):
         with orm.Session(self.engine()) as session, session.begin():
             sqlalchemy.event.listen(session, "before_flush",
                                     lambda *_: put(session))

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""A backlog reaches consumer_sqlite.py although mosquitto drops messages.
+"""Tests that a whole backlog reaches consumer_sqlite.py, although mosquitto
+drops messages.
 
-With POSTBAG_FULL=1 there are 5,000 messages, default limits and both MQTT
-versions in each case. Otherwise the backlog, the broker's queue and the
-receipt window are a twentieth of that.
+With POSTBAG_FULL=1, each test sends 5,000 messages with the default limits,
+and runs with both MQTT versions. Otherwise the backlog, the broker's queue and
+the receipt window are one twentieth as large.
 """
 import json
 import os
@@ -78,14 +79,14 @@ class Backlog(SqliteDatabase, rig.Case):
         self.send_backlog()
         self.assertLessEqual(self.assert_one_effect_each(), 1.1 * MESSAGES)
 
-    def test_late_back_end_gets_all_messages(self):
+    def test_back_end_that_starts_late_gets_all_messages(self):
         self.consumer().kill()
         self.send_backlog()
         self.wait_for_repeated_question()
         self.consumer()
         self.assertLessEqual(self.assert_one_effect_each(), 1.1 * MESSAGES)
 
-    def test_broker_kill_loses_no_message(self):
+    def test_no_message_is_lost_if_the_broker_is_killed(self):
         self.consumer().kill()
         self.send_backlog()
         rig.wait_for(lambda: self.published("receipt/ask"), "a question",
@@ -102,7 +103,7 @@ class Backlog(SqliteDatabase, rig.Case):
         self.consumer()
         self.assertLess(self.assert_one_effect_each(), MESSAGES / 2)
 
-    def test_killed_worker_loses_no_message(self):
+    def test_no_message_is_lost_if_a_back_end_is_killed(self):
         self.consumer("stays", "$share/backend/#")
         leaves = self.consumer("leaves", "$share/backend/#")
         leaves.pause()
@@ -125,10 +126,10 @@ def load_tests(loader, _tests, _pattern):
         names = ["Mqtt5", "Mqtt311"]
     else:
         names = ["Mqtt5.test_slow_back_end_gets_all_messages",
-                 "Mqtt311.test_late_back_end_gets_all_messages",
-                 "Mqtt311.test_broker_kill_loses_no_message",
+                 "Mqtt311.test_back_end_that_starts_late_gets_all_messages",
+                 "Mqtt311.test_no_message_is_lost_if_the_broker_is_killed",
                  "Mqtt311.test_lost_batches_are_resent",
-                 "Mqtt5.test_killed_worker_loses_no_message"]
+                 "Mqtt5.test_no_message_is_lost_if_a_back_end_is_killed"]
     return loader.loadTestsFromNames(f"__main__.{name}" for name in names)
 
 

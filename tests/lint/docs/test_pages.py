@@ -121,8 +121,8 @@ class Pages(harness.CliTest):
                                 code.count("INSERT INTO outbox"))
 
     def run_sql(self, code):
-        """Runs an SQL example.  An example with parameters is only compiled,
-        because it has no values for them."""
+        """Runs an SQL example. An example with parameters is only compiled,
+        because this test has no values for the parameters."""
         parameters = dict.fromkeys(re.findall(r"[ (]:(\w+)", code))
         with contextlib.closing(
                 sqlite3.connect(self.db, isolation_level=None)) as db:
@@ -175,7 +175,7 @@ class Pages(harness.CliTest):
                         if f"`{name}`" not in section]
         self.assertEqual(missing, [])
 
-    def test_quoted_status_and_log_texts_exist(self):
+    def test_quoted_status_and_log_texts_exist_in_the_source_code(self):
         source = pages.product_source()
         text = PAGES["docs/operations.md"]
         self.assertEqual(

@@ -47,7 +47,7 @@ class Script(unittest.TestCase):
     def test_second_run_reuses_the_dependencies(self):
         self.assertEqual(self.first_step(), "static: building postbag\n")
 
-    def test_interrupted_dependency_is_built_again(self):
+    def test_interrupted_build_of_a_dependency_is_repeated(self):
         for _ in range(2):
             done = self.run_with_mock_zlib("touch made; kill -KILL 0")
             self.assertEqual(done.returncode, -signal.SIGKILL)

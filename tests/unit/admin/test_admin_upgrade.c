@@ -74,9 +74,10 @@ CASE(test_init_creates_all_tables_or_none)
     assert_sound(&b->w.t);
 }
 
-/* Creating the tables expires the connection's prepared ROLLBACK statement.  A
- * rollback must still work when there is no memory to prepare it again. */
-CASE(test_rollback_needs_no_memory_after_the_tables_are_created)
+/* Creating the tables invalidates the connection's prepared ROLLBACK statement, and
+ * preparing it again needs memory. A later rollback must work even if no memory is
+ * left by then. */
+CASE(test_transaction_rolls_back_without_memory_after_the_tables_are_created)
 {
     struct db db;
 
@@ -91,7 +92,7 @@ CASE(test_rollback_needs_no_memory_after_the_tables_are_created)
     postbag__db_close(&db);
 }
 
-CASE(test_finishing_an_upgrade_changes_nothing_in_current_tables)
+CASE(test_finishing_an_upgrade_leaves_up_to_date_tables_unchanged)
 {
     const struct postbag_admin_config c = config_of(b);
     int64_t before = fingerprint(b);
@@ -104,7 +105,7 @@ CASE(test_finishing_an_upgrade_changes_nothing_in_current_tables)
     assert_int_equal(contract(b), POSTBAG_ESCHEMA);
 }
 
-CASE(test_finishing_an_upgrade_does_not_change_newer_tables)
+CASE(test_finishing_an_upgrade_leaves_tables_of_a_later_version_unchanged)
 {
     int64_t before;
 

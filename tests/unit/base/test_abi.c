@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests how the library reads a struct from a caller that was built with an older
- * or a newer header. */
+/* Tests how the library reads a struct that its caller passes, if the caller was
+ * built with an older or a newer header. */
 #include "base/abi.h"
 
 #include "unit.h"
@@ -28,7 +28,7 @@ PLAIN_CASE(test_struct_of_the_same_version_is_copied)
     assert_string_equal(to.b, "b");
 }
 
-PLAIN_CASE(test_older_caller_gets_zeros_for_missing_fields)
+PLAIN_CASE(test_fields_missing_from_an_older_struct_are_read_as_zero)
 {
     const struct now from = {offsetof(struct now, b), 7, "not looked at"};
     struct now to;
@@ -40,7 +40,8 @@ PLAIN_CASE(test_older_caller_gets_zeros_for_missing_fields)
     assert_int_equal(to.struct_size, sizeof(to));
 }
 
-PLAIN_CASE(test_newer_caller_is_accepted_if_new_fields_are_zero)
+PLAIN_CASE(
+    test_struct_from_a_newer_header_is_accepted_if_its_new_fields_are_zero)
 {
     struct later from;
     struct now to;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Checks that each option has its default and its range, and is copied. */
+/* Tests the default and the allowed range of each option, and the copying of a
+ * configuration. */
 #include "base/config.h"
 
 #include <stdlib.h>
@@ -121,8 +122,8 @@ static void check_text(const struct option *o)
     free(text);
 }
 
-/* The window has a minimum because, with only one message in flight, Paho's sending
- * thread may sleep a second too long. */
+/* The option `window` has a minimum because of Paho. With only one message in
+ * flight, Paho's sending thread may sleep one second too long. */
 PLAIN_CASE(test_window_of_fewer_than_16_is_refused)
 {
     struct postbag_config from = least();
@@ -154,7 +155,8 @@ PLAIN_CASE(test_defaults_are_within_their_ranges)
         /* An inbox_keep_s of 0 means that it is derived from session_expiry_s. */
         if (strcmp(o->name, "inbox_keep_s") == 0 && o->number == 0)
             continue;
-        /* A max_attempts of 0 means 12 attempts, except on a forbidden topic. */
+        /* A max_attempts of 0 selects the default: 12 attempts, but no limit for a
+         * topic that the broker forbids. */
         if (strcmp(o->name, "max_attempts") == 0 && o->number == 0)
             continue;
         assert_in_range(

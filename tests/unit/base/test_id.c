@@ -7,7 +7,7 @@ static const struct postbag_id sample = {{0x01, 0x23, 0x45, 0x67, 0x89, 0xab,
     0x4c, 0xde, 0x80, 0xff, 0xfe, 0xdc, 0xba, 0x98, 0x76, 0x50}};
 static const char sample_text[] = "01234567-89ab-4cde-80ff-fedcba987650";
 
-PLAIN_CASE(test_id_format_writes_the_text)
+PLAIN_CASE(test_id_is_formatted_as_36_characters_of_text)
 {
     char text[37];
 
@@ -15,7 +15,7 @@ PLAIN_CASE(test_id_format_writes_the_text)
     assert_string_equal(text, sample_text);
 }
 
-PLAIN_CASE(test_id_parse_reads_either_case)
+PLAIN_CASE(test_id_is_parsed_in_upper_and_lower_case)
 {
     static const char *const texts[] = {sample_text,
         "01234567-89AB-4CDE-80FF-FEDCBA987650",
@@ -53,7 +53,7 @@ PLAIN_CASE(test_parse_refuses_invalid_text_and_keeps_the_output_unchanged)
     assert_memory_equal(&id, &sample, sizeof(id));
 }
 
-PLAIN_CASE(test_id_null_arguments_are_refused)
+PLAIN_CASE(test_id_functions_refuse_null_arguments)
 {
     struct postbag_id id;
     struct sim_port sim;
@@ -65,7 +65,8 @@ PLAIN_CASE(test_id_null_arguments_are_refused)
     assert_int_equal(postbag_id_new(&sim.port, NULL), POSTBAG_EINVAL);
 }
 
-PLAIN_CASE(test_new_id_returns_the_uuid_or_the_error_of_the_port)
+PLAIN_CASE(
+    test_creating_an_id_returns_a_fresh_uuid_or_passes_on_the_ports_error)
 {
     struct sim_port sim;
     struct postbag_id a;

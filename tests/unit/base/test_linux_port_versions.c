@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* A program built for release 0.1.0 may copy the Linux port's struct, including its
- * struct_size.  So the library must give that program a struct_size no larger than
- * the struct that it was compiled with. */
+/* A program that was built for release 0.1.0 may copy the Linux port's struct,
+ * including the field struct_size. Its copy has only the fields of 0.1.0. So the
+ * struct_size that the library gives to that program must not cover any newer
+ * field. */
 #include "postbag/linux.h"
 #include "unit.h"
 

@@ -4,7 +4,7 @@
 
 #include "unit.h"
 
-PLAIN_CASE(test_alloc_is_zeroed_when_a_block_is_used_again)
+PLAIN_CASE(test_allocated_memory_is_zeroed_even_if_the_block_is_reused)
 {
     for (int i = 0; i < 100; i++) {
         unsigned char *block = postbag__alloc(64);
@@ -40,7 +40,7 @@ PLAIN_CASE(test_copied_string_is_independent_of_the_original)
     postbag__free(copy);
 }
 
-PLAIN_CASE(test_copy_of_null_is_null)
+PLAIN_CASE(test_copying_a_null_string_returns_null)
 {
     assert_null(postbag__copy(NULL));
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* A COMMIT can reach the WAL and then lack memory or space for its index, its
- * padding or its sync.  SQLite reports a failure, but crash recovery would
- * replay the commit. */
+/* Tests commits that fail after their frames are in the WAL. Memory or disk space
+ * can still run out for the WAL index, the sector padding or the sync. SQLite then
+ * reports a failure, although a recovery after a crash would replay the commit. */
 #include <sqlite3.h>
 
 #include "db/db.h"
@@ -148,10 +148,10 @@ static void begin_second_row(struct db *db)
     assert_ok(postbag__exec(db, "INSERT INTO x VALUES (zeroblob(600))"));
 }
 
-/* Makes each write of a sector-padded commit fail in turn, and cuts the power.
- * A commit that reported a failure must not reappear after recovery. With
- * `stays_full`, all later writes fail too, as on a copy-on-write file
- * system. */
+/* Makes each write of a commit with sector padding fail in turn, and cuts the power
+ * each time. A commit that reported a failure must be absent after recovery. If
+ * `stays_full` is set, all writes after the failed one fail too, as on a full
+ * copy-on-write file system. */
 static void expect_no_refused_commit_returns(
     int stays_full, enum memdisk_left left)
 {
@@ -171,12 +171,13 @@ static void expect_no_refused_commit_returns(
             rows_after_cut(disk, &db, left, 1), err == POSTBAG_OK ? 2 : 1);
     }
     assert_ok(err);
-    /* The loop has reached the padding: the commit itself takes only six
-     * writes. */
+    /* Check that writes of the padding were made to fail too. Without padding, the
+     * commit takes only six writes, and nth would stay below 10. */
     assert_true(nth > 10);
 }
 
-PLAIN_CASE(test_commit_without_space_for_padding_is_absent_after_a_power_cut)
+PLAIN_CASE(
+    test_commit_stays_undone_after_a_power_cut_if_its_padding_did_not_fit)
 {
     for (int stays_full = 0; stays_full <= 1; stays_full++) {
         expect_no_refused_commit_returns(stays_full, MEMDISK_ALL);
@@ -199,7 +200,8 @@ static void expect_after_full_sync(int stays_full, int expected)
     assert_int_equal(rows_after_cut(disk, &db, MEMDISK_ALL, 1), 1);
 }
 
-PLAIN_CASE(test_commit_whose_sync_lacks_space_is_absent_after_a_power_cut)
+PLAIN_CASE(
+    test_commit_stays_undone_after_a_power_cut_if_its_sync_hit_a_full_disk)
 {
     expect_after_full_sync(0, POSTBAG_ENOSPC);
 }
@@ -209,9 +211,10 @@ PLAIN_CASE(test_commit_outcome_is_unknown_if_its_undo_cannot_be_synced)
     expect_after_full_sync(1, POSTBAG_EIO);
 }
 
-/* The first write after a checkpoint restarts the WAL. If that write fails, the
- * WAL still has its old frames. A recovery that replayed only some of those
- * frames would undo later commits. */
+/* The first write after a checkpoint starts the WAL again from its beginning. If
+ * that write fails, the WAL still has its old frames. Recovery must not replay just
+ * the first few of them, because their old pages would overwrite newer commits in
+ * the database. */
 PLAIN_CASE(test_failed_wal_restart_loses_no_commit)
 {
     for (int commits = 1; commits <= 20; commits++) {

@@ -9,8 +9,8 @@
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
-/* Closes the relay and creates a new transport, because the engine destroys the
- * old one. */
+/* Closes the relay. That destroys its transport, so this function creates a new
+ * transport for the next relay. */
 static void close_for_another(struct bench *b)
 {
     relay_close(&b->r);
@@ -65,7 +65,7 @@ CASE(test_default_options_are_valid_for_every_profile)
     }
 }
 
-CASE(test_single_connection_profile_ignores_the_inbound_transport)
+CASE(test_inbound_transport_is_unused_if_the_profile_allows_one_connection)
 {
     struct fake_transport *inbound = fake_transport_new();
     unsigned destroyed = 0;
@@ -80,7 +80,7 @@ CASE(test_single_connection_profile_ignores_the_inbound_transport)
     assert_int_equal(destroyed, 1);
 }
 
-CASE(test_each_transport_checks_the_profile)
+CASE(test_open_fails_if_either_transport_rejects_the_profile)
 {
     struct postbag_fault why;
     struct fake_transport *inbound = fake_transport_new();

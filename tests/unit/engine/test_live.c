@@ -80,7 +80,7 @@ static const char *content(const struct world *w)
 
 /* ---- contents ---- */
 
-CASE(test_file_contains_every_field)
+CASE(test_live_state_file_contains_every_field)
 {
     w->facts = (struct live_facts){
         .is_owner = 1,
@@ -123,7 +123,7 @@ CASE(test_file_contains_every_field)
                            "put_to_puback=16 0 2 0 0 0 0 0 0 0 0 0 0\n");
 }
 
-CASE(test_role_without_the_lease_is_standby)
+CASE(test_relay_without_the_lease_is_shown_as_a_standby)
 {
     w->facts.is_owner = 0;
     step(w);
@@ -193,7 +193,8 @@ CASE(test_unchanged_state_is_not_written_again)
 {
     step(w);
     sim_pass_ms(&w->sim, 10000);
-    /* This write adds the delivery rate, which takes 10 s to measure. */
+    /* This step writes the file once more, because the delivery rate is first known
+     * after 10 s. */
     step(w);
     w->sim.calls[SIM_REPLACE_FILE] = 0;
     for (int i = 0; i < 100; i++) {
@@ -203,7 +204,7 @@ CASE(test_unchanged_state_is_not_written_again)
     assert_int_equal(writes(w), 0);
 }
 
-CASE(test_changing_state_is_written_once_a_second)
+CASE(test_file_is_written_once_a_second_while_the_state_keeps_changing)
 {
     for (int i = 0; i < 1000; i++) {
         w->facts.stats.delivered++;
@@ -213,9 +214,10 @@ CASE(test_changing_state_is_written_once_a_second)
     assert_int_equal(writes(w), 10);
 }
 
-/* A change within a second of the last write is not written at once.  The deadline
- * wakes the engine to write it, or the file could stay stale for long. */
-CASE(test_change_soon_after_a_write_is_written_a_second_after_it)
+/* The file is written at most once a second, so this change must wait. The deadline
+ * must then wake the engine to write the change. Without that wake-up, the file
+ * could stay out of date for a long time. */
+CASE(test_change_is_not_written_until_one_second_after_the_previous_write)
 {
     int64_t deadline;
 
@@ -278,7 +280,7 @@ CASE(test_no_file_is_written_if_run_dir_is_none)
         postbag__live_deadline(&w->live, w->sim.mono_us), INT64_MAX);
 }
 
-CASE(test_path_that_is_too_long_is_refused)
+CASE(test_run_dir_that_is_too_long_is_refused)
 {
     char run_dir[400];
 

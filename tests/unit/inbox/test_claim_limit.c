@@ -26,7 +26,7 @@ CASE(test_claim_limit_refuses_new_claims_but_not_repeats)
     assert_int_equal(sql_get(d->db, "SELECT open_rows FROM inbox_sum"), 2);
 }
 
-CASE(test_claim_without_a_limit_is_never_refused)
+CASE(test_claims_are_not_limited_if_max_rows_is_zero)
 {
     sql_run(d->db, "UPDATE inbox_sum SET max_rows = 0");
     assert_int_equal(desk_look(d, "a", "open"), POSTBAG_CLAIM_NEW);
@@ -34,8 +34,8 @@ CASE(test_claim_without_a_limit_is_never_refused)
 }
 
 /*
- * The limit stops a program that inserts claims with plain SQL, and never finishes
- * them, from filling the disk.
+ * A program could insert claims with plain SQL and never finish them. The limit
+ * must keep such a program from filling the disk.
  */
 CASE(test_claim_limit_also_applies_to_plain_sql)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A done command that is redelivered gets its stored reply again, and its handler
- * does not run.
+ * Tests what happens when the broker redelivers a command that is already done. The
+ * stored reply is sent again, and the handler does not run again.
  */
 #include "inbox_world.h"
 
@@ -276,7 +276,7 @@ CASE(test_reply_is_not_repeated_if_reply_topics_is_empty)
  * A duplicate is acknowledged even if the outbox has no space for its reply.
  * Otherwise the broker would redeliver it for ever.
  */
-CASE(test_full_outbox_postpones_the_reply_but_the_duplicate_is_accepted)
+CASE(test_duplicate_is_accepted_even_if_the_outbox_has_no_room_for_its_reply)
 {
     serve(w);
     temp_db_run(&w->t, "CREATE TRIGGER full BEFORE INSERT ON outbox BEGIN"
@@ -288,9 +288,10 @@ CASE(test_full_outbox_postpones_the_reply_but_the_duplicate_is_accepted)
 }
 
 /*
- * The trigger rolls back the whole transaction when the repeated reply is put. That
- * also undoes the storing of the duplicate. The receiver must stop there, because
- * its next write, for consumer "b", would commit on its own.
+ * The trigger rolls back the whole transaction when the repeated reply is put. So
+ * the record of the duplicate is undone too. The receiver must then stop. Otherwise
+ * it would store the command for consumer "b" outside any transaction, and that
+ * write would commit by itself.
  */
 CASE(test_duplicate_is_not_acknowledged_if_its_reply_causes_a_rollback)
 {

@@ -120,8 +120,9 @@ CASE(test_worker_alternates_between_consumers)
 }
 
 /*
- * Command "2" is due, but must wait for the retry of the older command "1" of its
- * key. So the worker must sleep until that retry, and not wake earlier for "2".
+ * Command "2" is due, but the older command "1" has the same key and waits for its
+ * retry. "2" cannot run before "1". So the worker must sleep until the retry of
+ * "1".
  */
 CASE(test_command_that_waits_for_its_key_does_not_wake_the_worker)
 {

@@ -79,7 +79,7 @@ CASE(test_rows_settled_before_the_start_are_purged)
 
 /* ---- keep_s and keep_rows ---- */
 
-CASE(test_keep_s_delays_the_purge)
+CASE(test_option_keep_s_delays_the_purge)
 {
     b->r.options.keep_s = 100;
     relay_put(start_delivering(b), "t", 2000);
@@ -90,7 +90,7 @@ CASE(test_keep_s_delays_the_purge)
 }
 
 /* The wall clock goes from 1970 to 2027 and back. */
-CASE(test_keep_s_ignores_clock_jumps)
+CASE(test_option_keep_s_is_not_affected_by_clock_jumps)
 {
     int64_t set_ms = b->w.sim.wall_ms;
 
@@ -107,7 +107,7 @@ CASE(test_keep_s_ignores_clock_jumps)
     assert_int_equal(log_rows(b), 2000 % PURGE_ROWS);
 }
 
-CASE(test_keep_rows_retains_the_newest_rows)
+CASE(test_option_keep_rows_protects_the_newest_rows_from_the_purge)
 {
     b->r.options.keep_rows = 1000;
     relay_put(start_delivering(b), "t", 3000);
@@ -147,19 +147,20 @@ static void assert_all_purged_at(
     assert_int_equal(b->r.errors, 0);
 }
 
-CASE(test_few_large_rows_are_purged_when_space_is_short)
+CASE(test_even_a_few_large_rows_are_purged_when_disk_space_is_short)
 {
     assert_all_purged_at(b, 4 * MIB, 20, 60000);
 }
 
-/* A normal purge stops at the last stored total of the log's bytes.  Small rows get
- * such a total only at every 256th seq, so these 172 rows have none. */
-CASE(test_partial_batch_of_rows_is_purged_when_space_is_short)
+/* A normal purge must end at a row that stores a running total of the bytes put.
+ * Among small rows, only every 256th has such a total, so these 172 rows have none.
+ * When space is short, they must be purged anyway. */
+CASE(test_rows_without_a_running_total_are_purged_when_disk_space_is_short)
 {
     assert_all_purged_at(b, 4 * MIB, 172, 4000);
 }
 
-CASE(test_tiny_rows_are_purged_when_space_is_low)
+CASE(test_even_tiny_rows_are_purged_when_the_disk_is_nearly_full)
 {
     assert_all_purged_at(b, 300 * KIB, 5, 10);
 }
@@ -192,7 +193,7 @@ static void assert_kept_rows_yield_only_to_a_full_disk(struct bench *b)
 
     (void)start_delivering(b);
     put_rows(b, 600, 4000);
-    /* Room for the space that is kept free, and for a few puts. */
+    /* This is enough for the reserve that Postbag keeps free, plus a few puts. */
     set_free_bytes(b, 900 * KIB);
     assert_int_equal(log_rows(b), 600);
     assert_null(strstr(b->r.log, EARLY_PURGE_WARNING));
@@ -206,13 +207,13 @@ static void assert_kept_rows_yield_only_to_a_full_disk(struct bench *b)
     assert_int_equal(b->r.errors, 0);
 }
 
-CASE(test_full_disk_purges_rows_despite_keep_s)
+CASE(test_rows_are_purged_on_a_full_disk_despite_the_option_keep_s)
 {
     b->r.options.keep_s = 86400;
     assert_kept_rows_yield_only_to_a_full_disk(b);
 }
 
-CASE(test_full_disk_purges_rows_despite_keep_rows)
+CASE(test_rows_are_purged_on_a_full_disk_despite_the_option_keep_rows)
 {
     b->r.options.keep_rows = 10000;
     assert_kept_rows_yield_only_to_a_full_disk(b);

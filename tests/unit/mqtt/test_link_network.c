@@ -144,7 +144,7 @@ CASE(test_configured_connect_timeout_is_not_extended_by_progress)
     assert_has(w->l.error, "no connection within 10000 ms");
 }
 
-CASE(test_slow_round_trip_of_the_other_link_extends_the_connect_timeout)
+CASE(test_connect_timeout_is_longer_if_the_relays_other_link_is_slow)
 {
     static const struct link other = {
         .state = LINK_UP, .path.round_trip_ms = 25000};
@@ -173,7 +173,7 @@ CASE(test_wait_for_suback_is_extended_by_incoming_data_but_not_by_pings)
     assert_has(w->l.error, "no SUBACK");
 }
 
-CASE(test_new_route_triggers_three_early_connects)
+CASE(test_new_route_causes_three_connect_attempts_before_the_backoff_ends)
 {
     be_offline(w);
     tell(w, POSTBAG_ADDRESS_REMOVED);
@@ -211,7 +211,7 @@ CASE(test_new_route_does_not_shorten_the_start_jitter)
     assert_int_equal(w->t->connects, 0);
 }
 
-CASE(test_new_route_restarts_only_an_unanswered_connect)
+CASE(test_new_route_restarts_a_connect_only_if_the_server_has_not_answered)
 {
     pass(w, SECOND_MS);
     tell(w, POSTBAG_ROUTE_ADDED);
@@ -223,7 +223,7 @@ CASE(test_new_route_restarts_only_an_unanswered_connect)
     assert_int_equal(w->l.ends, 1);
 }
 
-CASE(test_network_change_ends_a_connection_only_if_it_lost_its_path)
+CASE(test_network_change_ends_only_a_connection_that_has_lost_its_route)
 {
     connect_up(w);
     tell(w, POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED);
@@ -237,8 +237,8 @@ CASE(test_network_change_ends_a_connection_only_if_it_lost_its_path)
 }
 
 /* A route that appears while the link is up must not shorten the backoff after a
- * later disconnect.  A whole fleet would then reconnect at once when the broker
- * restarts. */
+ * later disconnect. With a shortened backoff, a whole fleet would reconnect at once
+ * when the broker restarts. */
 CASE(test_new_route_while_connected_does_not_shorten_a_later_backoff)
 {
     connect_up(w);
@@ -270,9 +270,10 @@ CASE(test_link_reconnects_after_the_device_resumes_from_suspend)
     assert_int_equal(w->t->connects, 2);
 }
 
-/* A connect that the server answered and then ended, as for a rejected certificate,
- * uses a whole handshake each time.  So it keeps the full backoff. */
-CASE(test_only_unanswered_connects_are_repeated_early)
+/* A server may answer a connect and then end it, for example because it rejects the
+ * certificate. Each such attempt costs a whole handshake. So the link waits for the
+ * full backoff before it tries again. */
+CASE(test_connect_is_retried_early_only_if_the_server_did_not_answer)
 {
     w->l.options.outage_retry_ms = 10000;
     pass(w, HOUR_MS);

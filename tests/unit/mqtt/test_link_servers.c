@@ -18,15 +18,16 @@ CASE(test_bad_credentials_cause_a_long_backoff)
     assert_int_equal(wait_refused(w, POSTBAG_ELINK, 0), 4 * BASE_MS);
 }
 
-CASE(test_long_backoff_after_a_ban_respects_reconnect_cap_ms)
+CASE(test_backoff_after_a_ban_by_the_broker_is_at_most_reconnect_cap_ms)
 {
     w->options.reconnect_cap_ms = 5000;
     init(w);
     assert_int_equal(wait_refused(w, POSTBAG_EREFUSED, 0x8a), 5000);
 }
 
-/* A reason code is read as a CONNACK code until the link has come up. */
-CASE(test_link_distinguishes_connack_from_disconnect)
+/* Before the link is up, a reason code is taken to come from a CONNACK. Once the
+ * link is up, it is taken to come from a DISCONNECT. */
+CASE(test_same_reason_code_is_handled_differently_in_connack_and_disconnect)
 {
     assert_int_equal(wait_after(w, 1000, POSTBAG_EREFUSED, 0x87), BASE_MS);
     assert_int_equal(w->l.verdict, LINK_BLAMES_ROWS);
@@ -34,7 +35,7 @@ CASE(test_link_distinguishes_connack_from_disconnect)
     assert_int_equal(w->l.verdict, LINK_SLOW);
 }
 
-CASE(test_loss_right_after_the_connack_counts_as_a_disconnect)
+CASE(test_connection_lost_right_after_the_connack_counts_as_a_disconnect)
 {
     postbag__link_start(&w->l, w->sim.mono_us);
     (void)step(w);
@@ -80,7 +81,7 @@ CASE(test_connect_that_ends_in_eagain_is_retried_at_once)
     assert_int_equal(w->l.error_code, POSTBAG_ELINK);
 }
 
-CASE(test_eagain_on_an_established_connection_is_a_normal_failure)
+CASE(test_eagain_on_an_established_connection_causes_the_usual_backoff)
 {
     assert_int_equal(wait_after(w, 1, POSTBAG_EAGAIN, 0), BASE_MS);
     assert_int_equal(w->l.failures, 1);
@@ -106,7 +107,7 @@ CASE(test_link_rotates_through_the_servers)
     assert_int_equal(w->l.server, 0);
 }
 
-CASE(test_link_stays_at_a_server_that_was_stable)
+CASE(test_link_reconnects_to_the_same_server_after_a_stable_connection)
 {
     w->t->servers = 3;
     (void)wait_refused(w, POSTBAG_ELINK, 0);
@@ -132,15 +133,16 @@ CASE(test_redirected_link_tries_the_next_server_at_once)
     w->t->servers = 3;
     assert_int_equal(wait_after(w, STABLE_MS, POSTBAG_EREFUSED, 0x9c), 0);
     assert_int_equal(w->l.server, 1);
-    /* A second redirect in a row backs off, which prevents a fast loop. */
+    /* After a second redirect in a row, the link waits for a backoff. This prevents
+     * a fast loop of redirects. */
     assert_int_equal(wait_refused(w, POSTBAG_EREFUSED, 0x9d), 2 * BASE_MS);
     assert_int_equal(w->l.server, 2);
     assert_int_equal(wait_after(w, 1, POSTBAG_EREFUSED, 0x9c), 0);
     assert_int_equal(w->l.server, 3);
 }
 
-/* Connects to the second of two servers. This starts the timer for the return
- * to the first. */
+/* Connects to the second of two servers. This starts the timer after which the link
+ * returns to the first server. */
 static void away(struct wire *w)
 {
     w->t->servers = 2;
@@ -174,7 +176,7 @@ CASE(test_link_returns_to_the_first_server_after_a_while)
     assert_int_equal(postbag__link_deadline(&w->l), INT64_MAX);
 }
 
-CASE(test_link_resumes_rotation_if_the_first_server_is_down)
+CASE(test_link_tries_the_next_server_if_its_return_to_the_first_one_fails)
 {
     away(w);
     w->l.proved = 1;

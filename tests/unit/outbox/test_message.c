@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests each validation rule for messages, and that the error names the
+/* Tests each validation rule for messages. Each error must name the invalid
  * field. */
 #include "outbox/message.h"
 
@@ -101,7 +101,7 @@ static struct postbag_message with_text(size_t i, const char *text)
     return m;
 }
 
-PLAIN_CASE(test_text_field_with_invalid_utf8_is_refused_and_named)
+PLAIN_CASE(test_invalid_utf8_is_refused_with_an_error_that_names_the_field)
 {
     for (size_t i = 0; i < COUNT(texts); i++) {
         struct postbag_message m = with_text(i, "a\xc0\x80");
@@ -110,7 +110,8 @@ PLAIN_CASE(test_text_field_with_invalid_utf8_is_refused_and_named)
     }
 }
 
-PLAIN_CASE(test_text_field_over_65535_bytes_is_refused_and_named)
+PLAIN_CASE(
+    test_text_over_65535_bytes_is_refused_with_an_error_that_names_the_field)
 {
     for (size_t i = 0; i < COUNT(texts); i++) {
         struct postbag_message m = with_text(i, longest);
@@ -122,7 +123,8 @@ PLAIN_CASE(test_text_field_over_65535_bytes_is_refused_and_named)
     }
 }
 
-PLAIN_CASE(test_numeric_field_out_of_range_is_refused_and_named)
+PLAIN_CASE(
+    test_number_out_of_range_is_refused_with_an_error_that_names_the_field)
 {
     struct postbag_message priority = good();
     struct postbag_message ttl = good();

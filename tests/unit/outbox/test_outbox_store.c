@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the SQL for the log: scans by index seek, rows and cursors. */
+/* Tests the SQL that scans the outbox, fetches its rows, and loads and saves its
+ * cursors. */
 #include "outbox/outbox_store.h"
 
 #include <sqlite3.h>
@@ -144,7 +145,7 @@ CASE(test_fetch_returns_the_row_or_not_found)
     assert_has(s->db.fault.text, "row 7");
 }
 
-CASE(test_load_starts_the_lanes_at_their_cursors)
+CASE(test_loading_the_outbox_restores_the_stored_cursor_of_each_lane)
 {
     sql_run(s->t.app,
         "UPDATE outbox_cursor SET acked = 10 + lane, sent_hi = 20 + lane");
@@ -155,14 +156,14 @@ CASE(test_load_starts_the_lanes_at_their_cursors)
     }
 }
 
-CASE(test_load_reports_corruption_if_a_cursor_is_missing)
+CASE(test_loading_the_outbox_reports_corruption_if_a_cursor_is_missing)
 {
     sql_run(s->t.app, "DELETE FROM outbox_cursor WHERE lane = 2");
     assert_int_equal(postbag__outbox_load(&s->o, s->lanes), POSTBAG_ECORRUPT);
     assert_has(s->db.fault.text, "3 cursors");
 }
 
-CASE(test_save_adds_to_the_ledger_and_never_moves_the_cursor_back)
+CASE(test_saving_a_lane_only_advances_its_cursor_and_its_counters)
 {
     struct lane l = {.acked = 8,
         .gain = {.rows = 5, .bytes = 50, .delivered = 3, .passed = 1}};

@@ -59,7 +59,7 @@ CASE(test_invalid_headers_fail_with_an_error_that_names_the_problem)
     check_guards(t, "INSERT");
 }
 
-CASE(test_invalid_headers_fail_with_any_conflict_clause_or_trust_setting)
+CASE(test_conflict_clauses_and_trusted_schema_cannot_bypass_the_header_check)
 {
     check_guards(t, "INSERT OR IGNORE");
     check_guards(t, "INSERT OR REPLACE");

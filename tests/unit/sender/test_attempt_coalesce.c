@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests coalescing with a relay.  The newest value always arrives, and arrives
- * last.  A value in flight is not replaced.  At the end, put = delivered + held
- * + dropped.
+ * Tests coalescing with a running relay. The newest value must always arrive, and
+ * no older value may arrive after it. A value in flight must not be replaced. In
+ * the end, each message must be counted as delivered, held or dropped.
  */
 #include <sqlite3.h>
 #include <stdio.h>
@@ -63,7 +63,8 @@ CASE(test_only_the_last_value_put_offline_is_sent)
 {
     struct relay *r = bench_up(b);
 
-    /* The first send also reserves the seqs of the rows that are put next. */
+    /* Send one message first. With it, the relay also reserves the next seqs for
+     * sending, before their rows are put. */
     r->out->auto_settle = 1;
     put(b, "first", "", "");
     relay_run_ms(r, 5000);
@@ -101,8 +102,9 @@ CASE(test_value_in_flight_is_not_replaced)
     expect_balance(b);
 }
 
-/* A replaced row that was already reserved stays in the log.  Its state must be
- * "dropped", even when one save of the cursor covers two such rows. */
+/* A row that was reserved for sending stays in the outbox when a newer value
+ * replaces it. Its state must be "dropped". This must also hold when the relay
+ * moves its cursor past two such rows in one save. */
 CASE(test_replaced_rows_that_were_reserved_are_shown_as_dropped)
 {
     struct relay *r = bench_up(b);
@@ -125,8 +127,9 @@ CASE(test_replaced_rows_that_were_reserved_are_shown_as_dropped)
     expect_balance(b);
 }
 
-/* The relay has read the row "old" into memory but has not reserved it.  So the
- * writer of "new" deletes that row without the relay's knowledge. */
+/* The relay has read the row "old" into memory, but has not reserved it for
+ * sending. So the put of "new" can delete that row, and the relay does not
+ * notice. */
 CASE(test_row_replaced_after_the_relay_read_it_is_counted_once)
 {
     struct relay *r;
@@ -214,8 +217,8 @@ CASE(test_coalescing_keeps_the_order_of_other_rows_of_the_key)
     expect_balance(b);
 }
 
-/* Returns a relay that has resent the held value "1" and awaits its PUBACK.  The
- * newer value "2" is put but must not be sent before that PUBACK. */
+/* Returns a relay that has resent the held value "1" and awaits its PUBACK. The
+ * newer value "2" is already in the outbox, and must wait for that PUBACK. */
 static struct relay *held_and_newer(struct bench *b)
 {
     struct relay *r = bench_up(b);
@@ -272,8 +275,8 @@ CASE(test_value_refused_twice_is_replaced_by_a_newer_value)
 }
 
 /*
- * A row for another destination is counted once, even if it is both passed and
- * replaced.
+ * The row is for another destination, so this relay skips it as "passed". A newer
+ * value then replaces it. The ledger must still count it once.
  */
 CASE(test_replaced_row_of_another_destination_is_counted_once)
 {
@@ -462,7 +465,7 @@ static void play(struct bench *b, uint32_t max_rows)
     expect_balance(b);
 }
 
-CASE(test_last_values_arrive_after_random_operations)
+CASE(test_newest_value_always_arrives_after_random_operations)
 {
     play(b, 0);
 }

@@ -87,7 +87,7 @@ CASE(test_puback_reasons_below_0x80_count_as_success)
 
 /* ---- the link ---- */
 
-CASE(test_lost_link_resends_the_same_ids_and_uses_no_attempt)
+CASE(test_rows_resent_after_a_disconnect_keep_their_ids_and_use_no_attempt)
 {
     struct relay *r = sending(b, 4);
 
@@ -105,7 +105,7 @@ CASE(test_lost_link_resends_the_same_ids_and_uses_no_attempt)
     assert_int_equal(cursor(b), 4);
 }
 
-CASE(test_weeks_offline_use_no_attempt)
+CASE(test_messages_use_no_attempt_while_the_relay_is_offline_for_weeks)
 {
     struct relay *r = sending(b, 2);
 
@@ -187,8 +187,8 @@ CASE(test_refused_row_is_held_and_resent_after_a_backoff)
         "2|2|2");
 }
 
-/* The cursor passes row 1 as soon as that row is held.  Its published_at must still
- * be the later time at which it is delivered. */
+/* The cursor passes row 1 as soon as that row is held. The row is delivered later,
+ * and published_at must show that later time. */
 CASE(test_published_at_of_a_held_row_is_the_time_of_its_delivery)
 {
     static const char told[] =
@@ -276,7 +276,7 @@ CASE(test_permanently_refused_row_becomes_dead_at_once)
 
 /* The PUBACK reason 0x91, "packet identifier in use", is a problem of the
  * connection.  So the relay reconnects and does not hold the message. */
-CASE(test_packet_id_in_use_causes_a_reconnect)
+CASE(test_relay_reconnects_if_a_puback_says_packet_id_in_use)
 {
     struct relay *r = sending(b, 2);
 
@@ -356,7 +356,7 @@ CASE(test_quota_exceeded_slows_the_relay_down_and_uses_no_attempt)
     assert_int_equal(r->sender->flow.allowed, 8);
 }
 
-CASE(test_quota_exceeded_before_malformed_rows_causes_no_busy_loop)
+CASE(test_relay_does_not_busy_loop_if_malformed_rows_follow_a_quota_error)
 {
     struct relay *r = bench_up(b);
 
@@ -373,7 +373,7 @@ CASE(test_quota_exceeded_before_malformed_rows_causes_no_busy_loop)
     assert_string_equal(fake_topics(r->out, 1), "t u");
 }
 
-CASE(test_quota_exceeded_while_a_retry_is_due_causes_no_busy_loop)
+CASE(test_relay_does_not_busy_loop_if_a_retry_is_due_after_a_quota_error)
 {
     struct relay *r = sending(b, 2);
 
@@ -388,8 +388,9 @@ CASE(test_quota_exceeded_while_a_retry_is_due_causes_no_busy_loop)
     assert_string_equal(fake_topics(r->out, 2), "t1 t2");
 }
 
-/* A held row is not retried until the cursor has passed its original in the log.
- * If it were delivered earlier, a crash would make the relay send it again. */
+/* A held row is a copy of a row in the outbox. It is retried only after the cursor
+ * has passed that original. Otherwise a crash after the copy's delivery would make
+ * the relay send the original too. */
 CASE(test_held_row_is_retried_only_after_the_cursor_has_passed_it)
 {
     struct relay *r = sending(b, 2);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Different poison messages alternate: one causes a disconnect, one is never
- * answered and one exceeds a quota.  Each is detected, and good messages
- * arrive.
+ * Tests several kinds of poison message together. One kind causes a disconnect, one
+ * is never answered, and one exceeds a quota. The relay must detect each of them,
+ * and must deliver the good messages.
  */
 #include "sender/sender.h"
 
@@ -89,9 +89,10 @@ static int out_of_order(const struct fake_transport *out)
     return count;
 }
 
-/* Once "bad" is dead, the held message "close" of the same key is released.  It
- * then takes turns with "silent" from the log in ending the connection. */
-CASE(test_messages_that_disconnect_or_go_unanswered_in_turn_both_die)
+/* "close" has the same key as "bad", so it is held until "bad" is dead. After that,
+ * the held message "close" and the pending message "silent" end the connection in
+ * turn. */
+CASE(test_two_messages_that_end_the_connection_in_turn_both_become_dead)
 {
     struct relay *r = up(b);
 
@@ -123,8 +124,8 @@ CASE(test_poison_messages_in_three_lanes_die_and_keys_stay_in_order)
     assert_int_equal(out_of_order(r->out), 0);
 }
 
-/* The test runs for 20 minutes, because each disconnect with "quota exceeded" makes
- * the relay wait for minutes. */
+/* The test simulates 20 minutes, because the relay waits for minutes after each
+ * disconnect with "quota exceeded". */
 CASE(test_all_poison_messages_die_even_if_one_exceeds_a_quota)
 {
     struct relay *r = up(b);
@@ -141,10 +142,10 @@ CASE(test_all_poison_messages_die_even_if_one_exceeds_a_quota)
 }
 
 /*
- * An urgent message waits at each reconnect, so every connection gets a PUBACK
- * before the bad message ends it.
+ * At each reconnect, a new urgent message is waiting and is sent first. So every
+ * connection gets a PUBACK before the bulk message "close" ends it.
  */
-CASE(test_bulk_row_that_disconnects_dies_despite_accepted_alarms)
+CASE(test_bulk_row_that_causes_disconnects_dies_even_while_alarms_arrive)
 {
     struct relay *r = up(b);
 
@@ -161,8 +162,9 @@ CASE(test_bulk_row_that_disconnects_dies_despite_accepted_alarms)
     assert_int_equal(fake_count(r->out, "close"), 3 + 3 + 1);
 }
 
-/* A suspect is retried only when nothing else is in flight.  While it waits, a
- * message that is never answered must not block the relay for good. */
+/* A suspect is retried only when nothing else is in flight. But a message that the
+ * broker never answers stays in flight. Such messages must not delay the suspect's
+ * retry for ever. */
 CASE(test_unanswered_row_does_not_starve_a_suspect)
 {
     struct relay *r;

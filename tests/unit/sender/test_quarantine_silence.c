@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests brokers that never answer one message, that answer none, and that
- * disconnect with "quota exceeded".
+ * Tests the relay with three kinds of broker. The first never answers one
+ * particular message. The second answers no message at all. The third disconnects
+ * with "quota exceeded".
  */
 #include "sender/sender.h"
 
@@ -17,9 +18,9 @@ static int64_t has_error(struct bench *b, const char *like)
 
 /* ---- one message is never answered ---- */
 
-/* The unanswered message "bad" stops the cursor, and more rows follow than the
- * relay reads ahead.  So from the second connection on, "bad" is in flight
- * alone. */
+/* The cursor cannot pass the unanswered message "bad". The relay reads only a
+ * limited number of rows beyond the cursor, and sends them all on the first
+ * connection. So on later connections, "bad" is the only message in flight. */
 CASE(test_unanswered_message_is_held_and_the_others_arrive)
 {
     struct relay *r = bench_up(b);
@@ -56,9 +57,10 @@ CASE(test_unanswered_message_dies_while_other_pubacks_keep_arriving)
     assert_int_equal(delivered(b), 300);
 }
 
-/* Only the suspect is left, so no other message can show that the connection works.
- * The suspect may die only after a new message is accepted. */
-CASE(test_unanswered_suspect_does_not_die_without_other_traffic)
+/* After the first ten deliveries, only the suspect is left. The relay then cannot
+ * tell a bad message from a broken connection. So the suspect may die only after
+ * the broker has accepted a new message. */
+CASE(test_unanswered_suspect_dies_only_after_another_message_is_accepted)
 {
     struct relay *r = bench_up(b);
 
@@ -114,7 +116,7 @@ static void never_answered_in_the_way(struct bench *b, const char *payload)
     assert_int_equal(fake_count(r->out, "bad"), 3 + 1);
 }
 
-CASE(test_unanswered_row_blocks_no_others_with_receive_maximum_1)
+CASE(test_other_rows_pass_an_unanswered_row_if_receive_maximum_is_1)
 {
     b->r.out->link.receive_max = 1;
     never_answered_in_the_way(b, "''");
@@ -122,7 +124,7 @@ CASE(test_unanswered_row_blocks_no_others_with_receive_maximum_1)
 
 /* The window has two slots, and one is kept for urgent messages.  So a single
  * unanswered bulk message blocks all other bulk. */
-CASE(test_unanswered_row_blocks_no_others_with_receive_maximum_2)
+CASE(test_other_rows_pass_an_unanswered_row_if_receive_maximum_is_2)
 {
     b->r.out->link.receive_max = 2;
     never_answered_in_the_way(b, "''");
@@ -130,7 +132,7 @@ CASE(test_unanswered_row_blocks_no_others_with_receive_maximum_2)
 
 /* The window has three slots, and one is kept for urgent messages.  So two
  * unanswered bulk messages block all other bulk. */
-CASE(test_unanswered_rows_that_fill_the_window_block_no_others)
+CASE(test_other_rows_arrive_although_unanswered_rows_fill_the_window)
 {
     struct relay *r;
 
@@ -143,7 +145,7 @@ CASE(test_unanswered_rows_that_fill_the_window_block_no_others)
     assert_int_equal(delivered(b), 10);
 }
 
-CASE(test_unanswered_row_that_fills_the_transport_blocks_no_others)
+CASE(test_other_rows_arrive_although_an_unanswered_row_fills_the_transport)
 {
     struct relay *r = bench_up(b);
 
@@ -173,7 +175,7 @@ CASE(test_unanswered_first_messages_of_two_keys_are_both_held)
         held_now(b), "bad retry 0, bad retry 0, t behind 0, t behind 0");
 }
 
-CASE(test_unanswered_row_that_fills_window_bytes_blocks_no_others)
+CASE(test_other_rows_arrive_although_an_unanswered_row_fills_window_bytes)
 {
     never_answered_in_the_way(b, "zeroblob(60000)");
 }
@@ -181,7 +183,7 @@ CASE(test_unanswered_row_that_fills_window_bytes_blocks_no_others)
 /* ---- not the message's fault ---- */
 
 LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_day_without_pubacks_uses_no_attempt_with_a_window_of_one)
+    test_rows_sent_one_by_one_use_no_attempt_during_a_day_without_pubacks)
 {
     struct relay *r;
 
@@ -201,7 +203,7 @@ LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
     assert_int_equal(delivered(b), 40);
 }
 
-CASE(test_hours_without_pubacks_use_no_attempt_with_a_full_window)
+CASE(test_rows_in_a_full_window_use_no_attempt_during_hours_without_pubacks)
 {
     struct relay *r;
 
@@ -223,7 +225,7 @@ CASE(test_hours_without_pubacks_use_no_attempt_with_a_full_window)
 
 /* The unanswered message delays no other message, so there is no reason to hold
  * it. */
-CASE(test_unanswered_row_is_no_suspect_if_nothing_else_waits)
+CASE(test_unanswered_row_is_not_suspected_if_it_is_the_only_row)
 {
     struct relay *r;
 
@@ -245,8 +247,8 @@ CASE(test_day_without_pubacks_creates_no_suspect)
     assert_string_equal(held_now(b), "");
 }
 
-/* The broker answers all messages but the newest, and then falls silent.  It has
- * not skipped a message in favour of a later one, so no message is blamed. */
+/* The broker answers all messages except the newest, and then falls silent. The
+ * relay would blame that message only if the broker had answered a later one. */
 CASE(test_broker_that_stops_answering_creates_no_suspect)
 {
     struct relay *r = bench_up(b);
@@ -285,8 +287,8 @@ CASE(test_slow_transfer_without_pubacks_creates_no_suspect)
 }
 
 /* The broker ignores "bad1" and answers the later messages with "quota exceeded".
- * Such answers do not show that the broker has singled out "bad1". */
-CASE(test_unanswered_row_is_no_suspect_if_all_others_are_throttled)
+ * It accepts no message at all, so the relay has no reason to blame "bad1". */
+CASE(test_unanswered_row_is_not_suspected_if_all_others_exceed_the_quota)
 {
     struct relay *r = bench_up(b);
 
@@ -305,8 +307,9 @@ CASE(test_unanswered_row_is_no_suspect_if_all_others_are_throttled)
 /* ---- quota exceeded ---- */
 
 /*
- * Runs a broker that disconnects with "quota exceeded" on the `poison` topics,
- * or after `quota` messages of a connection.
+ * Runs a broker for `tenths` tenths of a second. It disconnects with "quota
+ * exceeded" when a topic starts with `poison`, or when a connection sends more than
+ * `quota` messages.
  */
 static void meter(struct relay *r, int tenths, const char *poison, int quota)
 {
@@ -356,7 +359,7 @@ CASE(test_message_that_always_exceeds_the_quota_is_held_and_dies)
 }
 
 LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_quota_per_connection_creates_no_suspect)
+    test_broker_that_limits_messages_per_connection_creates_no_suspect)
 {
     struct relay *r = bench_up(b);
 
@@ -367,7 +370,7 @@ LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
 }
 
 LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_quota_that_is_exhausted_for_a_day_uses_no_attempt)
+    test_rows_use_no_attempt_while_the_quota_is_exhausted_for_a_day)
 {
     struct relay *r = bench_up(b);
 

@@ -22,7 +22,7 @@ static void assert_alarms_leave_without_a_consumer(struct bench *b)
     assert_int_equal(count_of("wire WHERE topic = 'alarm'"), 100);
 }
 
-CASE(test_bulk_that_the_back_end_lacks_does_not_slow_alarms)
+CASE(test_alarms_are_not_slowed_by_unconfirmed_bulk_messages)
 {
     consumer.loses = "bulk";
     put_rows(*state, "'bulk'", 0, 2000);
@@ -44,8 +44,9 @@ CASE_OF(set_up, tear_down, struct bench *b,
 }
 
 /* Sends 1200 messages that alternate between the topics t1 and t0, and asserts that
- * all are confirmed.  If only t1 needs receipts, each seq is a range of its own,
- * which makes the receipt requests long. */
+ * all are confirmed. If only t1 needs receipts, the unconfirmed seqs are not
+ * consecutive. A receipt request must then list each seq separately, which makes
+ * the request long. */
 static void assert_all_are_confirmed(struct bench *b, const char *topics)
 {
     b->r.options.receipt_topics = topics;
@@ -78,7 +79,7 @@ CASE(test_receipt_requests_shrink_to_fit_an_unannounced_size_limit)
 }
 
 CASE_OF(set_up, tear_down, struct bench *b,
-    test_small_receipt_requests_cover_alarms_despite_a_bulk_backlog)
+    test_lost_alarm_is_resent_during_a_backlog_even_with_small_packets)
 {
     b->r.out->link.max_packet = 400;
     consumer.loses = "alarm";

@@ -45,7 +45,7 @@ PLAIN_CASE(test_schedule_allows_bulk_only_within_its_hours)
         "+0-360+720-735+1320");
 }
 
-PLAIN_CASE(test_schedule_counts_from_the_boot_if_the_clock_is_unset)
+PLAIN_CASE(test_schedule_uses_the_time_since_boot_if_the_clock_is_unset)
 {
     assert_string_equal(changes("always", 0), "+0");
     assert_string_equal(changes("never", 0), "");
@@ -69,7 +69,7 @@ PLAIN_CASE(test_invalid_schedule_is_refused)
     }
 }
 
-PLAIN_CASE(test_schedule_can_be_overruled_for_a_given_time)
+PLAIN_CASE(test_schedule_can_be_forced_closed_for_a_given_duration)
 {
     struct schedule s = {0};
 
