@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""What receipts cost and what they prevent: `postbag relay` drains a backlog
-through mosquitto with default limits to consumer_sqlite.py."""
+"""Measures what receipts cost, and how many lost messages they prevent.
+`postbag relay` sends a backlog to consumer_sqlite.py.  The broker is mosquitto
+with its default limits."""
 import contextlib
 import pathlib
 import re
@@ -79,9 +80,10 @@ class Drain(contextlib.ExitStack):
     def file_bytes(self):
         """Runs the relay, and returns the bytes that it wrote to the database
         and the WAL."""
-        # Trace set_robust_list only for speed. strace stops a new thread at
-        # every system call until the thread makes a traced call, and
-        # set_robust_list is each thread's first call.
+        # Tracing set_robust_list makes the run faster. strace stops a new
+        # thread at every system call until the thread makes a call that is
+        # traced. Each thread calls set_robust_list first, so tracing it ends
+        # those stops at once.
         self.relay("strace", "-fqy", "-s0", "--seccomp-bpf", "-o", "trace",
                    "-e", "trace=pwrite64,set_robust_list")
         return sum(map(int, re.findall(r'/db(?:-wal)?>, ""\.*, (\d+),',

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""[forward] sections: what their rules mean, and those that a seed may draw.
+"""Models the rules of [forward] sections, and lists the rules that a seed may
+choose.
 
 A side is LOCAL or REMOTE, and `1 - side` is the other one.
 """
@@ -64,9 +65,10 @@ def keeps_session(sections):
 # The prefix of the topics that are forwarded to the remote broker.
 # options.needs_receipt has a copy of this string.
 OUT = "gw/local/"
-# The forwarding rules that a seed may choose.  Each maps to the brokers at
-# which it makes the relay subscribe to topics that the relay also publishes.
-# A seed may choose the rule only if those brokers use MQTT 5.
+# The forwarding rules that a seed may choose.  Some rules make the relay
+# subscribe to topics that it also publishes.  Each rule's value lists the
+# brokers at which that happens.  A seed may choose a rule only if all those
+# brokers use MQTT 5.
 RULES = {
     Rule("up/#", "out", ("", OUT)): (),
     Rule("up/a", "out", ("", OUT + "first/")): (),

@@ -50,13 +50,13 @@ class Message:
     may_yield: bool = False
     # What the operator did to this message:
     replays: int = 0
-    # How often a reload ended this message's need for a receipt while it was
-    # unconfirmed.  Each time, the relay may send it once more.
+    # How often a reload turned off receipts for this message while it was
+    # unconfirmed.  After each such reload, the relay may send it once more.
     handed_back: int = 0
     requeued: bool = False
     discarded: bool = False
-    # Whether a backup in which this message was unsettled or unconfirmed has
-    # been restored or cloned.
+    # Whether the database was restored or cloned from a backup in which this
+    # message was unsettled or unconfirmed.
     rewound: bool = False
 
     def __str__(self):

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Turns a seed into options and a sequence of events.
 
-Each seed enables a random subset of the features.  With few kinds of events in
-a run, each combination of them occurs often.
+Each seed enables a random subset of the features.  A run thus has only a few
+kinds of events, so each combination of those kinds occurs often in it.
 """
 import random
 from collections import namedtuple
@@ -67,9 +67,9 @@ class Plan:
             # Stay with MQTT 5, because replies need its response topic.
             self.excluded.add("mqtt.mqtt_version")
         if "restore" in self.features:
-            # A restored backup brings back its stored receipt options.  The
-            # checker does not track those, so it could not tell what a relay
-            # inherits.
+            # Restoring a backup also restores the receipt options that are
+            # stored in it.  The checker does not track those options, so it
+            # could not tell which ones a relay would inherit.
             self.excluded.add("receipt_inherit")
         self.options = options.draw(rng, self.excluded)
         if ("refuse" in self.features
@@ -144,8 +144,9 @@ class Plan:
         self._messages_left -= count
         by = rng.choice(("sql", "sql", "cli"))
         if count > 1 and self.features & {"forward", "commands"}:
-            # The relay puts messages too, and `put --lines` does not print the
-            # seqs that would tell the two apart.
+            # Here the relay also puts messages.  The checker needs the seqs of
+            # its own messages to tell them from the relay's.  `put --lines`
+            # does not print seqs, so use SQL.
             by = "sql"
         self._add("put", count=count, by=by, style=rng.randrange(self._styles),
                   seed=rng.getrandbits(32))

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The files of the releases, and a test case that works on copies.
+"""Finds the saved files of past releases. Also defines a base class for tests
+that work on copies of those releases' databases.
 
 To freeze a release:
 

@@ -84,9 +84,9 @@ static void check_span(struct span s, const char *line)
     MUST(s.text >= line && s.text + s.len <= line + strlen(line));
 }
 
-/* Passes the fuzzer's input as one line to each parsing function of the INI
- * reader. So these functions see arbitrary text even without a valid key before
- * it. */
+/* Passes the fuzzer's input directly to each parsing function of the INI
+ * reader, as one line. In a whole file, arbitrary text would reach these
+ * functions only if a valid key came before it. */
 static void check_parts(const uint8_t *data, size_t size)
 {
     size_t len = size < 256 ? size : 256;

@@ -8,7 +8,7 @@ import rig
 
 
 class FaultProxy(unittest.TestCase):
-    def test_bytes_sent_before_the_accept_arrive(self):
+    def test_proxy_forwards_bytes_sent_before_it_accepts_the_connection(self):
         with socket.create_server(("127.0.0.1", 0)) as server, \
                 socket.socket() as client:
             proxy = faultproxy.Proxy(server.getsockname()[1], framed=False)

@@ -80,7 +80,7 @@ class Restore(rig.Case):
         self.deliver(200, 3)
         self.assert_noticed("unsent ones among them are lost")
 
-    def test_restore_while_the_relay_is_stopped_is_reported_at_the_start(self):
+    def test_starting_relay_reports_a_restore_made_while_it_was_stopped(self):
         self.deliver(0, 5)
         self.own.connection.backup(self.backup)
         self.restore_while_stopped()

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Runs the transport's contract tests, and tests of connection resets, over
 WebSocket and through tinyproxy. The contract tests need a scripted broker,
-which lacks WebSocket, so the mock server routes.Front stands before it. The
-reset tests use mosquitto's own listeners."""
+which does not speak WebSocket. So they connect to it through the mock server
+routes.Front. The reset tests use mosquitto's own listeners."""
 import os
 import subprocess
 
@@ -40,9 +40,10 @@ class Contract(routes.Case):
 
 
 class Resets(routes.Case):
-    """Paho can free memory twice after a connection reset. The test gateway
-    does not use the workaround that replaces writev. So these tests show that
-    Postbag's own WebSocket and proxy code prevents the double free."""
+    """Paho can free memory twice after a connection reset. Over plain TCP, a
+    program prevents that with postbag_paho_writev. The test gateway does not
+    use that function. So these tests show that Postbag's own WebSocket and
+    proxy code prevents the double free."""
 
     def survives(self, scheme, is_proxied=False):
         subscriber = self.subscriber(self.listeners())

@@ -172,7 +172,7 @@ class BusyBox(Case):
         self.service("stop")
         self.assertTrue(select.select([relay], [], [], 60)[0])
 
-    def test_a_stale_pid_file_harms_no_other_process(self):
+    def test_restart_does_not_kill_the_process_named_in_a_stale_pid_file(self):
         self.configure()
         with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as other:
             self.write("run/postbag-gateway.supervisor", str(other.pid))
@@ -230,7 +230,7 @@ class Procd(Case):
             env=self.env)
         return [line.split("\t")[:-1] for line in done.stdout.splitlines()]
 
-    def test_both_scripts_are_executable_with_the_same_supervisor_code(self):
+    def test_both_scripts_are_executable_and_share_their_supervisor_code(self):
         self.assertTrue(os.access(PROCD, os.X_OK))
         self.assertTrue(os.access(BUSYBOX, os.X_OK))
         self.assertEqual(supervisor_of(PROCD), supervisor_of(BUSYBOX))
@@ -245,12 +245,12 @@ class Procd(Case):
             requests.count(["set_param", "term_timeout", "30"]), 2)
         self.assertEqual(requests.count(["close_instance"]), 2)
 
-    def test_reload_signals_the_relay_even_if_its_file_is_unchanged(self):
+    def test_reload_sends_the_relay_a_signal_even_if_no_config_changed(self):
         self.configure()
         self.assertIn(["send_signal", "postbag"],
                       self.requests("reload_service"))
 
-    def test_procd_service_waits_for_its_file_and_logs_with_priorities(self):
+    def test_procd_service_waits_for_its_config_and_logs_with_priorities(self):
         params = {r[1]: r[2:] for r in self.requests("start_service")
                   if r[0] == "set_param"}
         env = dict(pair.split("=", 1) for pair in params["env"])

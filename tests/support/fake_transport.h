@@ -62,9 +62,10 @@ struct fake_transport {
     /* Stands for the client id. The operation `is_rival` reports a conflict
      * between two transports that have the same non-NULL pointer here. */
     const char *client;
-    /* The operation `transfers` returns is_transferring, which means that the
-     * broker has yet to accept some sent bytes. It also reports `taken`, the
-     * number of bytes accepted so far, which grows by `takes` with each call. */
+    /* These fields script the operation `transfers`. It returns
+     * is_transferring, which is 1 while the broker has yet to accept some sent
+     * bytes. It also reports `taken`, the number of bytes that the broker has
+     * accepted so far. Each call adds `takes` to that number. */
     int is_transferring;
     uint64_t taken, takes;
     /* If auto_settle is set, each sent message gets its PUBACK at once, with the

@@ -325,7 +325,7 @@ static void shut(struct gateway *g)
         die("close: %s", sqlite3_errmsg(g->db));
 }
 
-/* The engine that the signal handler tells whether the network is up. The
+/* The signal handler on_hint tells this engine whether the network is up. The
  * handler can run at any time, even during a Postbag call. */
 static struct postbag *hinted;
 

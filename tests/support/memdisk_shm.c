@@ -99,9 +99,9 @@ static struct handle *handle_of(sqlite3_file *f)
     return (struct handle *)(void *)f;
 }
 
-/* Returns the next handle after `after` that has h's file open, or the first if
- * `after` is NULL. It includes `h` itself, and skips handles of killed
- * processes. */
+/* Iterates over the handles that have h's file open. Returns the one that
+ * follows `after`, or the first one if `after` is NULL. The iteration includes
+ * `h` itself, and skips the handles of killed processes. */
 static struct handle *next_peer(const struct handle *h, struct handle *after)
 {
     struct handle *p = after == NULL ? h->disk->handles : after->next;
@@ -240,8 +240,8 @@ int shm_lock(sqlite3_file *f, int first, int count, int flags)
 }
 
 /*
- * No real barrier is needed. The call is a point at which a process can be
- * killed between two writes to the -shm.
+ * This test disk needs no memory barrier. The call only serves as a point at
+ * which a process can be killed between two writes to the -shm.
  */
 void shm_barrier(sqlite3_file *f)
 {

@@ -22,8 +22,9 @@ struct mix {
     int is_done;
 };
 
-/* A due_ms for commands that wait for a retry. It is within retry_cap_ms of the
- * mock clock's start, because the inbox treats any later time as due at once. */
+/* A due_ms for commands that wait for a retry. It must be at most retry_cap_ms
+ * after the mock clock's start. If it were later, the inbox would treat the
+ * commands as due at once. */
 #define LATER "63000"
 
 static const struct mix mixes[] = {

@@ -15,8 +15,8 @@ void meter_start(void);
  * the operation's instructions and reads may grow by at most 50 %. */
 void meter_flat(const char *operation, int repeats);
 /* Ends the measurement of an operation that may read each row once, such as a
- * count. With ten times the rows, its reads may grow by about as many bytes as the
- * database file. */
+ * count. With ten times the rows, the bytes that it reads may grow by about as
+ * much as the database file grows. */
 void meter_once(const char *operation, struct sqlite3 *db);
 
 /* Calls `run` with N and with 10 N rows, and prints a line for each measurement.

@@ -132,14 +132,14 @@ CASE(test_unknown_ca_is_refused_and_named)
     tls_refused(rig, "unknown CA: ca", "ca_file", NULL);
 }
 
-CASE(test_system_cas_do_not_trust_the_test_ca)
+CASE(test_broker_with_a_private_ca_is_refused_if_ca_file_is_unset)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = NULL;
     tls_refused(rig, "unknown CA: ca", NULL);
 }
 
-CASE(test_ca_path_verifies_the_broker)
+CASE(test_broker_is_verified_with_the_cas_in_ca_path)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = NULL;
@@ -159,7 +159,7 @@ CASE(test_replaced_ca_file_takes_effect_at_the_next_connect)
     tls_refused(rig, "unknown CA: ca", NULL);
 }
 
-CASE(test_ca_file_may_be_created_later)
+CASE(test_transport_connects_once_a_missing_ca_file_is_created)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = tls_file(rig, "late.pem");
@@ -181,7 +181,7 @@ CASE(test_error_names_a_missing_ca_folder)
 
 /* ---- dates --------------------------------------------------------------- */
 
-CASE(test_expired_certificate_is_refused_with_its_date)
+CASE(test_expired_certificate_is_refused_and_the_error_gives_its_date)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-expired"});
@@ -189,8 +189,9 @@ CASE(test_expired_certificate_is_refused_with_its_date)
         rig, "broker's certificate expired on 2002-01-01", "our clock", NULL);
 }
 
-/* A device whose clock is not set yet finds the broker's certificate not yet
-   valid.  Correcting the clock or the certificate is enough to connect. */
+/* If a device's clock is still unset, the broker's certificate seems to be
+   valid only in the future. The test uses a certificate that is valid from
+   2040. Once that certificate is replaced, the same transport connects. */
 CASE(test_error_for_a_not_yet_valid_certificate_mentions_the_clock)
 {
     struct rig *rig = tls_mosquitto(state,
@@ -202,7 +203,7 @@ CASE(test_error_for_a_not_yet_valid_certificate_mentions_the_clock)
     tls_up_again(rig);
 }
 
-CASE(test_expiry_of_the_server_certificate_is_reported)
+CASE(test_transport_reports_when_the_server_certificate_will_expire)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     tls_up_again(rig);
@@ -234,7 +235,7 @@ CASE(test_second_alpn_protocol_can_be_selected)
 /* A broker that selects no ALPN protocol may still work, so the attempt
    continues.  If it then fails, the error text mentions ALPN as a likely
    cause. */
-CASE(test_failed_attempt_reports_unaccepted_alpn)
+CASE(test_connect_error_says_that_the_broker_accepted_no_alpn_protocol)
 {
     const char *const settings[] = {"tls=server", "dropconnack=1", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -333,8 +334,9 @@ CASE(test_two_transports_with_the_same_options_connect_at_once)
 }
 
 /* Connects two transports at once, and checks that each uses its own trusted
-   CAs.  The second trusts a CA that did not sign the broker's certificate.  They
-   connect by address, because name lookups would finish in any order. */
+   CAs. The second transport trusts a CA that did not sign the broker's
+   certificate. Both connect to an IP address, because with a host name their
+   lookups would finish in an unpredictable order. */
 static void expect_own_trust(void **state, const char *host)
 {
     struct rig *one = tls_mosquitto(

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests postbag_paho_writev, and behaviour that depends on Paho's version and
-   build, which are mocked here.  test_resets.py tests postbag_paho_writev under
-   real connection resets. */
+/* Tests postbag_paho_writev. Also tests behaviour that depends on Paho's
+   version and build options, both of which are mocked here. Real connection
+   resets are tested in test_resets.py. */
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -66,7 +66,7 @@ PLAIN_CASE(test_proxy_in_the_environment_is_refused_with_advice_to_unset_it)
     unsetenv("https_proxy");
 }
 
-PLAIN_CASE(test_http_proxy_is_ignored_from_paho_1_3_14_unless_it_is_enabled)
+PLAIN_CASE(test_http_proxy_variable_is_ignored_by_default_since_paho_1_3_14)
 {
     setenv("http_proxy", "http://127.0.0.1:9", 1);
     mock_version = "1.3.9";
@@ -121,7 +121,7 @@ CASE(test_open_warns_about_a_high_performance_paho_build_over_tcp)
     mock_is_high_performance = 0;
 }
 
-CASE(test_writev_wrapper_does_not_affect_other_sockets)
+CASE(test_writev_wrapper_affects_only_the_sockets_of_the_transport)
 {
     char byte = 'x';
     const struct iovec part = {.iov_base = &byte, .iov_len = 1};

@@ -46,8 +46,9 @@ static struct world {
     int event, is_stormy, is_small, failures;
     uint32_t reloads;
     int serial, sends, sends_to[2];
-    /* A broker lost its retained messages at this serial. So the bridge may send
-     * messages up to this serial back to the broker that they came from. */
+    /* The value of `serial` when a broker last lost its retained messages. To
+     * restore them, the bridge may send messages up to this serial back to the
+     * broker that they came from. */
     int restored_upto;
     struct {
         int side, is_owed;
@@ -308,9 +309,10 @@ static void lose_session(int side)
     publish(topic, NEW_VALUE, 1, w->writer[topic] != side);
 }
 
-/* Cuts one connection and checks that unchanged retained values are not forwarded
- * again. A REPLACES_ID broker is the exception: its retained messages look new
- * after a SUBSCRIBE, so each of them may be forwarded once more. */
+/* Cuts one connection and checks that unchanged retained values are not
+ * forwarded again. A broker with the habit REPLACES_ID is an exception. After a
+ * SUBSCRIBE, its retained messages look new to the bridge, so each may be
+ * forwarded once more. */
 static void reconnect(void)
 {
     memset(w->sends_to, 0, sizeof(w->sends_to));
@@ -428,9 +430,9 @@ static int passes(enum fault fault, uint64_t seed)
     return status == 0;
 }
 
-/* Runs `few` episodes, or `many` with POSTBAG_PROVE. The seed selects each
- * broker's `enum habit`, and any 25 consecutive seeds cover every pair of
- * habits. */
+/* Runs `few` episodes, or `many` if POSTBAG_PROVE is set. An episode's seed
+ * selects how each of the two brokers behaves (enum habit). Any 25 consecutive
+ * seeds cover all combinations. */
 static void run_episodes(enum fault fault, unsigned few, unsigned many)
 {
     uint64_t first = test_seed();
@@ -447,17 +449,18 @@ static void run_episodes(enum fault fault, unsigned few, unsigned many)
 PLAIN_CASE(test_episodes)
 {
     run_episodes(CRASHES, 16, 1000);
-    /* A regression seed: a broker sends back several values that the bridge has
-     * published, before it resends an earlier one as a retained message. */
+    /* Seed 552 is a regression test. In it, the bridge publishes several
+     * values, and the broker echoes them to the bridge. The broker then resends
+     * one of the earlier values as a retained message. */
     assert_true(is_traced || passes(CRASHES, 552));
 }
 
-PLAIN_CASE(test_failing_statements)
+PLAIN_CASE(test_failing_sql_statements_do_not_break_forwarding)
 {
     run_episodes(STATEMENTS, 25, 200);
 }
 
-PLAIN_CASE(test_failing_allocations)
+PLAIN_CASE(test_failing_allocations_do_not_break_forwarding)
 {
     run_episodes(ALLOCATIONS, 10, 100);
 }

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""JFFS2 and UBIFS fill up in an outage, and recover without a restart.
+"""Fills JFFS2 and UBIFS during a network outage, and checks that the gateway
+recovers without a restart.
 
-The limits are the defaults.  A later outage must hold at least half as many
-messages as the first."""
+The size limits have their default values.  In a later outage, the gateway must
+store at least half as many messages as in the first."""
 import gateways
 import media
 import proof

@@ -30,14 +30,16 @@ struct acl {
 /* Toggles the broker's ACL: corrects it if it denies topics, and otherwise makes
  * it deny random ones. */
 void acl_strike(struct world *w, enum sim_mark fault);
-/* Sets is_disk_tight once the ACL has caused many held messages, if the episode
- * has tight_bytes. They then exceed the disk space allowed for held messages. */
+/* Sets is_disk_tight once many messages are held while the ACL is wrong. The
+ * held messages then exceed the disk space that is allowed for them. Does
+ * nothing in an episode whose tight_bytes is 0. */
 void acl_step(struct world *w);
 void acl_correct(struct world *w);
 int acl_denies(const struct world *w, const struct message *m);
-/* Returns 1 if the relay may be sending m as a probe, ahead of its turn. It does
- * so when the disk is nearly full and m is more than a window above the cursor.
- * Such a message may be sent again when its turn comes. */
+/* Returns 1 if the relay may be sending m as a probe, ahead of its turn. That
+ * is possible when the disk is nearly full and m's seq exceeds the cursor by
+ * more than the option `window`. The relay may send such a message again when
+ * its turn comes. */
 int acl_may_be_probe(const struct world *w, const struct message *m);
 /* Plans the broker's answer to a packet that the ACL denies. Call it before the
  * packet is added to wire->flights. */

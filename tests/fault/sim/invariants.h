@@ -47,8 +47,9 @@ void S7_key_in_order(struct world *w, const struct message *m);
 void S8_sent_by_the_owner(
     struct world *w, const struct process *p, const struct message *m);
 /* Checks that a relay makes at most twelve failed connection attempts within
- * reconnect_base_ms. Each attempt waits for a random part of a delay that
- * doubles, so more are very unlikely. */
+ * reconnect_base_ms. Before each attempt the relay waits for a random time,
+ * whose upper limit doubles after each failure. So a correct relay is very
+ * unlikely to make more attempts. */
 void S9_reconnects_back_off(struct world *w, struct wire *wire);
 void S9_not_before_it_is_due(struct world *w, const struct message *m);
 
@@ -78,17 +79,18 @@ void R1_consumer_has_all(struct world *w);
 
 /* ---- rules for a wrong ACL ---- */
 
-/* Checks a message that has just become dead. With max_attempts and held_max_*
- * unset, "not authorized" may make a message dead only if the broker has accepted
- * a later message of its topic. */
+/* Checks a message that has just become dead. The rule applies if max_attempts
+ * and held_max_* are unset. A message may then die of "not authorized" only if
+ * the broker has accepted a later message on the same topic. */
 void A1_not_dead_of_the_acl(
     struct world *w, const struct message *m, const char *error);
-/* Checks that no message is dropped with the reason dead_overflow, for lack of
- * disk space, until the broker has accepted at least one message. */
+/* Checks that the relay drops messages for lack of disk space (with the reason
+ * dead_overflow) only after the broker has accepted at least one message. */
 void A2_nothing_gives_way_in_vain(struct world *w);
-/* Each returns the index of a message that still waits, or -1. A3 looks for one
- * on an allowed topic, while the ACL is wrong and max_attempts and held_max_* are
- * unset. A4 looks for one that was denied, once the ACL is corrected. */
+/* Both functions return the index of a message that is still waiting, or -1. A3
+ * is used while the ACL is wrong. It looks for a message on an allowed topic,
+ * and only if max_attempts and held_max_* are unset. A4 is used after the ACL
+ * is corrected. It looks for a message that the ACL had denied. */
 int A3_allowed_one_that_waits(const struct world *w);
 int A4_denied_one_that_waits(const struct world *w);
 

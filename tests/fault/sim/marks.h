@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The events of an episode. A fault is injected at a rate that is given per
- * thousand opportunities. "News" are the outcomes that the simulation observes.
- * Every event is counted, and the tests fail if one never occurs, because its
- * handling would then be untested.
+ * The events of an episode. There are two kinds: faults, which the simulation
+ * injects, and "news", which are outcomes that it observes. A fault's rate is
+ * given per thousand opportunities. Every event is counted. The tests fail if
+ * an event never occurs, because the code that handles it would then be
+ * untested.
  */
 #ifndef POSTBAG_SIM_MARKS_H
 #define POSTBAG_SIM_MARKS_H
@@ -53,8 +54,9 @@
     X(HANDLER_REJECTS, 200, "a handler rejects a command") \
     X(NESTED, 50, "another process runs while one is in the middle of a step")
 
-/* WRONG_ACL can occur at each step, but only in episodes that enable it. It must
- * be the last fault, because loops over the other faults stop at it. */
+/* WRONG_ACL can occur at each step, but only in episodes that enable it. It
+ * must be last in SIM_FAULTS, because loops over the other faults use it as
+ * their upper bound. */
 #define SIM_FAULT_OF_THE_ACL(X) X(WRONG_ACL, 2, "the broker's ACL is wrong")
 
 #define SIM_FAULTS(X) \

@@ -27,8 +27,9 @@ static int64_t now_ns(void)
     return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
 }
 
-/* Replaces xUnfetch, and waits for DELAY_NS if `page` is NULL. That stands for
- * the whole file, which in this test only a checkpoint requests. */
+/* Replaces xUnfetch, in order to delay each checkpoint by DELAY_NS. A NULL
+ * `page` asks to unmap the whole file. In this test, only a checkpoint asks for
+ * that. */
 static int late_unfetch(sqlite3_file *file, sqlite3_int64 offset, void *page)
 {
     int64_t end = now_ns() + DELAY_NS;

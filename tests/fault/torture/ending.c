@@ -70,9 +70,10 @@ static int was_settled_before(const struct torture *t, long long seq)
            seq != STAGE_HELD;
 }
 
-/* Checks that each message that counts as delivered was sent. A delivered row
- * stays 'published' if it was due to be sent again but expired or was coalesced
- * first. The query skips such rows. */
+/* Checks that each message that counts as delivered was sent. The query skips
+ * one case: a delivered row was due to be sent again, but expired or was
+ * coalesced first. Such a row keeps the state 'published' although it was not
+ * sent again. */
 static void compare_rows(struct torture *t)
 {
     sqlite3_stmt *s = NULL;
@@ -98,9 +99,10 @@ static void compare_rows(struct torture *t)
     (void)sqlite3_finalize(s);
 }
 
-/* Checks that each message keeps its id, and that a key's messages are first sent
- * in seq order. A message may be sent twice only if its first send was during the
- * scenario (is_in_act), and not by the final relay. */
+/* Checks that each message keeps its id, and that a key's messages are first
+ * sent in seq order. Also checks for duplicates: a message may be repeated only
+ * if it was first sent during the scenario (is_in_act). The final relay must
+ * not repeat its own sends. */
 static void compare_order(struct torture *t)
 {
     for (size_t i = 0; i < t->sent_count; i++) {

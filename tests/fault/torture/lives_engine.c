@@ -107,9 +107,9 @@ const struct life life_relay = {.name = "relay",
     .check = check_relay,
     .flags = LIFE_LOCKS};
 
-/* Adds two messages, each larger than all before it, so that the relay's buffers
- * must grow. A scenario with a `detail` uses MQTT 3.1.1, where the fake transport
- * cannot identify messages. */
+/* Adds two messages. Each is larger than every earlier message, so the relay's
+ * buffers must grow. If the scenario's `detail` is not NULL, the relay uses
+ * MQTT 3.1.1. The fake transport cannot identify messages in that version. */
 static void set_up_relay_large(struct torture *t)
 {
     scene_app(t);
@@ -167,8 +167,8 @@ static enum postbag_outcome handle(
         t->numbers[2] = APP_FAILED;
         return POSTBAG_RETRY;
     }
-    /* Even commands reply with postbag_reply_text, and odd ones with
-     * postbag_reply. */
+    /* A command with an even arrival number is answered with
+     * postbag_reply_text, and the others with postbag_reply. */
     if (cmd->arrival % 2 == 0) {
         enum postbag_outcome outcome =
             NOTE(t, postbag_reply_text, w, cmd, "ok");
@@ -272,8 +272,9 @@ static int deliver(struct torture *t, const char *topic, const char *id)
 {
     int err = arrive(t, topic, id);
 
-    /* Record the acknowledged command, as one bit per id and topic.
-     * check_commands expects it to be stored and handled once. */
+    /* Set one bit for each combination of id and topic that was acknowledged.
+     * check_commands expects each such command to be stored and handled
+     * once. */
     if (err == POSTBAG_OK)
         t->numbers[*id == '1' ? 0 : 1] |= topic[4] == 'a' ? 1 : 2;
     return err;

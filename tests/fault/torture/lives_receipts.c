@@ -47,8 +47,10 @@ static int deflate(
     return POSTBAG_OK;
 }
 
-/* Passes a message from the broker to the back end. With receipts, the broker
- * loses every copy on the topic "never", and the first copy on "once/...". */
+/* Passes a message from the broker to the back end. In a scenario with
+ * receipts, the broker loses some messages instead. It loses every copy of a
+ * message on the topic "never", and the first copy of a message on
+ * "once/...". */
 static void pass_on(struct torture *t, const struct fake_sent *s)
 {
     const struct variant *v = t->life->detail;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Each allocation of the library, its ports and its transport fails in turn.
- * The linker wraps libc's functions in all statically linked code, which
- * excludes SQLite and Paho. */
+/* Makes each allocation of the library, its ports and its transport fail, one
+ * per trial. To do so, the linker wraps libc's allocation functions in all
+ * statically linked code. SQLite and Paho are shared libraries, so their
+ * allocations do not fail. */
 #include <stdlib.h>
 #include <string.h>
 

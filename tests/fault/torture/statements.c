@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Each statement that the library prepares or runs fails in turn. A statement
- * with the same text, caller and predecessor fails only at its first
- * occurrence, so that a loop does not multiply the trials. With
- * POSTBAG_PROVE=1, every occurrence fails.
+ * Makes each SQL statement that the library prepares or runs fail, one per
+ * trial. A loop would multiply the trials, so a repeated statement fails only
+ * at its first occurrence. A statement counts as repeated if its text, its
+ * caller and the statement before it are all the same. With POSTBAG_PROVE=1,
+ * every occurrence gets a trial.
  */
 #include <stdlib.h>
 

@@ -305,8 +305,9 @@ static void check(void)
 }
 
 /*
- * Runs the gateway for `seconds`. It runs `postbag check` every check_s
- * seconds, but every second during startup, whose states last only briefly.
+ * Runs the gateway for `seconds`, and runs `postbag check` every check_s
+ * seconds. During startup it runs the check every second, because the gateway's
+ * state then changes quickly.
  */
 static void run(int64_t seconds)
 {

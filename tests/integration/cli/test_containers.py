@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The tools beside a relay in another container.  Namespaces stand in for a
-container engine."""
+"""Tests `postbag` subcommands that run in a different container from the
+relay.  The containers are simulated with namespaces."""
 import json
 import os
 import pathlib

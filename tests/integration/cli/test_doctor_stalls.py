@@ -57,7 +57,7 @@ class Stalls(RelayCase):
         self.put("t", "x")
         self.finds(OK, "not connected")
 
-    def test_random_bytes_are_reported_as_possibly_encrypted(self):
+    def test_doctor_reports_a_file_of_random_bytes_as_possibly_encrypted(self):
         self.db = self.path("noise.db")
         with open(self.db, "wb") as file:
             file.write(random.Random(1).randbytes(8192))

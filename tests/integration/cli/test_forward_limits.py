@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Forwarding with brokers that refuse or limit, and storage that fails."""
+"""Tests forwarding when a broker refuses requests or imposes limits, and when
+writes to the database fail."""
 import sqlite3
 import unittest
 
@@ -27,8 +28,8 @@ class Stingy(Link):
     # If true, the next CONNECT gets Clean Start, so the broker drops the
     # session.
     forgets = False
-    # The proxy holds back the relay's messages until it has received this
-    # many.
+    # The proxy passes on none of the relay's messages until this many have
+    # arrived.
     answers_after = 0
 
     def __init__(self, broker):
@@ -72,7 +73,7 @@ class Case(TwoWayCase):
 
 
 class Grants(Case):
-    def test_refused_local_filter_does_not_stop_incoming_messages(self):
+    def test_messages_come_in_even_if_the_local_broker_refuses_a_filter(self):
         self.begin()
         near = self.stingy(self.local)
         near.grant = NOT_AUTHORIZED
@@ -87,7 +88,7 @@ class Grants(Case):
         self.wait_counters(forwards_blocked=0)
 
     @LONG
-    def test_qos_0_grant_and_short_session_expiry_are_each_logged_once(self):
+    def test_relay_warns_once_if_a_broker_lowers_qos_or_session_expiry(self):
         self.begin()
         near, far = self.stingy(self.local), self.stingy(self.upstream)
         for link in (near, far):
@@ -125,7 +126,7 @@ class Grants(Case):
 
 
 class WayIn(Case):
-    def test_message_that_the_local_broker_cannot_take_is_dead_at_once(self):
+    def test_message_that_exceeds_the_local_brokers_limits_dies_at_once(self):
         self.begin(local=["max_packet_size 1000", "retain_available false"])
         relay = self.bridge("cmd in")
         self.cloud.burst("cmd", ["before", "x" * 2000])
@@ -164,8 +165,9 @@ class WayIn(Case):
         self.assert_attempts([3, 3, 3, 2], answers_after=5)
 
     def test_a_probe_uses_an_attempt_if_max_attempts_is_set(self):
-        """With a Receive Maximum of 1, "e" waits behind "d". So "d" is retried
-        as a probe of its topic, until it has used all three attempts."""
+        """With a Receive Maximum of 1, "e" waits behind "d". No accepted
+        message shows that the topic is allowed. So the relay retries "d" as a
+        probe of the topic, until "d" has used all three attempts."""
         self.assert_attempts([3, 3, 3, 3], connack=b"\x21\0\1")
 
     def refuse_the_first(self):
@@ -233,7 +235,7 @@ class WayIn(Case):
 
 class Sessions(Case):
     @LONG
-    def test_a_session_lost_while_the_inbox_is_full_is_renewed(self):
+    def test_relay_resubscribes_if_it_loses_a_session_with_a_full_inbox(self):
         self.begin()
         near, far = self.link(self.local), self.stingy(self.upstream)
         relay = self.bridge("cmd in", local=near.uri(), upstream=far.uri(),
@@ -249,7 +251,7 @@ class Sessions(Case):
         self.cross(self.cloud, "cmd", self.site)
 
     @LONG
-    def test_reconnects_with_a_full_inbox_do_not_delay_stored_messages(self):
+    def test_full_inbox_is_delivered_promptly_after_many_reconnects(self):
         self.begin()
         near, far = self.link(self.local), self.link(self.upstream)
         relay = self.bridge("cmd in", local=near.uri(), upstream=far.uri(),
@@ -268,7 +270,7 @@ class Sessions(Case):
                  or "7" in self.site.payloads(), "message 7", 15)
 
     @LONG
-    def test_a_session_lost_while_the_outbox_is_full_is_renewed(self):
+    def test_relay_resubscribes_if_it_loses_a_session_with_a_full_outbox(self):
         self.begin()
         self.ok("pause", self.db)
         near = self.stingy(self.local)
@@ -282,7 +284,7 @@ class Sessions(Case):
         self.cross(self.site, "t", self.cloud)
 
     @LONG
-    def test_a_client_id_keeps_the_session_of_a_renamed_section(self):
+    def test_renamed_section_keeps_its_session_if_client_id_is_set(self):
         self.begin()
         self.stop(self.bridge("t out", forward="client_id = mine"))
         self.site.send("t", "while away")
@@ -310,7 +312,7 @@ class Storage(Case):
         self.sql(*(f"DROP TRIGGER {name}" for name, in self.sql(
             "SELECT name FROM sqlite_schema WHERE name GLOB 'spoil*'")))
 
-    def test_a_failed_transaction_leaves_messages_at_their_brokers(self):
+    def test_messages_stay_at_their_broker_if_storing_them_fails(self):
         self.begin()
         relay = self.bridge("t both")
         self.spoil(*(f"INSERT ON {table} WHEN CAST(new.payload AS TEXT) = '9'"
@@ -349,7 +351,7 @@ class Storage(Case):
         self.assert_crossed(back=on("cmd", ["once"]))
 
     @LONG
-    def test_subscriptions_that_cannot_be_recorded_still_work(self):
+    def test_forwarding_works_even_if_saving_the_subscriptions_fails(self):
         self.begin()
         self.spoil("INSERT ON outbox_meta"
                    " WHEN new.key GLOB 'forward-filters/*'")
@@ -358,7 +360,7 @@ class Storage(Case):
         self.assert_crossed()
 
     @LONG
-    def test_excess_records_of_retained_values_are_cleared_with_a_resend(self):
+    def test_relay_clears_excess_retained_records_and_resends_the_value(self):
         records = "FROM outbox_meta WHERE key GLOB 'forward-retained/*'"
         self.begin()
         self.site.send("t", "1", retain=1)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""How Postbag treats the mounts that containers and boot scripts make: of a
-database file, its folder or the machine id. The tests use mount namespaces."""
+"""Containers and boot scripts may mount a database file, its folder or the
+machine id. These tests use mount namespaces to check how Postbag reacts."""
 import os
 import pathlib
 import subprocess
@@ -33,7 +33,7 @@ class UnmountedPartition(RelayCase):
         fstab = self.write("fstab", f"none {escaped}/ tmpfs nofail 0 0\n")
         self.listed = f"mount --bind {fstab} /etc/fstab"
 
-    def test_commands_name_an_unmounted_partition(self):
+    def test_subcommands_report_that_the_db_partition_is_not_mounted(self):
         setup = ["setup", "tcp://127.0.0.1:1", "--offline", "--name", "gw1",
                  "--config", self.path("new.ini"), "--db", self.new]
         for code, *words in ((3, "put", self.new, "t", "-m", "x"),
@@ -67,7 +67,7 @@ class MountedFile(RelayCase):
         self.assertEqual(os.listdir(self.path("box")), ["gw.db"])
         self.assertEqual(pathlib.Path(self.db).read_bytes(), before)
 
-    def test_commands_refuse_a_mounted_file_before_they_write(self):
+    def test_subcommands_refuse_a_bind_mounted_db_file_before_writing(self):
         uri = f"tcp://127.0.0.1:{self.nowhere()}"
         os.symlink(self.inside, self.path("link.db"))
         for path in (self.inside, self.path("link.db")):
@@ -77,12 +77,12 @@ class MountedFile(RelayCase):
                 with self.subTest(path=path, command=name):
                     self.assert_refused(POSTBAG, name, path, *more)
 
-    def test_the_python_client_refuses_a_mounted_file(self):
+    def test_the_python_client_refuses_a_bind_mounted_database_file(self):
         self.assert_refused(
             "env", f"PYTHONPATH={PYTHON_CLIENT}", sys.executable, "-B", "-c",
             f"import postbag; postbag.connect({self.inside!r})")
 
-    def test_a_mounted_folder_works(self):
+    def test_put_accepts_a_database_in_a_bind_mounted_folder(self):
         os.mkdir(self.path("data"))
         said = with_mounts(f"mount --bind {self.folder} {self.path('data')}",
                            POSTBAG, "put", self.path("data/gw.db"), "t",

@@ -83,13 +83,13 @@ class SideFiles(ServiceUserCase):
         self.assertEqual(self.once(self.ini).returncode, 0)
         self.assertEqual(access(other), (0, 0, 0o600))
 
-    def test_locks_of_dest_remove_belong_to_the_owner(self):
+    def test_removing_a_destination_gives_its_lock_file_to_the_db_owner(self):
         self.ok("dest", "add", self.db, "other", "--from", "now")
         self.ok("dest", "remove", self.db, "other", "--yes")
         self.assertEqual(access(self.db + "-relay-other"),
                          (USER, GROUP, 0o660))
 
-    def test_a_salvaged_database_belongs_to_the_owner(self):
+    def test_a_salvaged_database_belongs_to_the_owner_of_the_original(self):
         new = self.path("new.db")
         self.run_cli("doctor", self.db, "--salvage", new)
         self.assertEqual({access(path) for path in glob.glob(new + "*")},
@@ -107,7 +107,7 @@ class SideFiles(ServiceUserCase):
         self.assertIn(lock + ": Permission denied", text)
         self.assertIn(self.db + "-relay2-main: Permission denied", text)
 
-    def test_errors_name_the_file_and_the_reason(self):
+    def test_permission_errors_name_the_file_and_the_reason(self):
         for suffix in ("", "-wal", "-shm"):
             for mode in (0o600, 0o644):
                 with self.subTest(suffix=suffix, mode=mode):
@@ -128,7 +128,7 @@ class SideFiles(ServiceUserCase):
         self.assertIn("x/gw.db: No such file or directory",
                       self.as_user("init", db))
 
-    def test_a_failed_write_names_the_wal(self):
+    def test_error_for_a_failed_wal_write_names_the_wal_file(self):
         big = self.write("big", "x" * 60000)
         self.sql("PRAGMA wal_checkpoint(TRUNCATE)")
         said = subprocess.run(
@@ -151,8 +151,9 @@ class WriteAccess(ServiceUserCase):
 
     def setUp(self):
         super().setUp()
-        # Run the relay once beforehand. Its first start writes to the database
-        # while opening it, and these tests are about later starts.
+        # Run the relay once beforehand, because a relay's very first start
+        # writes to the database while it opens it. These tests are about later
+        # starts.
         self.as_user("relay", "--once", "--config", self.ini)
         self.log = self.write("log", "")
         self.wal, self.shm = self.db + "-wal", self.db + "-shm"
@@ -181,7 +182,7 @@ class WriteAccess(ServiceUserCase):
         self.wait_for_status(link="up", pending=0)
         self.assertIsNone(relay.poll())
 
-    def test_the_relay_waits_for_the_wal_and_then_for_the_shm_file(self):
+    def test_relay_waits_until_the_wal_and_the_shm_file_are_writable(self):
         self.set_writable(False, self.wal, self.shm)
         relay = self.start_relay()
         self.wait_for_denial(self.wal)
@@ -192,7 +193,7 @@ class WriteAccess(ServiceUserCase):
         self.assert_delivers(relay)
         self.assertEqual(self.logged().count(self.shm), 1)
 
-    def test_the_relay_waits_for_a_directory_to_create_the_wal_in(self):
+    def test_relay_waits_until_the_database_directory_is_writable(self):
         self.sql("SELECT 1 FROM outbox")  # closing removes -wal and -shm
         self.assertFalse(os.path.exists(self.wal))
         self.set_writable(False, self.folder)
@@ -202,14 +203,14 @@ class WriteAccess(ServiceUserCase):
         self.set_writable(True, self.folder)
         self.assert_delivers(relay)
 
-    def test_the_relay_can_be_stopped_while_it_waits(self):
+    def test_relay_can_be_stopped_while_it_waits_for_write_access(self):
         self.set_writable(False, self.wal)
         relay = self.start_relay()
         self.wait_for_denial(self.wal)
         relay.terminate()
         self.assertEqual(relay.wait(DEADLINE_S), OK)
 
-    def test_relay_once_fails_at_once_if_the_wal_is_not_writable(self):
+    def test_relay_with_the_once_flag_fails_if_the_wal_is_read_only(self):
         self.set_writable(False, self.wal)
         relay = self.start_as_user("relay", "--once", "--config", self.ini,
                                    stderr=subprocess.PIPE)
@@ -226,7 +227,7 @@ class WriteAccess(ServiceUserCase):
         self.set_writable(True, *self.everything)
         self.assert_delivers(self.start_relay())
 
-    def test_a_running_relay_keeps_writing_through_its_open_files(self):
+    def test_running_relay_still_delivers_after_its_files_turn_read_only(self):
         relay = self.start_relay()
         self.assert_delivers(relay)
         self.set_writable(False, *self.everything)

@@ -54,7 +54,7 @@ class FullDisk(test_small_disk.OnSmallDisk, BySetup):
         self.fill_and_drain(65000)
 
     @LONG
-    def test_disk_filled_with_half_page_or_overflowing_rows_drains(self):
+    def test_disk_filled_with_payloads_of_460_or_1000_bytes_drains(self):
         self.fill_and_drain(460, 1000)
 
 
@@ -69,7 +69,7 @@ class Padding(BySetup):
         self.assertFalse(self.is_warned(""))
         self.assertTrue(self.is_warned("sector_padding = 1"))
 
-    def test_database_from_init_with_padding_gets_no_page_size_warning(self):
+    def test_no_page_size_warning_is_logged_if_init_had_sector_padding(self):
         self.db = self.path("padded.db")
         self.ok("init", self.db, "--sector-padding")
         self.setup()

@@ -49,7 +49,7 @@ class Exchange:
     def numbers(self, table):
         return sorted(map(int, self.sql(f"SELECT seq FROM {table}")))
 
-    def test_answer_lists_the_committed_numbers_that_were_asked_for(self):
+    def test_receipt_lists_the_requested_numbers_that_are_committed(self):
         self.start_subscribed()
         self.connect_gateway()
         for seq in (1, 2, 3, 5, 6, 9, LARGEST):
@@ -62,8 +62,9 @@ class Exchange:
         self.assertEqual(self.ask([[6, 9]], floor=5), [[6, 7], [9, 9]])
         self.assertEqual(self.numbers("got"), [6, 7, 9, LARGEST])
         # A request's `floor` is the number up to which the gateway needs no
-        # receipt. It was 5 above, but a replay can lower it, so number 2 must
-        # be confirmed again.
+        # receipt. The last request had a floor of 5, but a replay can lower
+        # the floor. So if number 2 arrives again, the back end must confirm it
+        # again.
         self.client.publish("gw/7/x", event(2))
         self.assertEqual(self.ask([[2, 3]], floor=1), [[2, 2]])
         self.assertEqual(self.told(), ["duplicate id1", "duplicate id2"])
@@ -128,7 +129,7 @@ class Exchange:
             self.assertEqual(sorted(self.effects()), sorted(expected))
             relay.end()
 
-    def test_batches_are_unpacked_within_limits(self):
+    def test_back_end_unpacks_batches_and_reports_invalid_or_huge_ones(self):
         def array(*events):
             return f"[{','.join(events)}]".encode()
 
@@ -162,7 +163,7 @@ class Exchange:
         self.assertEqual(self.ask([[1, 2]]), [[2, 2]])
         self.assertEqual(self.sql("SELECT id FROM seen"), ["new"])
 
-    def test_shared_subscriber_leaves_no_session_at_the_broker(self):
+    def test_back_end_with_a_shared_subscription_keeps_no_broker_session(self):
         self.start_subscribed(topics="$share/backend/gw/#").kill()
         self.server.wait_err("Client consumer closed its connection")
         self.connect_gateway()

@@ -59,7 +59,7 @@ PLAIN_CASE(test_open_of_a_missing_file_fails_and_creates_no_file)
     assert_int_equal(access(config.db_path, F_OK), -1);
 }
 
-PLAIN_CASE(test_open_without_tables_is_a_schema_error)
+PLAIN_CASE(test_open_returns_eschema_if_tables_are_missing)
 {
     struct temp_db t;
     struct postbag_admin *a;
@@ -297,7 +297,7 @@ PLAIN_CASE(test_put_with_an_existing_id_queues_nothing)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_put_with_a_bad_topic_names_it_and_ends_the_transaction)
+PLAIN_CASE(test_put_reports_an_invalid_topic_and_the_next_put_succeeds)
 {
     struct postbag_message m = {.struct_size = sizeof(m), .topic = "a/#"};
     struct world w;
@@ -369,8 +369,8 @@ PLAIN_CASE(test_requeue_orders_the_rows_of_a_key_by_seq)
     put_keyed(&w, 2, "other");
     temp_db_hold(&w.t, 1, "dead");
     temp_db_hold(&w.t, 2, "dead");
-    /* Row 3 is the oldest row of its key that is not dead, so it is the one being
-     * retried until rows 1 and 2 are requeued. */
+    /* Rows 1 and 2 are dead, so row 3 is the one being retried for the key "k".
+     * Once rows 1 and 2 are requeued, row 3 must wait behind them. */
     temp_db_hold(&w.t, 3, "retry");
     temp_db_hold(&w.t, 4, "behind");
     temp_db_hold(&w.t, 5, "retry");
@@ -385,7 +385,7 @@ PLAIN_CASE(test_requeue_orders_the_rows_of_a_key_by_seq)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_requeue_by_id_ignores_a_row_in_state_behind)
+PLAIN_CASE(test_requeue_by_id_ignores_a_row_that_waits_behind_another)
 {
     struct world w;
     struct postbag_id id;

@@ -89,7 +89,7 @@ static int refuse(void *ctx, const char *name, int64_t rows, int64_t damaged,
     return 42;
 }
 
-CASE(test_salvage_is_stopped_by_a_callback)
+CASE(test_callback_can_stop_a_salvage)
 {
     const struct postbag_salvage how = {
         .struct_size = sizeof(how), .to = w->saved, .table = refuse};

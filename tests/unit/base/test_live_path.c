@@ -38,7 +38,8 @@ PLAIN_CASE(test_buffer_that_is_too_small_is_refused)
         postbag__live_path("/r", "", "main", out, need - 1), POSTBAG_ETOOBIG);
 }
 
-PLAIN_CASE(test_exactly_the_safe_characters_are_kept)
+PLAIN_CASE(
+    test_file_name_keeps_only_the_safe_characters_of_the_destination_name)
 {
     char out[64];
 

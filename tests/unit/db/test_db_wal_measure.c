@@ -133,9 +133,10 @@ static int refuse_size(sqlite3_file *file, sqlite3_int64 *out)
     return SQLITE_IOERR_FSTAT;
 }
 
-/* After postbag__guard_open, the WAL's size must come from the port. SQLite's
- * xFileSize would also query the file's timestamps, so the test makes xFileSize
- * fail. */
+/* After postbag__guard_open, Postbag must get the WAL's size from the port. It
+ * avoids SQLite's xFileSize, because that call also queries the file's
+ * timestamps. The test makes xFileSize fail, so that any call to it is
+ * noticed. */
 CASE_WITH(
     set_up, tear_down, test_wal_size_is_read_through_the_port_without_xfilesize)
 {
@@ -159,7 +160,7 @@ CASE_WITH(
     wal->pMethods = real;
 }
 
-CASE_WITH(set_up, tear_down, test_wal_size_is_correct_with_an_older_port)
+CASE_WITH(set_up, tear_down, test_wal_size_is_correct_with_a_port_of_version_4)
 {
     struct world *w = *state;
 
@@ -225,7 +226,7 @@ PLAIN_CASE(test_sync_wal_succeeds_if_there_is_no_wal)
     assert_int_equal(sqlite3_close(memory), SQLITE_OK);
 }
 
-CASE(test_commit_syncs_the_wal_with_full_but_not_with_normal)
+CASE(test_commit_syncs_the_wal_with_synchronous_full_but_not_normal)
 {
     static sqlite3_io_methods methods;
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests safeguards that matter only with SQLite's WAL-reset bug, or with a
- * second copy of SQLite in the process. The tests work without either. */
+/* Tests safeguards against SQLite's WAL-reset bug, and against a second copy of
+ * SQLite in the process. The tests need neither the bug nor a second copy. */
 #include "hooked_vfs.h"
 #include "reset_bug.h"
 #include "upkeep.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
-/* The number of read lock 0 in SQLite's WAL index. A checkpoint takes this lock
- * just before it copies frames. */
+/* SQLite's WAL index has several locks, and the one at offset 3 is called "read
+ * lock 0". A checkpoint takes that lock just before it copies frames. */
 enum { WAL_READ_LOCK_0 = 3 };
 
 /* A callback that runs once, when a checkpoint has begun and is about to copy
@@ -77,10 +77,10 @@ static void step_relay(struct bench *b)
     relay_step(&b->r);
 }
 
-/* The relay pins the WAL with an open read transaction. It must keep that pin
- * while another program's checkpoint runs. The WAL may restart after that
- * checkpoint has begun, and then only the old pin keeps the checkpoint from
- * copying frames. */
+/* The relay keeps a read transaction open, and a checkpoint cannot copy frames
+ * beyond that snapshot. The relay must keep the same snapshot while another
+ * program's checkpoint runs. If the WAL restarts after that checkpoint has
+ * begun, only the old snapshot stops the checkpoint from copying frames. */
 CASE(test_relay_keeps_its_snapshot_while_another_program_checkpoints)
 {
     int64_t copied;

@@ -141,10 +141,10 @@ CASE(test_file_event_starts_fast_polling_even_if_a_commit_is_found)
     assert_int_equal(postbag__watch_deadline(&p->w) - p->now_us, 200);
 }
 
-/* After postbag__guard_open, the watch can read the WAL index. The index shows
- * that no commit is under way, so a file-change event starts no fast
- * polling. */
-CASE(test_no_fast_polling_starts_if_the_wal_index_shows_the_commit_ended)
+/* postbag__guard_open lets the watch read the WAL index. Here the index shows
+ * that the commit has ended. The watch has nothing to wait for, so a
+ * file-change event does not start fast polling. */
+CASE(test_watch_skips_fast_polling_if_the_wal_index_shows_a_finished_commit)
 {
     assert_ok(postbag__guard_open(&p->db, postbag_linux_port()));
     commit(p);
@@ -162,8 +162,9 @@ static struct {
     int loses_locks;
 } syncing;
 
-/* Replaces the WAL's xSync. It gives the watch the commit's last file-change
- * event while the writer is still syncing, so before the commit is visible. */
+/* Replaces the WAL's xSync. Before it syncs, it passes a file-change event to
+ * the watch. So the watch gets the commit's last event while the commit is
+ * still invisible. */
 static int step_and_sync(sqlite3_file *wal, int flags)
 {
     struct post *p = syncing.post;
@@ -208,8 +209,9 @@ CASE(test_watch_polls_fast_while_a_commit_is_being_synced)
     assert_found_at_the_first_poll(p,
         "BEGIN; INSERT INTO t SELECT randomblob(3000) FROM sqlite_master;"
         " UPDATE t SET x = randomblob(3000); COMMIT");
-    /* After this checkpoint, the next commit restarts the WAL. It overwrites
-     * old frames, whose salts differ from its own. */
+    /* After this checkpoint, the next commit writes from the start of the WAL
+     * again. The old frames that it overwrites have different salts from its
+     * new frames. */
     sql_run(p->t.app, "PRAGMA wal_checkpoint(RESTART)");
     (void)step(p, POSTBAG_WOKEN);
     assert_found_at_the_first_poll(p, "INSERT INTO t VALUES (1)");
@@ -226,7 +228,7 @@ CASE(test_watch_ignores_its_own_commits)
     assert_int_equal(step(p, POSTBAG_WOKEN), 0);
 }
 
-CASE(test_watch_reports_a_change_again_after_forget)
+CASE(test_watch_reports_a_change_again_after_it_is_told_to_forget_it)
 {
     commit(p);
     assert_int_equal(step(p, POSTBAG_WOKEN), 1);

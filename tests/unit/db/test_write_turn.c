@@ -163,7 +163,7 @@ CASE(test_wait_for_the_in_process_lock_shortens_the_busy_timeout)
     }
 }
 
-CASE(test_release_rolls_back_only_the_open_transaction)
+CASE(test_releasing_a_turn_rolls_back_open_work_and_keeps_earlier_commits)
 {
     assert_ok(postbag__turn_take(&f->db, &f->shared, 0, TURN_WAIT_MS));
     assert_ok(postbag__begin(&f->db, DB_NORMAL));

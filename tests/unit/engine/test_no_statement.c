@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Random SQLite statements fail repeatedly, and then SQLite works again. During
- * the failures a step may only report the error. Afterwards every message is
- * delivered or accounted for, and verify finds nothing.
+ * SQLite statements fail at random for a while, and then SQLite works again.
+ * During the failures, a step may report an error but must do no other harm.
+ * Afterwards every message must be delivered or accounted for, and verify must
+ * find no problem.
  */
 #include "base/config.h"
 #include "failing_sql.h"

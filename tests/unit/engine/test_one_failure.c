@@ -54,7 +54,7 @@ static int64_t stored(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-CASE(test_command_is_refused_if_releasing_the_next_version_fails)
+CASE(test_command_is_refused_if_its_deferred_successor_cannot_be_made_due)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};
@@ -85,8 +85,10 @@ CASE(test_command_is_refused_if_releasing_the_next_version_fails)
 
 /* ---- purging done commands ---- */
 
-/* Inserts 20 done commands. Ten are older than keep_ms, and the other ten
- * exceed done_max_rows. Newer commands that are still due follow them. */
+/* Inserts 20 done commands for a purge to find. Ten are older than keep_ms. The
+ * other ten are recent, but they are more than done_max_rows allows. Then
+ * inserts INBOX_KEEP_NEWEST due commands, because a purge spares that many of
+ * the newest. */
 static void put_done(struct inbox_world *w)
 {
     char sql[400];
@@ -131,7 +133,8 @@ CASE(test_purge_of_the_inbox_is_atomic)
         if (failures == 0) {
             assert_ok(err);
             assert_int_equal(deleted, 15);
-            /* So at least 10 statements of the purge have failed in turn. */
+            /* This purge made fewer than `nth` SQL calls, so none failed. Check
+             * that at least 10 earlier purges did meet a failure. */
             assert_true(nth > 10);
             break;
         }

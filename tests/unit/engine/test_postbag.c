@@ -222,7 +222,7 @@ static enum postbag_outcome note_slow(
     return POSTBAG_DONE;
 }
 
-CASE(test_slow_callback_runs_before_the_handler_of_a_command)
+CASE(test_postbag_on_slow_runs_the_slow_part_before_the_handler)
 {
     const struct postbag_frame f = {.topic = "cmd/a"};
     int did = 0;

@@ -102,7 +102,7 @@ CASE(test_event_stored_by_release_0_1_0_is_recognized_as_a_duplicate)
     assert_int_equal(number(f, "SELECT seen FROM inbox"), 3);
 }
 
-CASE(test_repeated_rpc_request_is_answered_under_its_newest_number)
+CASE(test_repeated_rpc_request_gets_the_reply_topic_of_its_latest_copy)
 {
     deliver(f, "rpc/request/9", "{\"id\":1}", 0);
     deliver(f, "rpc/request/10", "{\"id\":1}", 0);
@@ -135,7 +135,7 @@ CASE(test_expirytime_applies_once_the_clock_is_set)
     assert_int_equal(runs(f), 0);
 }
 
-CASE(test_expired_command_stays_expired_without_a_clock)
+CASE(test_expired_command_stays_expired_after_a_reboot_with_an_unset_clock)
 {
     deliver(f, "cmd", EXPIRED, 0);
     f->w->wall_ms = 1000;
@@ -158,7 +158,7 @@ CASE(test_event_attributes_that_mqtt_cannot_carry_are_not_stored)
         1);
 }
 
-CASE(test_retained_command_is_not_rerun_after_option_identity_changes)
+CASE(test_changing_the_identity_option_does_not_rerun_a_retained_command)
 {
     deliver(f, "cmd", "{\"id\":1,\"n\":2}", 1);
     assert_int_equal(runs(f), 1);
@@ -181,8 +181,9 @@ CASE(test_number_of_remembered_retained_topics_is_limited)
 }
 
 /*
- * Runs a purge by age, and asserts that it deletes one done command. A purge spares
- * the newest arrivals, so this first inserts a row with the high number `arrival`.
+ * Runs a purge by age, and asserts that it deletes one done command. A purge
+ * would spare that command if it were among the newest. So this function first
+ * inserts a row with the much higher arrival number `arrival`.
  */
 static void purge_all_before(struct fixture *f, int64_t arrival)
 {

@@ -12,7 +12,7 @@
 
 /* ---- outcomes --------------------------------------------------------- */
 
-CASE(test_effect_message_and_state_done_commit_together)
+CASE(test_handlers_row_and_message_commit_together_with_the_done_state)
 {
     script.put = 1;
     world_deliver(w, "1", NULL);
@@ -43,8 +43,9 @@ CASE(test_statement_that_a_handler_leaves_open_is_reset)
 }
 
 /*
- * The trigger calls json_object, which SQLite refuses in a trigger under
- * trusted_schema=OFF. So the handler's connection must not use that setting.
+ * The trigger calls json_object. With trusted_schema=OFF, SQLite would refuse
+ * that call in a trigger. So the handler's connection must leave trusted_schema
+ * on.
  */
 CASE(test_application_triggers_work_in_a_handler)
 {
@@ -73,7 +74,7 @@ CASE(test_commit_wakes_the_relay_and_marks_the_messages_as_durable)
     assert_int_equal(port->wait(port->ctx, w->shared.wake, 0), POSTBAG_WOKEN);
 }
 
-CASE(test_retry_rolls_back_and_runs_again_later)
+CASE(test_handler_that_asks_for_a_retry_is_rolled_back_and_runs_again_later)
 {
     int64_t next_us;
     int did;
@@ -178,7 +179,7 @@ CASE(test_postbag_end_is_refused_inside_a_handler)
  * cannot forbid that. The worker must then refuse the handler's later writes, or
  * each of them would commit on its own.
  */
-CASE(test_rollback_by_the_handlers_sql_leaves_the_command_due)
+CASE(test_command_stays_due_if_its_handlers_sql_rolls_the_transaction_back)
 {
     temp_db_run(&w->t, "CREATE UNIQUE INDEX one ON app(n)");
     script.sql = "INSERT OR ROLLBACK INTO app VALUES (0)";

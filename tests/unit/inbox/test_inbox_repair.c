@@ -91,7 +91,7 @@ CASE(test_requeuing_all_commands_affects_only_dead_ones)
         1);
 }
 
-CASE(test_requeuing_a_command_by_id_makes_its_retry_due_at_once)
+CASE(test_command_that_awaits_a_retry_is_due_at_once_if_requeued_by_id)
 {
     const struct postbag_inbox_choice one = by_id("1");
 

@@ -24,7 +24,7 @@ PLAIN_CASE(test_version_is_classified_by_comparing_it_with_the_previous_one)
         postbag__order_of(NULL, &all[0].previous), POSTBAG_ORDER_NONE);
 }
 
-PLAIN_CASE(test_gap_repeat_or_step_back_is_refused_only_if_its_option_says_so)
+PLAIN_CASE(test_each_version_rule_refuses_only_its_own_kind_of_wrong_order)
 {
     static const struct {
         struct order_rules rules;

@@ -137,8 +137,9 @@ CASE(test_duplicate_is_counted_in_the_row_of_the_original)
 }
 
 /*
- * A duplicate must change the database. If it wrote nothing, SQLite would commit
- * without a sync, and the PUBACK could precede the first copy's write to disk.
+ * The receiver must write to the database even for a duplicate, because SQLite
+ * syncs only commits that write. Without that sync, the duplicate could be
+ * acknowledged before the original command is on disk.
  */
 CASE(test_duplicate_causes_a_database_write)
 {
@@ -199,7 +200,7 @@ static void reopen(
     world_open_receiver(w, 100);
 }
 
-CASE(test_command_without_an_id_follows_option_no_identity)
+CASE(test_no_identity_option_gives_a_command_a_hashed_or_random_id)
 {
     const struct postbag_frame f = {
         .topic = "cmd/x", .payload = "open", .payload_len = 4};
@@ -228,7 +229,7 @@ CASE(test_command_without_an_id_follows_option_no_identity)
  * With `identity = topic:2`, the id is the second topic level. So all three
  * commands below have the same id, "x".
  */
-CASE(test_same_id_from_the_topic_with_other_content_is_a_conflict)
+CASE(test_commands_conflict_if_their_topics_give_one_id_but_payloads_differ)
 {
     reopen(w, "topic:2", "dead");
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);
@@ -382,9 +383,10 @@ CASE(test_receiver_reports_a_missing_database)
 }
 
 /*
- * The gate is the lock at which the engine's threads queue to write to the
- * database. The worker commits one handler after another. On a busy machine, a
- * receiver that bypassed the gate would never find SQLite's write lock free.
+ * The engine's threads take turns to write by queuing at a lock, the gate. The
+ * receiver must queue there too. If it did not, then on a busy machine the
+ * worker could keep SQLite's write lock for one handler after another, and the
+ * receiver would never get that lock.
  */
 CASE(test_command_is_refused_while_another_thread_has_the_turn_to_write)
 {

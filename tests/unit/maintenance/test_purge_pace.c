@@ -56,8 +56,9 @@ CASE(test_purge_is_not_slowed_when_space_is_short)
     assert_true(log_rows(b) <= PURGE_ROWS);
 }
 
-/* A new relay purges at full speed what the previous relay delivered.  If it did
- * not, the log would grow from one short run to the next. */
+/* A new relay purges at full speed the rows that the previous relay delivered.
+ * Otherwise a relay that runs only briefly each time would never catch up, and
+ * the log would keep growing. */
 CASE(test_purge_is_not_slowed_for_rows_of_the_previous_relay)
 {
     struct relay *r = start_drain(b);

@@ -143,7 +143,7 @@ CASE(test_rows_skipped_by_moving_the_cursor_are_recorded_as_discarded)
     assert_sound(&b->w.t);
 }
 
-CASE(test_cursor_beyond_the_log_skips_no_later_row)
+CASE(test_new_rows_are_sent_even_if_the_stored_cursor_was_beyond_the_log)
 {
     struct relay *r;
 
@@ -168,9 +168,10 @@ CASE(test_rows_deleted_by_another_program_are_recorded_as_discarded)
     assert_sound(&b->w.t);
 }
 
-/* To the relay, these changes look like an ordinary put. After an ordinary put,
- * the relay does not normally read the stream id again. */
-CASE(test_stream_id_changed_just_before_a_put_is_noticed_before_sending)
+/* The test changes the stream id and then puts a message. To the relay, this
+ * looks like an ordinary put, after which it would not normally reread the
+ * stream id. It must still notice the new id before it sends the message. */
+CASE(test_relay_notices_a_new_stream_id_before_it_sends_the_next_message)
 {
     struct relay *r = start(b);
 
@@ -185,7 +186,7 @@ CASE(test_stream_id_changed_just_before_a_put_is_noticed_before_sending)
     assert_int_equal(fake_count(r->out, "b1"), 1);
 }
 
-CASE(test_cursor_moved_back_just_before_a_put_causes_a_resend)
+CASE(test_rows_are_resent_if_the_cursor_is_moved_back_just_before_a_put)
 {
     struct relay *r = start(b);
 

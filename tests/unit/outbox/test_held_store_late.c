@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* outbox_late records when a held row was delivered, for as long as the row's
- * status can be queried. */
+/* Tests the table outbox_late, which records when a held row was delivered. A
+ * delivery is recorded only if the row's status can still be queried. */
 #include "outbox/held_store.h"
 
 #include <stdlib.h>
@@ -76,8 +76,8 @@ CASE(test_dead_and_dropped_rows_are_not_recorded_as_delivered_late)
     assert_string_equal(late(s), "");
 }
 
-/* Row 3 has no delivery time in outbox_acks, as is the case without keep_s. So
- * its late delivery is not recorded in outbox_late either. */
+/* The table outbox_acks has no time for row 3. That is normal when keep_s is
+ * unset. The table outbox_late must then record no time for the row either. */
 CASE(test_late_delivery_is_not_recorded_if_no_delivery_times_are_kept)
 {
     hold(s, 3);

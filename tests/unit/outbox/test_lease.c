@@ -112,9 +112,9 @@ static void store_lease_of_another_boot(struct pair *p)
         "UPDATE outbox_dest SET boot = zeroblob(16), lease_until = 1 << 50");
 }
 
-/* The stored lease is from an earlier boot. Its owner cannot be alive, however
- * far ahead the lease's deadline is. */
-CASE(test_owner_of_another_boot_is_replaced_without_lock_files)
+/* The stored lease is from an earlier boot. So its owner is dead, even if the
+ * lease's deadline is still far ahead. */
+CASE(test_owner_from_an_earlier_boot_is_replaced_even_if_lock_files_fail)
 {
     relay_kill(&p->a);
     store_lease_of_another_boot(p);
@@ -124,9 +124,10 @@ CASE(test_owner_of_another_boot_is_replaced_without_lock_files)
     assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-/* The stored lease is from another boot, but relay `a` holds the lock file. To
- * relay `b`, this means that `a` is about to take over. If `b` took over too,
- * both would send until the replaced relay's next write. */
+/* The stored lease is from another boot, but relay `a` holds the lock file.
+ * Relay `b` must conclude that `a` is about to take the lease. If `b` also took
+ * the lease, both relays would send until one of them wrote to the database and
+ * so learned that it was replaced. */
 CASE(test_standby_does_not_take_over_at_once_while_the_lock_file_is_held)
 {
     store_lease_of_another_boot(p);
@@ -148,8 +149,9 @@ CASE(test_hung_owner_is_replaced_after_a_message_has_waited_for_lease_ms)
     assert_string_equal(fake_topics(p->b.out, 0), "t1");
 }
 
-/* A put that coalesces older rows counts them as settled. The standby must not
- * mistake that for progress by the hung relay. */
+/* When a put coalesces older rows, it raises the count of settled rows. The
+ * standby must not conclude from that count that the hung relay is making
+ * progress. */
 CASE(test_hung_owner_is_replaced_while_a_writer_coalesces)
 {
     run_both(p, 1000);
@@ -169,7 +171,7 @@ CASE(test_idle_owner_is_not_replaced)
     assert_int_equal(stored_epoch(&p->w), 1);
 }
 
-CASE(test_deadline_more_than_lease_ms_ahead_counts_as_expired)
+CASE(test_lease_counts_as_expired_if_its_deadline_is_implausibly_far_ahead)
 {
     relay_put(&p->a, "t", 1);
     sql_run(p->w.t.app, "UPDATE outbox_dest SET lease_until = 1 << 50");
@@ -185,7 +187,7 @@ CASE(test_only_one_of_two_standbys_takes_over)
     assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-CASE(test_takeover_follows_soon_after_the_write_lock_is_free)
+CASE(test_standby_takes_over_soon_after_another_writer_frees_the_write_lock)
 {
     run_both(p, 2000);
     relay_kill(&p->a);
@@ -232,7 +234,7 @@ CASE(test_takeover_is_abandoned_if_the_owner_renews_the_lease)
     assert_int_equal(stored_epoch(&p->w), 1);
 }
 
-CASE(test_standby_waits_while_lock_files_fail)
+CASE(test_standby_delays_its_takeover_while_file_locking_fails)
 {
     relay_kill(&p->a);
     p->w.sim.fails[SIM_LOCK_FILE] = POSTBAG_EIO;
@@ -244,7 +246,7 @@ CASE(test_standby_waits_while_lock_files_fail)
     assert_true(is_owner(&p->b));
 }
 
-CASE(test_removed_destination_is_an_error)
+CASE(test_standby_reports_an_error_if_its_destination_was_removed)
 {
     relay_kill(&p->a);
     sql_run(p->w.t.app, "DELETE FROM outbox_dest");
@@ -273,9 +275,9 @@ CASE(test_replaced_owner_saves_nothing_and_stands_by)
     assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-/* A relay sends reserved rows without a transaction, so no write tells it that
- * it was replaced. It must check the lease before it sends, once the lease's
- * deadline has passed. */
+/* A relay learns that it was replaced when it writes to the database. But it
+ * sends reserved rows without writing. So once the lease's deadline has passed,
+ * the relay must check the lease before it sends. */
 CASE(test_replaced_owner_sends_no_reserved_rows)
 {
     p->a.out->auto_settle = 1;
@@ -305,7 +307,7 @@ CASE(test_replaced_owner_can_take_over_again)
     assert_int_equal(saved_cursor(p), 1);
 }
 
-CASE(test_idle_new_owner_takes_the_first_lock_file_once_it_is_free)
+CASE(test_idle_new_owner_takes_the_lock_file_that_the_old_owner_releases)
 {
     p->b.out->auto_settle = 1;
     relay_put(&p->a, "t", 1);
@@ -333,7 +335,7 @@ CASE(test_owner_renews_its_lease_if_messages_wait_and_a_standby_exists)
     assert_int_equal(stored_epoch(&p->w), 1);
 }
 
-CASE(test_owner_without_a_standby_does_not_write_to_renew_its_lease)
+CASE(test_owner_skips_lease_renewals_if_there_is_no_standby)
 {
     int64_t version;
 
@@ -390,7 +392,7 @@ static int commit_other_writer(void *db, int earlier_calls)
     return earlier_calls == 0;
 }
 
-CASE(test_transaction_sees_a_takeover_during_its_lock_wait)
+CASE(test_begin_fails_if_a_takeover_commits_while_it_waits_for_the_write_lock)
 {
     struct sqlite3 *engine = p->a.e.db.handle;
 
@@ -415,9 +417,9 @@ static int refuse_one_write_in_epoch_2(void *ctx, enum sim_call call)
     return POSTBAG_EBUSY;
 }
 
-/* Restarts relay `a` so that its start fails just after it has acquired the
- * lease. The relay must write to turn receipts on, and that write is refused
- * once. */
+/* Opens relay `a` again, and arranges that its start will fail just after it
+ * acquires the lease. At that point the relay writes to the database to turn
+ * receipts on, and the simulated port refuses that write once. */
 static void prepare_a_failed_start(struct pair *p)
 {
     relay_kill(&p->b);

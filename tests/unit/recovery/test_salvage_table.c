@@ -118,8 +118,9 @@ CASE(test_rows_after_a_damaged_first_page_are_recovered)
         sql_get(w->out, "SELECT 501 - min(n) - count(*) FROM x"), 0);
 }
 
-/* Overwrites one leaf with a copy of another.  Every page is readable, but some
- * rows occur twice and others are missing. */
+/* Overwrites one leaf page with a copy of another. Every page is then readable,
+ * but some rows occur twice and others are missing. Asserts that a salvage
+ * recovers most rows and reports a loss. */
 static void salvage_and_expect_doubt(struct world *w, int64_t n, int64_t as)
 {
     put_rows(w, 500);
@@ -131,7 +132,7 @@ static void salvage_and_expect_doubt(struct world *w, int64_t n, int64_t as)
     assert_int_equal(w->s.holes, 1);
 }
 
-CASE(test_misplaced_later_page_does_not_hide_the_pages_between)
+CASE(test_rows_after_a_page_overwritten_by_a_later_page_are_recovered)
 {
     salvage_and_expect_doubt(w, 100, 300);
     assert_int_equal(
@@ -139,7 +140,7 @@ CASE(test_misplaced_later_page_does_not_hide_the_pages_between)
         201);
 }
 
-CASE(test_misplaced_earlier_page_is_reported_as_a_loss)
+CASE(test_page_overwritten_by_an_earlier_page_is_reported_as_a_loss)
 {
     salvage_and_expect_doubt(w, 300, 100);
 }
@@ -163,7 +164,7 @@ CASE(test_keys_out_of_order_are_reported_as_a_loss)
 
 /* The salvage reads a damaged table from both ends.  That must also work if the
  * primary key has its own collation and sort order. */
-CASE(test_without_rowid_table_is_recovered_past_a_damaged_page)
+CASE(test_rows_past_a_damaged_page_are_recovered_in_a_table_without_rowid)
 {
     put_rows(w, 500);
     sql_run(w->t.app, "CREATE TABLE y(v TEXT, n INT, PRIMARY KEY("

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Verify checks that the tables are consistent with each other. */
+/* Tests verify, which checks that the tables are consistent with each other. */
 #include "recovery/verify.h"
 
 #include "verify_world.h"
@@ -73,7 +73,7 @@ CASE(test_verify_reports_inconsistent_cursors)
     CHECK_ALL(*state, all);
 }
 
-CASE(test_verify_reports_no_destination_or_a_bad_archive_position)
+CASE(test_verify_reports_a_missing_destination_or_an_unsettled_archived_row)
 {
     static const struct spoiling all[] = {
         {"DELETE FROM outbox_dest", "dest: there is none\n", 13},
@@ -179,8 +179,8 @@ CASE(test_verify_reports_impossible_records_of_dropped_messages)
         {"INSERT INTO outbox_lost VALUES ('main', 1, 1, 0, 0, 'ttl', 1, 1)",
             "lost main: rows 1 to 1, reason ttl: 0 messages", 1},
         {"UPDATE outbox_cursor SET losses = 1 WHERE lane = 2", "counts 1", 2},
-        /* An inexact range may count a row that was replayed and dropped
-         * again. */
+        /* This state is valid. A range with exact = 0 may count a row twice, if
+         * the row was dropped, replayed and dropped again. */
         {"UPDATE outbox_lost SET exact = 0, n = 4 WHERE lo = 10;"
          "UPDATE outbox_cursor SET losses = 2, dropped = 6, delivered = 291"
          " WHERE settled_rows = 301",
@@ -352,8 +352,9 @@ CASE(test_verify_reports_a_violated_check_constraint)
     "UPDATE sqlite_schema SET sql = replace(sql, '" from "', '" to "')" \
     " WHERE name = 'outbox_coalesce'; PRAGMA writable_schema = RESET;"
 
-/* Older versions of SQLite report a second problem, the index's wrong number of
- * entries.  So the test asks SQLite how many findings to expect. */
+/* For a row that is missing from an index, older versions of SQLite also report
+ * that the index has the wrong number of entries. The number of findings thus
+ * depends on the version, so the test asks SQLite how many to expect. */
 CASE_OF(set_up, tear_down, struct world *w,
     test_verify_reports_rows_that_are_missing_from_an_index)
 {
@@ -399,8 +400,7 @@ CASE_OF(set_up, tear_down, struct world *w,
     assert_int_equal(w->count, VERIFY_MOST);
 }
 
-CASE_OF(
-    set_up, tear_down, struct world *w, test_verify_is_stopped_by_a_callback)
+CASE_OF(set_up, tear_down, struct world *w, test_callback_can_stop_verify)
 {
     run(w, "DROP TRIGGER outbox_newest; DROP TRIGGER outbox_frozen;"
            "DELETE FROM outbox_meta WHERE key = 'stream'");

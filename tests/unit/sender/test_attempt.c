@@ -50,7 +50,7 @@ CASE(test_bulk_is_sent_at_the_configured_rate)
     assert_in_range(r->steps - steps, 400, 1300);
 }
 
-CASE(test_burst_after_a_pause_is_an_eighth_of_the_rate)
+CASE(test_idle_relay_may_send_an_eighth_of_its_rate_per_second_at_once)
 {
     struct relay *r = paced(b, 40, 0);
 
@@ -117,8 +117,9 @@ CASE(test_urgent_messages_go_first_when_all_lanes_share_the_rate)
     assert_in_range(r->out->count, 31, 33);
 }
 
-/* Small bulk messages must leave the rate limit's tokens to a waiting urgent
- * message.  If they took each new token, the large one would never get enough. */
+/* A large urgent message waits until the rate limit has enough tokens for it.
+ * Meanwhile, small bulk messages must not take tokens. If they took each new
+ * token, the urgent message would never get enough. */
 CASE(test_large_urgent_message_gets_rate_tokens_before_small_bulk)
 {
     struct relay *r;

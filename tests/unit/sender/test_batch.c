@@ -132,9 +132,10 @@ CASE(test_raw_messages_are_batched_only_with_the_same_content_type)
     assert_string_equal(send_all(b), "2 1 2");
 }
 
-/* A raw payload that starts with the batch marker is wrapped in a batch of one, but
- * only where a consumer could mistake it for a batch.  That is not so on MQTT 5 or
- * for a topic in raw_topics. */
+/* A consumer could mistake a raw payload for a batch if the payload starts with
+ * the batch marker. So the relay wraps such a payload in a batch of one. The
+ * mistake cannot happen on MQTT 5 or on a topic in raw_topics, so there the
+ * payload is sent unchanged. */
 CASE(test_a_payload_that_looks_like_a_batch_is_wrapped)
 {
     b->r.options.envelope = "raw";
@@ -227,7 +228,7 @@ static const char *rounds(struct bench *b)
     return out;
 }
 
-CASE(test_a_pipelined_key_waits_when_its_topic_changes)
+CASE(test_a_pipelined_key_waits_for_pubacks_before_it_sends_on_another_topic)
 {
     put(b, ", key",
         "('a', '', 'k'), ('a', '', 'k'), ('a', '', 'k'), ('b', '', 'k'),"
@@ -244,7 +245,7 @@ CASE(test_retained_and_coalescing_messages_are_not_pipelined)
     assert_string_equal(rounds(b), "1 1 2 1 1");
 }
 
-CASE(test_a_batch_omits_a_message_whose_key_has_an_older_one_pending)
+CASE(test_a_message_is_not_batched_ahead_of_an_older_message_of_its_key)
 {
     put(b, ", key",
         "('t', 'a', NULL), ('other', 'b', 'k'), ('t', 'c', 'k'),"

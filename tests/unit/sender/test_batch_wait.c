@@ -54,7 +54,7 @@ static void assert_leaves_with(struct bench *b, unsigned count)
     assert_int_equal(sent(b), count);
 }
 
-CASE(test_the_wait_counts_from_the_oldest_row_and_ignores_clock_jumps)
+CASE(test_the_wait_is_timed_from_the_oldest_put_despite_clock_jumps)
 {
     struct bench *b = start(*state);
 
@@ -68,7 +68,7 @@ CASE(test_the_wait_counts_from_the_oldest_row_and_ignores_clock_jumps)
     assert_leaves_in(b, WAIT_MS, 1);
 }
 
-CASE(test_waiting_neither_polls_nor_writes)
+CASE(test_waiting_for_a_batch_causes_no_extra_wakeups_and_no_writes)
 {
     struct bench *b = start(*state);
     uint32_t commits = b->r.e.db.commits;
@@ -179,7 +179,7 @@ CASE(test_a_new_connection_ends_the_wait)
     assert_int_equal(sent(b), 1);
 }
 
-CASE(test_a_drain_ends_the_wait)
+CASE(test_a_drain_call_ends_the_wait_for_a_fuller_batch)
 {
     struct bench *b = start(*state);
 
@@ -188,7 +188,7 @@ CASE(test_a_drain_ends_the_wait)
     assert_int_equal(sent(b), 1);
 }
 
-CASE(test_a_drain_on_a_standby_ends_the_wait)
+CASE(test_a_drain_call_on_a_standby_makes_the_owner_send_its_waiting_batch)
 {
     static struct relay standby;
     struct bench *b = start(*state);

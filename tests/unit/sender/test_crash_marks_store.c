@@ -104,7 +104,7 @@ CASE(test_crash_count_of_a_settled_row_is_ignored)
     assert_int_equal(s->trial.marks[2].crashes, 0);
 }
 
-CASE(test_highest_crash_count_of_held_rows_is_loaded_without_suspects)
+CASE(test_load_takes_the_highest_crash_count_of_held_rows_other_than_suspects)
 {
     load(s);
     assert_int_equal(s->trial.marks[MARK_HELD].upto, 6);

@@ -44,7 +44,7 @@ CASE(test_disconnect_releases_the_reservation_of_unsent_rows)
 }
 
 /* A cursor save after the disconnect does not leave unsent rows reserved. */
-CASE(test_cursor_save_after_a_disconnect_reserves_no_unsent_rows)
+CASE(test_saving_the_cursor_after_a_disconnect_reserves_no_unsent_rows)
 {
     struct relay *r;
 
@@ -61,9 +61,10 @@ CASE(test_cursor_save_after_a_disconnect_reserves_no_unsent_rows)
         "1|3");
 }
 
-/* After a kill, any stored row may have been sent, so all five stay reserved.  Only
- * the reservation of seqs that no row has yet is released. */
-CASE(test_reservation_ends_at_the_newest_row_after_a_kill)
+/* The killed relay had reserved seqs beyond the five stored rows. The next
+ * relay releases only those unused seqs. The five rows stay reserved, because
+ * the killed relay may have sent any of them. */
+CASE(test_only_stored_rows_stay_reserved_after_a_relay_is_killed)
 {
     struct relay *r = bench_up(b);
     struct relay other;
@@ -175,7 +176,7 @@ CASE(test_no_acknowledged_message_is_resent_after_a_clean_stop)
         sql_get(b->w.t.app, "SELECT sum(delivered) FROM outbox_cursor"), 6);
 }
 
-CASE(test_clean_stop_holds_unacknowledged_messages_in_order)
+CASE(test_clean_stop_saves_unacknowledged_messages_as_held_rows_in_order)
 {
     relay_close(overtaken(b));
     assert_string_equal(held(b), "a1 retry 0, a2 behind 0, a3 behind 0");
@@ -191,9 +192,10 @@ CASE(test_clean_stop_respects_held_max_per_key)
     assert_string_equal(held(b), "");
 }
 
-/* The relay has read row 9, the first "value", but has not reserved it because it
- * waits for k1 of the same key.  Then a newer value replaces row 9.  The writer
- * counts it as dropped, so the stopping relay must not copy it to outbox_held. */
+/* The relay has read row 9, the first message on the topic "value". It has not
+ * reserved that row, because the row waits for k1, which has the same key. Then
+ * a put replaces row 9 with a newer value, and counts row 9 as dropped. So the
+ * relay must not copy row 9 to outbox_held when it stops. */
 CASE(test_clean_stop_does_not_hold_a_row_that_a_writer_dropped)
 {
     struct relay *r;
@@ -220,9 +222,11 @@ CASE(test_clean_stop_does_not_hold_a_row_that_a_writer_dropped)
         "11|8|1");
 }
 
-/* The stop holds a1 to a3, but a4 of the same key must stay in the log after the
- * restart.  Holding such rows would copy the key's whole backlog to outbox_held. */
-CASE(test_later_row_of_a_key_held_by_a_stop_stays_in_the_log)
+/* When the relay stops, it stores a1 to a3 as held rows. Row a4 has the same
+ * key, but the next relay must leave it in the log. If the relay held every
+ * later row of the key, it would copy the key's whole backlog to
+ * outbox_held. */
+CASE(test_later_row_stays_in_the_log_after_a_stop_held_older_rows_of_its_key)
 {
     relay_close(overtaken(b));
     relay_init(&b->r, &b->w);
@@ -232,9 +236,10 @@ CASE(test_later_row_of_a_key_held_by_a_stop_stays_in_the_log)
     assert_string_equal(held(b), "a1 retry 0, a2 behind 0, a3 behind 0");
 }
 
-/* Puts `rows` messages of the key "a".  The first is refused once, so the rest are
- * held, and then it is delivered.  Then puts "late" with the same key and "b" with
- * another key.  The relay reads up to 12 rows ahead, so it sees both. */
+/* Puts `rows` messages with the key "a". The broker refuses the first message
+ * once, so the others become held. The retry of the first message succeeds.
+ * Then this function puts "late" with the same key, and "b" with another key.
+ * The relay reads up to 12 rows ahead, so it sees both new rows. */
 static struct relay *long_queue(struct bench *b, int rows)
 {
     struct relay *r;
@@ -246,7 +251,8 @@ static struct relay *long_queue(struct bench *b, int rows)
     relay_run_ms(r, 100);
     fake_settle(r->out, 0, 0x80);
     relay_run_ms(r, 3000);
-    /* The retry of the first message succeeds.  The second was never refused. */
+    /* The broker accepts the retry of the first message. The second message is
+     * next. It is held only because of its key, and was never refused. */
     fake_settle(r->out, 1, 0);
     relay_run_ms(r, 100);
     relay_put_key(r, "late", "a");
@@ -262,8 +268,9 @@ static int64_t is_held(struct bench *b, const char *topic)
         "SELECT count(*) FROM outbox_held WHERE topic = '%s'", topic);
 }
 
-/* More rows of the key are held than the 12 that the relay reads ahead.  So "late"
- * is held too: waiting in the log for all of them would block the cursor. */
+/* The key has 13 held rows, more than the 12 rows that the relay reads ahead.
+ * If "late" stayed in the log, it would block the cursor until all 13 were
+ * delivered. So the relay holds "late" too. */
 CASE(test_new_row_is_held_if_many_rows_of_its_key_are_held)
 {
     (void)long_queue(b, 1 + 13);

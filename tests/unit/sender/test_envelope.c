@@ -44,7 +44,7 @@ CASE(test_mqtt5_sends_the_attributes_as_user_properties)
     assert_int_equal(p->f.is_text, 0);
 }
 
-CASE(test_minimal_row_gets_the_required_attributes_on_mqtt5)
+CASE(test_row_with_only_topic_and_payload_gets_required_attributes_on_mqtt5)
 {
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', 'text'");
     assert_string_equal(properties(p),
@@ -110,7 +110,7 @@ static const char *time_of_old_row(
     return out;
 }
 
-CASE(test_time_of_a_put_with_an_unset_clock_is_corrected_or_omitted)
+CASE(test_time_is_corrected_or_omitted_if_the_clock_was_unset_at_the_put)
 {
     static const int64_t today_ms = INT64_C(1800000060125);
 
@@ -316,7 +316,8 @@ CASE(test_header_with_a_reserved_name_is_refused)
 }
 
 /*
- * A trigger rejects these headers, but a writer may have dropped the trigger.
+ * A trigger rejects these headers at the INSERT. The relay must still check
+ * them, because a writer may have dropped the trigger.
  */
 CASE(test_headers_that_are_not_a_json_object_are_refused)
 {
@@ -335,8 +336,9 @@ CASE(test_headers_that_are_not_a_json_object_are_refused)
     }
 }
 
-/* A receiver would read a payload with a CloudEvents content type as the whole
- * event and ignore Postbag's attributes.  So only the raw envelope allows it. */
+/* If a payload has a CloudEvents content type, a receiver reads the payload as
+ * the whole event and ignores Postbag's attributes. So such a content type is
+ * allowed only with the raw envelope, which has no attributes. */
 CASE(test_cloudevents_payload_is_refused_in_a_cloudevents_envelope)
 {
     static const char *const types[] = {"application/cloudevents",

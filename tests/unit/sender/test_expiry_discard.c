@@ -80,7 +80,7 @@ CASE(test_discard_spares_other_topics_and_later_puts)
     assert_int_equal(requests(b), 0);
 }
 
-CASE(test_backlog_is_discarded_offline_after_a_restart)
+CASE(test_restarted_relay_discards_the_backlog_even_while_offline)
 {
     struct relay *r = refuse(b, DENIED);
 
@@ -97,7 +97,7 @@ CASE(test_backlog_is_discarded_offline_after_a_restart)
     assert_int_equal(requests(b), 0);
 }
 
-CASE(test_topic_that_is_not_refused_loses_only_dead_rows)
+CASE(test_discard_drops_only_dead_rows_unless_the_whole_topic_is_refused)
 {
     refuse(b, INVALID);
     put(b, "no/a", 2);
@@ -107,7 +107,7 @@ CASE(test_topic_that_is_not_refused_loses_only_dead_rows)
     assert_string_equal(lost(b), "main|discarded|1");
 }
 
-CASE(test_requeued_row_does_not_mark_its_topic_as_refused)
+CASE(test_discard_drops_nothing_after_the_only_dead_row_was_requeued)
 {
     struct postbag_admin *a;
 
@@ -120,8 +120,9 @@ CASE(test_requeued_row_does_not_mark_its_topic_as_refused)
     assert_string_equal(resume(b), "no/a no/a");
 }
 
-/* An older row in flight keeps the cursor from passing the held row.  So the admin
- * call cannot drop the held row itself, and leaves that to the relay. */
+/* An older row is in flight, so the cursor cannot pass the held row yet. The
+ * admin call does not drop a held row above the cursor. The relay drops that
+ * row later. */
 CASE(test_relay_discards_a_held_row_once_the_cursor_has_passed_it)
 {
     struct relay *r = bench_up(b);
@@ -140,7 +141,7 @@ CASE(test_relay_discards_a_held_row_once_the_cursor_has_passed_it)
     assert_int_equal(requests(b), 0);
 }
 
-CASE(test_first_row_of_a_lane_is_discarded_if_marked_as_refused)
+CASE(test_discard_also_drops_a_refused_row_at_the_head_of_its_lane)
 {
     struct relay *r = refuse(b, DENIED);
     struct cursor *c = &r->sender->cursor;
@@ -184,8 +185,9 @@ CASE(test_discarded_rows_still_reach_another_destination)
     assert_string_equal(lost(b), "main|discarded|3");
 }
 
-/* The pending row "yes" keeps the discard request in force.  A message of the
- * discarded topic that is replayed after the request must still be sent. */
+/* The discard request stays in force because the row on the topic "yes" is
+ * still pending. Meanwhile the operator replays a message on the discarded
+ * topic. The relay must send that message despite the request. */
 CASE(test_message_replayed_after_a_discard_is_sent)
 {
     struct relay *r;

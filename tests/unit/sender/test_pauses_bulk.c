@@ -26,8 +26,8 @@ CASE(test_bulk_waits_for_bulk_hours_but_urgent_messages_do_not)
     assert_int_equal(r->out->count, 3);
 }
 
-/* Forbids bulk for 300 s while a1 and a2 are in flight.  Then b1 is put, a1 is
- * delivered and a2 is refused. */
+/* Pauses bulk messages for 300 s while a1 and a2 are in flight. Then puts b1,
+ * and makes the broker accept a1 and refuse a2. */
 static struct relay *close_in_flight(struct bench *b)
 {
     struct relay *r = bench_up(b);
@@ -70,7 +70,7 @@ CASE(test_held_bulk_stays_paused_while_an_urgent_message_is_retried)
     assert_string_equal(fake_topics(r->out, 2), "alarm alarm");
 }
 
-CASE(test_drop_oldest_drops_paused_bulk_at_the_size_limit)
+CASE(test_paused_bulk_is_dropped_at_the_size_limit_with_drop_oldest)
 {
     struct relay *r = &b->r;
 

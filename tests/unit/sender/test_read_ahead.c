@@ -47,7 +47,7 @@ CASE(test_read_ahead_sends_rows_of_mixed_sizes_intact)
     }
 }
 
-CASE(test_only_the_oversized_row_of_a_read_becomes_dead)
+CASE(test_oversized_row_becomes_dead_and_the_rows_read_with_it_are_sent)
 {
     struct relay *r = bench_up(b);
 

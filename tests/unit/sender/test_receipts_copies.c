@@ -29,9 +29,10 @@ static void restore(struct bench *b, sqlite3 *backup)
     assert_int_equal(sqlite3_close(backup), SQLITE_OK);
 }
 
-/* Restores the backup and puts new rows, which reuse the seqs 1 to 100 that the
- * consumer knows from the old rows.  The new rows are lost on their first way to
- * the consumer.  Asserts that they are resent rather than taken as confirmed. */
+/* Restores the backup and puts new rows. They reuse the seqs 1 to 100, which
+ * the consumer has already seen on the old rows. The first copy of each new row
+ * is lost before it reaches the consumer. Asserts that the relay resends the
+ * new rows, instead of treating them as confirmed. */
 static void assert_new_rows_arrive(struct bench *b, sqlite3 *backup)
 {
     struct relay *r = next_relay(b);
@@ -56,7 +57,7 @@ CASE(test_old_receipts_confirm_no_new_row_after_a_restore)
     assert_new_rows_arrive(b, backup);
 }
 
-CASE(test_new_rows_arrive_after_restoring_a_copy_without_receipts)
+CASE(test_new_rows_arrive_after_restoring_a_backup_made_with_receipts_off)
 {
     struct relay *r;
     sqlite3 *backup;
@@ -69,7 +70,7 @@ CASE(test_new_rows_arrive_after_restoring_a_copy_without_receipts)
     assert_new_rows_arrive(b, backup);
 }
 
-CASE(test_held_row_is_not_confirmed_by_an_old_row_with_the_same_seq)
+CASE(test_receipt_for_an_old_row_does_not_confirm_a_held_row_with_its_seq)
 {
     struct relay *r;
     sqlite3 *backup;
@@ -95,7 +96,7 @@ CASE(test_held_row_is_not_confirmed_by_an_old_row_with_the_same_seq)
 
 /* The SQL below imitates a run of release 0.2.0.  That release takes the lease and
  * moves the cursors, but does not record under which stream it sent the rows. */
-CASE(test_old_receipts_confirm_no_rows_that_an_older_release_sent)
+CASE(test_rows_sent_by_an_older_release_after_a_restore_need_new_receipts)
 {
     struct relay *r = bench_up(b);
     sqlite3 *backup = back_up(b);

@@ -195,7 +195,7 @@ CASE(test_profile_limits_the_packet_bytes_in_flight)
     assert_int_equal(r->out->count, 1000);
 }
 
-CASE(test_packet_above_the_limit_on_bytes_in_flight_is_sent_alone)
+CASE(test_packet_is_sent_alone_if_it_exceeds_the_limit_on_bytes_in_flight)
 {
     struct relay *r;
 
@@ -279,9 +279,10 @@ CASE(test_message_id_is_added_once_to_an_iothub_topic)
     }
 }
 
-/* On MQTT 3.1.1 the payload is escaped as JSON, where a control character takes six
- * bytes and a quote takes two.  Only "control" then exceeds the size limit. */
-CASE(test_text_dies_if_json_escaping_makes_it_too_large)
+/* On MQTT 3.1.1 the payload is escaped as JSON. A control character then takes
+ * six bytes, and a quote takes two. Only the message on the topic "control"
+ * grows beyond the size limit. */
+CASE(test_text_message_becomes_dead_if_json_escaping_makes_it_too_large)
 {
     put_sql(b, "topic, payload",
         "('control', printf('%.30000c', char(1))),"
