@@ -289,7 +289,6 @@ int postbag_step(struct postbag *p, int64_t *next_us_out)
         return err;
     /* The engine has no thread that waits for events, so collect the pending wake
      * reasons here, without blocking. */
-    reasons &= ALL_REASONS;
     reasons |= port->wait(port->ctx, p->engine.shared.wake, 0);
     return postbag__engine_step(&p->engine, reasons, next_us_out);
 }

@@ -228,10 +228,11 @@ static int read_waiting_rows(struct db *db, const char *dest,
 
 static int64_t per_1000_s(int64_t rows, int64_t ms)
 {
-    enum { SECONDS = 1000000 };
+    enum { MS_PER_1000_S = 1000000 };
 
     /* Avoid an overflow: a damaged log may give any number of rows. */
-    return rows > INT64_MAX / SECONDS ? INT64_MAX : rows * SECONDS / ms;
+    return rows > INT64_MAX / MS_PER_1000_S ? INT64_MAX
+                                            : rows * MS_PER_1000_S / ms;
 }
 
 /* Estimates the rate of puts, per 1000 s.  Seqs have no gaps, so a row's seq and

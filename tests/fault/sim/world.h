@@ -37,7 +37,6 @@ struct params {
     int64_t most_messages;
     uint32_t batch; /* the most messages that one step puts */
     int has_plain_writers, is_full_writer, has_operator;
-    int has_order; /* 0: messages have no keys */
     uint32_t ttl_ms;
     /* Of 1000 messages, how many have a coalesce value, and how many are
      * urgent. */

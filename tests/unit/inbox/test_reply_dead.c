@@ -235,8 +235,6 @@ CASE(test_failure_reply_to_a_forbidden_topic_is_not_counted_as_dropped)
     assert_int_equal(w->shared.meter.replies_dropped.count, 0);
 }
 
-#undef TEST
-
 int main(void)
 {
     return run_cases();
