@@ -308,13 +308,13 @@ static void link_plain(const struct report *r)
     const char *left = AS_SPAN(greater(l->next_try_ms - when_boot_ms(), 0));
 
     begin("link");
-    (void)fputs(report_link_name(r), text.to);
+    out_text(text.to, "%s", report_link_name(r));
     if (is_current && l->server > 1)
         out_text(text.to, ", server %jd of the list", l->server);
     if (r->relay == RELAY_STOPPED)
         out_text(text.to, " (no relay is running)");
     else if (!l->is_known)
-        (void)fprintf(text.to, " (no relay state in %s)", report_run_dir(r));
+        out_text(text.to, " (no relay state in %s)", report_run_dir(r));
     else if (l->error[0] != '\0' && l->link_attempts == 1)
         out_text(text.to, ", failed once: %s", l->error);
     else if (l->error[0] != '\0')
@@ -340,8 +340,7 @@ static void link_plain(const struct report *r)
 static void connections_plain(const struct live *l)
 {
     if (strcmp(l->inbound, "off") != 0) {
-        begin("inbound");
-        (void)fprintf(text.to, "%s; %u accepted, %u duplicates, %u refused\n",
+        line("inbound", "%s; %u accepted, %u duplicates, %u refused",
             strcmp(l->inbound, "subscribing") == 0
                 ? "connected, not subscribed yet"
                 : l->inbound,

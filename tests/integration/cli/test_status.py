@@ -66,6 +66,12 @@ class Live(CliTest):
             self.assertRegex(text, "link +unknown .no relay state in ")
             self.assertNotIn("last PUBACK", text)
 
+    def test_control_characters_in_the_live_state_are_escaped(self):
+        text = self.says(link="up\x1b[2J", inbound="up\x1b[2J")
+        self.assertEqual(text.count("up\\x1b[2J"), 2, text)
+        self.assertIn("/no\\x1b[2J",
+                      self.ok("status", self.db, "--run-dir", "/no\x1b[2J"))
+
     def test_live_state_is_told_of_a_damaged_database(self):
         own = sqlite3.connect(self.db)
         page = own.execute("SELECT rootpage FROM sqlite_schema"
