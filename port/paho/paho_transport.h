@@ -248,7 +248,7 @@ struct paho {
     unsigned arrived_id;        /* its packet ID */
     unsigned arrived_filter_id; /* its lowest Subscription Identifier, or 0 */
     unsigned arrived_retain;
-    /* Paho's own socket descriptor.  It is valid only in Paho's callbacks. */
+    /* Paho's own socket descriptor.  It is valid in Paho's callbacks. */
     int paho_fd;
     /* The callback context that all requests of postbag__paho_subscribe share. */
     struct postbag_subscription plain;

@@ -143,8 +143,9 @@ static int check_health(
         &ctx->db->fault, POSTBAG_EINVAL, "option health_topic: %s", why.text);
 }
 
-/* Returns 1 if the two transports log in as different devices.  For example, a
- * gateway may send to a cloud service and take commands from another broker. */
+/* Returns 1 if the two transports connect to different brokers, or log in as
+ * different devices.  For example, a gateway may send to a cloud service and take
+ * commands from another broker. */
 static int has_two_devices(const struct postbag_config *c)
 {
     const struct postbag_transport_ops *ops = c->transport->ops;

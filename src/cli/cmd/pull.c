@@ -149,8 +149,8 @@ static void warn_of_exec(sqlite3 *db, const char *consumer)
     (void)sqlite3_finalize(s);
 }
 
-/* Poll for the next command until the deadline, and print it.  Polling takes no
- * write lock and writes nothing. */
+/* Poll for the next command until the deadline, and print it.  Polling takes the
+ * write lock only to dead-letter a command, such as an expired one. */
 static int print_next(struct puller *p, int64_t deadline_ms)
 {
     const struct args *args = p->args;

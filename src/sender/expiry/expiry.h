@@ -11,7 +11,7 @@
  * To add a rule, change postbag__expiry_left_ms in expiry.c.  The sender makes
  * every decision to expire a row with that function:
  *
- *   - before each send, with the whole row (attempt.c, batch/, receipts/);
+ *   - before each send, with the whole row (attempt.c, batch/, receipts/, retry/);
  *   - in postbag__expiry_step, for held rows and the head of each lane.  The
  *     cursor is a prefix, so other rows of the log expire when their turn comes;
  *   - when room runs out (eviction.c), and to limit a wait (batch/wait.c).
@@ -28,8 +28,9 @@
  * The expiry that the broker and the consumer see is separate: envelope/
  * computes it from ttl_ms.
  *
- * Discarded rows leave at the first two of those places.  Only attempt.c checks
- * them before a send: the later rows of a batch have the topic of its first.
+ * Discarded rows leave at the first two of those places.  Before a send, attempt.c
+ * and retry/pass.c check for them.  batch/ need not, because the later rows of a
+ * batch have the topic of its first.
  */
 #ifndef POSTBAG_SRC_SENDER_EXPIRY_H
 #define POSTBAG_SRC_SENDER_EXPIRY_H

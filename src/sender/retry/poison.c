@@ -263,9 +263,13 @@ int postbag__retry_link_ended(struct retry *r, enum suspicion_end end)
 
 /* Returns 1 if a suspect may be sent on a connection of this age.  Normally the
  * suspect waits for another message's PUBACK, which proves that the connection
- * works.  It is sent without that proof in three cases.  The held queue is at its
- * limit.  Or no other message is being sent after YOUNG_US.  Or there is no
- * backlog, and several connections in a row have ended while the suspect waited. */
+ * works.  It does not wait in these cases:
+ * - The held queue is at its limit, so other messages cannot be sent.
+ * - There is a backlog, but nothing is in flight after YOUNG_US.  The backlog then
+ *   cannot be sent, for example because it waits for its key.
+ * - There is no backlog, and the connection is at least YOUNG_US old.
+ * - There is no backlog, and several connections have ended while the suspect
+ *   waited.  Another message may be ending each of them. */
 static int may_try_suspect(struct retry *r, int64_t age_us)
 {
     if (r->poison.suspicion.was_acked || r->held->limit.is_reached)
