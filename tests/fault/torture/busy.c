@@ -19,21 +19,21 @@ static int try_run(const char *sql)
 static void leave(void)
 {
     if (rival != NULL)
-        stage_close(rival);
+        testdb_close(rival);
     rival = NULL;
 }
 
 /* Runs `sql` on a second connection, `rival`, to take a lock. That connection
  * stays open for speed, unless the scenario needs exclusive access
- * (LIFE_ALONE). */
+ * (SCENARIO_EXCLUSIVE). */
 static void take(const struct torture *t, const char *sql)
 {
-    if (has_lock || !stage_exists())
+    if (has_lock || !testdb_exists())
         return;
     if (rival == NULL)
-        rival = stage_connect();
+        rival = testdb_connect();
     has_lock = try_run(sql);
-    if (!has_lock && (t->life->flags & LIFE_ALONE) != 0)
+    if (!has_lock && (t->scenario->flags & SCENARIO_EXCLUSIVE) != 0)
         leave();
 }
 
@@ -42,7 +42,8 @@ static void let_go(const struct torture *t)
     if (has_lock)
         (void)try_run("ROLLBACK");
     has_lock = 0;
-    if (fuse_blow() == NULL || (t->life->flags & LIFE_ALONE) != 0)
+    if (injector_fault() == NULL ||
+        (t->scenario->flags & SCENARIO_EXCLUSIVE) != 0)
         leave();
 }
 
@@ -51,9 +52,9 @@ static void before(struct torture *t)
     /* The lock of the previous call may still be held, because calls through the
      * macro NOTE skip after(). Release it now. */
     let_go(t);
-    if (fuse_ask(FUSE_LOCK, LOCK_WRITE))
+    if (injector_check(FAULT_LOCK, LOCK_WRITE))
         take(t, "BEGIN IMMEDIATE");
-    if (fuse_ask(FUSE_LOCK, LOCK_READ))
+    if (injector_check(FAULT_LOCK, LOCK_READ))
         take(t, "BEGIN; SELECT count(*) FROM sqlite_schema");
 }
 
@@ -64,13 +65,14 @@ static void after(struct torture *t)
 
 int main(int argc, char **argv)
 {
-    static const struct blow blows[] = {{.name = "the write lock",
-                                            .group = FUSE_LOCK,
-                                            .call = LOCK_WRITE,
-                                            .code = 1,
-                                            .expect = POSTBAG_EBUSY},
+    static const struct fault_spec fault_specs[] = {
+        {.name = "the write lock",
+            .group = FAULT_LOCK,
+            .call = LOCK_WRITE,
+            .code = 1,
+            .expect = POSTBAG_EBUSY},
         {.name = "a read lock",
-            .group = FUSE_LOCK,
+            .group = FAULT_LOCK,
             .call = LOCK_READ,
             .code = 1,
             .expect = POSTBAG_EBUSY}};
@@ -78,6 +80,6 @@ int main(int argc, char **argv)
     (void)argc;
     torture_before = before;
     torture_after = after;
-    return torture_main(
-        argv + 1, "F18_busy", blows, sizeof(blows) / sizeof(blows[0]));
+    return torture_main(argv + 1, "F18_busy", fault_specs,
+        sizeof(fault_specs) / sizeof(fault_specs[0]));
 }

@@ -28,7 +28,7 @@ static const struct {
 #define ERROR_ROW(name, value, text) {#name, value},
     POSTBAG_ERROR_MAP(ERROR_ROW)};
 
-static void demand(int holds, const char *what, const char *of)
+static void require(int holds, const char *what, const char *of)
 {
     if (holds)
         return;
@@ -44,8 +44,8 @@ static char *read_header(const char *name)
 
     (void)snprintf(path, sizeof(path), POSTBAG_INCLUDE_DIR "/%s.h", name);
     file = fopen(path, "r");
-    demand(file != NULL && text != NULL, "cannot read", path);
-    demand(fread(text, 1, (1 << 16) - 1, file) > 0, "is empty", path);
+    require(file != NULL && text != NULL, "cannot read", path);
+    require(fread(text, 1, (1 << 16) - 1, file) > 0, "is empty", path);
     (void)fclose(file);
     return text;
 }
@@ -57,7 +57,7 @@ static void take_name(struct promise *p, const char *declaration)
     const char *end = strchr(declaration, '(');
     const char *begin = end;
 
-    demand(end != NULL, "no parameters", declaration);
+    require(end != NULL, "no parameters", declaration);
     while (isalnum((unsigned char)begin[-1]) || begin[-1] == '_')
         begin--;
     (void)snprintf(p->name, sizeof(p->name), "%.*s", (int)(end - begin), begin);
@@ -75,7 +75,8 @@ static void take_comment(
         return;
     for (begin = end - 2; begin > text && strncmp(begin, "/*", 2) != 0;)
         begin--;
-    demand((size_t)(end - begin) < sizeof(p->comment), "long comment", p->name);
+    require(
+        (size_t)(end - begin) < sizeof(p->comment), "long comment", p->name);
     (void)snprintf(
         p->comment, sizeof(p->comment), "%.*s", (int)(end - begin), begin);
 }
@@ -90,7 +91,7 @@ static void take_header(const char *header)
          at = strstr(at + 1, mark)) {
         struct promise *p = &promises[count++];
 
-        demand(count <= FUNCTIONS, "too many functions", header);
+        require(count <= FUNCTIONS, "too many functions", header);
         p->is_admins = is_admins;
         take_name(p, at + 1);
         take_comment(p, text, at);
@@ -196,6 +197,6 @@ int contract_allows(const char *function, int err)
 {
     int i = contract_find(function);
 
-    demand(i >= 0, "no such function", function);
+    require(i >= 0, "no such function", function);
     return !names_any(promises[i].comment) || names(&promises[i], err, DEPTH);
 }

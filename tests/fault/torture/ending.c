@@ -13,9 +13,9 @@ static void relay_all(struct torture *t)
 {
     int err;
 
-    scene_transports(t, 0);
-    scene_engine(t);
-    err = scene_run_ms(t, LONG_ENOUGH_MS);
+    fixture_transports(t, 0);
+    fixture_engine(t);
+    err = fixture_run_ms(t, LONG_ENOUGH_MS);
     EXPECT(t, err == POSTBAG_OK, "at the end, a step: %s (%s)",
         postbag_error_name(err), t->log);
     err = CALL(t, postbag_stop, t->p, 1000);
@@ -28,7 +28,7 @@ static void relay_all(struct torture *t)
 static int note(
     void *ctx, const char *check, const char *dest, const char *text)
 {
-    torture_wrong(
+    torture_fail(
         ctx, "verify finds: %s %s: %s", check, dest == NULL ? "" : dest, text);
     return 0;
 }
@@ -40,7 +40,7 @@ static void look(struct torture *t)
     struct postbag_status s = {.struct_size = sizeof(s)};
     int err;
 
-    scene_admin(t);
+    fixture_admin(t);
     err = CALL(t, postbag_admin_verify, t->a, &v);
     EXPECT(t, err == POSTBAG_OK, "verify: %s", postbag_error_name(err));
     err = CALL(t, postbag_admin_status, t->a, NULL, &s);
@@ -63,11 +63,11 @@ static const struct delivery *find(const struct torture *t, long long seq)
 }
 
 /* Returns 1 for a message that was already delivered or dead in the prefilled
- * database (STAGE_FURNISHED) from which the trial started. */
+ * database (TESTDB_POPULATED) from which the trial started. */
 static int was_settled_before(const struct torture *t, long long seq)
 {
-    return t->base == STAGE_FURNISHED && seq <= STAGE_SETTLED &&
-           seq != STAGE_HELD;
+    return t->base == TESTDB_POPULATED && seq <= TESTDB_SETTLED &&
+           seq != TESTDB_HELD;
 }
 
 /* Checks that each message that counts as delivered was sent. The query skips
@@ -78,7 +78,7 @@ static void compare_rows(struct torture *t)
 {
     sqlite3_stmt *s = NULL;
 
-    if (sqlite3_prepare_v2(scene_eye(t),
+    if (sqlite3_prepare_v2(fixture_check_db(t),
             "SELECT o.seq, lower(hex(o.id)) FROM outbox o JOIN outbox_status s"
             " ON s.seq = o.seq AND s.dest = 'main'"
             " WHERE s.state = 'published' AND NOT EXISTS (SELECT 1"
@@ -86,7 +86,7 @@ static void compare_rows(struct torture *t)
             "  AND reason IN (iif(o.ttl_ms NOT NULL, 'ttl', ''),"
             "   iif(o.coalesce NOT NULL, 'coalesced', '')))",
             -1, &s, NULL) != SQLITE_OK)
-        torture_wrong(t, "rows: %s", sqlite3_errmsg(t->eye));
+        torture_fail(t, "rows: %s", sqlite3_errmsg(t->check_db));
     while (s != NULL && sqlite3_step(s) == SQLITE_ROW) {
         long long seq = sqlite3_column_int64(s, 0);
         const struct delivery *d = find(t, seq);
@@ -123,14 +123,14 @@ static void compare_order(struct torture *t)
     }
 }
 
-void ending(struct torture *t)
+void final_check(struct torture *t)
 {
-    t->is_ending = 1;
+    t->in_final_check = 1;
     relay_all(t);
     look(t);
-    if ((t->life->flags & LIFE_NO_IDS) == 0) {
+    if ((t->scenario->flags & SCENARIO_NO_IDS) == 0) {
         compare_rows(t);
         compare_order(t);
     }
-    scene_shut_eye(t);
+    fixture_close_check_db(t);
 }

@@ -9,6 +9,6 @@
 
 #include "torture.h"
 
-void ending(struct torture *t);
+void final_check(struct torture *t);
 
 #endif

@@ -12,7 +12,7 @@
 #include "sim_port.h"
 #include "stage.h"
 
-static void demand(int err, const char *what, const char *why)
+static void require(int err, const char *what, const char *why)
 {
     if (err == POSTBAG_OK)
         return;
@@ -21,11 +21,11 @@ static void demand(int err, const char *what, const char *why)
     abort();
 }
 
-void furnish_bare(struct sqlite3 *db)
+void populate_bare(struct sqlite3 *db)
 {
-    stage_run(db, "CREATE TABLE state(n INTEGER NOT NULL);"
-                  "INSERT INTO state VALUES (0);"
-                  "CREATE TABLE effect(what TEXT NOT NULL)");
+    testdb_run(db, "CREATE TABLE state(n INTEGER NOT NULL);"
+                   "INSERT INTO state VALUES (0);"
+                   "CREATE TABLE effect(what TEXT NOT NULL)");
 }
 
 /* Runs a relay for 200 ms against a broker that refuses this topic. */
@@ -33,7 +33,7 @@ static void relay(struct sim_port *sim, const char *topic, int reason)
 {
     struct fake_transport *out = fake_transport_new();
     struct postbag_config c = {.struct_size = sizeof(c),
-        .db_path = stage_path(),
+        .db_path = testdb_path(),
         .port = &sim->port,
         .transport = &out->base,
         .keep_s = 86400,
@@ -45,26 +45,26 @@ static void relay(struct sim_port *sim, const char *topic, int reason)
     out->auto_settle = 1;
     out->refuse_topic = topic;
     out->refuse_reason = reason;
-    demand(postbag_open(&p, &c, &why), "open", why.text);
+    require(postbag_open(&p, &c, &why), "open", why.text);
     for (int i = 0; i < 40; i++) {
-        demand(postbag_step(p, &next_us), "step", "");
+        require(postbag_step(p, &next_us), "step", "");
         sim_pass_ms(sim, 5);
     }
-    demand(postbag_stop(p, 100), "stop", "");
+    require(postbag_stop(p, 100), "stop", "");
     postbag_close(p);
 }
 
 static void add_destination(struct sim_port *sim)
 {
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
-        .db_path = stage_path(),
+        .db_path = testdb_path(),
         .port = &sim->port,
         .writable = 1};
     struct postbag_fault why = {0};
     struct postbag_admin *a;
 
-    demand(postbag_admin_open(&a, &c, &why), "admin", why.text);
-    demand(postbag_admin_dest_add(a, "cloud", POSTBAG_FROM_NOW), "cloud",
+    require(postbag_admin_open(&a, &c, &why), "admin", why.text);
+    require(postbag_admin_dest_add(a, "cloud", POSTBAG_FROM_NOW), "cloud",
         postbag_admin_fault(a)->text);
     postbag_admin_close(a);
 }
@@ -72,10 +72,10 @@ static void add_destination(struct sim_port *sim)
 static void make_tables(struct sim_port *sim)
 {
     const struct postbag_admin_config c = {
-        .struct_size = sizeof(c), .db_path = stage_path(), .port = &sim->port};
+        .struct_size = sizeof(c), .db_path = testdb_path(), .port = &sim->port};
     struct postbag_fault why = {0};
 
-    demand(postbag_admin_init(&c, 0, &why), "init", why.text);
+    require(postbag_admin_init(&c, 0, &why), "init", why.text);
 }
 
 static const char settled[] =
@@ -105,18 +105,18 @@ static const char commands[] =
     " ('q', '2', 'cmd/q', 'v', NULL, NULL, NULL, 'dead', 1, 2,"
     "  zeroblob(32))";
 
-void furnish_all(struct sqlite3 *db)
+void populate_all(struct sqlite3 *db)
 {
     struct sim_port sim;
 
-    stage_port(&sim);
-    furnish_bare(db);
+    testdb_port(&sim);
+    populate_bare(db);
     make_tables(&sim);
-    stage_run(db, settled);
+    testdb_run(db, settled);
     relay(&sim, "poison", 0x90);
-    stage_run(db, refused);
+    testdb_run(db, refused);
     relay(&sim, "held", 0x87);
     add_destination(&sim);
-    stage_run(db, waiting);
-    stage_run(db, commands);
+    testdb_run(db, waiting);
+    testdb_run(db, commands);
 }

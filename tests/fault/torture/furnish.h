@@ -7,10 +7,10 @@ struct sqlite3;
 
 /* Creates the application's tables: state(n), with one row, and
  * effect(what). */
-void furnish_bare(struct sqlite3 *db);
+void populate_bare(struct sqlite3 *db);
 /* Also creates an outbox and an inbox with rows of every kind: settled, dead,
  * held and pending messages, two destinations, and commands that are due, done
  * and dead. */
-void furnish_all(struct sqlite3 *db);
+void populate_all(struct sqlite3 *db);
 
 #endif

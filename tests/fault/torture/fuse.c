@@ -6,73 +6,74 @@
 #include <string.h>
 
 static struct {
-    const struct blow *blow; /* the fault to inject, or NULL */
-    struct moment_of when;
-    uint64_t asked, struck;
-} fuse;
+    const struct fault_spec *fault_spec; /* the fault to inject, or NULL */
+    struct fault_trigger when;
+    uint64_t call_count, failure_count;
+} injector;
 
-enum { GROUPS = FUSE_STATEMENT + 1, CALLS_OF_A_GROUP = 32 };
+enum { GROUPS = FAULT_STATEMENT + 1, CALLS_OF_A_GROUP = 32 };
 
-static unsigned char learnt[GROUPS][CALLS_OF_A_GROUP];
-static int is_learning;
-static const struct fuse_hooks *hooks;
+static unsigned char recorded[GROUPS][CALLS_OF_A_GROUP];
+static int is_recording;
+static const struct injector_hooks *hooks;
 
-void fuse_hook(const struct fuse_hooks *them)
+void injector_set_hooks(const struct injector_hooks *them)
 {
     hooks = them;
 }
 
-void fuse_learn(void)
+void injector_record(void)
 {
-    memset(learnt, 0, sizeof(learnt));
-    is_learning = 1;
+    memset(recorded, 0, sizeof(recorded));
+    is_recording = 1;
 }
 
-int fuse_has_learnt(const struct blow *blow)
+int injector_has_recorded(const struct fault_spec *fault_spec)
 {
-    return hooks != NULL || learnt[blow->group][blow->call];
+    return hooks != NULL || recorded[fault_spec->group][fault_spec->call];
 }
 
-void fuse_arm(const struct blow *blow, const struct moment_of *when)
+void injector_arm(
+    const struct fault_spec *fault_spec, const struct fault_trigger *when)
 {
-    fuse.blow = blow;
-    fuse.when = *when;
-    fuse.asked = 0;
-    fuse.struck = 0;
+    injector.fault_spec = fault_spec;
+    injector.when = *when;
+    injector.call_count = 0;
+    injector.failure_count = 0;
     if (hooks != NULL)
-        hooks->arm(blow, when);
+        hooks->arm(fault_spec, when);
 }
 
-uint64_t fuse_struck(void)
+uint64_t injector_failure_count(void)
 {
-    if (hooks != NULL && fuse.blow != NULL)
-        fuse.struck = hooks->struck();
-    return fuse.struck;
+    if (hooks != NULL && injector.fault_spec != NULL)
+        injector.failure_count = hooks->failure_count();
+    return injector.failure_count;
 }
 
-uint64_t fuse_disarm(void)
+uint64_t injector_disarm(void)
 {
-    uint64_t struck = fuse_struck();
+    uint64_t failure_count = injector_failure_count();
 
-    if (hooks != NULL && fuse.blow != NULL)
+    if (hooks != NULL && injector.fault_spec != NULL)
         hooks->disarm();
-    fuse.blow = NULL;
-    is_learning = 0;
-    return struck;
+    injector.fault_spec = NULL;
+    is_recording = 0;
+    return failure_count;
 }
 
-uint64_t fuse_asked(void)
+uint64_t injector_call_count(void)
 {
-    return fuse.asked;
+    return injector.call_count;
 }
 
-const struct blow *fuse_blow(void)
+const struct fault_spec *injector_fault(void)
 {
-    return fuse.blow;
+    return injector.fault_spec;
 }
 
 /* Returns a random number from 0 to 999 (xorshift64*). */
-static unsigned luck(uint64_t *seed)
+static unsigned rng(uint64_t *seed)
 {
     *seed ^= *seed >> 12;
     *seed ^= *seed << 25;
@@ -80,24 +81,24 @@ static unsigned luck(uint64_t *seed)
     return (unsigned)(*seed * 2685821657736338717u >> 40) % 1000;
 }
 
-static int is_its_turn(void)
+static int should_fail(void)
 {
-    if (fuse.when.nth == 0)
-        return luck(&fuse.when.seed) < fuse.when.per_mille;
-    return fuse.asked == fuse.when.nth ||
-           (fuse.when.for_good && fuse.asked > fuse.when.nth);
+    if (injector.when.nth == 0)
+        return rng(&injector.when.seed) < injector.when.per_mille;
+    return injector.call_count == injector.when.nth ||
+           (injector.when.for_good && injector.call_count > injector.when.nth);
 }
 
-int fuse_ask(enum fuse_group group, int call)
+int injector_check(enum fault_group group, int call)
 {
-    if (is_learning)
-        learnt[group][call] = 1;
-    if (fuse.blow == NULL || fuse.blow->group != group ||
-        fuse.blow->call != call)
+    if (is_recording)
+        recorded[group][call] = 1;
+    if (injector.fault_spec == NULL || injector.fault_spec->group != group ||
+        injector.fault_spec->call != call)
         return 0;
-    fuse.asked++;
-    if (!is_its_turn())
+    injector.call_count++;
+    if (!should_fail())
         return 0;
-    fuse.struck++;
-    return fuse.blow->code;
+    injector.failure_count++;
+    return injector.fault_spec->code;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The "fuse" is the program's single fault injector. It is armed with the kind
+ * The program has a single fault injector. It is armed with the kind
  * of call that fails, the number of that call, and whether later calls fail
  * too. The wrappers for memory, the port, the transport and locks consult it at
  * each call. It is not thread-safe.
@@ -10,20 +10,20 @@
 
 #include <stdint.h>
 
-enum fuse_group {
-    FUSE_SQLITE_MEMORY,
-    FUSE_OWN_MEMORY,
-    FUSE_PORT,      /* blow.call is an enum sim_call, or FUSE_THREAD_START. */
-    FUSE_TRANSPORT, /* blow.call is an enum fake_call */
-    FUSE_DISK,      /* blow.call is an enum memdisk_call */
-    FUSE_LOCK,      /* blow.call is an enum lock_kind */
-    FUSE_STATEMENT  /* blow.code is a Postbag error */
+enum fault_group {
+    FAULT_SQLITE_MEMORY,
+    FAULT_OWN_MEMORY,
+    FAULT_PORT,      /* `call` is an enum sim_call, or FUSE_THREAD_START. */
+    FAULT_TRANSPORT, /* `call` is an enum fake_call */
+    FAULT_DISK,      /* `call` is an enum memdisk_call */
+    FAULT_LOCK,      /* `call` is an enum lock_kind */
+    FAULT_STATEMENT  /* `code` is a Postbag error */
 };
 
 /* A kind of fault: which call fails, and how. */
-struct blow {
+struct fault_spec {
     const char *name;
-    enum fuse_group group;
+    enum fault_group group;
     int call;
     int code; /* the value that the failing call returns */
     /* The error that Postbag must then return. 0 allows any documented error. */
@@ -33,7 +33,7 @@ struct blow {
 
 /* Selects the calls that fail. With for_good, all calls after the nth fail
  * too. */
-struct moment_of {
+struct fault_trigger {
     /* The number of the call that fails, from 1. With 0, random calls fail. */
     uint64_t nth;
     int for_good;
@@ -43,33 +43,35 @@ struct moment_of {
     unsigned per_mille;
 };
 
-/* The in-memory disk counts its own calls and injects its own failures. The fuse
- * controls the disk through these hooks. */
-struct fuse_hooks {
-    void (*arm)(const struct blow *blow, const struct moment_of *when);
+/* The in-memory disk counts its own calls and injects its own failures. The
+ * injector controls the disk through these hooks. */
+struct injector_hooks {
+    void (*arm)(
+        const struct fault_spec *fault_spec, const struct fault_trigger *when);
     /* Returns the number of calls that have failed since arm(). */
-    uint64_t (*struck)(void);
+    uint64_t (*failure_count)(void);
     void (*disarm)(void);
 };
-void fuse_hook(const struct fuse_hooks *hooks);
+void injector_set_hooks(const struct injector_hooks *hooks);
 
-void fuse_arm(const struct blow *blow, const struct moment_of *when);
+void injector_arm(
+    const struct fault_spec *fault_spec, const struct fault_trigger *when);
 /* Stops injecting the fault. Returns the number of calls that failed since
- * fuse_arm. */
-uint64_t fuse_disarm(void);
-/* Returns how many calls of the armed fault's kind were made since fuse_arm. */
-uint64_t fuse_asked(void);
-/* Returns the number of calls that failed since fuse_arm. The fault stays
+ * injector_arm. */
+uint64_t injector_disarm(void);
+/* Returns how many calls of the armed fault's kind were made since injector_arm. */
+uint64_t injector_call_count(void);
+/* Returns the number of calls that failed since injector_arm. The fault stays
  * armed. */
-uint64_t fuse_struck(void);
+uint64_t injector_failure_count(void);
 /* Returns the code with which this call must fail, or 0 if it may proceed. */
-int fuse_ask(enum fuse_group group, int call);
-/* After fuse_learn, the fuse records which kinds of calls occur, until fuse_disarm
- * is called. fuse_has_learnt returns 1 if the kind of call that `blow` targets was
- * recorded. */
-void fuse_learn(void);
-int fuse_has_learnt(const struct blow *blow);
+int injector_check(enum fault_group group, int call);
+/* After injector_record, the injector records which kinds of calls occur, until
+ * injector_disarm is called. injector_has_recorded returns 1 if the kind of
+ * call that `fault_spec` targets was recorded. */
+void injector_record(void);
+int injector_has_recorded(const struct fault_spec *fault_spec);
 /* Returns the armed fault, or NULL. */
-const struct blow *fuse_blow(void);
+const struct fault_spec *injector_fault(void);
 
 #endif

@@ -17,7 +17,7 @@ static int act_init(struct torture *t)
 {
     struct postbag_admin_config c;
 
-    scene_admin_config(t, &c);
+    fixture_admin_config(t, &c);
     return CALL(t, postbag_admin_init, &c, 4096, &t->why);
 }
 
@@ -25,12 +25,13 @@ static void check_init(struct torture *t, int err)
 {
     int64_t tables;
 
-    if (!stage_exists()) {
+    if (!testdb_exists()) {
         EXPECT(t, err != POSTBAG_OK, "there is no database");
         return;
     }
-    tables = scene_get(t, "SELECT count(*) FROM sqlite_schema WHERE name IN"
-                          " ('outbox', 'inbox', 'outbox_meta', 'outbox_dest')");
+    tables =
+        fixture_get(t, "SELECT count(*) FROM sqlite_schema WHERE name IN"
+                       " ('outbox', 'inbox', 'outbox_meta', 'outbox_dest')");
     EXPECT(t, tables == 0 || tables == 4, "half done: %lld tables",
         (long long)tables);
     if (err == POSTBAG_OK)
@@ -42,8 +43,8 @@ static void set_up_nothing(struct torture *t)
     (void)t;
 }
 
-const struct life life_init = {.name = "init",
-    .base = STAGE_NONE,
+const struct scenario scenario_init = {.name = "init",
+    .base = TESTDB_NONE,
     .set_up = set_up_nothing,
     .act = act_init,
     .check = check_init};
@@ -52,17 +53,17 @@ const struct life life_init = {.name = "init",
  * recreate them, and record that in outbox_meta in the same transaction. */
 static void set_up_dropped(struct torture *t)
 {
-    scene_admin(t);
+    fixture_admin(t);
     EXPECT(t, postbag_admin_set_profile(t->a, NULL, "aws") == POSTBAG_OK,
         "no profile");
-    scene_app(t);
-    stage_run(t->app, "DROP TABLE inbox; DROP TABLE inbox_sum");
-    scene_close(t);
+    fixture_app(t);
+    testdb_run(t->app, "DROP TABLE inbox; DROP TABLE inbox_sum");
+    fixture_close(t);
 }
 
 static void check_dropped(struct torture *t, int err)
 {
-    int64_t parts = scene_get(t,
+    int64_t parts = fixture_get(t,
         "SELECT count(*) + (SELECT count(*) FROM outbox_meta"
         " WHERE key = 'recreated')"
         " FROM sqlite_schema WHERE name IN ('inbox', 'inbox_sum')");
@@ -71,15 +72,15 @@ static void check_dropped(struct torture *t, int err)
         "%s, and %lld of 3 parts", postbag_error_name(err), (long long)parts);
 }
 
-const struct life life_init_dropped = {.name = "init_dropped",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_init_dropped = {.name = "init_dropped",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_dropped,
     .act = act_init,
     .check = check_dropped,
-    .flags = LIFE_LONG};
+    .flags = SCENARIO_LONG};
 
-const struct life life_init_bare = {.name = "init_bare",
-    .base = STAGE_BARE,
+const struct scenario scenario_init_bare = {.name = "init_bare",
+    .base = TESTDB_BARE,
     .set_up = set_up_nothing,
     .act = act_init,
     .check = check_init};
@@ -89,8 +90,8 @@ static int act_open(struct torture *t)
     struct postbag_admin_config c;
     int err;
 
-    scene_admin_config(t, &c);
-    c.writable = t->life->detail != NULL;
+    fixture_admin_config(t, &c);
+    c.writable = t->scenario->detail != NULL;
     err = CALL(t, postbag_admin_open, &t->a, &c, &t->why);
     EXPECT(t, (err == POSTBAG_OK) == (t->a != NULL),
         "the admin handle contradicts the result %s", postbag_error_name(err));
@@ -103,13 +104,14 @@ static int act_open(struct torture *t)
     return POSTBAG_OK;
 }
 
-const struct life life_admin_open = {.name = "admin_open",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_admin_open = {.name = "admin_open",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_nothing,
     .act = act_open};
 
-const struct life life_admin_open_writable = {.name = "admin_open_writable",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_admin_open_writable = {
+    .name = "admin_open_writable",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_nothing,
     .act = act_open,
     .detail = "writable"};
@@ -165,7 +167,7 @@ static int database(struct torture *t)
     if (err == POSTBAG_OK)
         EXPECT(t,
             d.inbox_due == 3 && d.inbox_dead == 1 && d.inbox_done == 1 &&
-                d.waiting_rows == STAGE_WAITING && d.page_bytes > 0,
+                d.waiting_rows == TESTDB_WAITING && d.page_bytes > 0,
             "numbers: %lld due, %lld wait", (long long)d.inbox_due,
             (long long)d.waiting_rows);
     return err;
@@ -178,7 +180,7 @@ static int status(struct torture *t)
 
     if (err == POSTBAG_OK)
         EXPECT(t,
-            s.pending == STAGE_WAITING && s.held == 1 && s.dead == 1 &&
+            s.pending == TESTDB_WAITING && s.held == 1 && s.dead == 1 &&
                 s.ledger_gap == 0,
             "numbers: %lld wait, %lld held, %lld dead", (long long)s.pending,
             (long long)s.held, (long long)s.dead);
@@ -192,7 +194,7 @@ static int list(struct torture *t)
 
     if (err != POSTBAG_OK)
         return err;
-    EXPECT(t, t->numbers[0] == STAGE_SETTLED + STAGE_WAITING, "%lld messages",
+    EXPECT(t, t->numbers[0] == TESTDB_SETTLED + TESTDB_WAITING, "%lld messages",
         (long long)t->numbers[0]);
     /* Record that count_row has called postbag_row_is_unconfirmed. count_row cannot
      * record this itself with the macro NOTE, because NOTE would reset the
@@ -203,7 +205,7 @@ static int list(struct torture *t)
 
 static int show(struct torture *t)
 {
-    int err = CALL(t, postbag_admin_show, t->a, NULL, STAGE_SETTLED + 2, NULL,
+    int err = CALL(t, postbag_admin_show, t->a, NULL, TESTDB_SETTLED + 2, NULL,
         count_row, t);
 
     if (err == POSTBAG_OK)
@@ -307,7 +309,7 @@ static int note_finding(
 
     (void)check;
     (void)dest;
-    t->numbers[1] += fuse_blow() == NULL || fuse_struck() == 0;
+    t->numbers[1] += injector_fault() == NULL || injector_failure_count() == 0;
     EXPECT(t, t->numbers[1] == 0, "verify finds: %s", text);
     t->numbers[2]++;
     return 0;
@@ -350,16 +352,16 @@ struct looking {
 
 static int act_look(struct torture *t)
 {
-    const struct looking *l = t->life->detail;
+    const struct looking *l = t->scenario->detail;
 
     t->numbers[0] = 0;
     return l->at(t);
 }
 
 #define LOOK(what) \
-    const struct life life_##what = {.name = #what, \
-        .base = STAGE_FURNISHED, \
-        .set_up = scene_admin, \
+    const struct scenario scenario_##what = {.name = #what, \
+        .base = TESTDB_POPULATED, \
+        .set_up = fixture_admin, \
         .act = act_look, \
         .detail = &(const struct looking){what}}
 

@@ -20,8 +20,8 @@ static int act_open(struct torture *t)
 {
     int err;
 
-    if (t->is_again)
-        scene_transports(t, 1);
+    if (t->is_retry)
+        fixture_transports(t, 1);
     err = CALL(t, postbag_open, &t->p, &t->config, &t->why);
     EXPECT(t, (err == POSTBAG_OK) == (t->p != NULL),
         "the engine handle contradicts the result %s", postbag_error_name(err));
@@ -39,18 +39,18 @@ static int act_open(struct torture *t)
 
 static void set_up_open(struct torture *t)
 {
-    scene_transports(t, 1);
+    fixture_transports(t, 1);
 }
 
-const struct life life_open = {.name = "open",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_open = {.name = "open",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_open,
     .act = act_open,
-    .flags = LIFE_EACH};
+    .flags = SCENARIO_EACH};
 
 /* In this scenario, postbag_open has to create the tables. */
-const struct life life_open_bare = {.name = "open_bare",
-    .base = STAGE_BARE,
+const struct scenario scenario_open_bare = {.name = "open_bare",
+    .base = TESTDB_BARE,
     .set_up = set_up_open,
     .act = act_open};
 
@@ -58,15 +58,15 @@ const struct life life_open_bare = {.name = "open_bare",
 
 static void set_up_relay(struct torture *t)
 {
-    scene_transports(t, 0);
-    scene_engine(t);
+    fixture_transports(t, 0);
+    fixture_engine(t);
 }
 
 /* Like a firmware's main loop, this keeps stepping after an error. It stops the
  * engine at the end, and leaves unfinished work to the next relay. */
 static int act_relay(struct torture *t)
 {
-    int err = scene_run_ms(t, LONG_MS);
+    int err = fixture_run_ms(t, LONG_MS);
     struct postbag_stats stats = {.struct_size = sizeof(stats)};
     int drained;
     int stopped;
@@ -80,7 +80,7 @@ static int act_relay(struct torture *t)
     NOTE(t, postbag_is_owner, t->p);
     NOTE(t, postbag_problem_add, t->p, POSTBAG_PROBLEM_forwarded, 1);
     if (err == POSTBAG_OK)
-        err = scene_run_ms(t, LONG_MS);
+        err = fixture_run_ms(t, LONG_MS);
     drained = CALL(t, postbag_drain, t->p, 5);
     EXPECT(t, drained != POSTBAG_EINVAL, "drain refuses its arguments");
     stopped = CALL(t, postbag_stop, t->p, 500);
@@ -88,51 +88,51 @@ static int act_relay(struct torture *t)
 }
 
 /* Checks that no more messages count as delivered than were sent. The prefilled
- * database starts with STAGE_SETTLED - 2 delivered messages. */
+ * database starts with TESTDB_SETTLED - 2 delivered messages. */
 static void check_relay(struct torture *t, int err)
 {
-    int64_t acked = scene_get(t, "SELECT sum(delivered) FROM outbox_cursor"
-                                 " WHERE dest = 'main'");
+    int64_t acked = fixture_get(t, "SELECT sum(delivered) FROM outbox_cursor"
+                                   " WHERE dest = 'main'");
 
     (void)err;
-    EXPECT(t, acked <= (int64_t)t->sent_count + STAGE_SETTLED - 2,
+    EXPECT(t, acked <= (int64_t)t->sent_count + TESTDB_SETTLED - 2,
         "%lld count as delivered, but %zu were sent", (long long)acked,
         t->sent_count);
 }
 
-const struct life life_relay = {.name = "relay",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_relay = {.name = "relay",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_relay,
     .act = act_relay,
     .check = check_relay,
-    .flags = LIFE_LOCKS};
+    .flags = SCENARIO_LOCKS};
 
 /* Adds two messages. Each is larger than every earlier message, so the relay's
  * buffers must grow. If the scenario's `detail` is not NULL, the relay uses
  * MQTT 3.1.1. The fake transport cannot identify messages in that version. */
 static void set_up_relay_large(struct torture *t)
 {
-    scene_app(t);
-    stage_run(t->app, "INSERT INTO outbox(topic, payload, key) VALUES"
-                      " ('large', randomblob(20000), 'k1'),"
-                      " ('larger', randomblob(40000), 'k2')");
+    fixture_app(t);
+    testdb_run(t->app, "INSERT INTO outbox(topic, payload, key) VALUES"
+                       " ('large', randomblob(20000), 'k1'),"
+                       " ('larger', randomblob(40000), 'k2')");
     set_up_relay(t);
-    t->out->link.mqtt_version = t->life->detail == NULL ? 5 : 4;
+    t->out->link.mqtt_version = t->scenario->detail == NULL ? 5 : 4;
 }
 
-const struct life life_relay_large = {.name = "relay_large",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_relay_large = {.name = "relay_large",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_relay_large,
     .act = act_relay,
     .check = check_relay,
-    .flags = LIFE_EACH | LIFE_LOCKS | LIFE_SAME};
+    .flags = SCENARIO_EACH | SCENARIO_LOCKS | SCENARIO_SAME};
 
-const struct life life_relay_json = {.name = "relay_json",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_relay_json = {.name = "relay_json",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_relay_large,
     .act = act_relay,
     .check = check_relay,
-    .flags = LIFE_EACH | LIFE_LOCKS | LIFE_NO_IDS,
+    .flags = SCENARIO_EACH | SCENARIO_LOCKS | SCENARIO_NO_IDS,
     .detail = "3.1.1"};
 
 /* The broker refuses one of the messages. */
@@ -143,12 +143,12 @@ static void set_up_relay_refused(struct torture *t)
     t->out->refuse_reason = 0x87;
 }
 
-const struct life life_relay_refused = {.name = "relay_refused",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_relay_refused = {.name = "relay_refused",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_relay_refused,
     .act = act_relay,
     .check = check_relay,
-    .flags = LIFE_LOCKS | LIFE_SAME};
+    .flags = SCENARIO_LOCKS | SCENARIO_SAME};
 
 /* ---- commands ----------------------------------------------------------- */
 
@@ -221,14 +221,14 @@ static int subscribe(struct torture *t)
             return err;
     }
     if (NOTE(t, postbag_consumer_count, t->p) != 2)
-        torture_wrong(t, "the engine does not have its two consumers");
+        torture_fail(t, "the engine does not have its two consumers");
     return err;
 }
 
 static void set_up_commands(struct torture *t)
 {
-    scene_transports(t, 1);
-    scene_engine(t);
+    fixture_transports(t, 1);
+    fixture_engine(t);
 }
 
 /* Delivers a command. If the engine refuses it, the connection ends, so that
@@ -286,12 +286,12 @@ static int act_commands(struct torture *t)
     int err = subscribe(t);
     int first = err;
 
-    if (err == POSTBAG_OK && t->is_again)
-        err = scene_run_ms(t, BACKOFF_MS);
+    if (err == POSTBAG_OK && t->is_retry)
+        err = fixture_run_ms(t, BACKOFF_MS);
     if (err != POSTBAG_OK)
         return err;
     for (int i = 0; i < 3; i++) {
-        err = scene_run_ms(t, 4000);
+        err = fixture_run_ms(t, 4000);
         if (err == POSTBAG_OK)
             err = deliver(t, "cmd/a", ids[i]);
         if (err == POSTBAG_OK)
@@ -315,14 +315,14 @@ static int bits(int64_t n)
 
 static void check_commands(struct torture *t, int err)
 {
-    int64_t effects = scene_get(t, "SELECT count(*) FROM effect");
-    int64_t done = scene_get(t, "SELECT count(*) FROM inbox WHERE state ="
-                                " 'done' AND consumer IN ('fast', 'slow')");
-    int64_t rows = scene_get(t, "SELECT count(*) FROM inbox WHERE"
-                                " consumer IN ('fast', 'slow')");
+    int64_t effects = fixture_get(t, "SELECT count(*) FROM effect");
+    int64_t done = fixture_get(t, "SELECT count(*) FROM inbox WHERE state ="
+                                  " 'done' AND consumer IN ('fast', 'slow')");
+    int64_t rows = fixture_get(t, "SELECT count(*) FROM inbox WHERE"
+                                  " consumer IN ('fast', 'slow')");
     int64_t replies =
-        scene_get(t, "SELECT count(DISTINCT id) FROM outbox WHERE topic ="
-                     " 're/2'");
+        fixture_get(t, "SELECT count(DISTINCT id) FROM outbox WHERE topic ="
+                       " 're/2'");
     int accepted = bits(t->numbers[0]) + bits(t->numbers[1]);
 
     EXPECT(t, effects == done && replies == done,
@@ -335,12 +335,12 @@ static void check_commands(struct torture *t, int err)
             (long long)done);
 }
 
-const struct life life_commands = {.name = "commands",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_commands = {.name = "commands",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_commands,
     .act = act_commands,
     .check = check_commands,
-    .flags = LIFE_EACH | LIFE_LOCKS};
+    .flags = SCENARIO_EACH | SCENARIO_LOCKS};
 
 /* ---- threads ------------------------------------------------------------ */
 
@@ -360,8 +360,8 @@ static int act_threads(struct torture *t)
     return POSTBAG_OK;
 }
 
-const struct life life_threads = {.name = "threads",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_threads = {.name = "threads",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_commands,
     .act = act_threads,
-    .flags = LIFE_LOCKS | LIFE_EACH};
+    .flags = SCENARIO_LOCKS | SCENARIO_EACH};

@@ -28,7 +28,7 @@ static int claim(struct torture *t, struct postbag_claim *out)
 
 static int act_on_it(struct torture *t, int64_t arrival)
 {
-    int err = scene_sql(t, "UPDATE state SET n = n + 1");
+    int err = fixture_sql(t, "UPDATE state SET n = n + 1");
 
     if (err == POSTBAG_OK)
         err = CALL(t, postbag_put_text, t->w, "put", "");
@@ -74,13 +74,13 @@ static int serve(struct torture *t)
 /* The effect, its message and the state 'done' must commit together. */
 static void check_claim(struct torture *t, int err)
 {
-    int64_t state = scene_get(t, "SELECT n FROM state");
+    int64_t state = fixture_get(t, "SELECT n FROM state");
     int64_t rows =
-        scene_get(t, "SELECT count(*) FROM outbox WHERE topic = 'put'");
-    int64_t done = scene_get(t, "SELECT count(*) FROM inbox WHERE"
-                                " consumer = 'http' AND state = 'done'");
+        fixture_get(t, "SELECT count(*) FROM outbox WHERE topic = 'put'");
+    int64_t done = fixture_get(t, "SELECT count(*) FROM inbox WHERE"
+                                  " consumer = 'http' AND state = 'done'");
     int64_t all =
-        scene_get(t, "SELECT count(*) FROM inbox WHERE consumer = 'http'");
+        fixture_get(t, "SELECT count(*) FROM inbox WHERE consumer = 'http'");
 
     EXPECT(t, state == rows && rows == done && done == all,
         "half done: state %lld, messages %lld, done %lld of %lld",
@@ -92,22 +92,22 @@ static void check_claim(struct torture *t, int err)
         EXPECT(t, state == 0, "an effect without a commit");
 }
 
-const struct life life_claim = {.name = "claim",
-    .base = STAGE_FURNISHED,
-    .set_up = scene_writer,
+const struct scenario scenario_claim = {.name = "claim",
+    .base = TESTDB_POPULATED,
+    .set_up = fixture_writer,
     .act = serve,
     .check = check_claim};
 
 static void set_up_repeated(struct torture *t)
 {
-    scene_writer(t);
+    fixture_writer(t);
     t->numbers[0] = 1;
     if (serve(t) != POSTBAG_OK)
-        torture_wrong(t, "not served");
+        torture_fail(t, "not served");
 }
 
-const struct life life_claim_repeated = {.name = "claim_repeated",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_claim_repeated = {.name = "claim_repeated",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_repeated,
     .act = serve,
     .check = check_claim};
@@ -121,7 +121,7 @@ static int answer_it(struct torture *t, const struct postbag_command *cmd)
 
     if (cmd->response_topic == NULL)
         return POSTBAG_OK;
-    if (t->life == &life_pull_and_keep)
+    if (t->scenario == &scenario_pull_and_keep)
         return CALL(t, postbag_reply_or_keep, t->w, cmd, &m);
     return CALL(t, postbag_reply, t->w, cmd, &m, NULL);
 }
@@ -137,7 +137,7 @@ static int pull_one(struct torture *t, int *found)
     err = CALL(t, postbag_inbox_next, t->w, "p", &cmd);
     *found = err == POSTBAG_OK;
     if (err == POSTBAG_OK)
-        err = scene_sql(t, "INSERT INTO effect SELECT 'pulled'");
+        err = fixture_sql(t, "INSERT INTO effect SELECT 'pulled'");
     if (err == POSTBAG_OK)
         err = answer_it(t, &cmd);
     if (err == POSTBAG_OK)
@@ -165,14 +165,14 @@ static int act_pull(struct torture *t)
 
 static void check_pull(struct torture *t, int err)
 {
-    int64_t effects = scene_get(t, "SELECT count(*) FROM effect");
-    int64_t done = scene_get(t, "SELECT count(*) FROM inbox WHERE"
-                                " consumer = 'p' AND state = 'done'");
+    int64_t effects = fixture_get(t, "SELECT count(*) FROM effect");
+    int64_t done = fixture_get(t, "SELECT count(*) FROM inbox WHERE"
+                                  " consumer = 'p' AND state = 'done'");
     int64_t first =
-        scene_get(t, "SELECT count(*) FROM inbox WHERE consumer = 'p' AND"
-                     " id = '1' AND state = 'done'");
+        fixture_get(t, "SELECT count(*) FROM inbox WHERE consumer = 'p' AND"
+                       " id = '1' AND state = 'done'");
     int64_t replies =
-        scene_get(t, "SELECT count(*) FROM outbox WHERE topic = 're/1'");
+        fixture_get(t, "SELECT count(*) FROM outbox WHERE topic = 're/1'");
 
     EXPECT(t, effects == done, "half done: %lld effects, %lld done",
         (long long)effects, (long long)done);
@@ -182,15 +182,15 @@ static void check_pull(struct torture *t, int err)
         EXPECT(t, done == 3, "%lld of 3 are done", (long long)done);
 }
 
-const struct life life_pull = {.name = "pull",
-    .base = STAGE_FURNISHED,
-    .set_up = scene_writer,
+const struct scenario scenario_pull = {.name = "pull",
+    .base = TESTDB_POPULATED,
+    .set_up = fixture_writer,
     .act = act_pull,
     .check = check_pull};
 
-const struct life life_pull_and_keep = {.name = "pull_and_keep",
-    .base = STAGE_FURNISHED,
-    .set_up = scene_writer,
+const struct scenario scenario_pull_and_keep = {.name = "pull_and_keep",
+    .base = TESTDB_POPULATED,
+    .set_up = fixture_writer,
     .act = act_pull,
     .check = check_pull};
 
@@ -198,14 +198,14 @@ const struct life life_pull_and_keep = {.name = "pull_and_keep",
 
 static int act_put_off(struct torture *t)
 {
-    const struct postbag_put_off *how = t->life->detail;
+    const struct postbag_put_off *how = t->scenario->detail;
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
     int is_dead = -1;
     int err = CALL(t, postbag_inbox_next, t->w, "p", &cmd);
 
     if (err != POSTBAG_OK)
         return err;
-    if (t->is_again && cmd.id_len == 1 && *(const char *)cmd.id != '1')
+    if (t->is_retry && cmd.id_len == 1 && *(const char *)cmd.id != '1')
         /* The first try postponed command 1, although it returned EIO. */
         return POSTBAG_OK;
     err = CALL(t, postbag_inbox_put_off, t->w, cmd.arrival, how, &is_dead);
@@ -217,11 +217,11 @@ static int act_put_off(struct torture *t)
 
 static void check_put_off(struct torture *t, int err)
 {
-    int64_t attempts = scene_get(
+    int64_t attempts = fixture_get(
         t, "SELECT attempts FROM inbox WHERE consumer = 'p' AND id = '1'");
     int64_t others =
-        scene_get(t, "SELECT count(*) FROM inbox WHERE consumer = 'p' AND"
-                     " id <> '1' AND attempts > 0");
+        fixture_get(t, "SELECT count(*) FROM inbox WHERE consumer = 'p' AND"
+                       " id <> '1' AND attempts > 0");
 
     EXPECT(t, others == 0, "an attempt was counted for another command");
     if (!t->is_unknown)
@@ -230,9 +230,9 @@ static void check_put_off(struct torture *t, int err)
     EXPECT(t, attempts <= 1, "the attempt was counted twice");
 }
 
-const struct life life_put_off = {.name = "put_off",
-    .base = STAGE_FURNISHED,
-    .set_up = scene_writer,
+const struct scenario scenario_put_off = {.name = "put_off",
+    .base = TESTDB_POPULATED,
+    .set_up = fixture_writer,
     .act = act_put_off,
     .check = check_put_off};
 
@@ -241,9 +241,9 @@ static const struct postbag_put_off for_good = {.struct_size = sizeof(for_good),
     .for_good = 1,
     .reason = "unknown valve"};
 
-const struct life life_put_off_for_good = {.name = "put_off_for_good",
-    .base = STAGE_FURNISHED,
-    .set_up = scene_writer,
+const struct scenario scenario_put_off_for_good = {.name = "put_off_for_good",
+    .base = TESTDB_POPULATED,
+    .set_up = fixture_writer,
     .act = act_put_off,
     .check = check_put_off,
     .detail = &for_good};
@@ -261,7 +261,7 @@ static int act_add(struct torture *t)
         .payload_len = sizeof(answer),
         .headers = "{}"};
 
-    if (t->is_again && scene_get(t, ADDED) > 0)
+    if (t->is_retry && fixture_get(t, ADDED) > 0)
         /* The first try committed the rows, although it returned EIO. */
         return POSTBAG_OK;
     int err = CALL(t, postbag_begin, t->w);
@@ -280,15 +280,15 @@ static int act_add(struct torture *t)
 
 static void check_add(struct torture *t, int err)
 {
-    int64_t rows = scene_get(t, ADDED);
+    int64_t rows = fixture_get(t, ADDED);
 
     EXPECT(t,
         rows == (err == POSTBAG_OK ? 2 : 0) || (t->is_unknown && rows == 2),
         "%lld of 2 were added", (long long)rows);
 }
 
-const struct life life_inbox_add = {.name = "inbox_add",
-    .base = STAGE_FURNISHED,
-    .set_up = scene_writer,
+const struct scenario scenario_inbox_add = {.name = "inbox_add",
+    .base = TESTDB_POPULATED,
+    .set_up = fixture_writer,
     .act = act_add,
     .check = check_add};

@@ -53,7 +53,7 @@ static int deflate(
  * "once/...". */
 static void pass_on(struct torture *t, const struct fake_sent *s)
 {
-    const struct variant *v = t->life->detail;
+    const struct variant *v = t->scenario->detail;
     int is_first = remote.copies[s->seq % SEQS]++ == 0;
 
     if (v->receipt_topics == NULL ||
@@ -146,7 +146,7 @@ static const char messages[] =
 
 static void open_relay(struct torture *t, const struct variant *v)
 {
-    scene_transports(t, 0);
+    fixture_transports(t, 0);
     remote.deliver = t->out->on_send;
     t->out->on_send = on_send;
     t->out->link.mqtt_version = v->mqtt_version;
@@ -160,15 +160,15 @@ static void open_relay(struct torture *t, const struct variant *v)
         t->config.key_order = "pipelined";
         t->config.compress = v->mqtt_version == 5 ? "deflate" : "none";
     }
-    scene_engine(t);
+    fixture_engine(t);
 }
 
 static void set_up(struct torture *t)
 {
     memset(&remote, 0, sizeof(remote));
-    scene_app(t);
-    stage_run(t->app, messages);
-    open_relay(t, t->life->detail);
+    fixture_app(t);
+    testdb_run(t->app, messages);
+    open_relay(t, t->scenario->detail);
 }
 
 static int run_rounds(struct torture *t, int rounds)
@@ -176,11 +176,11 @@ static int run_rounds(struct torture *t, int rounds)
     int first = POSTBAG_OK;
 
     for (int i = 0; i < rounds; i++) {
-        int err = scene_run_ms(t, ROUND_MS);
+        int err = fixture_run_ms(t, ROUND_MS);
 
         if (err == POSTBAG_OK && i == 0)
-            err = scene_sql(t, "INSERT INTO outbox(topic, payload, coalesce)"
-                               " VALUES ('newer', 'j', 'c')");
+            err = fixture_sql(t, "INSERT INTO outbox(topic, payload, coalesce)"
+                                 " VALUES ('newer', 'j', 'c')");
         if (first == POSTBAG_OK)
             first = err;
         answer(t);
@@ -190,37 +190,37 @@ static int run_rounds(struct torture *t, int rounds)
 
 static int act(struct torture *t)
 {
-    const struct variant *v = t->life->detail;
+    const struct variant *v = t->scenario->detail;
     int err = run_rounds(t, v->rounds);
     int stopped = CALL(t, postbag_stop, t->p, 500);
 
-    t->numbers[0] += (int64_t)fuse_struck();
+    t->numbers[0] += (int64_t)injector_failure_count();
     return err != POSTBAG_OK ? err : stopped;
 }
 
 static void check(struct torture *t, int err)
 {
-    const struct variant *v = t->life->detail;
-    int64_t lost = scene_get(t, "SELECT ifnull(sum(n), 0) FROM outbox_lost");
-    int64_t dropped = scene_get(t, "SELECT sum(dropped) FROM outbox_cursor");
+    const struct variant *v = t->scenario->detail;
+    int64_t lost = fixture_get(t, "SELECT ifnull(sum(n), 0) FROM outbox_lost");
+    int64_t dropped = fixture_get(t, "SELECT sum(dropped) FROM outbox_cursor");
 
     EXPECT(t, lost == dropped, "%lld are dropped, %lld recorded",
         (long long)dropped, (long long)lost);
-    if (err != POSTBAG_OK || t->numbers[0] != 0 || t->is_again)
+    if (err != POSTBAG_OK || t->numbers[0] != 0 || t->is_retry)
         return;
     EXPECT(t, (remote.batches > 0) == (v->batch_max > 0), "%u batches",
         remote.batches);
-    EXPECT(t, scene_get(t, v->outcome) == 1, "not true: %s", v->outcome);
+    EXPECT(t, fixture_get(t, v->outcome) == 1, "not true: %s", v->outcome);
 }
 
-#define LIFE(name_, set_up_, ...) \
+#define SCENARIO(name_, set_up_, ...) \
     static const struct variant name_ = {__VA_ARGS__}; \
-    const struct life life_##name_ = {.name = #name_, \
-        .base = STAGE_FURNISHED, \
+    const struct scenario scenario_##name_ = {.name = #name_, \
+        .base = TESTDB_POPULATED, \
         .set_up = set_up_, \
         .act = act, \
         .check = check, \
-        .flags = LIFE_LOCKS | LIFE_LONG, \
+        .flags = SCENARIO_LOCKS | SCENARIO_LONG, \
         .detail = &name_}
 
 static const char lapsed[] =
@@ -228,9 +228,9 @@ static const char lapsed[] =
     "  ORDER BY lo)) = 'ttl,coalesced' AND EXISTS (SELECT 1 FROM outbox_held"
     " WHERE topic = 'never' AND state = 'dead' AND error = 'no receipt')";
 
-LIFE(receipts, set_up, .receipt_topics = "#", .mqtt_version = 5, .rounds = 24,
-    .outcome = lapsed);
-LIFE(receipts_batched, set_up, .receipt_topics = "#", .batch_max = 4,
+SCENARIO(receipts, set_up, .receipt_topics = "#", .mqtt_version = 5,
+    .rounds = 24, .outcome = lapsed);
+SCENARIO(receipts_batched, set_up, .receipt_topics = "#", .batch_max = 4,
     .mqtt_version = 4, .rounds = 24, .outcome = lapsed);
 
 /* The broker refuses a batch, and then each of its messages. */
@@ -241,7 +241,8 @@ static void set_up_refused(struct torture *t)
     t->out->refuse_reason = 0x99;
 }
 
-LIFE(batches, set_up_refused, .batch_max = 4, .mqtt_version = 5, .rounds = 4,
+SCENARIO(batches, set_up_refused, .batch_max = 4, .mqtt_version = 5,
+    .rounds = 4,
     .outcome = "SELECT count(*) = 2 FROM outbox_held WHERE topic = 'once/a'"
                " AND state = 'dead' AND attempts = 1");
 
@@ -251,21 +252,21 @@ LIFE(batches, set_up_refused, .batch_max = 4, .mqtt_version = 5, .rounds = 4,
  * second relay with the scenario's own receipt options. */
 static void set_up_changed(struct torture *t)
 {
-    const struct life *life = t->life;
+    const struct scenario *scenario = t->scenario;
 
-    t->life = &life_receipts;
+    t->scenario = &scenario_receipts;
     set_up(t);
-    EXPECT(t, scene_run_ms(t, 1500) == POSTBAG_OK, "first relay: %s", t->log);
-    scene_close(t);
-    t->life = life;
+    EXPECT(t, fixture_run_ms(t, 1500) == POSTBAG_OK, "first relay: %s", t->log);
+    fixture_close(t);
+    t->scenario = scenario;
     remote.question[0] = '\0';
-    scene_app(t);
-    open_relay(t, life->detail);
+    fixture_app(t);
+    open_relay(t, scenario->detail);
 }
 
-LIFE(receipts_off, set_up_changed, .mqtt_version = 5, .rounds = 4,
+SCENARIO(receipts_off, set_up_changed, .mqtt_version = 5, .rounds = 4,
     .outcome = "SELECT value = 1 FROM outbox_meta"
                " WHERE key = 'schema_version'");
-LIFE(receipts_narrowed, set_up_changed, .receipt_topics = "never,once/a",
+SCENARIO(receipts_narrowed, set_up_changed, .receipt_topics = "never,once/a",
     .mqtt_version = 5, .rounds = 4,
     .outcome = "SELECT sum(replayed) > 0 FROM outbox_cursor");

@@ -21,18 +21,18 @@ struct change {
 
 static const struct change *of(const struct torture *t)
 {
-    return t->life->detail;
+    return t->scenario->detail;
 }
 
 /* Makes the scenario's change. A commit that returned EIO may have succeeded, so
  * a second try first checks whether the change is already there. */
 static int act_change(struct torture *t)
 {
-    if (t->is_again && of(t)->query != NULL && stage_exists() &&
-        scene_get(t, of(t)->query) == of(t)->after)
+    if (t->is_retry && of(t)->query != NULL && testdb_exists() &&
+        fixture_get(t, of(t)->query) == of(t)->after)
         return POSTBAG_OK;
-    if ((t->life->flags & LIFE_ALONE) != 0)
-        scene_shut_eye(t);
+    if ((t->scenario->flags & SCENARIO_EXCLUSIVE) != 0)
+        fixture_close_check_db(t);
     return of(t)->make(t);
 }
 
@@ -41,11 +41,11 @@ static void check_change(struct torture *t, int err)
     const struct change *c = of(t);
     int64_t now;
 
-    if (!stage_exists()) {
+    if (!testdb_exists()) {
         EXPECT(t, err != POSTBAG_OK, "there is no database");
         return;
     }
-    now = c->query == NULL ? c->after : scene_get(t, c->query);
+    now = c->query == NULL ? c->after : fixture_get(t, c->query);
     if (err == POSTBAG_OK)
         EXPECT(t, now == c->after, "success, but the query returns %lld",
             (long long)now);
@@ -61,9 +61,9 @@ static void check_change(struct torture *t, int err)
 }
 
 #define CHANGE(what, sql, was, is) \
-    const struct life life_##what = {.name = #what, \
-        .base = STAGE_FURNISHED, \
-        .set_up = scene_admin, \
+    const struct scenario scenario_##what = {.name = #what, \
+        .base = TESTDB_POPULATED, \
+        .set_up = fixture_admin, \
         .act = act_change, \
         .check = check_change, \
         .detail = &(const struct change){ \
@@ -86,12 +86,12 @@ static int resume(struct torture *t)
 
 static void set_up_paused(struct torture *t)
 {
-    scene_admin(t);
+    fixture_admin(t);
     EXPECT(t, postbag_admin_pause(t->a, NULL, 1) == POSTBAG_OK, "no pause");
 }
 
-const struct life life_resume = {.name = "resume",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_resume = {.name = "resume",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_paused,
     .act = act_change,
     .check = check_change,
@@ -145,7 +145,7 @@ CHANGE(requeue, "SELECT count(*) FROM outbox_held WHERE state = 'dead'", 1, 0);
 
 static int discard(struct torture *t)
 {
-    return CALL(t, postbag_admin_discard, t->a, NULL, STAGE_DEAD, NULL);
+    return CALL(t, postbag_admin_discard, t->a, NULL, TESTDB_DEAD, NULL);
 }
 
 CHANGE(discard,
@@ -211,20 +211,20 @@ static int archive(struct torture *t)
 }
 
 CHANGE(archive, "SELECT archived FROM outbox_dest WHERE name = 'main'", 0,
-    STAGE_SETTLED);
+    TESTDB_SETTLED);
 
 /* Adds 700 settled messages. A purge always keeps the newest rows, so with only a
  * few it would delete nothing. */
 static void set_up_purge(struct torture *t)
 {
-    scene_app(t);
-    stage_run(t->app,
+    fixture_app(t);
+    testdb_run(t->app,
         "INSERT INTO outbox(topic, payload, dest) WITH RECURSIVE n(i) AS"
         " (VALUES(1) UNION ALL SELECT i + 1 FROM n WHERE i < 700)"
         " SELECT 'bulk', 'x', 'main' FROM n;"
         "UPDATE outbox_cursor SET acked = 713, sent_hi = 713 WHERE lane <> 2;"
         "UPDATE outbox_cursor SET acked = 11, sent_hi = 11 WHERE lane = 2;");
-    scene_admin(t);
+    fixture_admin(t);
 }
 
 static int purge(struct torture *t)
@@ -238,7 +238,7 @@ static int purge(struct torture *t)
 
 static void check_purge(struct torture *t, int err)
 {
-    int64_t rows = scene_get(t, "SELECT count(*) FROM outbox");
+    int64_t rows = fixture_get(t, "SELECT count(*) FROM outbox");
 
     EXPECT(t, rows >= 1 && rows <= 713, "%lld rows", (long long)rows);
     if (err == POSTBAG_OK)
@@ -246,14 +246,14 @@ static void check_purge(struct torture *t, int err)
             (long long)rows);
 }
 
-const struct life life_purge = {.name = "purge",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_purge = {.name = "purge",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_purge,
     .act = act_change,
     .check = check_purge,
     /* Skip the final relay and its checks, because the setup has falsified the
      * cursors. */
-    .flags = LIFE_NO_END,
+    .flags = SCENARIO_NO_FINAL_CHECK,
     .detail = &(const struct change){.make = purge}};
 
 /* Sets up a purge on a nearly full disk. The purge then keeps the WAL small, and
@@ -264,12 +264,12 @@ static void set_up_purge_short(struct torture *t)
     t->sim.room.free_bytes = 300000;
 }
 
-const struct life life_purge_short = {.name = "purge_short",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_purge_short = {.name = "purge_short",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_purge_short,
     .act = act_change,
     .check = check_purge,
-    .flags = LIFE_NO_END | LIFE_LONG,
+    .flags = SCENARIO_NO_FINAL_CHECK | SCENARIO_LONG,
     .detail = &(const struct change){.make = purge}};
 
 /* ---- commands ----------------------------------------------------------- */
@@ -314,7 +314,7 @@ static int vacuum(struct torture *t)
     int64_t before = -1;
     int64_t after = -1;
 
-    scene_admin_config(t, &c);
+    fixture_admin_config(t, &c);
     return CALL(t, postbag_admin_vacuum, &c, &before, &after, &t->why);
 }
 
@@ -322,7 +322,7 @@ static int contract(struct torture *t)
 {
     struct postbag_admin_config c;
 
-    scene_admin_config(t, &c);
+    fixture_admin_config(t, &c);
     return CALL(t, postbag_admin_contract, &c, &t->why);
 }
 
@@ -330,7 +330,7 @@ static int prepare(struct torture *t)
 {
     struct postbag_admin_config c;
 
-    scene_admin_config(t, &c);
+    fixture_admin_config(t, &c);
     return CALL(t, postbag_prepare, &c, 1 << 20, 128 << 10, &t->why);
 }
 
@@ -340,39 +340,39 @@ static int prepare(struct torture *t)
 static const char rows_of_all[] =
     "SELECT (SELECT count(*) FROM outbox) * 100 + (SELECT count(*) FROM inbox)";
 
-const struct life life_vacuum = {.name = "vacuum",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_vacuum = {.name = "vacuum",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_alone,
     .act = act_change,
     .check = check_change,
-    .flags = LIFE_ALONE,
+    .flags = SCENARIO_EXCLUSIVE,
     .detail = &(const struct change){
         .make = vacuum, .query = rows_of_all, .before = 1305, .after = 1305}};
 
-const struct life life_contract = {.name = "contract",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_contract = {.name = "contract",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_alone,
     .act = act_change,
     .check = check_change,
-    .flags = LIFE_ALONE,
+    .flags = SCENARIO_EXCLUSIVE,
     .detail = &(const struct change){
         .make = contract, .query = rows_of_all, .before = 1305, .after = 1305}};
 
-const struct life life_prepare = {.name = "prepare",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_prepare = {.name = "prepare",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_alone,
     .act = act_change,
     .check = check_change,
-    .flags = LIFE_ALONE,
+    .flags = SCENARIO_EXCLUSIVE,
     .detail = &(const struct change){
         .make = prepare, .query = rows_of_all, .before = 1305, .after = 1305}};
 
-const struct life life_prepare_new = {.name = "prepare_new",
-    .base = STAGE_NONE,
+const struct scenario scenario_prepare_new = {.name = "prepare_new",
+    .base = TESTDB_NONE,
     .set_up = set_up_alone,
     .act = act_change,
     .check = check_change,
-    .flags = LIFE_ALONE,
+    .flags = SCENARIO_EXCLUSIVE,
     .detail = &(const struct change){.make = prepare,
         .query = "SELECT count(*) FROM sqlite_schema WHERE name IN"
                  " ('outbox', 'inbox')",

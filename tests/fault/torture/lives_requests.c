@@ -38,7 +38,7 @@ static struct {
     void (*deliver)(void *ctx, const struct fake_sent *s);
 } broker;
 
-static void (*scene_log)(void *ctx, const struct postbag_log_line *line);
+static void (*fixture_log)(void *ctx, const struct postbag_log_line *line);
 
 /* ---- the broker --------------------------------------------------------- */
 
@@ -143,22 +143,22 @@ static void keep_line(void *ctx, const struct postbag_log_line *line)
     struct torture *t = ctx;
 
     t->numbers[0] += strstr(line->text, "the reply to a dead command") != NULL;
-    scene_log(ctx, line);
+    fixture_log(ctx, line);
 }
 
 static void open_for(struct torture *t, const char *filter)
 {
-    scene_engine(t);
+    fixture_engine(t);
     EXPECT(t, CALL(t, postbag_on, t->p, "c", filter, handle, t) == POSTBAG_OK,
         "cannot subscribe");
 }
 
 static void set_up(struct torture *t)
 {
-    const struct script *s = t->life->detail;
+    const struct script *s = t->scenario->detail;
 
     memset(&broker, 0, sizeof(broker));
-    scene_transports(t, 0);
+    fixture_transports(t, 0);
     broker.deliver = t->out->on_send;
     broker.ops = *t->out->base.ops;
     broker.ops.arrived_qos = arrived_qos;
@@ -166,7 +166,7 @@ static void set_up(struct torture *t)
     t->out->base.ops = &broker.ops;
     t->out->on_send = on_send;
     t->out->link.session_present = 1;
-    scene_log = t->config.log;
+    fixture_log = t->config.log;
     t->config.log = keep_line;
     t->config.single_connection = 1;
     t->config.reply_topics = "re/#,+/rpc/#,$aws/#";
@@ -185,11 +185,11 @@ static void keep_first(int *first, int err)
  * command. Stops when no command is left or a call has failed. */
 static int act(struct torture *t)
 {
-    const struct script *s = t->life->detail;
+    const struct script *s = t->scenario->detail;
     int first = POSTBAG_OK;
 
-    if (t->is_again)
-        first = scene_run_ms(t, RECOVERY_MS);
+    if (t->is_retry)
+        first = fixture_run_ms(t, RECOVERY_MS);
     while (first == POSTBAG_OK) {
         int err = POSTBAG_OK;
         int did = 1;
@@ -197,7 +197,7 @@ static int act(struct torture *t)
         for (int i = 0; i < 10 && did && err == POSTBAG_OK; i++)
             err = CALL(t, postbag_work, t->p, &did);
         keep_first(&first, err);
-        keep_first(&first, scene_run_ms(t, ROUND_MS));
+        keep_first(&first, fixture_run_ms(t, ROUND_MS));
         if (s->requests[broker.next].topic != NULL)
             err = deliver_next(t, &s->requests[broker.next]);
         else if (broker.echo[0] != '\0')
@@ -213,9 +213,9 @@ static int act(struct torture *t)
 
 static void check(struct torture *t, int err)
 {
-    int64_t effects = scene_get(t, "SELECT count(*) FROM effect");
+    int64_t effects = fixture_get(t, "SELECT count(*) FROM effect");
     int64_t done =
-        scene_get(t, "SELECT count(*) FROM inbox WHERE state = 'done'");
+        fixture_get(t, "SELECT count(*) FROM inbox WHERE state = 'done'");
 
     (void)err;
     EXPECT(t, effects == done, "%lld effects, %lld done", (long long)effects,
@@ -234,37 +234,37 @@ static int has_lost_qos0(struct torture *t)
  * their effects and replies. */
 static void tear_down(struct torture *t)
 {
-    const struct script *s = t->life->detail;
-    int is_dead = scene_get(t, "SELECT count(*) FROM outbox_held") > 0;
+    const struct script *s = t->scenario->detail;
+    int is_dead = fixture_get(t, "SELECT count(*) FROM outbox_held") > 0;
     char sql[300];
     int64_t replies;
 
-    t->is_again = 1;
+    t->is_retry = 1;
     for (int i = 0; i < RECOVERY_ROUNDS; i++)
         EXPECT(t, act(t) == POSTBAG_OK, "it does not recover: %s", t->log);
     (void)snprintf(sql, sizeof(sql),
         "SELECT group_concat(what, ' ') IS '%s'"
         " FROM (SELECT what FROM effect ORDER BY what)",
         s->effects);
-    EXPECT(t, scene_get(t, sql) == 1 || has_lost_qos0(t) || is_dead,
+    EXPECT(t, fixture_get(t, sql) == 1 || has_lost_qos0(t) || is_dead,
         "the %lld effects are not: %s",
-        (long long)scene_get(t, "SELECT count(*) FROM effect"), s->effects);
-    replies = scene_get(t, "SELECT count(DISTINCT id) FROM outbox WHERE topic"
-                           " GLOB 're/*' OR topic GLOB '*/response/*'"
-                           " OR topic GLOB '*/update'");
+        (long long)fixture_get(t, "SELECT count(*) FROM effect"), s->effects);
+    replies = fixture_get(t, "SELECT count(DISTINCT id) FROM outbox WHERE topic"
+                             " GLOB 're/*' OR topic GLOB '*/response/*'"
+                             " OR topic GLOB '*/update'");
     EXPECT(t, replies <= s->replies && replies + t->numbers[0] >= s->replies,
         "%lld replies instead of %d", (long long)replies, s->replies);
 }
 
-#define LIFE(name_, flags_, ...) \
+#define SCENARIO(name_, flags_, ...) \
     static const struct script name_ = {__VA_ARGS__}; \
-    const struct life life_##name_ = {.name = #name_, \
-        .base = STAGE_BARE, \
+    const struct scenario scenario_##name_ = {.name = #name_, \
+        .base = TESTDB_BARE, \
         .set_up = set_up, \
         .act = act, \
         .check = check, \
         .tear_down = tear_down, \
-        .flags = LIFE_LOCKS | LIFE_LONG | (flags_), \
+        .flags = SCENARIO_LOCKS | SCENARIO_LONG | (flags_), \
         .detail = &name_}
 
 #define EVENT(id, more) \
@@ -289,7 +289,7 @@ static const struct request form_requests[] = {
     {.topic = "cmd/qos0", .payload = "{\"id\":4}", .is_qos0 = 1},
     {.topic = "cmd/event", .payload = EVENT("1", ",\"other\":1")}, {0}};
 
-LIFE(command_forms, 0, .prepare = prepare_forms, .requests = form_requests,
+SCENARIO(command_forms, 0, .prepare = prepare_forms, .requests = form_requests,
     .effects = "cmd/event cmd/qos0 cmd/rpc/request/7 cmd/state", .replies = 2);
 
 /* ---- replies that a full outbox cannot take ----------------------------- */
@@ -302,9 +302,9 @@ static void prepare_full(struct torture *t)
     t->config.reply_dead = 1;
     open_for(t, "cmd/#");
     postbag_allow_bulk(t->p, 0, 8);
-    scene_app(t);
+    fixture_app(t);
     for (int i = 0; i < 7; i++)
-        stage_run(
+        testdb_run(
             t->app, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
 }
 
@@ -316,7 +316,7 @@ static const struct request full_requests[] = {
     {.topic = "cmd/c", .payload = ASKING("c")},
     {.topic = "cmd/d", .payload = ASKING("d")}, {0}};
 
-LIFE(kept_replies, 0, .prepare = prepare_full, .requests = full_requests,
+SCENARIO(kept_replies, 0, .prepare = prepare_full, .requests = full_requests,
     .effects = "cmd/a cmd/b cmd/c cmd/d", .replies = 5);
 
 /* ---- a handler that receives its own output ----------------------------- */
@@ -333,7 +333,7 @@ static const struct request loop_requests[] = {
 /* The handler's output comes back as a command. Each identical repeat adds 8 to the
  * loop count, and inbox_loop_limit is 8. The outputs of the first two runs are
  * within that limit, but the third is not. So the handler runs three times. */
-LIFE(feedback_loop, 0, .prepare = prepare_loop, .requests = loop_requests,
+SCENARIO(feedback_loop, 0, .prepare = prepare_loop, .requests = loop_requests,
     .effects = "cmd/loop cmd/loop cmd/loop");
 
 /* ---- AWS jobs ----------------------------------------------------------- */
@@ -353,5 +353,5 @@ static const struct request job_requests[] = {
     {.topic = JOBS "start-next/accepted", .payload = JOB},
     {.topic = JOBS "j/update/rejected", .payload = ""}, {0}};
 
-LIFE(jobs, LIFE_NO_IDS, .prepare = prepare_jobs, .requests = job_requests,
-    .effects = JOBS "notify-next", .replies = 1);
+SCENARIO(jobs, SCENARIO_NO_IDS, .prepare = prepare_jobs,
+    .requests = job_requests, .effects = JOBS "notify-next", .replies = 1);

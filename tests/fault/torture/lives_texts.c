@@ -75,11 +75,11 @@ static int act_texts(struct torture *t)
     return act_init_sql(t);
 }
 
-const struct life life_texts = {.name = "texts",
-    .base = STAGE_NONE,
+const struct scenario scenario_texts = {.name = "texts",
+    .base = TESTDB_NONE,
     .set_up = set_up_nothing,
     .act = act_texts,
-    .flags = LIFE_NO_END};
+    .flags = SCENARIO_NO_FINAL_CHECK};
 
 static int act_ids(struct torture *t)
 {
@@ -95,11 +95,11 @@ static int act_ids(struct torture *t)
     return err;
 }
 
-const struct life life_ids = {.name = "ids",
-    .base = STAGE_NONE,
+const struct scenario scenario_ids = {.name = "ids",
+    .base = TESTDB_NONE,
     .set_up = set_up_nothing,
     .act = act_ids,
-    .flags = LIFE_NO_END};
+    .flags = SCENARIO_NO_FINAL_CHECK};
 
 #ifdef TORTURE_PAHO
 static int act_paho(struct torture *t)
@@ -136,9 +136,9 @@ static int act_paho(struct torture *t)
     return err;
 }
 
-const struct life life_paho = {.name = "paho",
-    .base = STAGE_NONE,
+const struct scenario scenario_paho = {.name = "paho",
+    .base = TESTDB_NONE,
     .set_up = set_up_nothing,
     .act = act_paho,
-    .flags = LIFE_NO_END};
+    .flags = SCENARIO_NO_FINAL_CHECK};
 #endif

@@ -33,9 +33,9 @@ static const char newer[] =
  * second destination, so the detach_after_* options apply to it. */
 static void set_up_upkeep(struct torture *t)
 {
-    scene_app(t);
-    stage_run(t->app, tidied);
-    scene_transports(t, 0);
+    fixture_app(t);
+    testdb_run(t->app, tidied);
+    fixture_transports(t, 0);
     t->config.health_topic = "health";
     t->config.log_attempts = 1;
     t->config.keep_s = 3;
@@ -48,7 +48,7 @@ static void set_up_upkeep(struct torture *t)
     t->config.detach_after_bytes = 1;
     t->out->refuse_topic = "poison";
     t->out->refuse_reason = 0x87;
-    scene_engine(t);
+    fixture_engine(t);
     sim_pass_ms(&t->sim, 1500);
 }
 
@@ -60,12 +60,12 @@ static int act_upkeep(struct torture *t)
     /* When the disk was full, the purge pauses for a while, and keeps reporting
      * that error during the pause. So a second try first waits for the pause to
      * end. */
-    if (t->is_again)
+    if (t->is_retry)
         sim_pass_ms(&t->sim, BACKOFF_MS);
-    err = scene_run_ms(t, NEWER_MS);
-    rest = scene_sql(t, newer);
+    err = fixture_run_ms(t, NEWER_MS);
+    rest = fixture_sql(t, newer);
     if (rest == POSTBAG_OK)
-        rest = scene_run_ms(t, UPKEEP_MS);
+        rest = fixture_run_ms(t, UPKEEP_MS);
     if (err == POSTBAG_OK)
         err = rest;
     rest = CALL(t, postbag_stop, t->p, 500);
@@ -75,22 +75,22 @@ static int act_upkeep(struct torture *t)
 /* Every message dropped for "main" must be recorded in outbox_lost. */
 static void check_upkeep(struct torture *t, int err)
 {
-    int64_t lost = scene_get(t, "SELECT ifnull(sum(n), 0) FROM outbox_lost"
-                                " WHERE dest = 'main'");
-    int64_t dropped = scene_get(t, "SELECT sum(dropped) FROM outbox_cursor"
-                                   " WHERE dest = 'main'");
+    int64_t lost = fixture_get(t, "SELECT ifnull(sum(n), 0) FROM outbox_lost"
+                                  " WHERE dest = 'main'");
+    int64_t dropped = fixture_get(t, "SELECT sum(dropped) FROM outbox_cursor"
+                                     " WHERE dest = 'main'");
 
     (void)err;
     EXPECT(t, lost == dropped, "%lld are dropped, %lld recorded",
         (long long)dropped, (long long)lost);
 }
 
-const struct life life_relay_upkeep = {.name = "relay_upkeep",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_relay_upkeep = {.name = "relay_upkeep",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_upkeep,
     .act = act_upkeep,
     .check = check_upkeep,
-    .flags = LIFE_LOCKS | LIFE_LONG};
+    .flags = SCENARIO_LOCKS | SCENARIO_LONG};
 
 /* ---- commands ----------------------------------------------------------- */
 
@@ -113,10 +113,10 @@ static void set_up_versions(struct torture *t)
         .struct_size = sizeof(rules), .gap = "defer", .repeat = "refuse"};
     int err;
 
-    scene_transports(t, 1);
+    fixture_transports(t, 1);
     t->config.inbox_keep_s = 60;
     t->config.version_defer_ms = 2000;
-    scene_engine(t);
+    fixture_engine(t);
     err = CALL(t, postbag_on, t->p, "fast", "cmd/a", handle, t);
     if (err == POSTBAG_OK)
         err = CALL(t, postbag_on_versions, t->p, "fast", &rules);
@@ -150,7 +150,7 @@ static int arrive(struct torture *t, const char *key, const char *version)
 
 static int run_and_work(struct torture *t, int64_t ms)
 {
-    int err = scene_run_ms(t, ms);
+    int err = fixture_run_ms(t, ms);
     int did = 1;
 
     for (int i = 0; i < 10 && did && err == POSTBAG_OK; i++)
@@ -164,7 +164,7 @@ static int act_versions(struct torture *t)
 {
     static const char *const all[][2] = {
         {"a", "1"}, {"a", "3"}, {"a", "2"}, {"b", "1"}, {"b", "3"}};
-    int first = run_and_work(t, t->is_again ? BACKOFF_MS : 4000);
+    int first = run_and_work(t, t->is_retry ? BACKOFF_MS : 4000);
     int err = POSTBAG_OK;
 
     while (t->numbers[0] < 5 && err == POSTBAG_OK) {
@@ -185,11 +185,11 @@ static int act_versions(struct torture *t)
  * effect. */
 static void check_versions(struct torture *t, int err)
 {
-    int64_t effects = scene_get(t, "SELECT count(*) FROM effect");
+    int64_t effects = fixture_get(t, "SELECT count(*) FROM effect");
     int64_t rows =
-        scene_get(t, "SELECT count(*) FROM inbox WHERE consumer = 'fast'");
-    int64_t done = scene_get(t, "SELECT count(*) FROM inbox WHERE"
-                                " consumer = 'fast' AND state = 'done'");
+        fixture_get(t, "SELECT count(*) FROM inbox WHERE consumer = 'fast'");
+    int64_t done = fixture_get(t, "SELECT count(*) FROM inbox WHERE"
+                                  " consumer = 'fast' AND state = 'done'");
 
     EXPECT(t, rows >= t->numbers[0], "%lld acknowledged, %lld stored",
         (long long)t->numbers[0], (long long)rows);
@@ -199,9 +199,9 @@ static void check_versions(struct torture *t, int err)
         EXPECT(t, done == 5, "%lld of 5 commands are done", (long long)done);
 }
 
-const struct life life_versions = {.name = "versions",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_versions = {.name = "versions",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_versions,
     .act = act_versions,
     .check = check_versions,
-    .flags = LIFE_LOCKS | LIFE_LONG};
+    .flags = SCENARIO_LOCKS | SCENARIO_LONG};

@@ -14,7 +14,7 @@ static int act_open(struct torture *t)
     struct postbag_writer_config c;
     int err;
 
-    scene_writer_config(t, &c);
+    fixture_writer_config(t, &c);
     err = CALL(t, postbag_writer_open, &t->w, &c, &t->why);
     EXPECT(t, (err == POSTBAG_OK) == (t->w != NULL),
         "the writer handle contradicts the result %s", postbag_error_name(err));
@@ -28,9 +28,9 @@ static int act_open(struct torture *t)
     return POSTBAG_OK;
 }
 
-const struct life life_writer_open = {.name = "writer_open",
-    .base = STAGE_FURNISHED,
-    .set_up = scene_app,
+const struct scenario scenario_writer_open = {.name = "writer_open",
+    .base = TESTDB_POPULATED,
+    .set_up = fixture_app,
     .act = act_open};
 
 /* ---- a state change and its messages ------------------------------------ */
@@ -87,7 +87,7 @@ static int is_settled(struct torture *t, int *err)
 
 static int put_all(struct torture *t)
 {
-    int err = scene_sql(t, "UPDATE state SET n = n + 1");
+    int err = fixture_sql(t, "UPDATE state SET n = n + 1");
 
     for (int i = 0; i < MESSAGES && err == POSTBAG_OK; i++)
         err = put_one(t, i);
@@ -121,9 +121,9 @@ static int act_put(struct torture *t)
  * absent. If the commit succeeded, they must be stored. */
 static void check_put(struct torture *t, int err)
 {
-    int64_t state = scene_get(t, "SELECT n FROM state");
+    int64_t state = fixture_get(t, "SELECT n FROM state");
     int64_t rows =
-        scene_get(t, "SELECT count(*) FROM outbox WHERE topic = 'put'");
+        fixture_get(t, "SELECT count(*) FROM outbox WHERE topic = 'put'");
 
     EXPECT(t, rows == state * MESSAGES,
         "half done: the state is %lld, and there are %lld messages",
@@ -136,9 +136,9 @@ static void check_put(struct torture *t, int err)
             (long long)state);
 }
 
-const struct life life_put = {.name = "put",
-    .base = STAGE_FURNISHED,
-    .set_up = scene_writer,
+const struct scenario scenario_put = {.name = "put",
+    .base = TESTDB_POPULATED,
+    .set_up = fixture_writer,
     .act = act_put,
     .check = check_put};
 
@@ -146,17 +146,17 @@ const struct life life_put = {.name = "put",
  * "gate", which they take before each write transaction. */
 static void set_up_beside_engine(struct torture *t)
 {
-    scene_transports(t, 0);
-    scene_engine(t);
-    scene_writer(t);
+    fixture_transports(t, 0);
+    fixture_engine(t);
+    fixture_writer(t);
 }
 
-const struct life life_put_beside_engine = {.name = "put_beside_engine",
-    .base = STAGE_FURNISHED,
+const struct scenario scenario_put_beside_engine = {.name = "put_beside_engine",
+    .base = TESTDB_POPULATED,
     .set_up = set_up_beside_engine,
     .act = act_put,
     .check = check_put,
-    .flags = LIFE_LOCKS};
+    .flags = SCENARIO_LOCKS};
 
 /* ---- rollback ----------------------------------------------------------- */
 
@@ -167,7 +167,7 @@ static int act_roll_back(struct torture *t)
     int err = CALL(t, postbag_begin, t->w);
 
     if (err == POSTBAG_OK)
-        err = scene_sql(t, "UPDATE state SET n = n + 1");
+        err = fixture_sql(t, "UPDATE state SET n = n + 1");
     if (err == POSTBAG_OK)
         err = CALL(t, postbag_put, t->w, &m, NULL);
     NOTE(t, postbag_rollback, t->w);
@@ -177,16 +177,16 @@ static int act_roll_back(struct torture *t)
 static void check_nothing(struct torture *t, int err)
 {
     (void)err;
-    EXPECT(t, scene_get(t, "SELECT n FROM state") == 0,
+    EXPECT(t, fixture_get(t, "SELECT n FROM state") == 0,
         "the rollback kept the state change");
     EXPECT(t,
-        scene_get(t, "SELECT count(*) FROM outbox WHERE topic = 'back'") == 0,
+        fixture_get(t, "SELECT count(*) FROM outbox WHERE topic = 'back'") == 0,
         "what was rolled back is there");
 }
 
-const struct life life_roll_back = {.name = "roll_back",
-    .base = STAGE_FURNISHED,
-    .set_up = scene_writer,
+const struct scenario scenario_roll_back = {.name = "roll_back",
+    .base = TESTDB_POPULATED,
+    .set_up = fixture_writer,
     .act = act_roll_back,
     .check = check_nothing};
 
@@ -196,14 +196,14 @@ static int act_own(struct torture *t)
 {
     const struct postbag_message m = {
         .struct_size = sizeof(m), .topic = "put", .payload = NULL};
-    int err = scene_sql(t, "BEGIN IMMEDIATE");
+    int err = fixture_sql(t, "BEGIN IMMEDIATE");
 
     if (err == POSTBAG_OK)
-        err = scene_sql(t, "UPDATE state SET n = n + 1");
+        err = fixture_sql(t, "UPDATE state SET n = n + 1");
     for (int i = 0; i < MESSAGES && err == POSTBAG_OK; i++)
         err = CALL(t, postbag_put, t->w, &m, &t->ids[i]);
     if (err == POSTBAG_OK)
-        err = scene_sql(t, "COMMIT");
+        err = fixture_sql(t, "COMMIT");
     if (!sqlite3_get_autocommit(t->app))
         NOTE(t, postbag_rollback, t->w);
     return err;
@@ -214,7 +214,7 @@ static int act_own_once(struct torture *t)
     int stored = 0;
     int err;
 
-    if (!t->is_again)
+    if (!t->is_retry)
         return act_own(t);
     err = CALL(t, postbag_find, t->w, &t->ids[MESSAGES - 1], &stored);
     return err != POSTBAG_OK || stored ? err : act_own(t);
@@ -226,9 +226,9 @@ static void check_own(struct torture *t, int err)
     check_put(t, err);
 }
 
-const struct life life_own_transaction = {.name = "own_transaction",
-    .base = STAGE_FURNISHED,
-    .set_up = scene_writer,
+const struct scenario scenario_own_transaction = {.name = "own_transaction",
+    .base = TESTDB_POPULATED,
+    .set_up = fixture_writer,
     .act = act_own_once,
     .check = check_own};
 
@@ -241,7 +241,7 @@ static int act_ask(struct torture *t)
     int err = CALL(t, postbag_pressure, t->w, &p);
 
     if (err == POSTBAG_OK)
-        EXPECT(t, p.rows == STAGE_WAITING, "%lld messages wait",
+        EXPECT(t, p.rows == TESTDB_WAITING, "%lld messages wait",
             (long long)p.rows);
     if (err == POSTBAG_OK)
         err = CALL(t, postbag_find, t->w, &t->ids[0], &stored);
@@ -250,7 +250,7 @@ static int act_ask(struct torture *t)
     return err;
 }
 
-const struct life life_ask = {.name = "ask",
-    .base = STAGE_FURNISHED,
-    .set_up = scene_writer,
+const struct scenario scenario_ask = {.name = "ask",
+    .base = TESTDB_POPULATED,
+    .set_up = fixture_writer,
     .act = act_ask};

@@ -30,8 +30,8 @@
 
 enum { LIVES = 96, MOST_K = 200000, BOTH_UP_TO = 2 };
 
-static const struct blow *blows;
-static size_t blow_count;
+static const struct fault_spec *fault_specs;
+static size_t fault_count;
 static uint64_t trials;
 /* The calls numbered 1 to all_up_to are each made to fail in a trial. Later calls
  * are only sampled, in growing steps. */
@@ -41,84 +41,85 @@ static int is_small;
 static size_t one_in = 1;
 static struct torture current;
 
-static void report(const struct life *life, const struct blow *blow,
-    const struct moment_of *when)
+static void report(const struct scenario *scenario,
+    const struct fault_spec *fault_spec, const struct fault_trigger *when)
 {
-    if (blow == NULL)
-        fail_msg("life %s, nothing fails: %s", life->name, current.wrong);
+    if (fault_spec == NULL)
+        fail_msg("life %s, nothing fails: %s", scenario->name, current.wrong);
     if (when->nth != 0)
-        fail_msg("life %s, %s, call %llu%s: %s", life->name, blow->name,
-            (unsigned long long)when->nth, when->for_good ? " for good" : "",
-            current.wrong);
-    fail_msg("life %s, %s, POSTBAG_SEED=%llu: %s", life->name, blow->name,
-        (unsigned long long)when->seed, current.wrong);
+        fail_msg("life %s, %s, call %llu%s: %s", scenario->name,
+            fault_spec->name, (unsigned long long)when->nth,
+            when->for_good ? " for good" : "", current.wrong);
+    fail_msg("life %s, %s, POSTBAG_SEED=%llu: %s", scenario->name,
+        fault_spec->name, (unsigned long long)when->seed, current.wrong);
 }
 
-static uint64_t try_one(const struct life *life, const struct blow *blow,
-    const struct moment_of *when)
+static uint64_t try_one(const struct scenario *scenario,
+    const struct fault_spec *fault_spec, const struct fault_trigger *when)
 {
-    uint64_t struck = torture_trial(&current, life, blow, when);
+    uint64_t failure_count =
+        torture_trial(&current, scenario, fault_spec, when);
 
-    trials += struck > 0;
+    trials += failure_count > 0;
     if (current.wrong[0] != '\0')
-        report(life, blow, when);
-    return struck;
+        report(scenario, fault_spec, when);
+    return failure_count;
 }
 
-static int is_each(const struct life *life)
+static int is_each(const struct scenario *scenario)
 {
-    return blows[0].group == FUSE_STATEMENT ||
-           (blows[0].group == FUSE_OWN_MEMORY &&
-               (life->flags & LIFE_EACH) != 0);
+    return fault_specs[0].group == FAULT_STATEMENT ||
+           (fault_specs[0].group == FAULT_OWN_MEMORY &&
+               (scenario->flags & SCENARIO_EACH) != 0);
 }
 
 /* Returns 1 if this trial is skipped to save time. Each scenario gets only some of
  * the faults. A fault has two modes: it strikes once, or it lasts. A short run
  * tries both modes on the first BOTH_UP_TO calls, and one mode on later calls. */
-static int is_left_out(
-    const struct life *life, size_t blow, const struct moment_of *when)
+static int is_left_out(const struct scenario *scenario, size_t fault_spec,
+    const struct fault_trigger *when)
 {
     size_t i = 0;
 
-    while (torture_lives[i] != life)
+    while (torture_scenarios[i] != scenario)
         i++;
-    if ((i + blow) % one_in != 0)
+    if ((i + fault_spec) % one_in != 0)
         return 1;
     if (!is_small || when->nth <= BOTH_UP_TO)
         return 0;
-    if (is_each(life))
+    if (is_each(scenario))
         return when->for_good;
-    return (i / one_in + blow) % 2 != (size_t)when->for_good;
+    return (i / one_in + fault_spec) % 2 != (size_t)when->for_good;
 }
 
-static uint64_t after(const struct life *life, uint64_t nth)
+static uint64_t after(const struct scenario *scenario, uint64_t nth)
 {
-    if (nth < all_up_to || (is_small && is_each(life)))
+    if (nth < all_up_to || (is_small && is_each(scenario)))
         return nth + 1;
     return is_small ? 3 * nth + 1 : nth + nth / 4 + 1;
 }
 
-static void try_all(const struct life *life, size_t i, int for_good)
+static void try_all(const struct scenario *scenario, size_t i, int for_good)
 {
-    struct moment_of when = {.nth = 1, .for_good = for_good};
+    struct fault_trigger when = {.nth = 1, .for_good = for_good};
 
-    while (
-        !is_left_out(life, i, &when) && try_one(life, &blows[i], &when) > 0) {
-        when.nth = after(life, when.nth);
+    while (!is_left_out(scenario, i, &when) &&
+           try_one(scenario, &fault_specs[i], &when) > 0) {
+        when.nth = after(scenario, when.nth);
         assert_true(when.nth < MOST_K);
     }
 }
 
 static void test_life(void **state)
 {
-    const struct life *life = *state;
-    const struct moment_of never = {0};
+    const struct scenario *scenario = *state;
+    const struct fault_trigger never = {0};
 
-    (void)try_one(life, NULL, &never);
-    for (size_t i = 0; i < blow_count; i++)
+    (void)try_one(scenario, NULL, &never);
+    for (size_t i = 0; i < fault_count; i++)
         for (int for_good = 0; for_good < 2; for_good++)
-            if (fuse_has_learnt(&blows[i]))
-                try_all(life, i, for_good);
+            if (injector_has_recorded(&fault_specs[i]))
+                try_all(scenario, i, for_good);
 }
 
 static void test_every_public_function_is_called(void **state)
@@ -141,56 +142,56 @@ static void choose_size(void)
 
     is_small = getenv("POSTBAG_PROVE") == NULL;
     all_up_to = is_small ? 2 : each == NULL ? 16 : strtoull(each, NULL, 10);
-    if (is_small && blows[0].group == FUSE_DISK)
+    if (is_small && fault_specs[0].group == FAULT_DISK)
         one_in = is_full ? 3 : 7;
-    else if (is_small && !is_full && blow_count > 4)
+    else if (is_small && !is_full && fault_count > 4)
         one_in = 4;
 }
 
-static int is_chosen(const struct life *life, char **names)
+static int is_chosen(const struct scenario *scenario, char **names)
 {
     unsigned leaves_out =
-        blows[0].group == FUSE_STATEMENT ? LIFE_SAME : LIFE_LONG;
+        fault_specs[0].group == FAULT_STATEMENT ? SCENARIO_SAME : SCENARIO_LONG;
 
     if (*names == NULL)
-        return !is_small || (life->flags & leaves_out) == 0;
+        return !is_small || (scenario->flags & leaves_out) == 0;
     for (; *names != NULL; names++)
-        if (strcmp(*names, life->name) == 0)
+        if (strcmp(*names, scenario->name) == 0)
             return 1;
     return 0;
 }
 
-static struct CMUnitTest test_of(const struct life *life, size_t i)
+static struct CMUnitTest test_of(const struct scenario *scenario, size_t i)
 {
     static char names[LIVES][64];
 
-    (void)snprintf(names[i], sizeof(names[i]), "test_life_%s", life->name);
+    (void)snprintf(names[i], sizeof(names[i]), "test_life_%s", scenario->name);
     return (struct CMUnitTest){.name = names[i],
         .test_func = test_life,
-        .initial_state = (void *)(uintptr_t)life};
+        .initial_state = (void *)(uintptr_t)scenario};
 }
 
 int torture_main(
-    char **names, const char *row, const struct blow *all, size_t count)
+    char **names, const char *row, const struct fault_spec *all, size_t count)
 {
     static struct CMUnitTest tests[LIVES];
     size_t n = 0;
     int failed;
 
-    blows = all;
-    blow_count = count;
+    fault_specs = all;
+    fault_count = count;
     choose_size();
-    stage_build();
-    for (size_t i = 0; torture_lives[i] != NULL && n < LIVES - 1; i++)
-        if (is_chosen(torture_lives[i], names)) {
-            tests[n] = test_of(torture_lives[i], n);
+    testdb_set_up();
+    for (size_t i = 0; torture_scenarios[i] != NULL && n < LIVES - 1; i++)
+        if (is_chosen(torture_scenarios[i], names)) {
+            tests[n] = test_of(torture_scenarios[i], n);
             n++;
         }
     if (*names == NULL)
         tests[n] = (struct CMUnitTest)cmocka_unit_test(
             test_every_public_function_is_called);
     failed = cmocka_run_group_tests(tests, NULL, NULL);
-    stage_strike();
+    testdb_tear_down();
     if (failed == 0)
         proof_say(row, trials, 0, 0);
     return failed;

@@ -19,7 +19,7 @@ char *__wrap_strdup(const char *text);
 
 static int fails(void)
 {
-    return fuse_ask(FUSE_OWN_MEMORY, 0) != 0;
+    return injector_check(FAULT_OWN_MEMORY, 0) != 0;
 }
 
 void *__wrap_malloc(size_t size)
@@ -44,11 +44,11 @@ char *__wrap_strdup(const char *text)
 
 int main(int argc, char **argv)
 {
-    static const struct blow blows[] = {{.name = "our memory",
-        .group = FUSE_OWN_MEMORY,
+    static const struct fault_spec fault_specs[] = {{.name = "our memory",
+        .group = FAULT_OWN_MEMORY,
         .code = 1,
         .expect = POSTBAG_ENOMEM}};
 
     (void)argc;
-    return torture_main(argv + 1, "F17_own_memory", blows, 1);
+    return torture_main(argv + 1, "F17_own_memory", fault_specs, 1);
 }

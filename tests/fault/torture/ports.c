@@ -4,18 +4,18 @@
 
 #define PORT(call_, code_) \
     { \
-        .name = #call_ " " #code_, .group = FUSE_PORT, .call = call_, \
+        .name = #call_ " " #code_, .group = FAULT_PORT, .call = call_, \
         .code = POSTBAG_##code_ \
     }
 #define TRANSPORT(call_, code_) \
     { \
-        .name = #call_ " " #code_, .group = FUSE_TRANSPORT, .call = call_, \
+        .name = #call_ " " #code_, .group = FAULT_TRANSPORT, .call = call_, \
         .code = POSTBAG_##code_ \
     }
 
 int main(int argc, char **argv)
 {
-    static const struct blow blows[] = {PORT(SIM_BOOT_ID, EIO),
+    static const struct fault_spec fault_specs[] = {PORT(SIM_BOOT_ID, EIO),
         PORT(SIM_RANDOM, EIO), PORT(SIM_UUID, EIO), PORT(SIM_WAKE_NEW, ENOMEM),
         PORT(SIM_WAKE_WATCH, EIO), PORT(SIM_GATE_NEW, ENOMEM),
         PORT(SIM_GATE_ENTER, EBUSY), PORT(SIM_LOCK_FILE, EIO),
@@ -33,6 +33,6 @@ int main(int argc, char **argv)
         TRANSPORT(FAKE_CHECK, EINVAL)};
 
     (void)argc;
-    return torture_main(
-        argv + 1, "F16_port", blows, sizeof(blows) / sizeof(blows[0]));
+    return torture_main(argv + 1, "F16_port", fault_specs,
+        sizeof(fault_specs) / sizeof(fault_specs[0]));
 }

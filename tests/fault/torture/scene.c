@@ -15,7 +15,7 @@ struct postbag_thread {
     void *arg;
 };
 
-static void demand(int err, const char *what, const char *why)
+static void require(int err, const char *what, const char *why)
 {
     if (err == POSTBAG_OK)
         return;
@@ -29,20 +29,20 @@ static void demand(int err, const char *what, const char *why)
 static int decide_port(void *ctx, enum sim_call call)
 {
     (void)ctx;
-    return fuse_ask(FUSE_PORT, (int)call);
+    return injector_check(FAULT_PORT, (int)call);
 }
 
 static int decide_transport(void *ctx, enum fake_call call)
 {
     (void)ctx;
-    return fuse_ask(FUSE_TRANSPORT, (int)call);
+    return injector_check(FAULT_TRANSPORT, (int)call);
 }
 
 /* A fake thread, which runs only when it is joined. */
 static int thread_start(void *ctx, struct postbag_thread **out,
     const char *name, int niceness, void (*run)(void *arg), void *arg)
 {
-    int err = fuse_ask(FUSE_PORT, FUSE_THREAD_START);
+    int err = injector_check(FAULT_PORT, FUSE_THREAD_START);
 
     (void)ctx;
     (void)name;
@@ -70,12 +70,12 @@ static void note_sent(void *ctx, const struct fake_sent *s)
     struct delivery *d = &t->sent[t->sent_count];
 
     if (t->sent_count == DELIVERIES) {
-        torture_wrong(t, "more than %d frames were sent", DELIVERIES);
+        torture_fail(t, "more than %d frames were sent", DELIVERIES);
         return;
     }
     t->sent_count++;
     d->seq = s->seq;
-    d->is_in_act = !t->is_ending;
+    d->is_in_act = !t->in_final_check;
     (void)snprintf(d->id, sizeof(d->id), "%s", s->id);
     (void)snprintf(d->key, sizeof(d->key), "%s", s->key);
 }
@@ -93,59 +93,59 @@ static void keep_line(void *ctx, const struct postbag_log_line *line)
 
 /* ---- a trial ------------------------------------------------------------ */
 
-void scene_begin(struct torture *t, const struct life *life)
+void fixture_set_up(struct torture *t, const struct scenario *scenario)
 {
     memset(t, 0, sizeof(*t));
-    t->life = life;
-    t->base = life->base;
-    stage_port(&t->sim);
+    t->scenario = scenario;
+    t->base = scenario->base;
+    testdb_port(&t->sim);
     sim_pass_ms(&t->sim, AFTER_FURNISHING_MS);
     t->sim.decide = decide_port;
     t->sim.port.thread_start = thread_start;
     t->sim.port.thread_join = thread_join;
 }
 
-void scene_end(struct torture *t)
+void fixture_tear_down(struct torture *t)
 {
-    scene_close(t);
-    scene_shut_eye(t);
+    fixture_close(t);
+    fixture_close_check_db(t);
 }
 
-struct sqlite3 *scene_eye(struct torture *t)
+struct sqlite3 *fixture_check_db(struct torture *t)
 {
-    if (t->eye == NULL && stage_exists())
-        t->eye = stage_connect();
-    return t->eye;
+    if (t->check_db == NULL && testdb_exists())
+        t->check_db = testdb_connect();
+    return t->check_db;
 }
 
-void scene_shut_eye(struct torture *t)
+void fixture_close_check_db(struct torture *t)
 {
-    if (t->eye != NULL)
-        stage_close(t->eye);
-    t->eye = NULL;
+    if (t->check_db != NULL)
+        testdb_close(t->check_db);
+    t->check_db = NULL;
 }
 
-int64_t scene_get(struct torture *t, const char *sql)
+int64_t fixture_get(struct torture *t, const char *sql)
 {
-    return stage_get(scene_eye(t), sql);
+    return testdb_get(fixture_check_db(t), sql);
 }
 
-uint64_t scene_print(struct torture *t)
+uint64_t fixture_hash(struct torture *t)
 {
-    uint64_t print = scene_eye(t) == NULL ? 0 : stage_print(t->eye);
+    uint64_t hash = fixture_check_db(t) == NULL ? 0 : testdb_hash(t->check_db);
 
-    scene_shut_eye(t);
-    return print;
+    fixture_close_check_db(t);
+    return hash;
 }
 
 /* ---- opening and closing handles ---------------------------------------- */
 
-void scene_app(struct torture *t)
+void fixture_app(struct torture *t)
 {
-    t->app = stage_connect();
+    t->app = testdb_connect();
 }
 
-void scene_writer_config(
+void fixture_writer_config(
     const struct torture *t, struct postbag_writer_config *out)
 {
     *out = (struct postbag_writer_config){.struct_size = sizeof(*out),
@@ -156,32 +156,32 @@ void scene_writer_config(
         .reply_topics = "re/#"};
 }
 
-void scene_writer(struct torture *t)
+void fixture_writer(struct torture *t)
 {
     struct postbag_writer_config c;
 
     if (t->app == NULL)
-        scene_app(t);
-    scene_writer_config(t, &c);
-    demand(postbag_writer_open(&t->w, &c, &t->why), "writer", t->why.text);
+        fixture_app(t);
+    fixture_writer_config(t, &c);
+    require(postbag_writer_open(&t->w, &c, &t->why), "writer", t->why.text);
 }
 
-void scene_admin_config(
+void fixture_admin_config(
     const struct torture *t, struct postbag_admin_config *out)
 {
     *out = (struct postbag_admin_config){.struct_size = sizeof(*out),
-        .db_path = stage_path(),
+        .db_path = testdb_path(),
         .port = &t->sim.port,
         .writable = 1,
         .busy_ms = 2};
 }
 
-void scene_admin(struct torture *t)
+void fixture_admin(struct torture *t)
 {
     struct postbag_admin_config c;
 
-    scene_admin_config(t, &c);
-    demand(postbag_admin_open(&t->a, &c, &t->why), "admin", t->why.text);
+    fixture_admin_config(t, &c);
+    require(postbag_admin_open(&t->a, &c, &t->why), "admin", t->why.text);
 }
 
 static struct fake_transport *transport(struct torture *t)
@@ -196,13 +196,13 @@ static struct fake_transport *transport(struct torture *t)
     return one;
 }
 
-void scene_transports(struct torture *t, int with_inbound)
+void fixture_transports(struct torture *t, int with_inbound)
 {
     t->out = transport(t);
     t->in = with_inbound ? transport(t) : NULL;
     t->destroyed = 0;
     t->config = (struct postbag_config){.struct_size = sizeof(t->config),
-        .db_path = stage_path(),
+        .db_path = testdb_path(),
         .port = &t->sim.port,
         .transport = &t->out->base,
         .inbound = t->in == NULL ? NULL : &t->in->base,
@@ -213,12 +213,12 @@ void scene_transports(struct torture *t, int with_inbound)
         .reply_topics = "re/#"};
 }
 
-void scene_engine(struct torture *t)
+void fixture_engine(struct torture *t)
 {
-    demand(postbag_open(&t->p, &t->config, &t->why), "engine", t->why.text);
+    require(postbag_open(&t->p, &t->config, &t->why), "engine", t->why.text);
 }
 
-void scene_close(struct torture *t)
+void fixture_close(struct torture *t)
 {
     if (t->w != NULL)
         postbag_writer_close(t->w);
@@ -227,7 +227,7 @@ void scene_close(struct torture *t)
     if (t->p != NULL)
         postbag_close(t->p);
     if (t->app != NULL)
-        stage_close(t->app);
+        testdb_close(t->app);
     t->w = NULL;
     t->a = NULL;
     t->p = NULL;
@@ -236,14 +236,14 @@ void scene_close(struct torture *t)
 
 /* ---- actions ------------------------------------------------------------ */
 
-int scene_sql(struct torture *t, const char *sql)
+int fixture_sql(struct torture *t, const char *sql)
 {
     return sqlite3_exec(t->app, sql, NULL, NULL, NULL) == SQLITE_OK
                ? POSTBAG_OK
                : APP_FAILED;
 }
 
-int scene_run_ms(struct torture *t, int64_t ms)
+int fixture_run_ms(struct torture *t, int64_t ms)
 {
     int64_t end_us = t->sim.mono_us + ms * 1000;
     int64_t next_us = 0;

@@ -12,38 +12,39 @@
 enum { FUSE_THREAD_START = SIM_CALLS };
 
 /* Setup and teardown of one trial. */
-void scene_begin(struct torture *t, const struct life *life);
-void scene_end(struct torture *t);
+void fixture_set_up(struct torture *t, const struct scenario *scenario);
+void fixture_tear_down(struct torture *t);
 
 /* Returns a connection for checking the database, or NULL if there is no
- * database. Close it with scene_shut_eye before a call that needs exclusive
+ * database. Close it with fixture_close_check_db before a call that needs exclusive
  * access. */
-struct sqlite3 *scene_eye(struct torture *t);
-void scene_shut_eye(struct torture *t);
-/* Runs a query on the connection that scene_eye returns. Returns the query's value,
- * or -1 if there is no row. */
-int64_t scene_get(struct torture *t, const char *sql);
+struct sqlite3 *fixture_check_db(struct torture *t);
+void fixture_close_check_db(struct torture *t);
+/* Runs a query on the connection that fixture_check_db returns. Returns the
+ * query's value, or -1 if there is no row. */
+int64_t fixture_get(struct torture *t, const char *sql);
 
 /* Returns a hash of the database's contents. Also closes the connection that
- * scene_eye has opened. */
-uint64_t scene_print(struct torture *t);
+ * fixture_check_db has opened. */
+uint64_t fixture_hash(struct torture *t);
 
 /* A scenario's set_up and tear_down use these to open and close its handles. */
-void scene_app(struct torture *t);    /* opens t->app */
-void scene_writer(struct torture *t); /* opens t->w on t->app */
-void scene_admin(struct torture *t);  /* opens t->a, writable */
-void scene_transports(struct torture *t, int with_inbound);
-void scene_engine(struct torture *t); /* opens t->p after scene_transports */
-void scene_close(struct torture *t);  /* closes t->app, t->w, t->a and t->p */
+void fixture_app(struct torture *t);    /* opens t->app */
+void fixture_writer(struct torture *t); /* opens t->w on t->app */
+void fixture_admin(struct torture *t);  /* opens t->a, writable */
+void fixture_transports(struct torture *t, int with_inbound);
+void fixture_engine(
+    struct torture *t);                /* opens t->p after fixture_transports */
+void fixture_close(struct torture *t); /* closes t->app, t->w, t->a and t->p */
 
 /* Runs SQL as the application, subject to injected faults. Returns POSTBAG_OK
  * or APP_FAILED. */
-int scene_sql(struct torture *t, const char *sql);
+int fixture_sql(struct torture *t, const char *sql);
 /* Steps the engine for ms of virtual time, and returns the first error. */
-int scene_run_ms(struct torture *t, int64_t ms);
-void scene_admin_config(
+int fixture_run_ms(struct torture *t, int64_t ms);
+void fixture_admin_config(
     const struct torture *t, struct postbag_admin_config *out);
-void scene_writer_config(
+void fixture_writer_config(
     const struct torture *t, struct postbag_writer_config *out);
 
 #endif

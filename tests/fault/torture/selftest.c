@@ -19,7 +19,7 @@ static int put(struct torture *t)
     int err = CALL(t, postbag_begin, t->w);
 
     if (err == POSTBAG_OK)
-        err = scene_sql(t, "UPDATE state SET n = n + 1");
+        err = fixture_sql(t, "UPDATE state SET n = n + 1");
     if (err == POSTBAG_OK)
         err = CALL(t, postbag_put, t->w, &message, NULL);
     return err;
@@ -50,7 +50,7 @@ static int keeps_a_statement(struct torture *t)
     if (err == POSTBAG_OK)
         return CALL(t, postbag_commit, t->w);
     postbag_rollback(t->w);
-    if (t->is_again)
+    if (t->is_retry)
         return err;
     if (sqlite3_prepare_v2(t->app, "SELECT n FROM state", -1, &s, NULL) ==
         SQLITE_OK)
@@ -90,9 +90,9 @@ static int returns_what_it_must_not(struct torture *t)
 
 static void check_both(struct torture *t, int err)
 {
-    int64_t state = scene_get(t, "SELECT n FROM state");
+    int64_t state = fixture_get(t, "SELECT n FROM state");
     int64_t rows =
-        scene_get(t, "SELECT count(*) FROM outbox WHERE topic = 'put'");
+        fixture_get(t, "SELECT count(*) FROM outbox WHERE topic = 'put'");
 
     (void)err;
     EXPECT(t, state == rows, "half done: %lld and %lld", (long long)state,
@@ -116,25 +116,25 @@ static const struct wrong wrongs[] = {
 
 static int is_noticed(const struct wrong *w, uint64_t nth)
 {
-    static const struct blow blow = {.name = "uuid",
-        .group = FUSE_PORT,
+    static const struct fault_spec fault_spec = {.name = "uuid",
+        .group = FAULT_PORT,
         .call = SIM_UUID,
         .code = POSTBAG_EIO};
     static struct torture t;
-    const struct life life = {.name = w->name,
-        .base = STAGE_FURNISHED,
-        .set_up = scene_writer,
+    const struct scenario scenario = {.name = w->name,
+        .base = TESTDB_POPULATED,
+        .set_up = fixture_writer,
         .act = w->act,
         .check = check_both,
         .tear_down = w->tear_down};
-    const struct moment_of when = {.nth = nth};
-    uint64_t struck = torture_trial(&t, &life, &blow, &when);
+    const struct fault_trigger when = {.nth = nth};
+    uint64_t failure_count = torture_trial(&t, &scenario, &fault_spec, &when);
 
-    if (struck == 0 && t.wrong[0] != '\0')
+    if (failure_count == 0 && t.wrong[0] != '\0')
         fail_msg("%s: nothing failed, and: %s", w->name, t.wrong);
-    if (struck > 0 && strstr(t.wrong, w->noticed) == NULL)
+    if (failure_count > 0 && strstr(t.wrong, w->noticed) == NULL)
         fail_msg("%s: \"%s\" lacks \"%s\"", w->name, t.wrong, w->noticed);
-    return struck > 0;
+    return failure_count > 0;
 }
 
 PLAIN_CASE(test_checks_detect_each_scenario_with_a_deliberate_bug)
@@ -155,8 +155,8 @@ int main(void)
 {
     int failed;
 
-    stage_build();
+    testdb_set_up();
     failed = run_cases();
-    stage_strike();
+    testdb_tear_down();
     return failed;
 }

@@ -9,12 +9,13 @@ static sqlite3_mem_methods real;
 
 static void *no_malloc(int size)
 {
-    return fuse_ask(FUSE_SQLITE_MEMORY, 0) ? NULL : real.xMalloc(size);
+    return injector_check(FAULT_SQLITE_MEMORY, 0) ? NULL : real.xMalloc(size);
 }
 
 static void *no_realloc(void *block, int size)
 {
-    return fuse_ask(FUSE_SQLITE_MEMORY, 0) ? NULL : real.xRealloc(block, size);
+    return injector_check(FAULT_SQLITE_MEMORY, 0) ? NULL
+                                                  : real.xRealloc(block, size);
 }
 
 /* Installs the failing allocator in SQLite, and returns 1 on success. Lookaside
@@ -34,8 +35,8 @@ static int take_place(void)
 
 int main(int argc, char **argv)
 {
-    static const struct blow blows[] = {{.name = "SQLite's memory",
-        .group = FUSE_SQLITE_MEMORY,
+    static const struct fault_spec fault_specs[] = {{.name = "SQLite's memory",
+        .group = FAULT_SQLITE_MEMORY,
         .code = 1,
         .expect = POSTBAG_ENOMEM}};
 
@@ -44,5 +45,5 @@ int main(int argc, char **argv)
         return 1;
     }
     (void)argc;
-    return torture_main(argv + 1, "F17_sqlite_memory", blows, 1);
+    return torture_main(argv + 1, "F17_sqlite_memory", fault_specs, 1);
 }

@@ -24,9 +24,9 @@ static struct memdisk *disk; /* NULL if the database is a real file */
 static struct {
     unsigned char *bytes;
     size_t len;
-} bases[STAGE_BASES];
+} bases[TESTDB_BASES];
 
-static void demand(int holds, const char *what)
+static void require(int holds, const char *what)
 {
     if (holds)
         return;
@@ -34,17 +34,17 @@ static void demand(int holds, const char *what)
     abort();
 }
 
-const char *stage_path(void)
+const char *testdb_path(void)
 {
     return path;
 }
 
-struct memdisk *stage_disk(void)
+struct memdisk *testdb_disk(void)
 {
     return disk;
 }
 
-int stage_exists(void)
+int testdb_exists(void)
 {
     struct stat about;
     size_t len = 0;
@@ -56,27 +56,27 @@ int stage_exists(void)
 
 /* ---- SQL ---------------------------------------------------------------- */
 
-struct sqlite3 *stage_connect(void)
+struct sqlite3 *testdb_connect(void)
 {
-    return stage_connect_to(path);
+    return testdb_connect_to(path);
 }
 
-struct sqlite3 *stage_connect_to(const char *name)
+struct sqlite3 *testdb_connect_to(const char *name)
 {
     sqlite3 *db = NULL;
 
-    demand(sqlite3_open(name, &db) == SQLITE_OK, "cannot connect");
-    demand(sqlite3_busy_timeout(db, 2) == SQLITE_OK, "no busy timeout");
-    stage_run(db, "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL");
+    require(sqlite3_open(name, &db) == SQLITE_OK, "cannot connect");
+    require(sqlite3_busy_timeout(db, 2) == SQLITE_OK, "no busy timeout");
+    testdb_run(db, "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL");
     return db;
 }
 
-void stage_close(struct sqlite3 *db)
+void testdb_close(struct sqlite3 *db)
 {
-    demand(sqlite3_close(db) == SQLITE_OK, "a statement was left open");
+    require(sqlite3_close(db) == SQLITE_OK, "a statement was left open");
 }
 
-void stage_run(struct sqlite3 *db, const char *sql)
+void testdb_run(struct sqlite3 *db, const char *sql)
 {
     if (sqlite3_exec(db, sql, NULL, NULL, NULL) != SQLITE_OK) {
         (void)fprintf(stderr, "stage: %s: %s\n", sql, sqlite3_errmsg(db));
@@ -84,7 +84,7 @@ void stage_run(struct sqlite3 *db, const char *sql)
     }
 }
 
-int64_t stage_get(struct sqlite3 *db, const char *sql)
+int64_t testdb_get(struct sqlite3 *db, const char *sql)
 {
     sqlite3_stmt *s = NULL;
     int64_t value = -1;
@@ -154,7 +154,7 @@ static int storage_check(void *ctx, const char *name)
     return sims.storage_check(ctx, beside(name));
 }
 
-void stage_port(struct sim_port *port)
+void testdb_port(struct sim_port *port)
 {
     sim_port_init(port);
     if (disk == NULL)
@@ -177,7 +177,7 @@ static void each_file(void (*act)(const char *name))
     const struct dirent *entry;
     char name[400];
 
-    demand(dir != NULL, "no folder");
+    require(dir != NULL, "no folder");
     while ((entry = readdir(dir)) != NULL) {
         if (entry->d_name[0] == '.')
             continue;
@@ -189,17 +189,17 @@ static void each_file(void (*act)(const char *name))
 
 static void remove_one(const char *name)
 {
-    demand(unlink(name) == 0, "cannot remove a file");
+    require(unlink(name) == 0, "cannot remove a file");
 }
 
-static void set_on_disk(enum stage_base base)
+static void set_on_disk(enum testdb_base base)
 {
     memdisk_put(disk, NAME "-wal", NULL, 0);
     memdisk_put(disk, NAME "-journal", NULL, 0);
     memdisk_put(disk, NAME, bases[base].bytes, bases[base].len);
 }
 
-void stage_set(enum stage_base base)
+void testdb_reset(enum testdb_base base)
 {
     FILE *file;
 
@@ -211,24 +211,24 @@ void stage_set(enum stage_base base)
     if (bases[base].len == 0)
         return;
     file = fopen(path, "wb");
-    demand(file != NULL && fwrite(bases[base].bytes, 1, bases[base].len,
-                               file) == bases[base].len,
+    require(file != NULL && fwrite(bases[base].bytes, 1, bases[base].len,
+                                file) == bases[base].len,
         "cannot write the database");
-    demand(fclose(file) == 0, "cannot close the database");
+    require(fclose(file) == 0, "cannot close the database");
 }
 
 /* Saves the in-memory disk's database as the starting state `base`. The WAL has
  * been checkpointed, so the main file holds everything. */
-static void keep_from_disk(enum stage_base base)
+static void keep_from_disk(enum testdb_base base)
 {
     const unsigned char *all = memdisk_bytes(disk, NAME, &bases[base].len);
 
     bases[base].bytes = malloc(bases[base].len);
-    demand(all != NULL && bases[base].bytes != NULL, "no database");
+    require(all != NULL && bases[base].bytes != NULL, "no database");
     memcpy(bases[base].bytes, all, bases[base].len);
 }
 
-static void keep(enum stage_base base)
+static void keep(enum testdb_base base)
 {
     FILE *file;
     long size;
@@ -238,28 +238,28 @@ static void keep(enum stage_base base)
         return;
     }
     file = fopen(path, "rb");
-    demand(file != NULL && fseek(file, 0, SEEK_END) == 0, "no database");
+    require(file != NULL && fseek(file, 0, SEEK_END) == 0, "no database");
     size = ftell(file);
     rewind(file);
     bases[base].bytes = malloc((size_t)size);
-    demand(size > 0 && bases[base].bytes != NULL, "an empty database");
+    require(size > 0 && bases[base].bytes != NULL, "an empty database");
     bases[base].len = fread(bases[base].bytes, 1, (size_t)size, file);
-    demand(bases[base].len == (size_t)size, "cannot read the database");
+    require(bases[base].len == (size_t)size, "cannot read the database");
     (void)fclose(file);
 }
 
-/* Adds the bytes and their length to the hash `print` (FNV-1a). */
-static uint64_t mix(uint64_t print, const void *bytes, int len)
+/* Adds the bytes and their length to the hash `hash` (FNV-1a). */
+static uint64_t mix(uint64_t hash, const void *bytes, int len)
 {
     const unsigned char *b = bytes;
 
     for (int i = 0; i < len; i++)
-        print = (print ^ b[i]) * 1099511628211u;
-    return (print ^ (unsigned)len) * 1099511628211u;
+        hash = (hash ^ b[i]) * 1099511628211u;
+    return (hash ^ (unsigned)len) * 1099511628211u;
 }
 
 /* Adds all rows of a query to the hash, and finalizes the statement. */
-static uint64_t mix_rows(uint64_t print, sqlite3_stmt *s)
+static uint64_t mix_rows(uint64_t hash, sqlite3_stmt *s)
 {
     int rc = SQLITE_DONE;
 
@@ -267,11 +267,11 @@ static uint64_t mix_rows(uint64_t print, sqlite3_stmt *s)
         for (int i = 0; i < sqlite3_column_count(s); i++) {
             const void *value = sqlite3_column_blob(s, i);
 
-            print = mix(print, value, sqlite3_column_bytes(s, i));
+            hash = mix(hash, value, sqlite3_column_bytes(s, i));
         }
-    demand(rc == SQLITE_DONE, "cannot read a table");
+    require(rc == SQLITE_DONE, "cannot read a table");
     (void)sqlite3_finalize(s);
-    return print;
+    return hash;
 }
 
 static sqlite3_stmt *query(sqlite3 *db, const char *table)
@@ -283,62 +283,62 @@ static sqlite3_stmt *query(sqlite3 *db, const char *table)
                                     : "SELECT * FROM \"%w\"",
         table);
 
-    demand(
+    require(
         sql != NULL && sqlite3_prepare_v2(db, sql, -1, &s, NULL) == SQLITE_OK,
         "cannot read a table");
     sqlite3_free(sql);
     return s;
 }
 
-uint64_t stage_print(struct sqlite3 *db)
+uint64_t testdb_hash(struct sqlite3 *db)
 {
-    uint64_t print = 14695981039346656037u;
+    uint64_t hash = 14695981039346656037u;
     sqlite3_stmt *tables = NULL;
 
-    demand(sqlite3_prepare_v2(db,
-               "SELECT 'sqlite_schema' UNION ALL"
-               " SELECT name FROM sqlite_schema WHERE"
-               " type = 'table'",
-               -1, &tables, NULL) == SQLITE_OK,
+    require(sqlite3_prepare_v2(db,
+                "SELECT 'sqlite_schema' UNION ALL"
+                " SELECT name FROM sqlite_schema WHERE"
+                " type = 'table'",
+                -1, &tables, NULL) == SQLITE_OK,
         "cannot read the schema");
     while (sqlite3_step(tables) == SQLITE_ROW) {
         const char *name = (const char *)sqlite3_column_text(tables, 0);
 
-        print = mix_rows(print, query(db, name));
+        hash = mix_rows(hash, query(db, name));
     }
     (void)sqlite3_finalize(tables);
-    return print;
+    return hash;
 }
 
-static void build(enum stage_base base, void (*fill)(struct sqlite3 *db))
+static void build(enum testdb_base base, void (*fill)(struct sqlite3 *db))
 {
     struct sqlite3 *db;
 
-    stage_set(STAGE_NONE);
-    db = stage_connect();
+    testdb_reset(TESTDB_NONE);
+    db = testdb_connect();
     fill(db);
-    stage_run(db, "PRAGMA wal_checkpoint(TRUNCATE)");
-    stage_close(db);
+    testdb_run(db, "PRAGMA wal_checkpoint(TRUNCATE)");
+    testdb_close(db);
     keep(base);
-    stage_set(STAGE_NONE);
+    testdb_reset(TESTDB_NONE);
 }
 
-void stage_build(void)
+void testdb_set_up(void)
 {
     const char *base = getenv("TMPDIR");
 
     (void)snprintf(folder, sizeof(folder), "%s/postbag-torture-XXXXXX",
         base == NULL ? "/tmp" : base);
-    demand(mkdtemp(folder) != NULL, "cannot make a folder");
+    require(mkdtemp(folder) != NULL, "cannot make a folder");
     if (disk != NULL)
         (void)snprintf(path, sizeof(path), "%s", memdisk_path(disk, NAME));
     else
         (void)snprintf(path, sizeof(path), "%s/" NAME, folder);
-    build(STAGE_BARE, furnish_bare);
-    build(STAGE_FURNISHED, furnish_all);
+    build(TESTDB_BARE, populate_bare);
+    build(TESTDB_POPULATED, populate_all);
 }
 
-const char *stage_other_path(void)
+const char *testdb_other_path(void)
 {
     static char other[160];
 
@@ -349,7 +349,7 @@ const char *stage_other_path(void)
     return other;
 }
 
-void stage_remove_other(void)
+void testdb_remove_other(void)
 {
     static const char *const ends[] = {"", "-wal", "-shm", "-journal"};
     char name[200];
@@ -358,26 +358,27 @@ void stage_remove_other(void)
         (void)snprintf(name, sizeof(name), OTHER "%s", ends[i]);
         if (disk != NULL)
             memdisk_put(disk, name, NULL, 0);
-        (void)snprintf(name, sizeof(name), "%s%s", stage_other_path(), ends[i]);
+        (void)snprintf(
+            name, sizeof(name), "%s%s", testdb_other_path(), ends[i]);
         if (disk == NULL && access(name, F_OK) == 0)
             remove_one(name);
     }
 }
 
-void stage_use_memdisk(void)
+void testdb_use_memdisk(void)
 {
     memdisk_install();
     disk = memdisk_new(1);
 }
 
-void stage_strike(void)
+void testdb_tear_down(void)
 {
     if (disk != NULL)
         memdisk_free(disk);
     disk = NULL;
     each_file(remove_one);
-    demand(rmdir(folder) == 0, "cannot remove the folder");
-    for (int i = 0; i < STAGE_BASES; i++) {
+    require(rmdir(folder) == 0, "cannot remove the folder");
+    for (int i = 0; i < TESTDB_BASES; i++) {
         free(bases[i].bytes);
         bases[i].bytes = NULL;
         bases[i].len = 0;

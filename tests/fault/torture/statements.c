@@ -34,7 +34,7 @@ static int is_new(const char *sql, const void *caller)
     uint64_t own = hash_of(sql, caller);
     uint64_t hash;
 
-    if (fuse_asked() == 0)
+    if (injector_call_count() == 0)
         called_count = last = 0;
     hash = own + 31 * last;
     last = own;
@@ -48,7 +48,7 @@ static int is_new(const char *sql, const void *caller)
 
 static int is_wanted(const char *sql, const void *caller)
 {
-    return fuse_blow() == NULL || getenv("POSTBAG_PROVE") != NULL ||
+    return injector_fault() == NULL || getenv("POSTBAG_PROVE") != NULL ||
            is_new(sql, caller);
 }
 
@@ -57,7 +57,7 @@ static int sql_call(struct db *db, const char *sql, const void *caller)
     int err = 0;
 
     if (is_wanted(sql, caller))
-        err = fuse_ask(FUSE_STATEMENT, 0);
+        err = injector_check(FAULT_STATEMENT, 0);
     return err == POSTBAG_OK
                ? POSTBAG_OK
                : postbag__fail(&db->fault, err, "it fails on purpose");
@@ -65,12 +65,12 @@ static int sql_call(struct db *db, const char *sql, const void *caller)
 
 int main(int argc, char **argv)
 {
-    static const struct blow blows[] = {{.name = "the disk",
-        .group = FUSE_STATEMENT,
+    static const struct fault_spec fault_specs[] = {{.name = "the disk",
+        .group = FAULT_STATEMENT,
         .code = POSTBAG_EIO,
         .expect = POSTBAG_EIO}};
 
     (void)argc;
-    return torture_main(
-        argv + 1, "F16_each_statement", blows, sizeof(blows) / sizeof(*blows));
+    return torture_main(argv + 1, "F16_each_statement", fault_specs,
+        sizeof(fault_specs) / sizeof(*fault_specs));
 }

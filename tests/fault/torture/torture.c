@@ -17,7 +17,7 @@ void (*torture_before)(struct torture *t);
 void (*torture_after)(struct torture *t);
 static unsigned char called[CALLED];
 
-void torture_wrong(struct torture *t, const char *format, ...)
+void torture_fail(struct torture *t, const char *format, ...)
 {
     va_list args;
 
@@ -42,8 +42,8 @@ void torture_begin(struct torture *t, const char *function)
     int i = contract_find(function);
 
     if (i < 0)
-        torture_wrong(t, "%s is in no header", function);
-    else if (!t->is_ending)
+        torture_fail(t, "%s is in no header", function);
+    else if (!t->in_final_check)
         called[i] = 1;
     t->why = (struct postbag_fault){0};
     t->log_errors = 0;
@@ -121,7 +121,7 @@ static int is_unknown_commit(
 
 int torture_end(struct torture *t, const char *function, int err)
 {
-    const struct blow *blow = fuse_blow();
+    const struct fault_spec *fault_spec = injector_fault();
 
     if (torture_after != NULL)
         torture_after(t);
@@ -132,15 +132,16 @@ int torture_end(struct torture *t, const char *function, int err)
     if (is_an_answer(err))
         return err;
     judge_fault(t, function, err);
-    if (blow == NULL)
+    if (fault_spec == NULL)
         return err;
-    EXPECT(t, fuse_struck() > 0, "%s returned %s, and nothing had failed",
-        function, postbag_error_name(err));
+    EXPECT(t, injector_failure_count() > 0,
+        "%s returned %s, and nothing had failed", function,
+        postbag_error_name(err));
     EXPECT(t,
-        blow->expect == 0 || err == blow->expect ||
+        fault_spec->expect == 0 || err == fault_spec->expect ||
             is_unknown_commit(t, function, err),
         "%s returned %s instead of %s", function, postbag_error_name(err),
-        postbag_error_name(blow->expect));
+        postbag_error_name(fault_spec->expect));
     return err;
 }
 
@@ -160,61 +161,61 @@ static int open_files(void)
 
 static void judge_locks(struct torture *t)
 {
-    sqlite3 *eye = scene_eye(t);
+    sqlite3 *check_db = fixture_check_db(t);
     int busy = 0;
 
     EXPECT(t, t->sim.open_gates == 0, "%d gates are held", t->sim.open_gates);
-    if (eye == NULL || (t->life->flags & LIFE_LOCKS) != 0)
+    if (check_db == NULL || (t->scenario->flags & SCENARIO_LOCKS) != 0)
         return;
     if (t->app != NULL)
         EXPECT(t, sqlite3_get_autocommit(t->app),
             "a transaction is open on the application's connection");
-    if (sqlite3_exec(eye, "BEGIN IMMEDIATE; ROLLBACK", NULL, NULL, NULL) !=
+    if (sqlite3_exec(check_db, "BEGIN IMMEDIATE; ROLLBACK", NULL, NULL, NULL) !=
         SQLITE_OK) {
-        torture_wrong(t, "the write lock is held: %s", sqlite3_errmsg(eye));
+        torture_fail(t, "the write lock is held: %s", sqlite3_errmsg(check_db));
         return;
     }
     /* Detect a leftover reader. Write a frame to the WAL, and run a checkpoint. An
      * open reader would keep the checkpoint from copying that frame. */
-    stage_run(eye, "PRAGMA user_version = 1");
-    busy = (int)stage_get(eye, "PRAGMA wal_checkpoint(TRUNCATE)");
+    testdb_run(check_db, "PRAGMA user_version = 1");
+    busy = (int)testdb_get(check_db, "PRAGMA wal_checkpoint(TRUNCATE)");
     EXPECT(t, busy == 0, "a read lock is held: a statement was not reset");
 }
 
 static void judge(struct torture *t, int err)
 {
     judge_locks(t);
-    if (t->life->check != NULL)
-        t->life->check(t, err);
-    if ((t->life->flags & LIFE_ALONE) != 0)
-        scene_shut_eye(t);
+    if (t->scenario->check != NULL)
+        t->scenario->check(t, err);
+    if ((t->scenario->flags & SCENARIO_EXCLUSIVE) != 0)
+        fixture_close_check_db(t);
 }
 
 static void act_again(struct torture *t)
 {
     int err;
 
-    t->is_again = 1;
-    err = t->life->act(t);
+    t->is_retry = 1;
+    err = t->scenario->act(t);
     EXPECT(t, err == POSTBAG_OK, "again, with nothing that fails: %s (%s)",
         postbag_error_name(err), t->log);
     judge(t, err);
 }
 
-static int acts(struct torture *t, const struct blow *blow,
-    const struct moment_of *when, uint64_t *struck)
+static int acts(struct torture *t, const struct fault_spec *fault_spec,
+    const struct fault_trigger *when, uint64_t *failure_count)
 {
     int err;
 
-    if (blow == NULL)
-        fuse_learn();
+    if (fault_spec == NULL)
+        injector_record();
     else
-        fuse_arm(blow, when);
-    err = t->life->act(t);
-    *struck = fuse_disarm();
+        injector_arm(fault_spec, when);
+    err = t->scenario->act(t);
+    *failure_count = injector_disarm();
     if (torture_after != NULL)
         torture_after(t);
-    if (*struck == 0)
+    if (*failure_count == 0)
         EXPECT(t, err == POSTBAG_OK, "nothing failed, but the act: %s (%s)",
             postbag_error_name(err), t->log);
     return err;
@@ -225,51 +226,53 @@ static int acts(struct torture *t, const struct blow *blow,
  * that state, so the caller skips it for a repeated state. */
 static int is_new(struct torture *t)
 {
-    static const struct life *of;
+    static const struct scenario *of;
     static uint64_t seen[PRINTS];
     static size_t count;
-    uint64_t print = scene_print(t);
+    uint64_t hash = fixture_hash(t);
 
     for (size_t i = 0; i < t->sent_count; i++)
-        print = print * 31 + (uint64_t)t->sent[i].seq;
-    if (of != t->life)
+        hash = hash * 31 + (uint64_t)t->sent[i].seq;
+    if (of != t->scenario)
         count = 0;
-    of = t->life;
+    of = t->scenario;
     for (size_t i = 0; i < count; i++)
-        if (seen[i] == print)
+        if (seen[i] == hash)
             return 0;
     if (count < PRINTS)
-        seen[count++] = print;
+        seen[count++] = hash;
     return 1;
 }
 
-uint64_t torture_trial(struct torture *t, const struct life *life,
-    const struct blow *blow, const struct moment_of *when)
+uint64_t torture_trial(struct torture *t, const struct scenario *scenario,
+    const struct fault_spec *fault_spec, const struct fault_trigger *when)
 {
     int64_t memory;
-    uint64_t struck;
+    uint64_t failure_count;
     int files, err;
 
-    stage_set(life->base);
+    testdb_reset(scenario->base);
     memory = sqlite3_memory_used();
     files = open_files();
-    scene_begin(t, life);
-    t->is_disk = blow != NULL &&
-                 (blow->group == FUSE_DISK || blow->group == FUSE_STATEMENT);
-    life->set_up(t);
-    err = acts(t, blow, when, &struck);
+    fixture_set_up(t, scenario);
+    t->is_disk =
+        fault_spec != NULL && (fault_spec->group == FAULT_DISK ||
+                                  fault_spec->group == FAULT_STATEMENT);
+    scenario->set_up(t);
+    err = acts(t, fault_spec, when, &failure_count);
     judge(t, err);
     if (err != POSTBAG_OK)
         act_again(t);
-    if (life->tear_down != NULL)
-        life->tear_down(t);
-    scene_end(t);
-    if (t->wrong[0] == '\0' && (life->flags & LIFE_NO_END) == 0 && is_new(t))
-        ending(t);
+    if (scenario->tear_down != NULL)
+        scenario->tear_down(t);
+    fixture_tear_down(t);
+    if (t->wrong[0] == '\0' &&
+        (scenario->flags & SCENARIO_NO_FINAL_CHECK) == 0 && is_new(t))
+        final_check(t);
     EXPECT(t, sqlite3_memory_used() == memory,
         "%lld bytes of SQLite's memory are not given back",
         (long long)(sqlite3_memory_used() - memory));
     EXPECT(t, open_files() == files, "%d files are left open",
         open_files() - files);
-    return struck;
+    return failure_count;
 }

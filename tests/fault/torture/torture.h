@@ -2,10 +2,9 @@
 /*
  * Injects a failure at each call of a scenario in turn.
  *
- * A "life" is a scenario in which firmware or a tool uses some public
- * functions. It has a setup, an action (the "act") and a check. A "blow" is a
- * kind of fault (fuse.h). A "trial" is one run of the act in which the k-th
- * call of a kind fails, either once or from then on.
+ * In a scenario, firmware or a tool uses some public functions. It has a setup,
+ * an action (the "act") and a check. A "trial" is one run of the act in which
+ * the k-th call of a kind fails, either once or from then on (fuse.h).
  *
  * After the act, faults are switched off. Every error must be one that the
  * function documents. No lock may be held, and no change may be half done. A
@@ -43,8 +42,8 @@ struct delivery {
 
 struct torture {
     struct sim_port sim;
-    struct sqlite3 *app; /* the application's connection, or NULL */
-    struct sqlite3 *eye; /* the checks' connection, which gets no faults */
+    struct sqlite3 *app;      /* the application's connection, or NULL */
+    struct sqlite3 *check_db; /* the checks' connection, which gets no faults */
     struct postbag_writer *w;
     struct postbag_admin *a;
     struct postbag *p;
@@ -55,15 +54,15 @@ struct torture {
     unsigned log_errors; /* number of log lines that report an error */
     int has_logged_unknown_commit;
     char log[300]; /* the last log line that reported an error */
-    enum stage_base base;
-    int is_ending;
-    int is_again;   /* the scenario is being repeated after a failure */
+    enum testdb_base base;
+    int in_final_check;
+    int is_retry;   /* the scenario is being repeated after a failure */
     int is_disk;    /* the injected fault is an I/O error */
     int is_unknown; /* a COMMIT ended with EIO */
     struct postbag_id ids[IDS];
     int64_t numbers[4]; /* for the scenario's own use */
     unsigned handled;
-    const struct life *life;
+    const struct scenario *scenario;
     struct delivery sent[DELIVERIES];
     size_t sent_count;
     char wrong[600]; /* the first failed check, or "" */
@@ -73,9 +72,9 @@ struct torture {
  * than in a Postbag function. */
 enum { APP_FAILED = -1 };
 
-struct life {
+struct scenario {
     const char *name;
-    enum stage_base base;
+    enum testdb_base base;
     /* Runs without injected faults. An error here ends the test. */
     void (*set_up)(struct torture *t);
     /* Calls functions as a user would, including the cleanup after an error.
@@ -88,22 +87,23 @@ struct life {
     const void *detail; /* the scenario's parameters */
 };
 
-enum life_flag {
-    LIFE_NO_END = 1, /* skip the final relay and its checks (ending.h) */
-    LIFE_LOCKS = 2,  /* the scenario may still hold locks after act() */
-    LIFE_ALONE = 4,  /* the scenario needs exclusive database access */
-    LIFE_NO_IDS = 8, /* the sent frames do not identify their messages */
+enum scenario_flag {
+    SCENARIO_NO_FINAL_CHECK =
+        1,                  /* skip the final relay and its checks (ending.h) */
+    SCENARIO_LOCKS = 2,     /* the scenario may still hold locks after act() */
+    SCENARIO_EXCLUSIVE = 4, /* the scenario needs exclusive database access */
+    SCENARIO_NO_IDS = 8,    /* the sent frames do not identify their messages */
     /* A short run uses this scenario only for failures of SQL statements. */
-    LIFE_LONG = 16,
+    SCENARIO_LONG = 16,
     /* Even in a short run, each of Postbag's allocations is made to fail. */
-    LIFE_EACH = 32,
+    SCENARIO_EACH = 32,
     /* A short run skips this scenario for failures of SQL statements, because
      * another scenario runs the same statements. */
-    LIFE_SAME = 64
+    SCENARIO_SAME = 64
 };
 
 /* All scenarios. The list ends with NULL. */
-extern const struct life *const torture_lives[];
+extern const struct scenario *const torture_scenarios[];
 
 /* ---- For use in a scenario ---------------------------------------------- */
 
@@ -125,32 +125,33 @@ int torture_end(struct torture *t, const char *function, int err);
 #define PRINTF_OF(text, first) __attribute__((format(printf, text, first)))
 
 /* Records a failed check. Only the first is kept. */
-void torture_wrong(struct torture *t, const char *format, ...) PRINTF_OF(2, 3);
+void torture_fail(struct torture *t, const char *format, ...) PRINTF_OF(2, 3);
 #define EXPECT(t, holds, ...) \
     do { \
         if (!(holds)) \
-            torture_wrong((t), __VA_ARGS__); \
+            torture_fail((t), __VA_ARGS__); \
     } while (0)
 
 /* ---- The programs ------------------------------------------------------- */
 
-/* Runs the scenarios with each fault in `blows`, and returns the exit code. The
- * caller must first install the wrappers that make calls fail. `names` is a
- * NULL-terminated list of the scenarios to run. An empty list selects all. `row` is
- * the name under which tests/prove reports the result. */
-int torture_main(
-    char **names, const char *row, const struct blow *blows, size_t count);
+/* Runs the scenarios with each fault in `fault_specs`, and returns the exit
+ * code. The caller must first install the wrappers that make calls fail.
+ * `names` is a NULL-terminated list of the scenarios to run. An empty list
+ * selects all. `row` is the name under which tests/prove reports the result. */
+int torture_main(char **names, const char *row,
+    const struct fault_spec *fault_specs, size_t count);
 
 /* Hooks that run before and after each public function. busy.c uses them to
  * take locks. */
 extern void (*torture_before)(struct torture *t);
 extern void (*torture_after)(struct torture *t);
 
-/* Runs a scenario once with the fault `blow`, and returns the number of calls
- * that failed. A failed check is recorded in t->wrong. If `blow` is NULL, nothing
- * fails, and the run records which kinds of calls occur (fuse_learn). */
-uint64_t torture_trial(struct torture *t, const struct life *life,
-    const struct blow *blow, const struct moment_of *when);
+/* Runs a scenario once with the fault `fault_spec`, and returns the number of
+ * calls that failed. A failed check is recorded in t->wrong. If `fault_spec` is
+ * NULL, nothing fails, and the run records which kinds of calls occur
+ * (injector_record). */
+uint64_t torture_trial(struct torture *t, const struct scenario *scenario,
+    const struct fault_spec *fault_spec, const struct fault_trigger *when);
 /* Returns 1 if a scenario has called the function. */
 int torture_was_called(const char *function);
 
