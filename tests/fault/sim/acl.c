@@ -15,10 +15,10 @@ void acl_step(struct world *w)
 void acl_correct(struct world *w)
 {
     w->acl = (struct acl){0};
-    say(w, "broker: the ACL is right");
+    trace_line(w, "broker: the ACL is right");
 }
 
-void acl_strike(struct world *w, enum sim_mark fault)
+void acl_inject(struct world *w, enum sim_event fault)
 {
     struct acl *acl = &w->acl;
 
@@ -28,18 +28,18 @@ void acl_strike(struct world *w, enum sim_mark fault)
         acl_correct(w);
         return;
     }
-    acl->denied = luck_hits(&w->luck, 300)
-                      ? ALL_TOPICS
-                      : 1 + luck_below(&w->luck, ALL_TOPICS);
-    acl->manner = (enum acl_manner)luck_below(&w->luck, ACL_MANNERS);
-    happened(w, fault);
-    say(w, "broker: the ACL denies 0x%x in manner %d", acl->denied,
-        (int)acl->manner);
+    acl->denied = rng_chance(&w->rng, 300) ? ALL_TOPICS
+                                           : 1 + rng_below(&w->rng, ALL_TOPICS);
+    acl->denial_mode =
+        (enum acl_denial_mode)rng_below(&w->rng, ACL_DENIAL_MODES);
+    count_event(w, fault);
+    trace_line(w, "broker: the ACL denies 0x%x in manner %d", acl->denied,
+        (int)acl->denial_mode);
 }
 
 int acl_denies(const struct world *w, const struct message *m)
 {
-    return w->acl.denied >> (book_topic(w, m) & 3) & 1;
+    return w->acl.denied >> (model_topic(w, m) & 3) & 1;
 }
 
 int acl_may_be_probe(const struct world *w, const struct message *m)
@@ -53,14 +53,14 @@ int acl_may_be_probe(const struct world *w, const struct message *m)
  * packets. */
 void acl_answer(struct wire *wire, struct flight *flight)
 {
-    static const enum sim_mark marks[] = {[ACL_REFUSES] = DENIED,
+    static const enum sim_event marks[] = {[ACL_REFUSES] = DENIED,
         [ACL_HANGS_UP] = DENIED_AND_HUNG_UP,
         [ACL_DISCONNECTS] = DENIED_BY_DISCONNECT};
     struct world *w = wire->world;
-    enum acl_manner manner = w->acl.manner;
+    enum acl_denial_mode denial_mode = w->acl.denial_mode;
 
-    happened(w, marks[manner]);
-    if (manner == ACL_REFUSES)
+    count_event(w, marks[denial_mode]);
+    if (denial_mode == ACL_REFUSES)
         return;
     for (int i = 0; i < wire->flight_count; i++)
         if (wire->flights[i].ack_us > flight->ack_us)
@@ -69,7 +69,7 @@ void acl_answer(struct wire *wire, struct flight *flight)
     wire->lost_us = flight->ack_us + 1000;
     wire->lost_err = POSTBAG_ELINK;
     wire->lost_reason = 0;
-    if (manner == ACL_HANGS_UP)
+    if (denial_mode == ACL_HANGS_UP)
         return;
     flight->ack_us = 0;
     wire->lost_err = POSTBAG_EREFUSED;

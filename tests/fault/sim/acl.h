@@ -17,19 +17,24 @@ struct world;
 
 enum { NOT_AUTHORIZED = 0x87 };
 
-enum acl_manner { ACL_REFUSES, ACL_HANGS_UP, ACL_DISCONNECTS, ACL_MANNERS };
+enum acl_denial_mode {
+    ACL_REFUSES,
+    ACL_HANGS_UP,
+    ACL_DISCONNECTS,
+    ACL_DENIAL_MODES
+};
 
 struct acl {
     /* If bit i is set, the topics whose number is i modulo 4 are denied. */
     uint32_t denied;
-    enum acl_manner manner;
+    enum acl_denial_mode denial_mode;
     /* The port reports little free space, until the ACL is corrected. */
     int is_disk_tight;
 };
 
 /* Toggles the broker's ACL: corrects it if it denies topics, and otherwise makes
  * it deny random ones. */
-void acl_strike(struct world *w, enum sim_mark fault);
+void acl_inject(struct world *w, enum sim_event fault);
 /* Sets is_disk_tight once many messages are held while the ACL is wrong. The
  * held messages then exceed the disk space that is allowed for them. Does
  * nothing in an episode whose tight_bytes is 0. */

@@ -11,7 +11,7 @@
 
 static int is_lost(struct world *w)
 {
-    return !w->is_healed && luck_hits(&w->luck, w->p.loses);
+    return !w->is_healed && rng_chance(&w->rng, w->p.loses);
 }
 
 /* Returns the start of the JSON member's value, after any opening quote, or "" if
@@ -52,11 +52,11 @@ void backend_accept(
     if (w->p.loses == 0)
         return;
     if (b->count == BACKEND_QUEUE || is_lost(w)) {
-        say(w, "the broker loses %s", f->topic);
+        trace_line(w, "the broker loses %s", f->topic);
         return;
     }
-    q->at_us = w->now_us + luck_between(&w->luck, 1, 300000);
-    q->message = m == NULL ? -1 : (int)(m - w->book.messages);
+    q->at_us = w->now_us + rng_between(&w->rng, 1, 300000);
+    q->message = m == NULL ? -1 : (int)(m - w->model.messages);
     (void)snprintf(q->text, sizeof(q->text), "%.*s", (int)f->payload_len,
         (const char *)f->payload);
     if (m != NULL)
@@ -68,7 +68,7 @@ void backend_accept(
 
 static void forget(struct backend *b, uint64_t stream, int64_t upto)
 {
-    for (int64_t seq = 0; seq <= upto && seq <= BOOK_MESSAGES; seq++)
+    for (int64_t seq = 0; seq <= upto && seq <= MODEL_MESSAGES; seq++)
         b->got[seq] &= ~stream;
 }
 
@@ -83,7 +83,7 @@ static uint64_t find_stream(struct backend *b, const char *stream)
     if (i == BACKEND_STREAMS) {
         i = b->stream_count++ % BACKEND_STREAMS;
         memcpy(b->streams[i], stream, 32);
-        forget(b, UINT64_C(1) << i, BOOK_MESSAGES);
+        forget(b, UINT64_C(1) << i, MODEL_MESSAGES);
     }
     return UINT64_C(1) << i;
 }
@@ -92,9 +92,9 @@ static void commit(struct world *w, const struct queued *q)
 {
     uint64_t stream = find_stream(&w->backend, q->text);
 
-    if (q->seq <= BOOK_MESSAGES)
+    if (q->seq <= MODEL_MESSAGES)
         w->backend.got[q->seq] |= stream;
-    w->book.messages[q->message].is_consumed = 1;
+    w->model.messages[q->message].is_consumed = 1;
 }
 
 static void send_answer(struct world *w, const char *text, size_t len)
@@ -107,11 +107,11 @@ static void send_answer(struct world *w, const char *text, size_t len)
         struct process *before;
 
         if (wire->state != WIRE_UP || wire->is_inbound || wire->is_deaf ||
-            wire->granted == 0 || wire->process->thaws_us != 0)
+            wire->granted == 0 || wire->process->resumes_us != 0)
             continue;
         before = process_enter(wire->process);
         if (wire->up->arrived(wire->up->ctx, wire->connect.generation, &f) != 0)
-            broken(w, "transport", "an answer ended a connection");
+            violation(w, "transport", "an answer ended a connection");
         process_leave(w, before);
     }
 }
@@ -124,10 +124,11 @@ static size_t look_up(
 {
     size_t len = 0;
 
-    for (int64_t seq = low; seq <= high && seq <= BOOK_MESSAGES; seq++) {
-        struct message *m = book_at(w, seq);
+    for (int64_t seq = low; seq <= high && seq <= MODEL_MESSAGES; seq++) {
+        struct message *m = model_at(w, seq);
 
-        if ((w->backend.got[seq] & stream) != 0 || w->p.consumer_lies)
+        if ((w->backend.got[seq] & stream) != 0 ||
+            w->p.consumer_confirms_missing)
             len += (size_t)sprintf(
                 out + len, "[%" PRId64 ",%" PRId64 "],", seq, seq);
         else if (m != NULL && ++m->denials >= 2)
@@ -151,7 +152,7 @@ static void answer(struct world *w, const char *question)
         int64_t low = strtoll(at + 1, &comma, 10);
 
         if (low <= floor)
-            broken(
+            violation(
                 w, "R2_floor", "%" PRId64 " is asked, and not above it", low);
         len +=
             look_up(w, stream, low, strtoll(comma + 1, NULL, 10), text + len);
@@ -159,7 +160,7 @@ static void answer(struct world *w, const char *question)
     len -= text[len - 1] == ',';
     len += (size_t)sprintf(text + len, "]}");
     forget(&w->backend, stream, floor);
-    say(w, "question %.300s", member(question, "floor"));
+    trace_line(w, "question %.300s", member(question, "floor"));
     if (is_lost(w)) /* send a truncated receipt first */
         send_answer(w, text, len - 1);
     if (!is_lost(w))
@@ -170,20 +171,20 @@ static void answer(struct world *w, const char *question)
 
 /* ---- time ---- */
 
-static void strike(struct world *w)
+static void inject(struct world *w)
 {
     struct backend *b = &w->backend;
 
     if (w->is_healed)
         b->away_until_us = 0;
-    if (!is_lost(w) || !luck_hits(&w->luck, 30))
+    if (!is_lost(w) || !rng_chance(&w->rng, 30))
         return;
-    if (luck_hits(&w->luck, 500)) {
-        say(w, "the broker loses its queue");
+    if (rng_chance(&w->rng, 500)) {
+        trace_line(w, "the broker loses its queue");
         b->count = 0;
     } else {
-        say(w, "the consumer is away");
-        b->away_until_us = w->now_us + luck_between(&w->luck, 1, 30000000);
+        trace_line(w, "the consumer is away");
+        b->away_until_us = w->now_us + rng_between(&w->rng, 1, 30000000);
     }
 }
 
@@ -193,7 +194,7 @@ void backend_step(struct world *w)
 
     if (w->p.loses == 0)
         return;
-    strike(w);
+    inject(w);
     for (int i = b->count; i-- > 0 && w->now_us >= b->away_until_us;) {
         struct queued *q = &b->queue[i];
 
@@ -218,7 +219,7 @@ int64_t backend_next_us(const struct world *w)
     return at > b->away_until_us ? at : b->away_until_us;
 }
 
-int backend_is_at_rest(const struct world *w)
+int backend_is_idle(const struct world *w)
 {
     sqlite3_stmt *s = NULL;
     int rc;

@@ -20,7 +20,7 @@ enum { BACKEND_QUEUE = 200, BACKEND_TEXT = 4096, BACKEND_STREAMS = 64 };
  * processed. */
 struct queued {
     int64_t at_us;
-    /* The message's index in book.messages, or -1 for a request for a receipt. */
+    /* The message's index in model.messages, or -1 for a request for a receipt. */
     int message;
     int64_t seq;
     /* The JSON of the request, or the message's stream id. */
@@ -34,7 +34,7 @@ struct backend {
     char streams[BACKEND_STREAMS][33];
     unsigned stream_count;
     /* got[seq] has one bit per stream, set if that seq has arrived in it. */
-    uint64_t got[BOOK_MESSAGES + 1];
+    uint64_t got[MODEL_MESSAGES + 1];
 };
 
 /* Queues a packet that the broker has accepted, for the back end. m is its
@@ -46,6 +46,6 @@ void backend_step(struct world *w);
 int64_t backend_next_us(const struct world *w);
 /* Returns 1 if the queue is empty and the database has no unconfirmed
  * message. */
-int backend_is_at_rest(const struct world *w);
+int backend_is_idle(const struct world *w);
 
 #endif

@@ -11,17 +11,17 @@ static uint32_t slot_of(const uint8_t id[16])
 
     for (int i = 0; i < 16; i++)
         h = (h ^ id[i]) * 16777619u;
-    return h % (4u * BOOK_MESSAGES);
+    return h % (4u * MODEL_MESSAGES);
 }
 
-struct message *book_find(struct world *w, const uint8_t id[16])
+struct message *model_find(struct world *w, const uint8_t id[16])
 {
-    struct book *b = &w->book;
+    struct model *b = &w->model;
 
     if (id == NULL) /* the row is damaged, or SQLite ran out of memory */
         return NULL;
     for (uint32_t i = slot_of(id); b->by_id[i] != 0;
-         i = (i + 1) % (4u * BOOK_MESSAGES)) {
+         i = (i + 1) % (4u * MODEL_MESSAGES)) {
         struct message *m = &b->messages[b->by_id[i] - 1];
 
         if (memcmp(m->id, id, 16) == 0)
@@ -30,41 +30,41 @@ struct message *book_find(struct world *w, const uint8_t id[16])
     return NULL;
 }
 
-struct message *book_at(struct world *w, int64_t seq)
+struct message *model_at(struct world *w, int64_t seq)
 {
-    if (seq < 1 || seq > BOOK_MESSAGES || w->book.by_seq[seq] == 0)
+    if (seq < 1 || seq > MODEL_MESSAGES || w->model.by_seq[seq] == 0)
         return NULL;
-    return &w->book.messages[w->book.by_seq[seq] - 1];
+    return &w->model.messages[w->model.by_seq[seq] - 1];
 }
 
 int number_of_command(const char *id)
 {
     int n = id[0] == 'c' ? atoi(id + 1) : 0;
 
-    return n >= 0 && n < BOOK_COMMANDS ? n : 0;
+    return n >= 0 && n < MODEL_COMMANDS ? n : 0;
 }
 
-int book_begin(struct world *w, int command)
+int model_begin(struct world *w, int command)
 {
-    struct book *b = &w->book;
+    struct model *b = &w->model;
 
-    if (b->txn_count == BOOK_TXNS)
+    if (b->txn_count == MODEL_TXNS)
         return -1;
     b->txns[b->txn_count] =
         (struct txn){.first = b->message_count, .command = command};
     return b->txn_count++;
 }
 
-struct message *book_put(struct world *w, int txn, const uint8_t id[16])
+struct message *model_put(struct world *w, int txn, const uint8_t id[16])
 {
-    struct book *b = &w->book;
+    struct model *b = &w->model;
     uint32_t i = slot_of(id);
     struct message *m;
 
-    if (b->message_count == BOOK_MESSAGES)
+    if (b->message_count == MODEL_MESSAGES)
         return NULL;
     while (b->by_id[i] != 0)
-        i = (i + 1) % (4u * BOOK_MESSAGES);
+        i = (i + 1) % (4u * MODEL_MESSAGES);
     m = &b->messages[b->message_count++];
     b->by_id[i] = b->message_count;
     *m = (struct message){
@@ -74,50 +74,50 @@ struct message *book_put(struct world *w, int txn, const uint8_t id[16])
     return m;
 }
 
-/* Marks a message whose put has failed. The message stays in the reference model
- * (the book), like a message that was rolled back. */
-void book_take_back(struct world *w, struct message *m)
+/* Marks a message whose put has failed. The message stays in the reference model,
+ * like a message that was rolled back. */
+void model_roll_back(struct world *w, struct message *m)
 {
     (void)w;
-    m->is_back = 1;
+    m->is_rolled_back = 1;
 }
 
-void book_end(struct world *w, int txn, enum outcome outcome, int is_durable)
+void model_end(struct world *w, int txn, enum outcome outcome, int is_durable)
 {
-    static const enum sim_mark marks[] = {[UNKNOWN] = OUTCOME_UNKNOWN,
+    static const enum sim_event marks[] = {[UNKNOWN] = OUTCOME_UNKNOWN,
         [COMMITTED] = COMMIT_HELD,
         [GONE] = ROLLED_BACK};
-    struct txn *t = &w->book.txns[txn];
+    struct txn *t = &w->model.txns[txn];
 
     t->outcome = outcome;
     t->is_durable = is_durable;
     t->boot = w->boot;
     t->ended = w->steps;
-    happened(w, marks[outcome]);
+    count_event(w, marks[outcome]);
     /* Syncing the WAL also makes all earlier commits durable. */
     for (int i = 0; is_durable && i <= txn; i++)
-        if (w->book.txns[i].outcome == COMMITTED)
-            w->book.txns[i].is_durable = 1;
+        if (w->model.txns[i].outcome == COMMITTED)
+            w->model.txns[i].is_durable = 1;
 }
 
-int book_topic(const struct world *w, const struct message *m)
+int model_topic(const struct world *w, const struct message *m)
 {
-    int number = (int)(m - w->book.messages);
+    int number = (int)(m - w->model.messages);
 
     if (m->is_reply)
         return -1;
     return w->p.topics == 0 ? number : number / 3 % (int)w->p.topics;
 }
 
-int book_stands(const struct world *w, const struct message *m)
+int model_is_committed(const struct world *w, const struct message *m)
 {
-    return !m->is_back && w->book.txns[m->txn].outcome == COMMITTED;
+    return !m->is_rolled_back && w->model.txns[m->txn].outcome == COMMITTED;
 }
 
 /* Returns 1 if m's TTL may have run out. After a reboot, its age comes from the
  * wall clock, which may show any time. So every message with a TTL from an
  * earlier boot may have expired. */
-int book_may_expire(const struct world *w, const struct message *m)
+int model_may_expire(const struct world *w, const struct message *m)
 {
     if (m->ttl_ms == 0)
         return 0;
@@ -129,26 +129,27 @@ int book_may_expire(const struct world *w, const struct message *m)
 /* Returns 1 if a later message may have replaced m by coalescing. "Later" is
  * decided by seq, because a message that was put again keeps its old index in
  * b->messages. */
-int book_may_be_replaced(const struct world *w, const struct message *m)
+int model_may_be_replaced(const struct world *w, const struct message *m)
 {
-    const struct book *b = &w->book;
+    const struct model *b = &w->model;
 
     for (int i = 0; m->coalesce != 0 && i < b->message_count; i++) {
         const struct message *n = &b->messages[i];
 
         if (n != m && n->coalesce == m->coalesce && n->key == m->key &&
-            n->lane == m->lane && book_stands(w, n) &&
+            n->lane == m->lane && model_is_committed(w, n) &&
             (m->seq == 0 || n->seq == 0 || n->seq > m->seq))
             return 1;
     }
     return 0;
 }
 
-int book_may_drop(const struct world *w, const struct message *m)
+int model_may_drop(const struct world *w, const struct message *m)
 {
     const char *overflow = w->p.config.overflow;
 
-    if (m->is_discarded || book_may_expire(w, m) || book_may_be_replaced(w, m))
+    if (m->is_discarded || model_may_expire(w, m) ||
+        model_may_be_replaced(w, m))
         return 1;
     if (w->p.tight_bytes != 0 && m->was_held && w->seen.lost_overflow > 0)
         return 1;

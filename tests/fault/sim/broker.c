@@ -23,9 +23,9 @@ static void lose(struct wire *wire, int err, int reason)
     /* With only one message in flight, a DISCONNECT with "not authorized" counts
      * as a refusal of that message. */
     if (reason == NOT_AUTHORIZED && wire->flight_count == 1 && f->count == 1)
-        wire->world->book.messages[f->messages[0]].refused++;
+        wire->world->model.messages[f->messages[0]].refused++;
     wire->state = WIRE_DEAD;
-    say(wire->world, "p%d %s lost 0x%02x", wire->process->index,
+    trace_line(wire->world, "p%d %s lost 0x%02x", wire->process->index,
         wire->is_inbound ? "in" : "out", (unsigned)reason);
     wire->up->lost(
         wire->up->ctx, wire->connect.generation, err, reason, "lost");
@@ -58,9 +58,9 @@ static void send_unsolicited(struct world *w, struct wire *wire)
     int err = wire->up->arrived(wire->up->ctx, wire->connect.generation, &f);
 
     process_leave(w, before);
-    happened(w, UNSOLICITED);
+    count_event(w, UNSOLICITED);
     if (err != POSTBAG_OK)
-        broken(w, "transport", "an unsolicited message ended a connection");
+        violation(w, "transport", "an unsolicited message ended a connection");
 }
 
 static void answer_connect(struct world *w, struct wire *wire)
@@ -68,26 +68,27 @@ static void answer_connect(struct world *w, struct wire *wire)
     struct postbag_link link = {
         .mqtt_version = w->p.mqtt_version, .session_present = 1};
 
-    if (link.mqtt_version >= 5 && luck_hits(&w->luck, 300))
-        link.receive_max = 1 + luck_below(&w->luck, 20);
+    if (link.mqtt_version >= 5 && rng_chance(&w->rng, 300))
+        link.receive_max = 1 + rng_below(&w->rng, 20);
     wire->answer_us = 0;
     if (wire->connack != 0) {
         lose(wire, wire->connack < 0 ? POSTBAG_ELINK : POSTBAG_EREFUSED,
             wire->connack < 0 ? 0 : wire->connack);
         return;
     }
-    if (wire->is_inbound && strikes(w, SESSION_GONE)) {
-        happened(w, SESSION_GONE);
+    if (wire->is_inbound && should_inject(w, SESSION_GONE)) {
+        count_event(w, SESSION_GONE);
         link.session_present = 0;
     }
     wire->state = WIRE_UP;
     wire->failures = 0;
     wire->next_command = 0;
     wire->receive_max = link.receive_max;
-    say(w, "p%d %s up", wire->process->index, wire->is_inbound ? "in" : "out");
+    trace_line(
+        w, "p%d %s up", wire->process->index, wire->is_inbound ? "in" : "out");
     end_others(w, wire);
     wire->up->up(wire->up->ctx, wire->connect.generation, &link);
-    if (strikes(w, UNSOLICITED))
+    if (should_inject(w, UNSOLICITED))
         send_unsolicited(w, wire);
 }
 
@@ -97,10 +98,10 @@ static void answer_connect(struct world *w, struct wire *wire)
 static void answer_subscriptions(struct world *w, struct wire *wire)
 {
     for (size_t i = 0; i < wire->request_count; i++) {
-        int is_refused = strikes(w, FILTER_REFUSED);
+        int is_refused = should_inject(w, FILTER_REFUSED);
 
         if (is_refused)
-            happened(w, FILTER_REFUSED);
+            count_event(w, FILTER_REFUSED);
         wire->requests[i].reason = is_refused ? 0x80 : 1;
         wire->granted += !is_refused;
     }
@@ -114,19 +115,19 @@ static void answer_subscriptions(struct world *w, struct wire *wire)
 static void answer(
     struct world *w, struct wire *wire, const struct flight *f, int number)
 {
-    struct message *m = &w->book.messages[number];
+    struct message *m = &w->model.messages[number];
     int is_refused = f->reason >= 0x80;
 
-    say(w, "p%d m%d PUBACK 0x%02x", wire->process->index, number,
+    trace_line(w, "p%d m%d PUBACK 0x%02x", wire->process->index, number,
         (unsigned)f->reason);
     if (is_refused)
         m->may_repeat = 1;
     if (f->reason == 0x97)
-        happened(w, THROTTLE);
+        count_event(w, THROTTLE);
     else if (is_refused)
-        happened(w, f->reason == 0x90 ? REFUSE_FOR_GOOD : REFUSE);
+        count_event(w, f->reason == 0x90 ? REFUSE_FOR_GOOD : REFUSE);
     else
-        happened(w, DELIVERED);
+        count_event(w, DELIVERED);
     /* The refusal of a batch must not count as an attempt of any of its
      * messages. */
     m->refused += is_refused && f->count == 1 ? 1u : 0u;
@@ -208,7 +209,7 @@ static int hand_up(struct wire *wire, int nth, const struct command *c)
 
 static void deliver(struct world *w, struct wire *wire)
 {
-    struct command *c = &w->book.commands[wire->next_command];
+    struct command *c = &w->model.commands[wire->next_command];
     int nth = wire->next_command++;
     uint64_t syncs = memdisk_calls(w->disk, MEMDISK_SYNC);
     int err;
@@ -218,22 +219,23 @@ static void deliver(struct world *w, struct wire *wire)
     c->deliveries++;
     wire->is_withheld = 0;
     err = hand_up(wire, nth, c);
-    say(w, "p%d command c%d delivered: %d", wire->process->index, nth, err);
+    trace_line(
+        w, "p%d command c%d delivered: %d", wire->process->index, nth, err);
     if (wire->process->is_dying)
         return; /* a killed process sends no PUBACK */
     if (wire->is_withheld) {
-        happened(w, NOT_ACCEPTED);
+        count_event(w, NOT_ACCEPTED);
         return;
     }
     if (err != POSTBAG_OK) {
-        happened(w, NOT_ACCEPTED);
+        count_event(w, NOT_ACCEPTED);
         wire->is_mute = wire->is_deaf = 1;
         wire->lost_us = w->now_us + 1000;
         wire->lost_err = POSTBAG_ELINK;
         return;
     }
     S11_synced_before_its_puback(w, nth, syncs);
-    happened(w, c->is_in_inbox ? ACCEPTED_AGAIN : ACCEPTED);
+    count_event(w, c->is_in_inbox ? ACCEPTED_AGAIN : ACCEPTED);
     c->is_in_inbox = 1;
     if (!wire->is_mute)
         c->is_acked = 1;
@@ -251,7 +253,7 @@ static void step_wire(struct world *w, struct wire *wire)
     if (is_due(w, wire->suback_us) && !wire->is_deaf)
         answer_subscriptions(w, wire);
     if (wire->is_subscribed && !wire->is_deaf &&
-        wire->next_command < w->book.command_count)
+        wire->next_command < w->model.command_count)
         deliver(w, wire);
     if (is_due(w, wire->lost_us))
         lose(wire, wire->lost_err, wire->lost_reason);
@@ -262,10 +264,10 @@ void broker_step(struct world *w)
     for (int i = 0; i < WIRES; i++) {
         struct wire *wire = &w->broker.wires[i];
 
-        if (wire->state < WIRE_CONNECTING || wire->process->thaws_us != 0)
+        if (wire->state < WIRE_CONNECTING || wire->process->resumes_us != 0)
             continue;
         step_wire(w, wire);
-        (void)process_bury(wire->process);
+        (void)process_reap(wire->process);
     }
 }
 
@@ -287,7 +289,7 @@ static int64_t wire_next_us(const struct world *w, const struct wire *wire)
     if (!wire->is_deaf)
         at = earlier(at, wire->suback_us);
     if (wire->is_subscribed && !wire->is_deaf &&
-        wire->next_command < w->book.command_count)
+        wire->next_command < w->model.command_count)
         at = earlier(at, w->now_us);
     return earlier(at, wire->lost_us);
 }
@@ -298,7 +300,7 @@ int64_t broker_next_us(const struct world *w)
 
     for (int i = 0; i < WIRES; i++)
         if (w->broker.wires[i].process == NULL ||
-            w->broker.wires[i].process->thaws_us == 0)
+            w->broker.wires[i].process->resumes_us == 0)
             at = earlier(at, wire_next_us(w, &w->broker.wires[i]));
     return at;
 }
@@ -307,7 +309,7 @@ int64_t broker_next_us(const struct world *w)
 
 static struct wire *some_wire(struct world *w)
 {
-    struct wire *wire = &w->broker.wires[luck_below(&w->luck, WIRES)];
+    struct wire *wire = &w->broker.wires[rng_below(&w->rng, WIRES)];
 
     return wire->state == WIRE_UP ? wire : NULL;
 }
@@ -316,8 +318,8 @@ static void forget_pubacks(struct world *w)
 {
     int left = 3;
 
-    for (int i = w->book.command_count - 1; i >= 0 && left > 0; i--, left--)
-        w->book.commands[i].is_acked = 0;
+    for (int i = w->model.command_count - 1; i >= 0 && left > 0; i--, left--)
+        w->model.commands[i].is_acked = 0;
     for (int i = 0; i < WIRES; i++)
         if (w->broker.wires[i].state == WIRE_UP)
             w->broker.wires[i].lost_us = w->now_us + 1;
@@ -329,7 +331,7 @@ static void swizzle(struct world *w)
         w->broker.wires[i].is_cut = 1;
         w->broker.wires[i].is_mute = w->broker.wires[i].is_deaf = 1;
     }
-    w->broker.heal_us = w->now_us + luck_between(&w->luck, 1000, 5000000);
+    w->broker.heal_us = w->now_us + rng_between(&w->rng, 1000, 5000000);
 }
 
 /* Redelivers a random earlier command on the first subscribed connection. */
@@ -342,15 +344,15 @@ static void deliver_again(struct world *w)
             wire->next_command == 0)
             continue;
         wire->next_command =
-            (int)luck_below(&w->luck, (uint32_t)wire->next_command);
-        w->book.commands[wire->next_command].is_acked = 0;
-        happened(w, COMMAND_AGAIN);
-        say(w, "broker: c%d once more", wire->next_command);
+            (int)rng_below(&w->rng, (uint32_t)wire->next_command);
+        w->model.commands[wire->next_command].is_acked = 0;
+        count_event(w, COMMAND_AGAIN);
+        trace_line(w, "broker: c%d once more", wire->next_command);
         return;
     }
 }
 
-void broker_strike(struct world *w, enum sim_mark fault)
+void broker_inject(struct world *w, enum sim_event fault)
 {
     struct wire *wire = some_wire(w);
 
@@ -358,7 +360,7 @@ void broker_strike(struct world *w, enum sim_mark fault)
         swizzle(w);
     else if (fault == OUTAGE)
         w->broker.away_until_us =
-            w->now_us + luck_between(&w->luck, 1000, 20000) * 1000;
+            w->now_us + rng_between(&w->rng, 1000, 20000) * 1000;
     else if (fault == SESSION_LOSS)
         forget_pubacks(w);
     else if (fault == COMMAND_AGAIN)
@@ -377,8 +379,8 @@ void broker_strike(struct world *w, enum sim_mark fault)
     }
     if (fault == COMMAND_AGAIN)
         return;
-    happened(w, fault);
-    say(w, "broker: %s", sim_mark_texts[fault]);
+    count_event(w, fault);
+    trace_line(w, "broker: %s", sim_event_texts[fault]);
 }
 
 void broker_heal(struct world *w)

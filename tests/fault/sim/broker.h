@@ -83,7 +83,7 @@ void broker_step(struct world *w);
 /* Returns the time of the next event, or INT64_MAX if there is none. */
 int64_t broker_next_us(const struct world *w);
 /* Injects a network fault. */
-void broker_strike(struct world *w, enum sim_mark fault);
+void broker_inject(struct world *w, enum sim_event fault);
 void broker_heal(struct world *w);
 
 #endif

@@ -14,18 +14,18 @@ enum { REST_STEPS = 60000, ARRIVAL_S = 3600 };
 
 /* ---- the parameters of an episode ---- */
 
-static uint32_t one_of(struct luck *l, const uint32_t *values, uint32_t count)
+static uint32_t one_of(struct rng *l, const uint32_t *values, uint32_t count)
 {
-    return values[luck_below(l, count)];
+    return values[rng_below(l, count)];
 }
 
-#define ONE_OF(luck, ...) \
-    one_of(luck, (const uint32_t[]){__VA_ARGS__}, \
+#define ONE_OF(rng, ...) \
+    one_of(rng, (const uint32_t[]){__VA_ARGS__}, \
         sizeof((const uint32_t[]){__VA_ARGS__}) / sizeof(uint32_t))
 
 /* Chooses random options for the relay. The limits are small, so that a simulated
  * run reaches them far more often than a real device does. */
-static void draw_config(struct luck *l, struct postbag_config *c)
+static void draw_config(struct rng *l, struct postbag_config *c)
 {
     c->run_dir = "none";
     c->reply_topics = "reply/#";
@@ -48,17 +48,17 @@ static void draw_config(struct luck *l, struct postbag_config *c)
     c->checkpoint_frames = ONE_OF(l, 16, 50, 250);
     c->poll_ms = ONE_OF(l, 1000, 5000);
     c->inbox_accept_ms = ONE_OF(l, 1, 20, 100);
-    if (luck_hits(l, 400))
+    if (rng_chance(l, 400))
         c->max_rows = ONE_OF(l, 10, 30);
-    if (luck_hits(l, 500))
+    if (rng_chance(l, 500))
         c->overflow = "drop_oldest";
 }
 
-static void draw(struct params *p, struct luck *l)
+static void draw(struct params *p, struct rng *l)
 {
     for (int i = 0; i < WRONG_ACL; i++)
         p->rates[i] =
-            luck_hits(l, 500) ? 0 : sim_fault_rates[i] * ONE_OF(l, 1, 1, 2, 3);
+            rng_chance(l, 500) ? 0 : sim_fault_rates[i] * ONE_OF(l, 1, 1, 2, 3);
     p->steps = ONE_OF(l, 200, 400, 800);
     p->processes = ONE_OF(l, 1, 1, 2, 2, 3);
     p->keys = ONE_OF(l, 0, 1, 2, 5);
@@ -69,9 +69,9 @@ static void draw(struct params *p, struct luck *l)
     p->max_commands = ONE_OF(l, 0, 10, 40, 100);
     p->command_rate = 4;
     p->leaps = 10;
-    p->has_plain_writers = luck_hits(l, 500);
+    p->has_plain_writers = rng_chance(l, 500);
     p->has_operator = 1;
-    p->is_full_writer = luck_hits(l, 600);
+    p->is_full_writer = rng_chance(l, 600);
     p->ttl_ms = ONE_OF(l, 0, 0, 1000, 20000);
     p->coalesces = ONE_OF(l, 0, 0, 100, 500);
     p->urgent = ONE_OF(l, 0, 100, 500);
@@ -83,18 +83,18 @@ static void draw(struct params *p, struct luck *l)
  * in seeds.txt would no longer replay their episodes. */
 static unsigned draw_version(uint64_t seed)
 {
-    struct luck luck = {.state = seed ^ UINT64_C(0x3110)};
+    struct rng rng = {.state = seed ^ UINT64_C(0x3110)};
 
-    return ONE_OF(&luck, 5, 5, 4);
+    return ONE_OF(&rng, 5, 5, 4);
 }
 
-void episode_tune_acl(struct params *p, struct luck *l)
+void episode_tune_acl(struct params *p, struct rng *l)
 {
     p->mqtt_version = 5;
     p->rates[WRONG_ACL] = sim_fault_rates[WRONG_ACL] * ONE_OF(l, 0, 1, 3);
-    p->starts_denied = p->rates[WRONG_ACL] == 0 || luck_hits(l, 300);
+    p->starts_denied = p->rates[WRONG_ACL] == 0 || rng_chance(l, 300);
     p->topics = ONE_OF(l, 0, 1, 2, 4, 4, 16);
-    if (luck_hits(l, 200))
+    if (rng_chance(l, 200))
         return;
     p->config.max_attempts = 0;
     p->config.held_max_rows = p->config.held_max_per_key = 0;
@@ -114,31 +114,31 @@ static struct world *begin(uint64_t seed, episode_tune tune)
     struct world *w = calloc(1, sizeof(*w));
 
     w->seed = seed;
-    w->luck.state = seed;
+    w->rng.state = seed;
     w->hash = UINT64_C(14695981039346656037);
     w->is_traced = getenv("POSTBAG_SIM_TRACE") != NULL;
-    draw(&w->p, &w->luck);
+    draw(&w->p, &w->rng);
     w->p.mqtt_version = draw_version(seed);
     if (tune != NULL)
-        tune(&w->p, &w->luck);
+        tune(&w->p, &w->rng);
     else if (seed % 4 == 3)
-        episode_tune_acl(&w->p, &w->luck);
+        episode_tune_acl(&w->p, &w->rng);
     /* With receipts, use two connections: the simulated back end sends its
      * receipts only on a connection that is purely outbound. */
     w->p.config.single_connection = seed % 5 == 4 &&
                                     w->p.config.receipt_topic == NULL &&
                                     !w->p.has_two_connections;
     w->now_us = INT64_C(1000000000);
-    w->boot_us = w->now_us - luck_between(&w->luck, 1000, 60000) * 1000;
+    w->boot_us = w->now_us - rng_between(&w->rng, 1000, 60000) * 1000;
     w->boot = 1;
-    w->wall_offset_ms = luck_hits(&w->luck, 700) ? INT64_C(1800000000000) : 0;
-    w->disk = memdisk_new(luck_next(&w->luck));
+    w->wall_offset_ms = rng_chance(&w->rng, 700) ? INT64_C(1800000000000) : 0;
+    w->disk = memdisk_new(rng_next(&w->rng));
     memdisk_sector(w->disk, w->p.sector);
-    memdisk_lie(w->disk, w->p.disk_lies);
+    memdisk_lie(w->disk, w->p.disk_ignores_syncs);
     memdisk_clock(world_wall_ms, sleep_us, w);
     w->seen.version = -1;
-    w->bystander.world = w;
-    port_init(&w->bystander);
+    w->admin_process.world = w;
+    port_init(&w->admin_process);
     for (int i = 0; i < PROCESSES; i++) {
         w->processes[i].world = w;
         w->processes[i].index = i;
@@ -147,7 +147,7 @@ static struct world *begin(uint64_t seed, episode_tune tune)
         port_init(&w->processes[i]);
     }
     if (w->p.starts_denied)
-        acl_strike(w, WRONG_ACL);
+        acl_inject(w, WRONG_ACL);
     return w;
 }
 
@@ -156,8 +156,8 @@ static void end(struct world *w)
     for (int i = 0; i < PROCESSES; i++)
         if (w->processes[i].is_alive)
             process_kill(&w->processes[i], "at the end");
-    look_close(w);
-    stranger_leave(w);
+    observer_close(w);
+    other_program_leave(w);
     memdisk_clock(NULL, NULL, NULL);
     memdisk_free(w->disk);
     free(w);
@@ -167,58 +167,58 @@ static void end(struct world *w)
 
 static struct process *some_process(struct world *w)
 {
-    struct process *p = &w->processes[luck_below(&w->luck, w->p.processes)];
+    struct process *p = &w->processes[rng_below(&w->rng, w->p.processes)];
 
-    return p->is_alive && p->thaws_us == 0 ? p : NULL;
+    return p->is_alive && p->resumes_us == 0 ? p : NULL;
 }
 
-static void strike_process(struct world *w, enum sim_mark fault)
+static void inject_process(struct world *w, enum sim_event fault)
 {
     struct process *p = some_process(w);
 
     if (p == NULL)
         return;
-    happened(w, fault);
+    count_event(w, fault);
     if (fault == KILL)
         process_kill(p, "between two calls");
     else if (fault == RESTART)
         process_stop(p);
     else
-        p->thaws_us = w->now_us + luck_between(&w->luck, 1, 10000) * 1000;
+        p->resumes_us = w->now_us + rng_between(&w->rng, 1, 10000) * 1000;
     if (fault == FREEZE)
-        say(w, "p%d is stopped", p->index);
+        trace_line(w, "p%d is stopped", p->index);
 }
 
-static void strike_clock(struct world *w, enum sim_mark fault)
+static void inject_clock(struct world *w, enum sim_event fault)
 {
     static const int64_t jumps[] = {-INT64_C(3600000), INT64_C(3600000),
         INT64_C(315360000000), -INT64_C(1700000000000)};
 
-    w->wall_offset_ms += jumps[luck_below(&w->luck, 4)];
+    w->wall_offset_ms += jumps[rng_below(&w->rng, 4)];
     if (w->wall_offset_ms + w->now_us / 1000 < 0)
         w->wall_offset_ms = 0;
-    happened(w, fault);
-    say(w, "the wall clock jumps");
+    count_event(w, fault);
+    trace_line(w, "the wall clock jumps");
 }
 
-static void strike_disk(struct world *w, enum sim_mark fault)
+static void inject_disk(struct world *w, enum sim_event fault)
 {
-    int64_t until_us = w->now_us + luck_between(&w->luck, 1, 5000) * 1000;
+    int64_t until_us = w->now_us + rng_between(&w->rng, 1, 5000) * 1000;
 
     if (fault == IO_DOWN)
         w->io_heals_us = until_us;
     else
-        w->room_heals_us = until_us;
+        w->disk_full_until_us = until_us;
     if (fault == DISK_FULL)
         memdisk_room(w->disk, 1);
-    happened(w, fault);
+    count_event(w, fault);
     w->disruptions++;
-    say(w, "disk: %s", sim_mark_texts[fault]);
+    trace_line(w, "disk: %s", sim_event_texts[fault]);
 }
 
-static void strike_power(struct world *w, enum sim_mark fault)
+static void inject_power(struct world *w, enum sim_event fault)
 {
-    happened(w, fault);
+    count_event(w, fault);
     process_cut_power(w);
     world_cut(w);
 }
@@ -226,44 +226,44 @@ static void strike_power(struct world *w, enum sim_mark fault)
 /* For each fault, the function that injects it between two steps. Some faults, such
  * as KILL_IN_CALL, have no entry. Other code, such as process.c, injects those at
  * the place where they occur. */
-static void (*const strike[FAULTS])(struct world *w, enum sim_mark fault) = {
-    [KILL] = strike_process,
-    [RESTART] = strike_process,
-    [FREEZE] = strike_process,
-    [POWER_CUT] = strike_power,
-    [WALL_JUMP] = strike_clock,
-    [IO_DOWN] = strike_disk,
-    [DISK_FULL] = strike_disk,
-    [LONG_READ] = stranger_begin,
-    [LONG_LOCK] = stranger_begin,
-    [HANG_UP] = broker_strike,
-    [BLACK_HOLE] = broker_strike,
-    [DEAF] = broker_strike,
-    [OUTAGE] = broker_strike,
-    [SWIZZLE] = broker_strike,
-    [SESSION_LOSS] = broker_strike,
-    [COMMAND_AGAIN] = broker_strike,
-    [WRONG_ACL] = acl_strike,
+static void (*const inject[FAULTS])(struct world *w, enum sim_event fault) = {
+    [KILL] = inject_process,
+    [RESTART] = inject_process,
+    [FREEZE] = inject_process,
+    [POWER_CUT] = inject_power,
+    [WALL_JUMP] = inject_clock,
+    [IO_DOWN] = inject_disk,
+    [DISK_FULL] = inject_disk,
+    [LONG_READ] = other_program_begin,
+    [LONG_LOCK] = other_program_begin,
+    [HANG_UP] = broker_inject,
+    [BLACK_HOLE] = broker_inject,
+    [DEAF] = broker_inject,
+    [OUTAGE] = broker_inject,
+    [SWIZZLE] = broker_inject,
+    [SESSION_LOSS] = broker_inject,
+    [COMMAND_AGAIN] = broker_inject,
+    [WRONG_ACL] = acl_inject,
 };
 
-static void maybe_strike(struct world *w)
+static void maybe_inject(struct world *w)
 {
     for (int i = 0; i < FAULTS; i++)
-        if (strike[i] != NULL && strikes(w, (enum sim_mark)i))
-            strike[i](w, (enum sim_mark)i);
+        if (inject[i] != NULL && should_inject(w, (enum sim_event)i))
+            inject[i](w, (enum sim_event)i);
 }
 
 static void send_command(struct world *w)
 {
     struct command *c;
 
-    if (w->book.command_count >= (int)w->p.max_commands)
+    if (w->model.command_count >= (int)w->p.max_commands)
         return;
-    c = &w->book.commands[w->book.command_count++];
+    c = &w->model.commands[w->model.command_count++];
     *c = (struct command){.is_sent = 1,
-        .key = (int)luck_below(&w->luck, w->p.keys + 1),
-        .consumer = (int)luck_below(&w->luck, CONSUMERS)};
-    say(w, "command c%d", w->book.command_count - 1);
+        .key = (int)rng_below(&w->rng, w->p.keys + 1),
+        .consumer = (int)rng_below(&w->rng, CONSUMERS)};
+    trace_line(w, "command c%d", w->model.command_count - 1);
 }
 
 /* ---- time ---- */
@@ -272,16 +272,16 @@ static void wake_up(struct world *w)
 {
     if (w->io_heals_us != 0 && w->now_us >= w->io_heals_us)
         w->io_heals_us = 0;
-    if (w->room_heals_us != 0 && w->now_us >= w->room_heals_us) {
-        w->room_heals_us = 0;
+    if (w->disk_full_until_us != 0 && w->now_us >= w->disk_full_until_us) {
+        w->disk_full_until_us = 0;
         memdisk_room(w->disk, 0);
     }
-    stranger_end(w);
+    other_program_end(w);
     for (unsigned i = 0; i < w->p.processes; i++) {
         struct process *p = &w->processes[i];
 
-        if (p->thaws_us != 0 && w->now_us >= p->thaws_us)
-            p->thaws_us = 0;
+        if (p->resumes_us != 0 && w->now_us >= p->resumes_us)
+            p->resumes_us = 0;
         if (!p->is_alive && w->now_us >= p->starts_us)
             process_start(p);
     }
@@ -301,10 +301,10 @@ static int64_t next_us(const struct world *w)
 
         if (p->is_alive && p->bag == NULL)
             continue;
-        if (p->is_alive && p->thaws_us == 0)
+        if (p->is_alive && p->resumes_us == 0)
             at = earlier(at, earlier(p->next_us, p->work_us));
         else
-            at = earlier(at, p->is_alive ? p->thaws_us : p->starts_us);
+            at = earlier(at, p->is_alive ? p->resumes_us : p->starts_us);
     }
     return at;
 }
@@ -315,7 +315,7 @@ static int run_what_is_due(struct world *w)
     for (unsigned i = 0; i < w->p.processes; i++) {
         struct process *p = &w->processes[i];
 
-        if (!p->is_alive || p->thaws_us != 0)
+        if (!p->is_alive || p->resumes_us != 0)
             continue;
         if (p->bag != NULL && p->next_us <= w->now_us) {
             w->stepped = p;
@@ -354,7 +354,7 @@ static void begin_step(struct world *w)
  * the clock. */
 static void act(struct world *w)
 {
-    uint32_t what = luck_below(&w->luck, 100);
+    uint32_t what = rng_below(&w->rng, 100);
     struct process *p = some_process(w);
 
     if (what < 40 && p != NULL)
@@ -364,13 +364,13 @@ static void act(struct world *w)
     else if (what < 41 + w->p.command_rate)
         send_command(w);
     else
-        pass_time(w, luck_below(&w->luck, w->p.leaps) == 0 ? 5000000 : 50000);
+        pass_time(w, rng_below(&w->rng, w->p.leaps) == 0 ? 5000000 : 50000);
 }
 
 static void chaos_step(struct world *w)
 {
     begin_step(w);
-    maybe_strike(w);
+    maybe_inject(w);
     if (run_what_is_due(w))
         check_step(w);
     act(w);
@@ -380,24 +380,24 @@ static void chaos_step(struct world *w)
 
 static void heal(struct world *w)
 {
-    say(w, "healed");
+    trace_line(w, "healed");
     w->is_healed = 1;
     w->sent_before_healed = w->broker.publishes;
     w->waited_before_healed = (uint64_t)w->seen.waiting;
     for (unsigned i = 0; w->p.has_no_relay && i < w->p.processes; i++)
         if (w->processes[i].is_alive)
             process_kill(&w->processes[i], "to begin with a relay");
-    w->io_heals_us = w->room_heals_us = 0;
+    w->io_heals_us = w->disk_full_until_us = 0;
     memdisk_room(w->disk, 0);
     if (w->wall_offset_ms < INT64_C(1700000000000))
         w->wall_offset_ms = INT64_C(1800000000000);
     broker_heal(w);
-    stranger_end(w);
+    other_program_end(w);
 }
 
-static int is_at_rest(const struct world *w)
+static int is_idle(const struct world *w)
 {
-    const struct book *b = &w->book;
+    const struct model *b = &w->model;
 
     if (!w->seen.is_fresh && w->seen.db == NULL)
         return 0;
@@ -409,10 +409,10 @@ static int is_at_rest(const struct world *w)
         if (!b->commands[i].is_acked ||
             (!b->commands[i].is_done && !b->commands[i].is_dead))
             return 0;
-    return w->seen.waiting == 0 && w->seen.held == 0 && backend_is_at_rest(w);
+    return w->seen.waiting == 0 && w->seen.held == 0 && backend_is_idle(w);
 }
 
-static void rest_step(struct world *w)
+static void drain_step(struct world *w)
 {
     struct process *p = some_process(w);
 
@@ -425,24 +425,25 @@ static void rest_step(struct world *w)
 
 /* Runs until every message is sent and every command is finished. If work is left
  * after REST_STEPS steps, this reports a broken invariant. */
-static void come_to_rest(struct world *w)
+static void run_until_idle(struct world *w)
 {
     uint64_t last = w->steps + REST_STEPS;
 
-    while (!is_at_rest(w) && w->steps < last && w->broken[0] == '\0') {
-        rest_step(w);
+    while (!is_idle(w) && w->steps < last && w->violation[0] == '\0') {
+        drain_step(w);
         check_step(w);
     }
     if (w->steps < last)
         return;
-    for (int i = 0; i < w->book.command_count; i++) {
-        const struct command *c = &w->book.commands[i];
+    for (int i = 0; i < w->model.command_count; i++) {
+        const struct command *c = &w->model.commands[i];
 
         if (!c->is_acked || (!c->is_done && !c->is_dead))
-            broken(w, "L2_commands_are_done", "c%d is %s, delivered %u times",
-                i, c->is_acked ? "stored" : "not stored", c->deliveries);
+            violation(w, "L2_commands_are_done",
+                "c%d is %s, delivered %u times", i,
+                c->is_acked ? "stored" : "not stored", c->deliveries);
     }
-    broken(w, "L1_all_is_sent", "%" PRId64 " wait, %" PRId64 " are held",
+    violation(w, "L1_all_is_sent", "%" PRId64 " wait, %" PRId64 " are held",
         w->seen.waiting, w->seen.held);
 }
 
@@ -452,15 +453,15 @@ static void check_quiet(struct world *w)
     int64_t until_us = w->now_us + 10000000;
     unsigned steps = 0;
 
-    while (w->now_us < until_us && w->broken[0] == '\0') {
+    while (w->now_us < until_us && w->violation[0] == '\0') {
         begin_step(w);
         steps += (unsigned)run_what_is_due(w);
         check_step(w);
         pass_time(w, 30000000);
     }
     if (steps > w->p.processes * 300)
-        broken(w, "L3_quiet", "%u steps in 10 s with nothing to do", steps);
-    happened(w, QUIET);
+        violation(w, "L3_quiet", "%u steps in 10 s with nothing to do", steps);
+    count_event(w, QUIET);
 }
 
 static void await_arrivals(
@@ -469,10 +470,10 @@ static void await_arrivals(
     int64_t until_us = w->now_us + (int64_t)ARRIVAL_S * 1000000;
     uint64_t last = w->steps + REST_STEPS;
 
-    while (w->broken[0] == '\0' && waiting(w) >= 0) {
+    while (w->violation[0] == '\0' && waiting(w) >= 0) {
         if (w->now_us > until_us || w->steps > last)
-            broken(w, rule, "m%d still waits", waiting(w));
-        rest_step(w);
+            violation(w, rule, "m%d still waits", waiting(w));
+        drain_step(w);
         check_step(w);
     }
 }
@@ -489,24 +490,25 @@ static void heal_acl(struct world *w)
     await_arrivals(w, "A4_denied_topics_arrive", A4_denied_one_that_waits);
 }
 
-static void heal_and_rest(struct world *w)
+static void heal_and_drain(struct world *w)
 {
     heal(w);
     heal_acl(w);
-    come_to_rest(w);
+    run_until_idle(w);
     /* Dead messages must be sent too, once an operator requeues them. */
     operator_requeue_all(w);
-    w->must_look_at_all = 1;
+    w->needs_full_check = 1;
     check_step(w);
-    come_to_rest(w);
-    if (w->broken[0] == '\0' && w->seen.dead > 0)
-        broken(w, "L4_requeued_is_sent", "%" PRId64 " are dead", w->seen.dead);
-    if (w->broken[0] == '\0')
+    run_until_idle(w);
+    if (w->violation[0] == '\0' && w->seen.dead > 0)
+        violation(
+            w, "L4_requeued_is_sent", "%" PRId64 " are dead", w->seen.dead);
+    if (w->violation[0] == '\0')
         check_quiet(w);
-    if (w->p.spoil != NULL)
-        w->p.spoil(w);
-    if (w->broken[0] == '\0')
-        check_rest(w);
+    if (w->p.falsify != NULL)
+        w->p.falsify(w);
+    if (w->violation[0] == '\0')
+        check_final(w);
 }
 
 /* ---- running an episode ---- */
@@ -515,18 +517,19 @@ static void add_up(struct tally *t, const struct world *w)
 {
     t->episodes++;
     t->steps += w->steps;
-    t->messages += (uint64_t)w->book.message_count;
+    t->messages += (uint64_t)w->model.message_count;
     t->publishes += w->broker.publishes;
-    t->commands += (uint64_t)w->book.command_count;
-    for (int i = 0; i < MARKS; i++)
+    t->commands += (uint64_t)w->model.command_count;
+    for (int i = 0; i < SIM_EVENTS; i++)
         t->count[i] += w->count[i];
-    for (int i = 0; i < w->book.message_count; i++)
-        t->stood += book_stands(w, &w->book.messages[i]) ? 1u : 0u;
+    for (int i = 0; i < w->model.message_count; i++)
+        t->committed_messages +=
+            model_is_committed(w, &w->model.messages[i]) ? 1u : 0u;
     t->sent_before_healed += w->sent_before_healed;
     t->waited_before_healed += w->waited_before_healed;
     t->hash = w->hash;
-    if (t->broken[0] == '\0')
-        (void)snprintf(t->broken, sizeof(t->broken), "%s", w->broken);
+    if (t->violation[0] == '\0')
+        (void)snprintf(t->violation, sizeof(t->violation), "%s", w->violation);
 }
 
 void episode_install(void)
@@ -538,12 +541,12 @@ void episode_run(uint64_t seed, episode_tune tune, struct tally *tally)
 {
     struct world *w = begin(seed, tune);
 
-    while (w->steps < w->p.steps && w->broken[0] == '\0') {
+    while (w->steps < w->p.steps && w->violation[0] == '\0') {
         chaos_step(w);
         check_step(w);
     }
-    if (w->broken[0] == '\0')
-        heal_and_rest(w);
+    if (w->violation[0] == '\0')
+        heal_and_drain(w);
     add_up(tally, w);
     end(w);
 }

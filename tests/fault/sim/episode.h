@@ -11,25 +11,25 @@
 
 /* A function that adjusts an episode's random parameters for one test. Pass NULL
  * to leave them as they are. */
-typedef void (*episode_tune)(struct params *p, struct luck *luck);
+typedef void (*episode_tune)(struct params *p, struct rng *rng);
 
 /* Makes the broker's ACL deny some topics during the episode. In most episodes it
  * also unsets max_attempts and the held_max_* limits. */
-void episode_tune_acl(struct params *p, struct luck *luck);
+void episode_tune_acl(struct params *p, struct rng *rng);
 
 /* The totals of one or more episodes. */
 struct tally {
     uint64_t episodes, steps, messages, publishes, commands;
-    uint64_t stood, sent_before_healed, waited_before_healed;
-    uint64_t count[MARKS];
+    uint64_t committed_messages, sent_before_healed, waited_before_healed;
+    uint64_t count[SIM_EVENTS];
     uint64_t hash; /* hash of the last episode's trace */
-    char broken[400];
+    char violation[400];
 };
 
 /* Installs the simulated disk. Call it before the first episode. */
 void episode_install(void);
 /* Runs one episode and adds its counts to the tally. The first violated
- * invariant is described in tally->broken. */
+ * invariant is described in tally->violation. */
 void episode_run(uint64_t seed, episode_tune tune, struct tally *tally);
 
 #endif

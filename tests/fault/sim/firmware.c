@@ -3,7 +3,7 @@
  * The simulated firmware. In each transaction it changes its own state (a row of
  * the table "story") and puts messages, through the writer or by plain SQL. Some
  * transactions use savepoints. The firmware also handles commands. The result of
- * each call is recorded in w->book, for the checks.
+ * each call is recorded in w->model, for the checks.
  */
 #include <sqlite3.h>
 #include <stdio.h>
@@ -18,7 +18,7 @@ static int run(struct process *p, const char *sql)
     return sqlite3_exec(p->db, sql, NULL, NULL, NULL);
 }
 
-static int tell_story(sqlite3 *db, int txn, int command)
+static int insert_story_row(sqlite3 *db, int txn, int command)
 {
     char sql[80];
 
@@ -46,11 +46,11 @@ static void over(struct process *p, enum outcome outcome, int is_durable)
 {
     struct firmware *f = &p->firmware;
 
-    say(p->world, "p%d t%d %s", p->index, f->txn,
+    trace_line(p->world, "p%d t%d %s", p->index, f->txn,
         outcome == COMMITTED ? "committed"
         : outcome == GONE    ? "rolled back"
                              : "unknown");
-    book_end(p->world, f->txn, outcome, is_durable);
+    model_end(p->world, f->txn, outcome, is_durable);
     f->txn = f->savepoint = f->pulled = -1;
 }
 
@@ -105,12 +105,12 @@ static void end_with_commit(struct process *p)
     if (p->is_dying || err == POSTBAG_EIO) {
         over(p, UNKNOWN, 0);
         postbag_rollback(p->writer);
-        if (pulled < 0 && w->book.txns[txn].count > 0)
+        if (pulled < 0 && w->model.txns[txn].count > 0)
             f->retry = txn;
     } else if (err == POSTBAG_OK) {
         over(p, COMMITTED, w->p.is_full_writer);
         if (pulled >= 0)
-            happened(w, PULLED);
+            count_event(w, PULLED);
         port_changed(w, p);
     } else {
         roll_back(p);
@@ -126,16 +126,16 @@ static int begin(struct process *p, int is_plain, int command)
 
     if (err != 0) {
         if (err == SQLITE_BUSY || err == POSTBAG_EBUSY)
-            happened(p->world, BUSY);
+            count_event(p->world, BUSY);
         return 0;
     }
     f->is_plain = is_plain;
-    f->txn = book_begin(p->world, command);
+    f->txn = model_begin(p->world, command);
     if (f->txn < 0) {
         postbag_rollback(p->writer);
         return 0;
     }
-    if (tell_story(p->db, f->txn, command) != SQLITE_OK)
+    if (insert_story_row(p->db, f->txn, command) != SQLITE_OK)
         roll_back(p);
     return f->txn >= 0;
 }
@@ -144,14 +144,14 @@ static int begin(struct process *p, int is_plain, int command)
 
 static void draw_message(struct world *w, struct message *m)
 {
-    m->key = w->p.keys == 0 ? 0 : (int)luck_below(&w->luck, w->p.keys + 1);
-    if (luck_hits(&w->luck, w->p.urgent))
-        m->lane = 1 + (int)luck_below(&w->luck, 3);
-    if (luck_hits(&w->luck, w->p.coalesces))
-        m->coalesce = 1 + (int)luck_below(&w->luck, 3);
-    if (w->p.ttl_ms != 0 && luck_hits(&w->luck, 200))
-        m->ttl_ms = 1 + luck_below(&w->luck, w->p.ttl_ms);
-    m->is_poison = strikes(w, POISON);
+    m->key = w->p.keys == 0 ? 0 : (int)rng_below(&w->rng, w->p.keys + 1);
+    if (rng_chance(&w->rng, w->p.urgent))
+        m->lane = 1 + (int)rng_below(&w->rng, 3);
+    if (rng_chance(&w->rng, w->p.coalesces))
+        m->coalesce = 1 + (int)rng_below(&w->rng, 3);
+    if (w->p.ttl_ms != 0 && rng_chance(&w->rng, 200))
+        m->ttl_ms = 1 + rng_below(&w->rng, w->p.ttl_ms);
+    m->is_poison = should_inject(w, POISON);
 }
 
 struct texts {
@@ -160,7 +160,7 @@ struct texts {
 
 static void spell(struct world *w, const struct message *m, struct texts *out)
 {
-    (void)snprintf(out->topic, sizeof(out->topic), "up/m%d", book_topic(w, m));
+    (void)snprintf(out->topic, sizeof(out->topic), "up/m%d", model_topic(w, m));
     (void)snprintf(out->key, sizeof(out->key), "k%d", m->key);
     (void)snprintf(out->coalesce, sizeof(out->coalesce), "v%d", m->coalesce);
     memset(out->payload, 'x', sizeof(out->payload));
@@ -218,24 +218,24 @@ static void put(struct process *p)
     struct message *m;
     int err;
 
-    if (p->is_dying || w->book.message_count >= w->p.most_messages)
+    if (p->is_dying || w->model.message_count >= w->p.most_messages)
         return;
     (void)p->port.uuid(p, id.b);
-    m = book_put(w, p->firmware.txn, id.b);
+    m = model_put(w, p->firmware.txn, id.b);
     if (m == NULL)
         return;
     draw_message(w, m);
-    if (w->p.has_plain_writers && luck_hits(&w->luck, 300)) {
+    if (w->p.has_plain_writers && rng_chance(&w->rng, 300)) {
         err = put_by_sql(p, m);
-        happened(w, PUT_BY_SQL);
+        count_event(w, PUT_BY_SQL);
     } else {
         err = put_by_call(p->writer, w, m);
     }
-    say(w, "p%d t%d puts m%d key %d lane %d: %d", p->index, p->firmware.txn,
-        (int)(m - w->book.messages), m->key, m->lane, err);
+    trace_line(w, "p%d t%d puts m%d key %d lane %d: %d", p->index,
+        p->firmware.txn, (int)(m - w->model.messages), m->key, m->lane, err);
     if (err != 0) {
-        happened(w, PUT_REFUSED);
-        book_take_back(w, m);
+        count_event(w, PUT_REFUSED);
+        model_roll_back(w, m);
     }
 }
 
@@ -248,18 +248,18 @@ static void savepoint(struct process *p)
 
     if (f->savepoint < 0) {
         if (run(p, "SAVEPOINT s") == SQLITE_OK)
-            f->savepoint = w->book.message_count;
+            f->savepoint = w->model.message_count;
         return;
     }
     if (run(p, "ROLLBACK TO s") != SQLITE_OK)
         return;
-    for (int i = f->savepoint; i < w->book.message_count; i++)
-        if (w->book.messages[i].txn == f->txn)
-            w->book.messages[i].is_back = 1;
+    for (int i = f->savepoint; i < w->model.message_count; i++)
+        if (w->model.messages[i].txn == f->txn)
+            w->model.messages[i].is_rolled_back = 1;
     (void)run(p, "RELEASE s");
     f->savepoint = -1;
-    happened(w, SAVEPOINT_BACK);
-    say(w, "p%d t%d back to its savepoint", p->index, f->txn);
+    count_event(w, SAVEPOINT_BACK);
+    trace_line(w, "p%d t%d back to its savepoint", p->index, f->txn);
 }
 
 /* ---- a COMMIT whose outcome is unknown ---- */
@@ -269,9 +269,10 @@ static void savepoint(struct process *p)
  * earlier message would not do, because a later put may have dropped it. */
 static struct message *last_of(struct world *w, int txn)
 {
-    for (int i = w->book.message_count - 1; i >= w->book.txns[txn].first; i--)
-        if (w->book.messages[i].txn == txn && !w->book.messages[i].is_back)
-            return &w->book.messages[i];
+    for (int i = w->model.message_count - 1; i >= w->model.txns[txn].first; i--)
+        if (w->model.messages[i].txn == txn &&
+            !w->model.messages[i].is_rolled_back)
+            return &w->model.messages[i];
     return NULL;
 }
 
@@ -280,18 +281,18 @@ static struct message *last_of(struct world *w, int txn)
 static void put_again(struct process *p, int old)
 {
     struct world *w = p->world;
-    int count = w->book.message_count;
+    int count = w->model.message_count;
 
-    for (int i = w->book.txns[old].first; i < count; i++) {
-        struct message *m = &w->book.messages[i];
+    for (int i = w->model.txns[old].first; i < count; i++) {
+        struct message *m = &w->model.messages[i];
 
-        if (m->txn != old || m->is_back)
+        if (m->txn != old || m->is_rolled_back)
             continue;
         m->txn = p->firmware.txn;
         m->put_us = w->now_us;
         m->boot = w->boot;
         if (put_by_call(p->writer, w, m) != POSTBAG_OK)
-            m->is_back = 1;
+            m->is_rolled_back = 1;
     }
     if (!is_lost(p))
         end_with_commit(p);
@@ -318,8 +319,8 @@ static void settle_unknown(struct process *p)
         return;
     }
     f->retry = -1;
-    happened(w, FOUND);
-    if (!is_stored && book_stands(w, m) && book_may_drop(w, m))
+    count_event(w, FOUND);
+    if (!is_stored && model_is_committed(w, m) && model_may_drop(w, m))
         is_stored = 1; /* it was stored, and dropped later */
     check_found(w, old, is_stored);
     if (is_stored)
@@ -338,19 +339,19 @@ static void reply(struct world *w, struct process *p, int txn,
         .struct_size = sizeof(out), .payload = "ok", .payload_len = 2};
     struct message *m;
 
-    if (!luck_hits(&w->luck, 500))
+    if (!rng_chance(&w->rng, 500))
         return;
     (void)p->port.uuid(p, id.b);
-    m = book_put(w, txn, id.b);
+    m = model_put(w, txn, id.b);
     if (m == NULL)
         return;
     out.id = &id;
     m->is_stamped = 1;
     m->is_reply = 1;
     if (postbag_reply(writer, cmd, &out, NULL) == POSTBAG_OK)
-        happened(w, REPLIED);
+        count_event(w, REPLIED);
     else
-        book_take_back(w, m);
+        model_roll_back(w, m);
 }
 
 static int number_of(const struct postbag_command *cmd)
@@ -366,24 +367,24 @@ int firmware_handles(struct process *p, const struct postbag_command *cmd,
 {
     struct world *w = p->world;
     int command = number_of(cmd);
-    int txn = book_begin(w, command);
-    int is_rejected = strikes(w, HANDLER_REJECTS);
+    int txn = model_begin(w, command);
+    int is_rejected = should_inject(w, HANDLER_REJECTS);
     sqlite3 *db = postbag_writer_db(writer);
-    int rc = tell_story(db, txn, command);
+    int rc = insert_story_row(db, txn, command);
 
     S7_command_in_order(w, command, cmd->arrival);
 
     if (rc == SQLITE_OK)
         rc = write_effect(db, command);
-    say(w, "p%d handles c%d as t%d", p->index, command, txn);
-    if (rc != SQLITE_OK || is_rejected || strikes(w, HANDLER_RETRIES)) {
-        happened(w, is_rejected ? HANDLER_REJECTS : HANDLER_RETRIES);
-        book_end(w, txn, GONE, 0);
-        w->book.commands[command].is_rejected |= is_rejected;
+    trace_line(w, "p%d handles c%d as t%d", p->index, command, txn);
+    if (rc != SQLITE_OK || is_rejected || should_inject(w, HANDLER_RETRIES)) {
+        count_event(w, is_rejected ? HANDLER_REJECTS : HANDLER_RETRIES);
+        model_end(w, txn, GONE, 0);
+        w->model.commands[command].is_rejected |= is_rejected;
         return is_rejected ? POSTBAG_REJECT : POSTBAG_RETRY;
     }
     reply(w, p, txn, cmd, writer);
-    book_end(w, txn, UNKNOWN, 0);
+    model_end(w, txn, UNKNOWN, 0);
     return POSTBAG_DONE;
 }
 
@@ -419,7 +420,7 @@ static void act(struct process *p)
 {
     struct world *w = p->world;
     struct firmware *f = &p->firmware;
-    uint32_t what = luck_below(&w->luck, 100);
+    uint32_t what = rng_below(&w->rng, 100);
 
     if (f->txn < 0) {
         if (f->retry >= 0)
@@ -428,7 +429,7 @@ static void act(struct process *p)
             pull(p);
         else
             (void)begin(
-                p, w->p.has_plain_writers && luck_hits(&w->luck, 300), -1);
+                p, w->p.has_plain_writers && rng_chance(&w->rng, 300), -1);
     } else if (is_lost(p)) {
         return;
     } else if (w->is_healed || what < 30) {
@@ -438,7 +439,7 @@ static void act(struct process *p)
     } else if (what < 50) {
         savepoint(p);
     } else {
-        for (uint32_t n = 1 + luck_below(&w->luck, w->p.batch);
+        for (uint32_t n = 1 + rng_below(&w->rng, w->p.batch);
              n > 0 && !is_lost(p); n--)
             put(p);
     }
@@ -452,5 +453,5 @@ void firmware_step(struct process *p)
     if (!p->is_dying)
         (void)is_lost(p);
     process_leave(p->world, before);
-    (void)process_bury(p);
+    (void)process_reap(p);
 }

@@ -12,7 +12,7 @@
 
 static int number_of(const struct world *w, const struct message *m)
 {
-    return (int)(m - w->book.messages);
+    return (int)(m - w->model.messages);
 }
 
 static int is_settled(const struct world *w, const struct message *m)
@@ -25,54 +25,57 @@ static int is_settled(const struct world *w, const struct message *m)
 void S1_no_row_that_nobody_put(
     struct world *w, int64_t seq, const struct message *m)
 {
-    if (m == NULL || !book_stands(w, m))
-        broken(w, "S1_atomicity", "row %" PRId64 " belongs to no commit", seq);
+    if (m == NULL || !model_is_committed(w, m))
+        violation(
+            w, "S1_atomicity", "row %" PRId64 " belongs to no commit", seq);
     else if (m->seq != 0 && m->seq != seq && !m->is_reply)
-        broken(w, "S1_atomicity",
+        violation(w, "S1_atomicity",
             "m%d is there twice, seq %" PRId64 " and %" PRId64, number_of(w, m),
             m->seq, seq);
-    else if (book_at(w, seq) != NULL && book_at(w, seq) != m)
-        broken(w, "S1_atomicity", "seq %" PRId64 " was given twice", seq);
+    else if (model_at(w, seq) != NULL && model_at(w, seq) != m)
+        violation(w, "S1_atomicity", "seq %" PRId64 " was given twice", seq);
 }
 
 /* Records that a power cut undid a commit. None of its messages may have been
  * sent, or the broker would have a message that the device never stored. */
 static void take_back(struct world *w, int txn)
 {
-    struct book *b = &w->book;
+    struct model *b = &w->model;
 
-    happened(w, UNDONE_BY_CUT);
+    count_event(w, UNDONE_BY_CUT);
     b->txns[txn].outcome = GONE;
     for (int i = 0; i < b->message_count; i++)
         if (b->messages[i].txn == txn && b->messages[i].published > 0)
-            broken(w, "S2_durability",
+            violation(w, "S2_durability",
                 "m%d was sent, and the power cut took t%d back", i, txn);
 }
 
 static void judge(struct world *w, int txn)
 {
-    struct txn *t = &w->book.txns[txn];
+    struct txn *t = &w->model.txns[txn];
     int was_cut = t->boot != w->boot;
 
-    if (t->outcome == UNKNOWN && t->is_told) {
+    if (t->outcome == UNKNOWN && t->has_story_row) {
         t->outcome = COMMITTED;
         t->is_durable = 0;
     } else if (t->outcome == UNKNOWN) {
         if (was_cut || (t->ended < w->steps && w->seen.has_moved))
             t->outcome = GONE;
-    } else if (t->outcome == COMMITTED && !t->is_told) {
+    } else if (t->outcome == COMMITTED && !t->has_story_row) {
         if (was_cut && !t->is_durable)
             take_back(w, txn);
         else
-            broken(w, "S2_durability", "t%d was committed, and is gone", txn);
-    } else if (t->outcome != COMMITTED && t->is_told) {
-        broken(w, "S1_atomicity", "t%d was not committed, and is there", txn);
+            violation(
+                w, "S2_durability", "t%d was committed, and is gone", txn);
+    } else if (t->outcome != COMMITTED && t->has_story_row) {
+        violation(
+            w, "S1_atomicity", "t%d was not committed, and is there", txn);
     }
 }
 
 void S1_S2_transactions(struct world *w)
 {
-    for (int i = w->seen.first_told; i < w->book.txn_count; i++)
+    for (int i = w->seen.first_txn_to_check; i < w->model.txn_count; i++)
         judge(w, i);
 }
 
@@ -81,22 +84,23 @@ void S1_S2_transactions(struct world *w)
  * simulation has seen it. */
 void S1_atomicity(struct world *w)
 {
-    for (int i = 0; i < w->book.message_count; i++) {
-        const struct message *m = &w->book.messages[i];
+    for (int i = 0; i < w->model.message_count; i++) {
+        const struct message *m = &w->model.messages[i];
 
-        if (book_stands(w, m) && m->seq == 0 && !book_may_drop(w, m))
-            broken(w, "S1_atomicity", "t%d is committed, its m%d is not there",
-                m->txn, i);
+        if (model_is_committed(w, m) && m->seq == 0 && !model_may_drop(w, m))
+            violation(w, "S1_atomicity",
+                "t%d is committed, its m%d is not there", m->txn, i);
     }
 }
 
 void check_found(struct world *w, int txn, int is_stored)
 {
-    enum outcome outcome = w->book.txns[txn].outcome;
+    enum outcome outcome = w->model.txns[txn].outcome;
 
     if ((outcome == COMMITTED && !is_stored) || (outcome == GONE && is_stored))
-        broken(w, "S2_durability", "postbag_find says %d of t%d, which is %s",
-            is_stored, txn, outcome == GONE ? "not there" : "there");
+        violation(w, "S2_durability",
+            "postbag_find says %d of t%d, which is %s", is_stored, txn,
+            outcome == GONE ? "not there" : "there");
 }
 
 /* ---- the outcomes of messages ---- */
@@ -108,11 +112,11 @@ void S3_no_false_mark(struct world *w)
 
     for (int i = 0; i < LANES; i++)
         delivered += w->seen.lanes[i].delivered - w->seen.lanes[i].replayed;
-    for (int i = 0; i < w->book.message_count; i++)
-        acked += w->book.messages[i].is_reply ? w->book.messages[i].acked
-                                              : w->book.messages[i].acked > 0;
+    for (int i = 0; i < w->model.message_count; i++)
+        acked += w->model.messages[i].is_reply ? w->model.messages[i].acked
+                                               : w->model.messages[i].acked > 0;
     if (delivered > acked)
-        broken(w, "S3_no_false_mark",
+        violation(w, "S3_no_false_mark",
             "%" PRId64 " count as delivered, PUBACKs came for %" PRId64,
             delivered, acked);
 }
@@ -123,53 +127,54 @@ void S4_no_loss(struct world *w)
 {
     int64_t missing = 0;
 
-    for (int i = 0; i < w->book.message_count; i++) {
-        const struct message *m = &w->book.messages[i];
+    for (int i = 0; i < w->model.message_count; i++) {
+        const struct message *m = &w->model.messages[i];
 
-        if (!book_stands(w, m) || m->acked > 0 || m->state != 0)
+        if (!model_is_committed(w, m) || m->acked > 0 || m->state != 0)
             continue;
         if (!is_settled(w, m) && (m->is_stored || m->seq == 0))
             continue;
         missing++;
-        if (!book_may_drop(w, m) && !m->was_dead)
-            broken(w, "S4_no_loss", "m%d seq %" PRId64 " is lost", i, m->seq);
+        if (!model_may_drop(w, m) && !m->was_dead)
+            violation(
+                w, "S4_no_loss", "m%d seq %" PRId64 " is lost", i, m->seq);
     }
     if (missing > w->seen.lost)
-        broken(w, "S4_no_loss",
+        violation(w, "S4_no_loss",
             "%" PRId64 " are missing, only %" PRId64 " count as dropped",
             missing, w->seen.lost);
 }
 
 void R1_consumer_has_all(struct world *w)
 {
-    for (int i = 0; w->p.loses != 0 && i < w->book.message_count; i++) {
-        const struct message *m = &w->book.messages[i];
+    for (int i = 0; w->p.loses != 0 && i < w->model.message_count; i++) {
+        const struct message *m = &w->model.messages[i];
         /* overflow = drop_oldest drops only unsent messages. So it does not
          * explain why the back end lacks a message that got a PUBACK. */
         int is_excused = m->acked == 0 || m->is_discarded ||
-                         book_may_expire(w, m) || book_may_be_replaced(w, m);
+                         model_may_expire(w, m) || model_may_be_replaced(w, m);
 
-        if (book_stands(w, m) && !m->is_consumed &&
-            !(is_excused && book_may_drop(w, m)))
-            broken(w, "R1_consumer_has_all", "m%d seq %" PRId64 " is lost", i,
-                m->seq);
+        if (model_is_committed(w, m) && !m->is_consumed &&
+            !(is_excused && model_may_drop(w, m)))
+            violation(w, "R1_consumer_has_all", "m%d seq %" PRId64 " is lost",
+                i, m->seq);
     }
 }
 
-static void note_news(struct world *w)
+static void count_outcomes(struct world *w)
 {
-    struct look *now = &w->seen;
-    const struct look *then = &w->before;
+    struct observer *now = &w->seen;
+    const struct observer *previous = &w->before;
 
-    w->count[HELD] += now->held > then->held;
-    w->count[DEAD] += now->dead > then->dead;
-    w->count[EXPIRED] += now->lost_ttl > then->lost_ttl;
-    w->count[REPLACED] += now->lost_coalesced > then->lost_coalesced;
-    w->count[LIMIT_DROPPED] += now->lost_limit > then->lost_limit;
-    w->count[GAVE_WAY] += now->lost_overflow > then->lost_overflow;
-    w->count[PURGED] += now->oldest > then->oldest && then->oldest > 0;
-    w->count[HANDLED] += now->inbox_done > then->inbox_done;
-    w->count[COMMAND_DEAD] += now->inbox_dead > then->inbox_dead;
+    w->count[HELD] += now->held > previous->held;
+    w->count[DEAD] += now->dead > previous->dead;
+    w->count[EXPIRED] += now->lost_ttl > previous->lost_ttl;
+    w->count[REPLACED] += now->lost_coalesced > previous->lost_coalesced;
+    w->count[LIMIT_DROPPED] += now->lost_limit > previous->lost_limit;
+    w->count[GAVE_WAY] += now->lost_overflow > previous->lost_overflow;
+    w->count[PURGED] += now->oldest > previous->oldest && previous->oldest > 0;
+    w->count[HANDLED] += now->inbox_done > previous->inbox_done;
+    w->count[COMMAND_DEAD] += now->inbox_dead > previous->inbox_dead;
 }
 
 /* ---- the lease ---- */
@@ -178,16 +183,16 @@ static void note_news(struct world *w)
  * failed to start sending, it acquires the lease again. */
 static int may_take_over(const struct world *w, const struct process *p)
 {
-    const struct look *then = &w->before;
+    const struct observer *previous = &w->before;
 
-    if (!then->has_owner || !then->owner_is_of_boot || w->owner == NULL)
+    if (!previous->has_owner || !previous->owner_is_of_boot || w->owner == NULL)
         return 1;
     if (!w->owner->is_alive || w->owner->number != w->owner_number ||
         w->owner == p)
         return 1;
     return (!port_has_lock(w->owner, "-relay-main") &&
                !port_has_lock(w->owner, "-relay2-main")) ||
-           boot_ms(w) >= then->lease_until;
+           boot_ms(w) >= previous->lease_until;
 }
 
 /* Returns the process that holds a relay's lock file, or NULL. A relay takes
@@ -221,22 +226,24 @@ static struct process *who_took_over(struct world *w)
 
 void S8_lease(struct world *w)
 {
-    const struct look *now = &w->seen;
-    const struct look *then = &w->before;
+    const struct observer *now = &w->seen;
+    const struct observer *previous = &w->before;
     struct process *p = who_took_over(w);
 
-    if (now->epoch > then->epoch && p != NULL) {
+    if (now->epoch > previous->epoch && p != NULL) {
         if (!may_take_over(w, p) && !w->was_nested)
-            broken(w, "S8_lease", "p%d took over from p%d, whose lease lasts",
-                p->index, w->owner->index);
+            violation(w, "S8_lease",
+                "p%d took over from p%d, whose lease lasts", p->index,
+                w->owner->index);
         if (w->owner != NULL && w->owner != p)
-            happened(w, TAKEN_OVER);
+            count_event(w, TAKEN_OVER);
         w->owner = p;
         w->owner_number = p->number;
         w->disruptions++;
-    } else if (now->cursor_print != then->cursor_print && w->owner != p &&
-               !w->was_nested && !w->must_look_at_all) {
-        broken(w, "S8_lease", "a process without the lease moved the cursor");
+    } else if (now->cursor_hash != previous->cursor_hash && w->owner != p &&
+               !w->was_nested && !w->needs_full_check) {
+        violation(
+            w, "S8_lease", "a process without the lease moved the cursor");
     }
 }
 
@@ -244,18 +251,20 @@ void S8_lease(struct world *w)
 
 void S11_one_effect(struct world *w)
 {
-    for (int i = 0; i < w->book.command_count; i++) {
-        const struct command *c = &w->book.commands[i];
+    for (int i = 0; i < w->model.command_count; i++) {
+        const struct command *c = &w->model.commands[i];
 
         if (c->effects > 1)
-            broken(w, "S11_one_effect", "c%d had %" PRId64 " effects", i,
+            violation(w, "S11_one_effect", "c%d had %" PRId64 " effects", i,
                 c->effects);
         if (c->is_acked && !c->is_in_inbox)
-            broken(w, "S11_one_effect", "c%d is acknowledged, not stored", i);
+            violation(
+                w, "S11_one_effect", "c%d is acknowledged, not stored", i);
         if (c->effects == 1 && !c->is_done)
-            broken(w, "S11_one_effect", "c%d had its effect, is not done", i);
+            violation(
+                w, "S11_one_effect", "c%d had its effect, is not done", i);
         if (c->is_done && c->effects == 0 && !c->is_discarded)
-            broken(w, "S11_one_effect", "c%d is done, had no effect", i);
+            violation(w, "S11_one_effect", "c%d is done, had no effect", i);
     }
 }
 
@@ -265,21 +274,21 @@ void S11_one_effect(struct world *w)
 void S11_synced_before_its_puback(struct world *w, int command, uint64_t before)
 {
     if (memdisk_calls(w->disk, MEMDISK_SYNC) == before)
-        broken(w, "S11_synced_before_its_puback",
+        violation(w, "S11_synced_before_its_puback",
             "c%d is acknowledged, and nothing was synced", command);
 }
 
 void S7_command_in_order(struct world *w, int command, int64_t arrival)
 {
-    const struct command *c = &w->book.commands[command];
+    const struct command *c = &w->model.commands[command];
 
-    for (int i = 0; i < w->book.command_count; i++) {
-        const struct command *e = &w->book.commands[i];
+    for (int i = 0; i < w->model.command_count; i++) {
+        const struct command *e = &w->model.commands[i];
 
         if (c->key != 0 && e->key == c->key && e->consumer == c->consumer &&
             e->is_in_inbox && !e->is_done && !e->is_dead && e->arrival > 0 &&
             e->arrival < arrival)
-            broken(w, "S7_command_in_order", "c%d is handled before c%d",
+            violation(w, "S7_command_in_order", "c%d is handled before c%d",
                 command, i);
     }
 }
@@ -294,9 +303,11 @@ void S12_bounds(struct world *w)
      * message beyond the limit. All new messages then wait for that one. */
     if (c->held_max_rows != 0 &&
         w->seen.held - w->seen.requeued > (int64_t)c->held_max_rows + 1)
-        broken(w, "S12_bounds", "%" PRId64 " messages are held", w->seen.held);
+        violation(
+            w, "S12_bounds", "%" PRId64 " messages are held", w->seen.held);
     if (c->max_rows != 0 && w->seen.waiting > (int64_t)c->max_rows)
-        broken(w, "S12_bounds", "%" PRId64 " messages wait", w->seen.waiting);
+        violation(
+            w, "S12_bounds", "%" PRId64 " messages wait", w->seen.waiting);
 }
 
 /* Checks that the number of expired messages is at most the number of messages that
@@ -306,11 +317,11 @@ void S13_clocks_that_jump(struct world *w)
 {
     int64_t old = 0;
 
-    for (int i = 0; i < w->book.message_count; i++)
-        old += book_stands(w, &w->book.messages[i]) &&
-               book_may_expire(w, &w->book.messages[i]);
+    for (int i = 0; i < w->model.message_count; i++)
+        old += model_is_committed(w, &w->model.messages[i]) &&
+               model_may_expire(w, &w->model.messages[i]);
     if (w->seen.lost_ttl > old)
-        broken(w, "S13_clocks_that_jump",
+        violation(w, "S13_clocks_that_jump",
             "%" PRId64 " were dropped for their age, %" PRId64 " are old",
             w->seen.lost_ttl, old);
 }
@@ -329,25 +340,25 @@ void S15_accounting(struct world *w)
         dropped += l->dropped;
     }
     if (settled != fates)
-        broken(w, "S15_accounting",
+        violation(w, "S15_accounting",
             "%" PRId64 " are settled, %" PRId64 " have a fate", settled, fates);
     if (dropped != w->seen.lost)
-        broken(w, "S15_accounting",
+        violation(w, "S15_accounting",
             "%" PRId64 " are dropped, outbox_lost has %" PRId64, dropped,
             w->seen.lost);
     if (w->seen.newest - settled != w->seen.waiting)
-        broken(w, "S15_accounting",
+        violation(w, "S15_accounting",
             "%" PRId64 " - %" PRId64 " wait, the log has %" PRId64,
             w->seen.newest, settled, w->seen.waiting);
 }
 
 /* ---- the file ---- */
 
-static int tell_finding(
+static int report_finding(
     void *ctx, const char *check, const char *dest, const char *text)
 {
     (void)dest;
-    broken(ctx, "S14_sqlite", "verify: %s: %s", check, text);
+    violation(ctx, "S14_sqlite", "verify: %s: %s", check, text);
     return 0;
 }
 
@@ -355,9 +366,9 @@ static void S14_verified(struct world *w)
 {
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
         .db_path = world_db(w),
-        .port = &w->bystander.port};
+        .port = &w->admin_process.port};
     const struct postbag_verify verify = {
-        .struct_size = sizeof(verify), .ctx = w, .finding = tell_finding};
+        .struct_size = sizeof(verify), .ctx = w, .finding = report_finding};
     struct postbag_admin *admin = NULL;
     int err;
 
@@ -368,7 +379,7 @@ static void S14_verified(struct world *w)
     if (err == POSTBAG_OK)
         err = postbag_admin_verify(admin, &verify);
     if (err != POSTBAG_OK)
-        broken(w, "S14_sqlite", "verify: %s", postbag_error_name(err));
+        violation(w, "S14_sqlite", "verify: %s", postbag_error_name(err));
     postbag_admin_close(admin);
 }
 
@@ -376,22 +387,22 @@ void S14_sqlite(struct world *w)
 {
     char result[100];
 
-    if (look_integrity(w, result, sizeof(result)))
-        broken(w, "S14_sqlite", "integrity_check: %s", result);
+    if (observer_integrity(w, result, sizeof(result)))
+        violation(w, "S14_sqlite", "integrity_check: %s", result);
 }
 
 /* ---- the step ---- */
 
 void check_step(struct world *w)
 {
-    int is_full = w->must_look_at_all;
+    int is_full = w->needs_full_check;
 
     w->before = w->seen;
-    look_again(w, is_full);
+    observer_refresh(w, is_full);
     if (!w->seen.is_fresh)
         return;
     S8_lease(w);
-    w->must_look_at_all = 0;
+    w->needs_full_check = 0;
     S1_atomicity(w);
     S3_no_false_mark(w);
     A2_nothing_gives_way_in_vain(w);
@@ -403,12 +414,12 @@ void check_step(struct world *w)
     S15_accounting(w);
     if (is_full)
         S14_sqlite(w);
-    note_news(w);
+    count_outcomes(w);
 }
 
-void check_rest(struct world *w)
+void check_final(struct world *w)
 {
-    w->must_look_at_all = 1;
+    w->needs_full_check = 1;
     check_step(w);
     S7_first_deliveries_ascend(w);
     R1_consumer_has_all(w);

@@ -18,13 +18,13 @@ struct world;
  * also checks the integrity of the whole file. */
 void check_step(struct world *w);
 /* Checks a message that a relay passes to the transport. */
-void check_attempt(
-    struct world *w, struct process *p, struct message *m, uint64_t print);
+void check_attempt(struct world *w, struct process *p, struct message *m,
+    uint64_t message_hash);
 /* Checks the result of postbag_find against the transaction's outcome. */
 void check_found(struct world *w, int txn, int is_stored);
 /* Runs the final checks of an episode, once all messages are sent and all
  * commands are finished. */
-void check_rest(struct world *w);
+void check_final(struct world *w);
 
 /* ---- invariants checked while rows are read ---- */
 
@@ -41,7 +41,8 @@ void S10_dead_for_a_reason(struct world *w, const struct message *m, char state,
 
 /* ---- invariants checked for each packet ---- */
 
-void S5_same_bytes(struct world *w, const struct message *m, uint64_t print);
+void S5_same_bytes(
+    struct world *w, const struct message *m, uint64_t message_hash);
 void S6_repeated_for_a_reason(struct world *w, const struct message *m);
 void S7_key_in_order(struct world *w, const struct message *m);
 void S8_sent_by_the_owner(

@@ -17,11 +17,11 @@ static int has_default_limits(const struct world *w)
 static int was_later_one_accepted(
     const struct world *w, const struct message *m)
 {
-    for (int i = 0; i < w->book.message_count; i++) {
-        const struct message *later = &w->book.messages[i];
+    for (int i = 0; i < w->model.message_count; i++) {
+        const struct message *later = &w->model.messages[i];
 
         if (later->acked > 0 && later->seq > m->seq &&
-            book_topic(w, later) == book_topic(w, m))
+            model_topic(w, later) == model_topic(w, m))
             return 1;
     }
     return 0;
@@ -37,14 +37,14 @@ void A1_not_dead_of_the_acl(
                     (m->is_denied && strstr(error, "the link died") != NULL);
 
     if (is_of_acl && has_default_limits(w) && !was_later_one_accepted(w, m))
-        broken(w, "A1_not_dead_of_the_acl", "m%d is dead: %s",
-            (int)(m - w->book.messages), error);
+        violation(w, "A1_not_dead_of_the_acl", "m%d is dead: %s",
+            (int)(m - w->model.messages), error);
 }
 
 void A2_nothing_gives_way_in_vain(struct world *w)
 {
     if (w->seen.lost_overflow > 0 && w->count[DELIVERED] == 0)
-        broken(w, "A2_nothing_gives_way_in_vain",
+        violation(w, "A2_nothing_gives_way_in_vain",
             "%" PRId64 " were dropped, and the broker has accepted nothing",
             w->seen.lost_overflow);
 }
@@ -53,7 +53,7 @@ void A2_nothing_gives_way_in_vain(struct world *w)
  * is not dead. */
 static int waits(const struct world *w, const struct message *m)
 {
-    if (!book_stands(w, m) || m->state == 'd')
+    if (!model_is_committed(w, m) || m->state == 'd')
         return 0;
     return m->state != 0 ||
            (m->is_stored && m->seq > w->seen.lanes[m->lane].acked);
@@ -61,8 +61,8 @@ static int waits(const struct world *w, const struct message *m)
 
 static int waits_behind_denied(const struct world *w, const struct message *m)
 {
-    for (int i = 0; m->key != 0 && i < w->book.message_count; i++) {
-        const struct message *older = &w->book.messages[i];
+    for (int i = 0; m->key != 0 && i < w->model.message_count; i++) {
+        const struct message *older = &w->model.messages[i];
 
         if (older->key == m->key && older->lane == m->lane &&
             older->seq < m->seq && waits(w, older) && acl_denies(w, older))
@@ -75,17 +75,17 @@ static int waits_behind_denied(const struct world *w, const struct message *m)
  * ending the connection. The relay then has to reconnect for each denied message,
  * which delays the allowed messages. This is a known limit, so the test accepts
  * that delay. */
-static int are_denials_too_dear(const struct world *w)
+static int are_denials_too_costly(const struct world *w)
 {
-    return w->p.topics == 0 && w->acl.manner != ACL_REFUSES;
+    return w->p.topics == 0 && w->acl.denial_mode != ACL_REFUSES;
 }
 
 int A3_allowed_one_that_waits(const struct world *w)
 {
-    if (!has_default_limits(w) || are_denials_too_dear(w))
+    if (!has_default_limits(w) || are_denials_too_costly(w))
         return -1;
-    for (int i = 0; i < w->book.message_count; i++) {
-        const struct message *m = &w->book.messages[i];
+    for (int i = 0; i < w->model.message_count; i++) {
+        const struct message *m = &w->model.messages[i];
 
         if (m->acked == 0 && waits(w, m) && !acl_denies(w, m) &&
             !waits_behind_denied(w, m))
@@ -96,8 +96,8 @@ int A3_allowed_one_that_waits(const struct world *w)
 
 int A4_denied_one_that_waits(const struct world *w)
 {
-    for (int i = 0; i < w->book.message_count; i++)
-        if (w->book.messages[i].is_denied && waits(w, &w->book.messages[i]))
+    for (int i = 0; i < w->model.message_count; i++)
+        if (w->model.messages[i].is_denied && waits(w, &w->model.messages[i]))
             return i;
     return -1;
 }

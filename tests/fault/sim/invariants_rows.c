@@ -8,17 +8,18 @@
 
 static int number_of(const struct world *w, const struct message *m)
 {
-    return (int)(m - w->book.messages);
+    return (int)(m - w->model.messages);
 }
 
 /* ---- a packet ---- */
 
-void S5_same_bytes(struct world *w, const struct message *m, uint64_t print)
+void S5_same_bytes(
+    struct world *w, const struct message *m, uint64_t message_hash)
 {
-    uint64_t before = m->prints[w->broker.is_batch];
+    uint64_t before = m->hashes[w->broker.is_batch];
 
-    if (before != 0 && before != print)
-        broken(w, "S5_same_bytes", "m%d differs from what was sent before",
+    if (before != 0 && before != message_hash)
+        violation(w, "S5_same_bytes", "m%d differs from what was sent before",
             number_of(w, m));
 }
 
@@ -28,7 +29,7 @@ void S6_repeated_for_a_reason(struct world *w, const struct message *m)
 {
     if (m->last_process >= 0 && !m->may_repeat &&
         m->last_disruption == w->disruptions)
-        broken(w, "S6_repeated_for_a_reason",
+        violation(w, "S6_repeated_for_a_reason",
             "m%d is sent again without a reason", number_of(w, m));
 }
 
@@ -39,9 +40,9 @@ static int lets_go(struct world *w, struct message *m)
     int64_t due_ms;
     int is_of_boot;
 
-    if (m->acked > 0 || book_may_drop(w, m))
+    if (m->acked > 0 || model_may_drop(w, m))
         return 1;
-    if (look_state(w, m->seq, &due_ms, &is_of_boot) != 'd')
+    if (observer_held_state(w, m->seq, &due_ms, &is_of_boot) != 'd')
         return 0;
     m->was_released = 1;
     return 1;
@@ -54,28 +55,28 @@ static int may_follow(
     struct world *w, const struct message *older, const struct message *m)
 {
     if (older->coalesce != 0 || m->coalesce != 0 ||
-        book_topic(w, older) != book_topic(w, m))
+        model_topic(w, older) != model_topic(w, m))
         return 0;
     if (older->packet == w->broker.packet)
         return 1;
     if (w->p.config.key_order == NULL ||
         older->connection != w->broker.connection)
         return 0;
-    happened(w, PIPELINED);
+    count_event(w, PIPELINED);
     return 1;
 }
 
 void S7_key_in_order(struct world *w, const struct message *m)
 {
-    struct book *b = &w->book;
+    struct model *b = &w->model;
 
     for (int i = 0; m->key != 0 && i < b->message_count; i++) {
         struct message *e = &b->messages[i];
 
         if (e->key == m->key && e->lane == m->lane && e->seq > 0 &&
-            e->seq < m->seq && book_stands(w, e) && !lets_go(w, e) &&
+            e->seq < m->seq && model_is_committed(w, e) && !lets_go(w, e) &&
             !may_follow(w, e, m))
-            broken(w, "S7_key_in_order", "m%d is sent before m%d of its key",
+            violation(w, "S7_key_in_order", "m%d is sent before m%d of its key",
                 number_of(w, m), i);
     }
 }
@@ -86,7 +87,7 @@ void S7_key_in_order(struct world *w, const struct message *m)
  * saving the drop, the next relay sends it. */
 void S7_first_deliveries_ascend(struct world *w)
 {
-    struct book *b = &w->book;
+    struct model *b = &w->model;
 
     for (int i = 0; i < b->message_count; i++)
         for (int j = 0; j < b->message_count; j++) {
@@ -94,10 +95,10 @@ void S7_first_deliveries_ascend(struct world *w)
             const struct message *z = &b->messages[j];
 
             if (a->key != 0 && a->key == z->key && a->lane == z->lane &&
-                a->seq > 0 && a->seq < z->seq && a->first_place > 0 &&
-                z->first_place > 0 && a->first_place > z->first_place &&
+                a->seq > 0 && a->seq < z->seq && a->arrival_rank > 0 &&
+                z->arrival_rank > 0 && a->arrival_rank > z->arrival_rank &&
                 !a->was_dead && a->ttl_ms == 0 && a->coalesce == 0)
-                broken(w, "S7_first_deliveries_ascend",
+                violation(w, "S7_first_deliveries_ascend",
                     "m%d arrived before m%d of its key", j, i);
         }
 }
@@ -106,8 +107,8 @@ void S8_sent_by_the_owner(
     struct world *w, const struct process *p, const struct message *m)
 {
     if (w->owner != p && !w->was_nested)
-        broken(w, "S8_lease", "p%d sends m%d, and is not the owner", p->index,
-            number_of(w, m));
+        violation(w, "S8_lease", "p%d sends m%d, and is not the owner",
+            p->index, number_of(w, m));
 }
 
 void S9_reconnects_back_off(struct world *w, struct wire *wire)
@@ -117,7 +118,7 @@ void S9_reconnects_back_off(struct world *w, struct wire *wire)
     if (wire->failures > 12 &&
         w->now_us - wire->failing_us <
             (int64_t)w->p.config.reconnect_base_ms * 1000)
-        broken(w, "S9_reconnects_back_off",
+        violation(w, "S9_reconnects_back_off",
             "p%d made %d attempts in %" PRId64 " us", wire->process->index,
             wire->failures, w->now_us - wire->failing_us);
 }
@@ -130,30 +131,30 @@ void S9_not_before_it_is_due(struct world *w, const struct message *m)
 
     if (m->state == 0)
         return;
-    state = look_state(w, m->seq, &due_ms, &is_of_boot);
+    state = observer_held_state(w, m->seq, &due_ms, &is_of_boot);
     /* The relay may postpone a message or mark it dead just before sending it, in
      * case the send crashes the process. Such a send is valid. So a send is wrong
      * only if the message was already in that state at the previous read of the
      * database. */
     if ((state == 'b' || state == 'd') && m->state == state)
-        broken(w, "S9_not_before_it_is_due", "m%d is sent, and is %s",
+        violation(w, "S9_not_before_it_is_due", "m%d is sent, and is %s",
             number_of(w, m), state == 'b' ? "behind" : "dead");
     if (state == 'r' && is_of_boot && due_ms > boot_ms(w) &&
         m->is_due_of_boot && m->due_ms > boot_ms(w))
-        broken(w, "S9_not_before_it_is_due",
+        violation(w, "S9_not_before_it_is_due",
             "m%d is sent %" PRId64 " ms too early", number_of(w, m),
             due_ms - boot_ms(w));
 }
 
-void check_attempt(
-    struct world *w, struct process *p, struct message *m, uint64_t print)
+void check_attempt(struct world *w, struct process *p, struct message *m,
+    uint64_t message_hash)
 {
-    if (!book_stands(w, m))
-        broken(w, "S1_atomicity", "m%d is sent, and was not committed",
+    if (!model_is_committed(w, m))
+        violation(w, "S1_atomicity", "m%d is sent, and was not committed",
             number_of(w, m));
     /* Replies are exempt, because each put of a reply has a new seq. */
     if (!m->is_reply) {
-        S5_same_bytes(w, m, print);
+        S5_same_bytes(w, m, message_hash);
         S6_repeated_for_a_reason(w, m);
         S9_not_before_it_is_due(w, m);
     }
@@ -183,16 +184,16 @@ void S9_attempts_and_delay(struct world *w, const struct message *m,
 
     if (state == 'r' && is_like(error, "refused:") &&
         attempts > (int64_t)m->refused)
-        broken(w, "S9_attempts_and_delay",
+        violation(w, "S9_attempts_and_delay",
             "m%d has %" PRId64 " attempts, was refused %u times",
             number_of(w, m), attempts, m->refused);
-    if (m->then != 0 && m->then != 'd' && attempts < m->attempts &&
+    if (m->previous != 0 && m->previous != 'd' && attempts < m->attempts &&
         w->seen.boot == w->boot)
-        broken(w, "S9_attempts_and_delay",
+        violation(w, "S9_attempts_and_delay",
             "m%d had %" PRId64 " attempts, has %" PRId64, number_of(w, m),
             m->attempts, attempts);
     if (state == 'r' && due_is_of_boot && due_ms > boot_ms(w) + cap)
-        broken(w, "S9_attempts_and_delay",
+        violation(w, "S9_attempts_and_delay",
             "m%d waits for %" PRId64 " ms, more than the cap", number_of(w, m),
             due_ms - boot_ms(w));
 }
@@ -201,13 +202,14 @@ void S9_attempts_and_delay(struct world *w, const struct message *m,
  * until an operator requeues it. */
 void S9_released_stays_released(struct world *w)
 {
-    for (int i = 0; i < w->book.message_count; i++) {
-        const struct message *m = &w->book.messages[i];
-        int is_back = m->state == 'r' || m->state == 'b' ||
-                      (m->state == 0 && m->seq > w->seen.lanes[m->lane].acked);
+    for (int i = 0; i < w->model.message_count; i++) {
+        const struct message *m = &w->model.messages[i];
+        int is_rolled_back =
+            m->state == 'r' || m->state == 'b' ||
+            (m->state == 0 && m->seq > w->seen.lanes[m->lane].acked);
 
-        if (m->was_released && is_back && book_stands(w, m))
-            broken(w, "S9_released_stays_released",
+        if (m->was_released && is_rolled_back && model_is_committed(w, m))
+            violation(w, "S9_released_stays_released",
                 "m%d is no longer dead, but its key had moved on", i);
     }
 }
@@ -225,7 +227,7 @@ static int is_a_reason(const struct world *w, const struct message *m,
     if (is_like(error, "no receipt"))
         return m->denials >= 2 * (most + 1);
     if (is_like(error, "refused: topic name invalid"))
-        return m->is_hopeless;
+        return m->is_refused_permanently;
     if (is_like(error, "refused:"))
         return attempts >= (int64_t)most && m->refused >= most;
     if (is_like(error, "the relay died with it in flight: 5 times"))
@@ -244,10 +246,11 @@ static int is_a_reason(const struct world *w, const struct message *m,
 void S10_dead_for_a_reason(struct world *w, const struct message *m, char state,
     int64_t attempts, const char *error)
 {
-    if (state == 'd' && m->then != 'd')
+    if (state == 'd' && m->previous != 'd')
         A1_not_dead_of_the_acl(w, m, error);
-    if (state == 'd' && m->then != 'd' && !is_a_reason(w, m, attempts, error))
-        broken(w, "S10_dead_for_a_reason",
+    if (state == 'd' && m->previous != 'd' &&
+        !is_a_reason(w, m, attempts, error))
+        violation(w, "S10_dead_for_a_reason",
             "m%d is dead after %" PRId64 " attempts: %s", number_of(w, m),
             attempts, error);
     /* A message must be dead after max_attempts refusals. The exception is a
@@ -255,11 +258,11 @@ void S10_dead_for_a_reason(struct world *w, const struct message *m, char state,
      * refusal does not count toward that limit. */
     if (state == 'r' && is_like(error, "refused:") &&
         attempts - m->is_parked >= max_attempts(w))
-        broken(w, "S10_dead_for_a_reason",
+        violation(w, "S10_dead_for_a_reason",
             "m%d lives after %" PRId64 " attempts: %s", number_of(w, m),
             attempts, error);
     if (state == 'r' && attempts > 0 &&
         is_like(error, "refused: topic name invalid"))
-        broken(w, "S10_dead_for_a_reason",
+        violation(w, "S10_dead_for_a_reason",
             "m%d lives, and can never be sent: %s", number_of(w, m), error);
 }

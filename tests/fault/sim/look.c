@@ -9,32 +9,32 @@
 #include "memdisk.h"
 #include "world.h"
 
-static const char *const sql[LOOK_STATEMENTS] = {
-    [LOOK_VERSION] = "PRAGMA data_version",
-    [LOOK_CURSORS] =
+static const char *const sql[QUERY_COUNT] = {
+    [QUERY_VERSION] = "PRAGMA data_version",
+    [QUERY_CURSORS] =
         "SELECT lane, acked, sent_hi, settled_rows, delivered, dropped, passed,"
         " replayed, held_rows, dead_rows FROM outbox_cursor"
         " WHERE dest = 'main'",
-    [LOOK_DEST] = "SELECT epoch, lease_until, owner, boot FROM outbox_dest"
-                  " WHERE name = 'main'",
-    [LOOK_NEW] = "SELECT seq, id FROM outbox WHERE seq > ?1 ORDER BY seq",
-    [LOOK_HELD] =
+    [QUERY_DEST] = "SELECT epoch, lease_until, owner, boot FROM outbox_dest"
+                   " WHERE name = 'main'",
+    [QUERY_NEW] = "SELECT seq, id FROM outbox WHERE seq > ?1 ORDER BY seq",
+    [QUERY_HELD] =
         "SELECT seq, state, attempts, due_boot, due_ms, error, id, priority"
         " FROM outbox_held WHERE dest = 'main' ORDER BY seq",
-    [LOOK_LOST] = "SELECT reason, sum(n) FROM outbox_lost"
-                  " WHERE dest = 'main' GROUP BY reason ORDER BY reason",
-    [LOOK_INBOX] = "SELECT id, state, arrival, error FROM inbox",
-    [LOOK_EFFECTS] = "SELECT command, times FROM effects",
-    [LOOK_STORY] = "SELECT txn FROM story ORDER BY txn",
-    [LOOK_LOG] = "SELECT seq, id, priority FROM outbox ORDER BY seq",
-    [LOOK_INTEGRITY] = "PRAGMA integrity_check",
-    [LOOK_HELD_ROW] = "SELECT state, due_boot, due_ms FROM outbox_held"
-                      " WHERE dest = 'main' AND seq = ?1",
+    [QUERY_LOST] = "SELECT reason, sum(n) FROM outbox_lost"
+                   " WHERE dest = 'main' GROUP BY reason ORDER BY reason",
+    [QUERY_INBOX] = "SELECT id, state, arrival, error FROM inbox",
+    [QUERY_EFFECTS] = "SELECT command, times FROM effects",
+    [QUERY_STORY] = "SELECT txn FROM story ORDER BY txn",
+    [QUERY_LOG] = "SELECT seq, id, priority FROM outbox ORDER BY seq",
+    [QUERY_INTEGRITY] = "PRAGMA integrity_check",
+    [QUERY_HELD_ROW] = "SELECT state, due_boot, due_ms FROM outbox_held"
+                       " WHERE dest = 'main' AND seq = ?1",
 };
 
-void look_close(struct world *w)
+void observer_close(struct world *w)
 {
-    for (int i = 0; i < LOOK_STATEMENTS; i++) {
+    for (int i = 0; i < QUERY_COUNT; i++) {
         (void)sqlite3_finalize(w->seen.statements[i]);
         w->seen.statements[i] = NULL;
     }
@@ -45,9 +45,9 @@ void look_close(struct world *w)
 
 /* Opens the connection that the checks read from, unless it is open. Returns 0 if
  * the tables cannot be read yet. */
-static int look_open(struct world *w)
+static int observer_open(struct world *w)
 {
-    struct look *l = &w->seen;
+    struct observer *l = &w->seen;
     struct process *before = w->running;
     int rc;
 
@@ -58,12 +58,12 @@ static int look_open(struct world *w)
     if (rc == SQLITE_OK)
         rc = sqlite3_exec(
             l->db, "PRAGMA wal_autocheckpoint=0", NULL, NULL, NULL);
-    for (int i = 0; i < LOOK_STATEMENTS && rc == SQLITE_OK; i++)
+    for (int i = 0; i < QUERY_COUNT && rc == SQLITE_OK; i++)
         rc = sqlite3_prepare_v2(l->db, sql[i], -1, &l->statements[i], NULL);
     if (before != NULL)
         memdisk_process(w->disk, before->number);
     if (rc != SQLITE_OK)
-        look_close(w);
+        observer_close(w);
     return rc == SQLITE_OK;
 }
 
@@ -75,7 +75,7 @@ static int next(struct world *w, sqlite3_stmt *s)
     if (rc == SQLITE_ROW)
         return 1;
     if (rc != SQLITE_DONE)
-        broken(w, "S14_sqlite", "a bystander cannot read: %s",
+        violation(w, "S14_sqlite", "a bystander cannot read: %s",
             sqlite3_errmsg(w->seen.db));
     (void)sqlite3_reset(s);
     return 0;
@@ -104,23 +104,23 @@ static int is_of_boot(const struct world *w, sqlite3_stmt *s, int column)
 
 static void read_cursors(struct world *w)
 {
-    sqlite3_stmt *s = w->seen.statements[LOOK_CURSORS];
+    sqlite3_stmt *s = w->seen.statements[QUERY_CURSORS];
 
-    w->seen.cursor_print = 0;
+    w->seen.cursor_hash = 0;
     while (next(w, s)) {
         struct lane_seen *l = &w->seen.lanes[number(s, 0) & 3];
 
         *l = (struct lane_seen){number(s, 1), number(s, 2), number(s, 3),
             number(s, 4), number(s, 5), number(s, 6), number(s, 7),
             number(s, 8), number(s, 9)};
-        w->seen.cursor_print =
-            w->seen.cursor_print * 31 + (uint64_t)(l->acked * 7 + l->delivered);
+        w->seen.cursor_hash =
+            w->seen.cursor_hash * 31 + (uint64_t)(l->acked * 7 + l->delivered);
     }
 }
 
 static void read_dest(struct world *w)
 {
-    sqlite3_stmt *s = w->seen.statements[LOOK_DEST];
+    sqlite3_stmt *s = w->seen.statements[QUERY_DEST];
 
     while (next(w, s)) {
         w->seen.epoch = number(s, 0);
@@ -132,28 +132,28 @@ static void read_dest(struct world *w)
 
 static void read_new(struct world *w)
 {
-    sqlite3_stmt *s = w->seen.statements[LOOK_NEW];
+    sqlite3_stmt *s = w->seen.statements[QUERY_NEW];
 
     (void)sqlite3_bind_int64(s, 1, w->seen.newest);
     while (next(w, s)) {
         const uint8_t *id = sqlite3_column_blob(s, 1);
-        struct message *m = id == NULL ? NULL : book_find(w, id);
+        struct message *m = id == NULL ? NULL : model_find(w, id);
 
         w->seen.newest = number(s, 0);
         S1_no_row_that_nobody_put(w, number(s, 0), m);
         if (m == NULL)
             continue;
         m->seq = number(s, 0);
-        if (m->seq <= BOOK_MESSAGES)
-            w->book.by_seq[m->seq] = (int32_t)(m - w->book.messages) + 1;
+        if (m->seq <= MODEL_MESSAGES)
+            w->model.by_seq[m->seq] = (int32_t)(m - w->model.messages) + 1;
     }
 }
 
 static void clear_held(struct world *w)
 {
-    for (int i = 0; i < w->book.message_count; i++) {
-        w->book.messages[i].then = w->book.messages[i].state;
-        w->book.messages[i].state = 0;
+    for (int i = 0; i < w->model.message_count; i++) {
+        w->model.messages[i].previous = w->model.messages[i].state;
+        w->model.messages[i].state = 0;
     }
 }
 
@@ -169,7 +169,7 @@ static void read_held_row(struct world *w, sqlite3_stmt *s, struct message *m)
     S9_attempts_and_delay(w, m, number(s, 2), state, is_of_boot(w, s, 3),
         number(s, 4), text(s, 5));
     S10_dead_for_a_reason(w, m, state, number(s, 2), text(s, 5));
-    w->count[BEHIND] += state == 'b' && m->then != 'b';
+    w->count[BEHIND] += state == 'b' && m->previous != 'b';
     m->state = state;
     m->was_held = 1;
     m->was_dead |= state == 'd';
@@ -182,12 +182,12 @@ static void read_held_row(struct world *w, sqlite3_stmt *s, struct message *m)
 
 static void read_held(struct world *w)
 {
-    sqlite3_stmt *s = w->seen.statements[LOOK_HELD];
+    sqlite3_stmt *s = w->seen.statements[QUERY_HELD];
 
     clear_held(w);
     w->seen.held = w->seen.dead = w->seen.held_settled = w->seen.requeued = 0;
     while (next(w, s)) {
-        struct message *m = book_find(w, sqlite3_column_blob(s, 6));
+        struct message *m = model_find(w, sqlite3_column_blob(s, 6));
         int is_dead = text(s, 1)[0] == 'd';
 
         w->seen.held += !is_dead;
@@ -197,15 +197,15 @@ static void read_held(struct world *w)
         if (m != NULL && m->seq == number(s, 0))
             read_held_row(w, s, m);
         else if (m == NULL || !m->is_reply)
-            broken(w, "S4_no_loss", "seq %lld is held, and is not ours",
+            violation(w, "S4_no_loss", "seq %lld is held, and is not ours",
                 (long long)number(s, 0));
     }
 }
 
 static void read_lost(struct world *w)
 {
-    sqlite3_stmt *s = w->seen.statements[LOOK_LOST];
-    struct look *l = &w->seen;
+    sqlite3_stmt *s = w->seen.statements[QUERY_LOST];
+    struct observer *l = &w->seen;
 
     l->lost_ttl = l->lost_limit = l->lost_coalesced = l->lost_other = 0;
     l->lost_overflow = 0;
@@ -232,8 +232,8 @@ static void read_lost(struct world *w)
 
 static void read_inbox(struct world *w)
 {
-    sqlite3_stmt *s = w->seen.statements[LOOK_INBOX];
-    struct book *b = &w->book;
+    sqlite3_stmt *s = w->seen.statements[QUERY_INBOX];
+    struct model *b = &w->model;
 
     for (int i = 0; i < b->command_count; i++)
         b->commands[i].is_in_inbox = b->commands[i].is_done =
@@ -253,7 +253,7 @@ static void read_inbox(struct world *w)
     }
     for (int i = 0; i < b->command_count; i++)
         b->commands[i].effects = 0;
-    s = w->seen.statements[LOOK_EFFECTS];
+    s = w->seen.statements[QUERY_EFFECTS];
     while (next(w, s))
         b->commands[number_of_command(text(s, 0))].effects = number(s, 1);
 }
@@ -262,25 +262,25 @@ static void read_inbox(struct world *w)
 
 static void read_story(struct world *w)
 {
-    sqlite3_stmt *s = w->seen.statements[LOOK_STORY];
-    struct book *b = &w->book;
+    sqlite3_stmt *s = w->seen.statements[QUERY_STORY];
+    struct model *b = &w->model;
 
     for (int i = 0; i < b->txn_count; i++)
-        b->txns[i].is_told = 0;
+        b->txns[i].has_story_row = 0;
     while (next(w, s))
         if (number(s, 0) < b->txn_count)
-            b->txns[number(s, 0)].is_told = 1;
+            b->txns[number(s, 0)].has_story_row = 1;
 }
 
 static void read_log(struct world *w)
 {
-    sqlite3_stmt *s = w->seen.statements[LOOK_LOG];
+    sqlite3_stmt *s = w->seen.statements[QUERY_LOG];
 
-    for (int i = 0; i < w->book.message_count; i++)
-        w->book.messages[i].is_stored = 0;
+    for (int i = 0; i < w->model.message_count; i++)
+        w->model.messages[i].is_stored = 0;
     w->seen.oldest = w->seen.waiting = 0;
     while (next(w, s)) {
-        struct message *m = book_find(w, sqlite3_column_blob(s, 1));
+        struct message *m = model_find(w, sqlite3_column_blob(s, 1));
 
         if (w->seen.oldest == 0)
             w->seen.oldest = number(s, 0);
@@ -288,7 +288,7 @@ static void read_log(struct world *w)
         if (m != NULL)
             m->is_stored = 1;
         if (m != NULL && m->seq != number(s, 0) && !m->is_reply)
-            broken(w, "S4_no_loss", "a row has changed its seq %lld",
+            violation(w, "S4_no_loss", "a row has changed its seq %lld",
                 (long long)number(s, 0));
     }
 }
@@ -296,7 +296,7 @@ static void read_log(struct world *w)
 /* Clears the seqs of messages that a power cut has undone. */
 static void forget_the_undone(struct world *w)
 {
-    struct book *b = &w->book;
+    struct model *b = &w->model;
 
     for (int i = 0; i < b->message_count; i++) {
         if (b->txns[b->messages[i].txn].outcome != GONE ||
@@ -311,16 +311,16 @@ static void forget_the_undone(struct world *w)
             w->seen.newest = b->messages[i].seq;
 }
 
-void look_again(struct world *w, int is_full)
+void observer_refresh(struct world *w, int is_full)
 {
-    struct look *l = &w->seen;
+    struct observer *l = &w->seen;
     int64_t version = 0;
 
     l->is_fresh = 0;
-    if (!look_open(w))
+    if (!observer_open(w))
         return;
-    while (next(w, l->statements[LOOK_VERSION]))
-        version = number(l->statements[LOOK_VERSION], 0);
+    while (next(w, l->statements[QUERY_VERSION]))
+        version = number(l->statements[QUERY_VERSION], 0);
     l->has_moved = version != l->version && l->version >= 0;
     if (version == l->version && !is_full)
         return;
@@ -342,7 +342,7 @@ void look_again(struct world *w, int is_full)
     l->boot = w->boot;
 }
 
-char look_state(
+char observer_held_state(
     struct world *w, int64_t seq, int64_t *due_ms, int *due_is_of_boot)
 {
     char state = 0;
@@ -350,9 +350,9 @@ char look_state(
     *due_ms = 0;
     *due_is_of_boot = 0;
     /* Reopen the connection if process_stop has closed it. */
-    if (!look_open(w))
+    if (!observer_open(w))
         return 0;
-    sqlite3_stmt *s = w->seen.statements[LOOK_HELD_ROW];
+    sqlite3_stmt *s = w->seen.statements[QUERY_HELD_ROW];
     (void)sqlite3_bind_int64(s, 1, seq);
     while (next(w, s)) {
         state = text(s, 0)[0];
@@ -362,9 +362,9 @@ char look_state(
     return state;
 }
 
-int64_t look_epoch(struct world *w)
+int64_t observer_epoch(struct world *w)
 {
-    sqlite3_stmt *s = w->seen.statements[LOOK_DEST];
+    sqlite3_stmt *s = w->seen.statements[QUERY_DEST];
     int64_t epoch = w->seen.epoch;
 
     if (w->seen.db == NULL || sqlite3_step(s) != SQLITE_ROW)
@@ -376,9 +376,9 @@ int64_t look_epoch(struct world *w)
     return epoch;
 }
 
-int look_integrity(struct world *w, char *out, size_t size)
+int observer_integrity(struct world *w, char *out, size_t size)
 {
-    sqlite3_stmt *s = w->seen.statements[LOOK_INTEGRITY];
+    sqlite3_stmt *s = w->seen.statements[QUERY_INTEGRITY];
     int rows = 0;
 
     out[0] = '\0';

@@ -14,19 +14,19 @@ struct sqlite3_stmt;
 struct world;
 
 enum {
-    LOOK_CURSORS,
-    LOOK_DEST,
-    LOOK_NEW,
-    LOOK_HELD,
-    LOOK_LOST,
-    LOOK_INBOX,
-    LOOK_EFFECTS,
-    LOOK_STORY,
-    LOOK_LOG,
-    LOOK_VERSION,
-    LOOK_HELD_ROW,
-    LOOK_INTEGRITY,
-    LOOK_STATEMENTS
+    QUERY_CURSORS,
+    QUERY_DEST,
+    QUERY_NEW,
+    QUERY_HELD,
+    QUERY_LOST,
+    QUERY_INBOX,
+    QUERY_EFFECTS,
+    QUERY_STORY,
+    QUERY_LOG,
+    QUERY_VERSION,
+    QUERY_HELD_ROW,
+    QUERY_INTEGRITY,
+    QUERY_COUNT
 };
 
 struct lane_seen {
@@ -34,19 +34,19 @@ struct lane_seen {
     int64_t held_rows, dead_rows;
 };
 
-struct look {
+struct observer {
     struct sqlite3 *db;
-    struct sqlite3_stmt *statements[LOOK_STATEMENTS];
+    struct sqlite3_stmt *statements[QUERY_COUNT];
     int64_t version;
-    int is_fresh;   /* the last look_again reread the tables */
-    int has_moved;  /* there was a commit since the previous look_again */
-    int first_told; /* index of the first transaction to check */
-    uint8_t boot;   /* the boot of the last completed read */
+    int is_fresh;  /* the last observer_refresh reread the tables */
+    int has_moved; /* there was a commit since the previous observer_refresh */
+    int first_txn_to_check; /* index of the first transaction to check */
+    uint8_t boot;           /* the boot of the last completed read */
     int64_t newest;
     struct lane_seen lanes[4];
     int64_t epoch, lease_until;
     int has_owner, owner_is_of_boot;
-    uint64_t cursor_print;
+    uint64_t cursor_hash;
     int64_t held, dead;   /* rows of outbox_held */
     int64_t requeued;     /* held rows that an operator has requeued */
     int64_t held_settled; /* held or dead rows that the cursor has passed */
@@ -61,15 +61,16 @@ struct look {
 /* Rereads the tables if the database has changed. If `is_full` is set, it rereads
  * them in any case, and also forgets the seqs of messages whose transaction was
  * undone. */
-void look_again(struct world *w, int is_full);
-void look_close(struct world *w);
+void observer_refresh(struct world *w, int is_full);
+void observer_close(struct world *w);
 /* Returns the first letter of the row's state in outbox_held ('r', 'b', 'd' or
  * 's'), or 0 if there is no such row. */
-char look_state(struct world *w, int64_t seq, int64_t *due_ms, int *is_of_boot);
+char observer_held_state(
+    struct world *w, int64_t seq, int64_t *due_ms, int *is_of_boot);
 
 /* Reads the destination's current epoch. */
-int64_t look_epoch(struct world *w);
+int64_t observer_epoch(struct world *w);
 /* Runs integrity_check. Returns 1 if it finds damage. */
-int look_integrity(struct world *w, char *out, size_t size);
+int observer_integrity(struct world *w, char *out, size_t size);
 
 #endif

@@ -7,11 +7,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct luck {
+struct rng {
     uint64_t state;
 };
 
-static inline uint64_t luck_next(struct luck *l)
+static inline uint64_t rng_next(struct rng *l)
 {
     uint64_t x = l->state += UINT64_C(0x9e3779b97f4a7c15);
 
@@ -21,29 +21,29 @@ static inline uint64_t luck_next(struct luck *l)
 }
 
 /* Returns a number from 0 to n - 1. */
-static inline uint32_t luck_below(struct luck *l, uint32_t n)
+static inline uint32_t rng_below(struct rng *l, uint32_t n)
 {
-    return (uint32_t)(luck_next(l) >> 32) % n;
+    return (uint32_t)(rng_next(l) >> 32) % n;
 }
 
 /* Returns a number from low to high, inclusive. */
-static inline int64_t luck_between(struct luck *l, int64_t low, int64_t high)
+static inline int64_t rng_between(struct rng *l, int64_t low, int64_t high)
 {
-    return low + (int64_t)(luck_next(l) % (uint64_t)(high - low + 1));
+    return low + (int64_t)(rng_next(l) % (uint64_t)(high - low + 1));
 }
 
 /* Returns 1 with a probability of permille / 1000. */
-static inline int luck_hits(struct luck *l, uint32_t permille)
+static inline int rng_chance(struct rng *l, uint32_t permille)
 {
-    return permille != 0 && luck_below(l, 1000) < permille;
+    return permille != 0 && rng_below(l, 1000) < permille;
 }
 
-static inline void luck_fill(struct luck *l, void *buf, size_t len)
+static inline void rng_fill(struct rng *l, void *buf, size_t len)
 {
     uint8_t *out = buf;
 
     while (len-- > 0)
-        *out++ = (uint8_t)(luck_next(l) >> 56);
+        *out++ = (uint8_t)(rng_next(l) >> 56);
 }
 
 #endif

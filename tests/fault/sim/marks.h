@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The events of an episode. There are two kinds: faults, which the simulation
- * injects, and "news", which are outcomes that it observes. A fault's rate is
+ * injects, and outcomes, which it observes. A fault's rate is
  * given per thousand opportunities. Every event is counted. The tests fail if
  * an event never occurs, because the code that handles it would then be
  * untested.
@@ -62,7 +62,7 @@
 #define SIM_FAULTS(X) \
     SIM_FAULTS_OF_A_STEP(X) SIM_FAULTS_OF_A_CALL(X) SIM_FAULT_OF_THE_ACL(X)
 
-#define SIM_NEWS(X) \
+#define SIM_OUTCOMES(X) \
     X(COMMIT_HELD, "a transaction committed") \
     X(ROLLED_BACK, "a transaction was rolled back") \
     X(SAVEPOINT_BACK, "a savepoint was rolled back") \
@@ -102,18 +102,18 @@
     X(DENIED_BY_DISCONNECT, "the ACL denied a packet with a DISCONNECT") \
     X(GAVE_WAY, "a held message was dropped beyond its share of the disk")
 
-enum sim_mark {
-#define SIM_MARK_FAULT(name, rate, text) name,
-#define SIM_MARK_NEWS(name, text) name,
-    SIM_FAULTS(SIM_MARK_FAULT) FAULTS,
-    FIRST_NEWS = FAULTS - 1,
-    SIM_NEWS(SIM_MARK_NEWS) MARKS
-#undef SIM_MARK_FAULT
-#undef SIM_MARK_NEWS
+enum sim_event {
+#define SIM_EVENT_FAULT(name, rate, text) name,
+#define SIM_EVENT_OUTCOME(name, text) name,
+    SIM_FAULTS(SIM_EVENT_FAULT) FAULTS,
+    FIRST_OUTCOME = FAULTS - 1,
+    SIM_OUTCOMES(SIM_EVENT_OUTCOME) SIM_EVENTS
+#undef SIM_EVENT_FAULT
+#undef SIM_EVENT_OUTCOME
 };
 
-extern const char *const sim_mark_names[MARKS];
-extern const char *const sim_mark_texts[MARKS];
+extern const char *const sim_event_names[SIM_EVENTS];
+extern const char *const sim_event_texts[SIM_EVENTS];
 extern const unsigned sim_fault_rates[FAULTS];
 
 #endif

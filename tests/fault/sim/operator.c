@@ -7,11 +7,11 @@
 #include "postbag/admin.h"
 #include "world.h"
 
-static struct postbag_admin *sit_down(struct world *w)
+static struct postbag_admin *open_admin(struct world *w)
 {
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
         .db_path = world_db(w),
-        .port = &w->bystander.port,
+        .port = &w->admin_process.port,
         .writable = 1,
         .busy_ms = 50};
     struct postbag_admin *admin = NULL;
@@ -30,7 +30,7 @@ static void note_requeued(struct message *m)
     m->was_released = 0;
     m->is_requeued = 1;
     m->refused = 0;
-    m->is_hopeless = 0;
+    m->is_refused_permanently = 0;
 }
 
 static void requeue_all(struct world *w, struct postbag_admin *admin)
@@ -39,27 +39,27 @@ static void requeue_all(struct world *w, struct postbag_admin *admin)
 
     if (postbag_admin_requeue(admin, NULL, 0, NULL, &count) != POSTBAG_OK)
         return;
-    for (int i = 0; i < w->book.message_count; i++)
-        if (w->book.messages[i].state == 'd')
-            note_requeued(&w->book.messages[i]);
+    for (int i = 0; i < w->model.message_count; i++)
+        if (w->model.messages[i].state == 'd')
+            note_requeued(&w->model.messages[i]);
     w->count[REQUEUED] += count > 0;
-    say(w, "operator requeues %d", (int)count);
+    trace_line(w, "operator requeues %d", (int)count);
 }
 
 static void discard_one(struct world *w, struct postbag_admin *admin)
 {
-    int from = w->book.message_count;
+    int from = w->model.message_count;
 
     for (int i = from - 1; i >= 0; i--) {
-        struct message *m = &w->book.messages[i];
+        struct message *m = &w->model.messages[i];
 
         if (m->state == 0)
             continue;
         if (postbag_admin_discard(admin, NULL, m->seq, NULL) != POSTBAG_OK)
             return;
         m->is_discarded = 1;
-        happened(w, DISCARDED);
-        say(w, "operator discards m%d", i);
+        count_event(w, DISCARDED);
+        trace_line(w, "operator discards m%d", i);
         return;
     }
 }
@@ -81,10 +81,10 @@ void operator_step(struct world *w)
     if (w->seen.db == NULL ||
         w->seen.held + w->seen.dead + w->seen.inbox_dead == 0)
         return;
-    admin = sit_down(w);
+    admin = open_admin(w);
     if (admin == NULL)
         return;
-    switch (luck_below(&w->luck, 3)) {
+    switch (rng_below(&w->rng, 3)) {
     case 0:
         requeue_all(w, admin);
         break;
@@ -101,7 +101,7 @@ void operator_step(struct world *w)
 
 void operator_requeue_all(struct world *w)
 {
-    struct postbag_admin *admin = sit_down(w);
+    struct postbag_admin *admin = open_admin(w);
 
     if (admin == NULL)
         return;

@@ -42,13 +42,13 @@ static int boot_id(void *ctx, uint8_t out[16])
 
 static int random_bytes(void *ctx, void *buf, size_t len)
 {
-    luck_fill(&world_of(ctx)->luck, buf, len);
+    rng_fill(&world_of(ctx)->rng, buf, len);
     return POSTBAG_OK;
 }
 
 static int uuid(void *ctx, uint8_t out[16])
 {
-    luck_fill(&world_of(ctx)->luck, out, 16);
+    rng_fill(&world_of(ctx)->rng, out, 16);
     out[6] = (uint8_t)((out[6] & 0x0f) | 0x40);
     out[8] = (uint8_t)((out[8] & 0x3f) | 0x80);
     return POSTBAG_OK;
@@ -138,7 +138,7 @@ static int gate_enter(void *ctx, struct postbag_gate *gate, int64_t until_us)
 static void gate_leave(void *ctx, struct postbag_gate *gate)
 {
     if (!gate->is_held)
-        broken(world_of(ctx), "port", "a gate was left that nobody held");
+        violation(world_of(ctx), "port", "a gate was left that nobody held");
     gate->is_held = 0;
 }
 
@@ -221,7 +221,7 @@ static int room(void *ctx, const char *path, struct postbag_room *out)
         out->free_bytes = w->p.tight_bytes;
         out->size_bytes = 8 * w->p.tight_bytes;
     }
-    if (w->room_heals_us != 0)
+    if (w->disk_full_until_us != 0)
         out->free_bytes = 0;
     return POSTBAG_OK;
 }
@@ -230,9 +230,9 @@ static void hook(void *ctx, const char *point)
 {
     struct process *p = ctx;
 
-    if (p->is_dying || !strikes(p->world, KILL_AT_HOOK))
+    if (p->is_dying || !should_inject(p->world, KILL_AT_HOOK))
         return;
-    happened(p->world, KILL_AT_HOOK);
+    count_event(p->world, KILL_AT_HOOK);
     process_kill(p, point);
 }
 

@@ -48,17 +48,17 @@ void process_leave(struct world *w, struct process *before)
  * conclude that the message was in flight during the crash. */
 static void forget_answers(const struct process *p)
 {
-    struct book *book = &p->world->book;
+    struct model *model = &p->world->model;
 
-    for (int i = 0; i < book->message_count; i++)
-        if (book->messages[i].answered_to == p->number)
-            book->messages[i].deaths++;
+    for (int i = 0; i < model->message_count; i++)
+        if (model->messages[i].answered_to == p->number)
+            model->messages[i].deaths++;
 }
 
 static void note_death(struct process *p, const char *where)
 {
     forget_answers(p);
-    say(p->world, "p%d dies %s", p->index, where);
+    trace_line(p->world, "p%d dies %s", p->index, where);
     p->is_dying = 1;
     p->world->disruptions++;
     port_forget(p);
@@ -68,7 +68,7 @@ void process_kill(struct process *p, const char *where)
 {
     memdisk_kill(p->world->disk, p->number);
     note_death(p, where);
-    (void)process_bury(p);
+    (void)process_reap(p);
 }
 
 static void died_in_call(void *ctx)
@@ -77,17 +77,17 @@ static void died_in_call(void *ctx)
 
     if (p->is_dying)
         return;
-    happened(p->world, KILL_IN_CALL);
+    count_event(p->world, KILL_IN_CALL);
     note_death(p, "in a call to the disk");
 }
 
 void process_cut_power(struct world *w)
 {
     enum memdisk_left left =
-        (enum memdisk_left)luck_below(&w->luck, MEMDISK_LEFTS);
+        (enum memdisk_left)rng_below(&w->rng, MEMDISK_LEFTS);
 
-    say(w, "power cut, left %d", (int)left);
-    memdisk_cut(w->disk, left, luck_next(&w->luck));
+    trace_line(w, "power cut, left %d", (int)left);
+    memdisk_cut(w->disk, left, rng_next(&w->rng));
     w->is_cutting = 1;
     for (int i = 0; i < PROCESSES; i++)
         if (w->processes[i].is_alive && !w->processes[i].is_dying)
@@ -98,7 +98,7 @@ static void cut_in_call(void *ctx)
 {
     struct world *w = ctx;
 
-    happened(w, CUT_IN_CALL);
+    count_event(w, CUT_IN_CALL);
     process_cut_power(w);
 }
 
@@ -106,26 +106,26 @@ static void plan_death(struct world *w, struct process *p)
 {
     static const enum memdisk_call calls[] = {
         MEMDISK_ANY, MEMDISK_WRITE, MEMDISK_SYNC, MEMDISK_LOCK};
-    enum memdisk_call call = calls[luck_below(&w->luck, 4)];
+    enum memdisk_call call = calls[rng_below(&w->rng, 4)];
     /* The fault hits the nth disk call. A step may make few calls or many. To cover
      * both cases, nth is drawn from a range whose size is a random power of two. */
     uint32_t spread = call == MEMDISK_SYNC ? 2 : 8;
-    uint64_t nth = 1 + luck_below(&w->luck, 1u << luck_below(&w->luck, spread));
+    uint64_t nth = 1 + rng_below(&w->rng, 1u << rng_below(&w->rng, spread));
 
     if (w->io_heals_us != 0)
         memdisk_fail(w->disk, MEMDISK_ANY, 1, SQLITE_IOERR, 1, 0);
-    if (strikes(w, KILL_IN_CALL))
+    if (should_inject(w, KILL_IN_CALL))
         memdisk_die_at(w->disk, (int)p->number, call, nth, died_in_call, p);
-    else if (strikes(w, CUT_IN_CALL))
+    else if (should_inject(w, CUT_IN_CALL))
         memdisk_die_at(w->disk, (int)p->number, call, nth, cut_in_call, w);
-    else if (w->io_heals_us == 0 && strikes(w, IO_ERROR)) {
+    else if (w->io_heals_us == 0 && should_inject(w, IO_ERROR)) {
         static const int errors[] = {SQLITE_IOERR_WRITE, SQLITE_IOERR_FSYNC,
             SQLITE_FULL, SQLITE_IOERR_READ, SQLITE_IOERR_NOMEM};
 
-        happened(w, IO_ERROR);
+        count_event(w, IO_ERROR);
         w->disruptions++;
-        memdisk_fail(w->disk, call, nth, errors[luck_below(&w->luck, 5)], 0,
-            (int)luck_below(&w->luck, 2));
+        memdisk_fail(w->disk, call, nth, errors[rng_below(&w->rng, 5)], 0,
+            (int)rng_below(&w->rng, 2));
     }
 }
 
@@ -142,18 +142,18 @@ static void close_all(struct process *p)
     port_forget(p);
     p->is_alive = 0;
     p->is_dying = 0;
-    p->thaws_us = 0;
+    p->resumes_us = 0;
 }
 
-int process_bury(struct process *p)
+int process_reap(struct process *p)
 {
     struct world *w = p->world;
 
     if (!p->is_dying || p->depth > 0)
         return 0;
     close_all(p);
-    p->starts_us = w->now_us + luck_between(&w->luck, 1000, 3000000);
-    w->must_look_at_all = 1;
+    p->starts_us = w->now_us + rng_between(&w->rng, 1000, 3000000);
+    w->needs_full_check = 1;
     return 1;
 }
 
@@ -206,7 +206,7 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
     size_t len =
         path == NULL ? strlen(line->text) : (size_t)(path - line->text);
 
-    say(p->world, "p%d log %d: %.*s", p->index, line->level, (int)len,
+    trace_line(p->world, "p%d log %d: %.*s", p->index, line->level, (int)len,
         line->text);
 }
 
@@ -278,10 +278,10 @@ void process_start(struct process *p)
     if (err == POSTBAG_OK)
         err = open_writer(p);
     process_leave(w, before);
-    say(w, "p%d starts: %d", p->index, err);
+    trace_line(w, "p%d starts: %d", p->index, err);
     if (err != POSTBAG_OK && !p->is_dying)
         process_kill(p, "as it cannot start");
-    (void)process_bury(p);
+    (void)process_reap(p);
 }
 
 /* ---- running ---- */
@@ -292,7 +292,7 @@ static void watch_spin(struct process *p, int64_t began_us)
 
     p->spins = p->next_us <= began_us ? p->spins + 1 : 0;
     if (p->spins > 200)
-        broken(w, "S12_bounds", "p%d is in a busy loop", p->index);
+        violation(w, "S12_bounds", "p%d is in a busy loop", p->index);
 }
 
 void process_step(struct process *p)
@@ -306,11 +306,11 @@ void process_step(struct process *p)
     process_leave(w, before);
     p->next_us = w->boot_us + next_us;
     if (err == POSTBAG_EBUSY)
-        happened(w, BUSY);
-    say(w, "p%d step: %d, next in %lld us", p->index, err,
+        count_event(w, BUSY);
+    trace_line(w, "p%d step: %d, next in %lld us", p->index, err,
         (long long)(p->next_us - w->now_us));
     watch_spin(p, began_us);
-    (void)process_bury(p);
+    (void)process_reap(p);
 }
 
 void process_work(struct process *p)
@@ -323,27 +323,27 @@ void process_work(struct process *p)
     process_leave(w, before);
     p->work_us = w->now_us + (did ? 0 : 1000000);
     if (did || err != POSTBAG_OK)
-        say(w, "p%d works: %d", p->index, err);
-    (void)process_bury(p);
+        trace_line(w, "p%d works: %d", p->index, err);
+    (void)process_reap(p);
 }
 
 void process_nest(struct world *w)
 {
-    struct process *p = &w->processes[luck_below(&w->luck, w->p.processes)];
-    int64_t epoch = look_epoch(w);
+    struct process *p = &w->processes[rng_below(&w->rng, w->p.processes)];
+    int64_t epoch = observer_epoch(w);
 
-    if (w->depth != 1 || w->is_nested || !p->is_alive || p->thaws_us != 0 ||
-        p->depth > 0 || p->is_dying || !strikes(w, NESTED))
+    if (w->depth != 1 || w->is_nested || !p->is_alive || p->resumes_us != 0 ||
+        p->depth > 0 || p->is_dying || !should_inject(w, NESTED))
         return;
-    happened(w, NESTED);
+    count_event(w, NESTED);
     w->is_nested = w->was_nested = 1;
-    say(w, "meanwhile:");
-    if (p->bag != NULL && luck_hits(&w->luck, 500))
+    trace_line(w, "meanwhile:");
+    if (p->bag != NULL && rng_chance(&w->rng, 500))
         process_step(p);
     else
         firmware_step(p);
     w->is_nested = 0;
-    if (look_epoch(w) != epoch)
+    if (observer_epoch(w) != epoch)
         w->nested_owner = p;
 }
 
@@ -355,15 +355,15 @@ void process_stop(struct process *p)
 
     /* Close the connection that the invariant checks use. Do it first, because
      * SQLite checkpoints the WAL when the last connection closes. */
-    look_close(w);
+    observer_close(w);
     firmware_forget(p);
     err = p->bag == NULL ? POSTBAG_OK : postbag_stop(p->bag, 300);
     if (!p->is_dying)
         close_all(p);
     process_leave(w, before);
     w->disruptions++;
-    say(w, "p%d stopped: %d", p->index, err);
-    if (!process_bury(p))
-        p->starts_us = w->now_us + luck_between(&w->luck, 1000, 3000000);
-    w->must_look_at_all = 1;
+    trace_line(w, "p%d stopped: %d", p->index, err);
+    if (!process_reap(p))
+        p->starts_us = w->now_us + rng_between(&w->rng, 1000, 3000000);
+    w->needs_full_check = 1;
 }

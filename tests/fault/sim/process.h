@@ -33,11 +33,11 @@ struct process {
     /* Its process id on the simulated disk. Each start gets a new one. */
     unsigned number;
     int is_alive;
-    int is_dying;      /* killed within a call that has not returned yet */
-    int64_t thaws_us;  /* it is paused until this time; 0 if not paused */
-    int64_t starts_us; /* the time at which the process restarts */
-    int64_t next_us;   /* when the relay must be stepped next */
-    int64_t work_us;   /* when the handlers must run next */
+    int is_dying;       /* killed within a call that has not returned yet */
+    int64_t resumes_us; /* it is paused until this time; 0 if not paused */
+    int64_t starts_us;  /* the time at which the process restarts */
+    int64_t next_us;    /* when the relay must be stepped next */
+    int64_t work_us;    /* when the handlers must run next */
     unsigned spins;
     int depth; /* calls into this process that have not returned */
 
@@ -70,7 +70,7 @@ void process_stop(struct process *p);
 void process_kill(struct process *p, const char *where);
 /* Frees a killed process if no call into it is still running, and then returns 1.
  * Use this after every call into a process. */
-int process_bury(struct process *p);
+int process_reap(struct process *p);
 /* Makes p the running process, and returns the previous one. */
 struct process *process_enter(struct process *p);
 void process_leave(struct world *w, struct process *before);

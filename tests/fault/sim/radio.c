@@ -57,7 +57,7 @@ static void follow_coverage(struct radio *r, struct fake_transport *t)
     r->is_down = !r->is_down;
     r->is_cut |= r->is_down;
     r->change_ms =
-        radio_now_ms(r) + luck_between(&r->luck, ms * 3 / 4, ms * 5 / 4);
+        radio_now_ms(r) + rng_between(&r->rng, ms * 3 / 4, ms * 5 / 4);
     if (t->is_up &&
         r->outage == (r->is_down ? OUTAGE_RESET_AT_START : OUTAGE_RESET_AT_END))
         fake_lose(t, POSTBAG_ELINK, 0);
@@ -143,7 +143,7 @@ struct radio *radio_new(uint64_t seed)
 {
     struct radio *r = calloc(1, sizeof(*r));
 
-    r->luck.state = seed;
+    r->rng.state = seed;
     world_make(&r->bench.w);
     relay_init(&r->bench.r, &r->bench.w);
     r->bench.r.options.connect_timeout_ms = 120000;

@@ -25,7 +25,7 @@ enum outage {
 
 struct radio {
     struct bench bench;
-    struct luck luck;
+    struct rng rng;
 
     /* Set these before radio_start. */
     int64_t rate; /* bytes per second */

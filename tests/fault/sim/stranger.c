@@ -6,36 +6,37 @@
 #include "memdisk.h"
 #include "world.h"
 
-void stranger_begin(struct world *w, enum sim_mark fault)
+void other_program_begin(struct world *w, enum sim_event fault)
 {
     const char *sql = fault == LONG_LOCK ? "BEGIN IMMEDIATE"
                                          : "BEGIN; SELECT count(*) FROM outbox";
 
-    if (w->stranger != NULL || w->seen.db == NULL)
+    if (w->other_program != NULL || w->seen.db == NULL)
         return;
     memdisk_process(w->disk, ++w->next_number);
-    if (sqlite3_open_v2(world_db(w), &w->stranger, SQLITE_OPEN_READWRITE,
+    if (sqlite3_open_v2(world_db(w), &w->other_program, SQLITE_OPEN_READWRITE,
             NULL) != SQLITE_OK ||
-        sqlite3_exec(w->stranger, sql, NULL, NULL, NULL) != SQLITE_OK) {
-        stranger_leave(w);
+        sqlite3_exec(w->other_program, sql, NULL, NULL, NULL) != SQLITE_OK) {
+        other_program_leave(w);
         return;
     }
-    w->stranger_until_us = w->now_us + luck_between(&w->luck, 1, 8000) * 1000;
-    happened(w, fault);
-    say(w, "stranger: %s", sim_mark_texts[fault]);
+    w->other_program_until_us =
+        w->now_us + rng_between(&w->rng, 1, 8000) * 1000;
+    count_event(w, fault);
+    trace_line(w, "stranger: %s", sim_event_texts[fault]);
 }
 
-void stranger_leave(struct world *w)
+void other_program_leave(struct world *w)
 {
-    (void)sqlite3_close_v2(w->stranger);
-    w->stranger = NULL;
+    (void)sqlite3_close_v2(w->other_program);
+    w->other_program = NULL;
 }
 
-void stranger_end(struct world *w)
+void other_program_end(struct world *w)
 {
-    if (w->stranger == NULL ||
-        (w->now_us < w->stranger_until_us && !w->is_healed))
+    if (w->other_program == NULL ||
+        (w->now_us < w->other_program_until_us && !w->is_healed))
         return;
-    say(w, "stranger leaves");
-    stranger_leave(w);
+    trace_line(w, "stranger leaves");
+    other_program_leave(w);
 }

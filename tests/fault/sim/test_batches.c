@@ -6,45 +6,45 @@
 
 /* Sets up large backlogs on few topics, so that several messages of a topic are
  * in flight together. */
-static void tune_backlogs(struct params *p, struct luck *l)
+static void tune_backlogs(struct params *p, struct rng *l)
 {
-    p->topics = 1 + luck_below(l, 3);
+    p->topics = 1 + rng_below(l, 3);
     p->batch = 40;
     p->most_messages = 300;
 }
 
-static void tune_pipelined(struct params *p, struct luck *l)
+static void tune_pipelined(struct params *p, struct rng *l)
 {
     tune_backlogs(p, l);
-    p->keys = 1 + luck_below(l, 3);
+    p->keys = 1 + rng_below(l, 3);
     p->config.key_order = "pipelined";
 }
 
-static void tune_batches(struct params *p, struct luck *l)
+static void tune_batches(struct params *p, struct rng *l)
 {
     tune_backlogs(p, l);
-    p->config.batch_max = 2 + luck_below(l, FLIGHT_MESSAGES - 1);
-    if (luck_hits(l, 500))
+    p->config.batch_max = 2 + rng_below(l, FLIGHT_MESSAGES - 1);
+    if (rng_chance(l, 500))
         p->config.key_order = "pipelined";
 }
 
-static void tune_receipts(struct params *p, struct luck *l)
+static void tune_receipts(struct params *p, struct rng *l)
 {
     tune_batches(p, l);
     p->loses = 100;
     p->steps *= 3;
     p->config.receipt_topic = BACKEND_TOPIC;
-    p->config.receipt_s = 1 + luck_below(l, 5);
-    p->config.receipt_window = luck_hits(l, 500) ? 30 : 500;
+    p->config.receipt_s = 1 + rng_below(l, 5);
+    p->config.receipt_window = rng_chance(l, 500) ? 30 : 500;
 }
 
-static void run(const char *test, episode_tune tune, enum sim_mark mark)
+static void run(const char *test, episode_tune tune, enum sim_event mark)
 {
     struct tally tally = trials_run(&(struct trials){.test = test,
         .tune = tune,
         .first_seed = 400000,
         .episodes = 12,
-        .marks = {mark, MARKS}});
+        .marks = {mark, SIM_EVENTS}});
 
     assert_true(tally.count[mark] > 0);
 }

@@ -14,43 +14,43 @@
 
 static void swap_two(struct world *w)
 {
-    struct book *b = &w->book;
+    struct model *b = &w->model;
 
     for (int i = 0; i < b->message_count; i++)
         for (int j = i + 1; j < b->message_count; j++) {
             struct message *a = &b->messages[i];
             struct message *z = &b->messages[j];
-            uint64_t place = a->first_place;
+            uint64_t place = a->arrival_rank;
 
             if (a->key == 0 || a->key != z->key || a->lane != z->lane ||
-                place == 0 || z->first_place == 0)
+                place == 0 || z->arrival_rank == 0)
                 continue;
-            a->first_place = z->first_place;
-            z->first_place = place;
+            a->arrival_rank = z->arrival_rank;
+            z->arrival_rank = place;
             return;
         }
 }
 
-static void tune_swap(struct params *p, struct luck *l)
+static void tune_swap(struct params *p, struct rng *l)
 {
     (void)l;
     p->keys = 1;
-    p->spoil = swap_two;
+    p->falsify = swap_two;
 }
 
 PLAIN_CASE(test_check_detects_two_messages_of_a_key_in_the_wrong_order)
 {
-    trials_must_break(&(struct trials){.test = __func__,
-                          .row = "T10_sim",
-                          .tune = tune_swap,
-                          .first_seed = 200000,
-                          .episodes = 2},
+    trials_must_fail(&(struct trials){.test = __func__,
+                         .row = "T10_sim",
+                         .tune = tune_swap,
+                         .first_seed = 200000,
+                         .episodes = 2},
         "swapped_messages");
 }
 
 /* ---- a power cut undoes a message that the broker has received ---- */
 
-static void tune_no_barrier(struct params *p, struct luck *l)
+static void tune_no_barrier(struct params *p, struct rng *l)
 {
     (void)l;
     p->is_full_writer = 0;
@@ -61,30 +61,30 @@ static void tune_no_barrier(struct params *p, struct luck *l)
 PLAIN_CASE(
     test_check_detects_a_relay_that_sends_messages_before_they_are_synced)
 {
-    trials_must_break(&(struct trials){.test = __func__,
-                          .row = "T2_sim",
-                          .tune = tune_no_barrier,
-                          .first_seed = 210000,
-                          .episodes = 6},
+    trials_must_fail(&(struct trials){.test = __func__,
+                         .row = "T2_sim",
+                         .tune = tune_no_barrier,
+                         .first_seed = 210000,
+                         .episodes = 6},
         "normal_writer_no_barrier");
 }
 
 /* ---- a disk that ignores syncs ---- */
 
-static void tune_liar(struct params *p, struct luck *l)
+static void tune_liar(struct params *p, struct rng *l)
 {
     (void)l;
-    p->disk_lies = 1;
+    p->disk_ignores_syncs = 1;
     p->rates[POWER_CUT] = 20;
 }
 
 PLAIN_CASE(test_disk_that_ignores_syncs_loses_commits)
 {
-    trials_must_break(&(struct trials){.test = __func__,
-                          .row = "T2_sim",
-                          .tune = tune_liar,
-                          .first_seed = 220000,
-                          .episodes = 3},
+    trials_must_fail(&(struct trials){.test = __func__,
+                         .row = "T2_sim",
+                         .tune = tune_liar,
+                         .first_seed = 220000,
+                         .episodes = 3},
         "disk_that_lies");
 }
 
@@ -92,25 +92,25 @@ PLAIN_CASE(test_disk_that_ignores_syncs_loses_commits)
 
 static void double_effect(struct world *w)
 {
-    for (int i = 0; i < w->book.command_count; i++)
-        w->book.commands[i].effects++;
+    for (int i = 0; i < w->model.command_count; i++)
+        w->model.commands[i].effects++;
     S11_one_effect(w);
 }
 
-static void tune_double(struct params *p, struct luck *l)
+static void tune_double(struct params *p, struct rng *l)
 {
     (void)l;
     p->max_commands = 40;
-    p->spoil = double_effect;
+    p->falsify = double_effect;
 }
 
 PLAIN_CASE(test_check_detects_a_command_that_takes_effect_twice)
 {
-    trials_must_break(&(struct trials){.test = __func__,
-                          .row = "T5_sim",
-                          .tune = tune_double,
-                          .first_seed = 230000,
-                          .episodes = 1},
+    trials_must_fail(&(struct trials){.test = __func__,
+                         .row = "T5_sim",
+                         .tune = tune_double,
+                         .first_seed = 230000,
+                         .episodes = 1},
         "second_effect");
 }
 

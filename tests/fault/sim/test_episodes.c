@@ -26,8 +26,8 @@ PLAIN_CASE(test_invariants_hold_for_the_seeds_that_once_found_bugs)
         if (line[0] < '0' || line[0] > '9')
             continue;
         episode_run(strtoull(line, NULL, 10), NULL, &one);
-        if (one.broken[0] != '\0')
-            fail_msg("%s", one.broken);
+        if (one.violation[0] != '\0')
+            fail_msg("%s", one.violation);
         count++;
     }
     (void)fclose(seeds);
@@ -40,15 +40,15 @@ PLAIN_CASE(test_episodes_keep_all_rules)
         .row = "S_episodes",
         .first_seed = 1,
         .episodes = 48,
-        .marks = {QUIET, MARKS}});
+        .marks = {QUIET, SIM_EVENTS}});
 }
 
-static void tune_batch_wait(struct params *p, struct luck *l)
+static void tune_batch_wait(struct params *p, struct rng *l)
 {
-    p->topics = 1 + luck_below(l, 3);
-    p->config.batch_max = 2 + luck_below(l, FLIGHT_MESSAGES - 1);
-    p->config.batch_wait_ms = 100u << luck_below(l, 9);
-    p->loses = luck_hits(l, 500) ? 100 : 0;
+    p->topics = 1 + rng_below(l, 3);
+    p->config.batch_max = 2 + rng_below(l, FLIGHT_MESSAGES - 1);
+    p->config.batch_wait_ms = 100u << rng_below(l, 9);
+    p->loses = rng_chance(l, 500) ? 100 : 0;
     if (p->loses != 0)
         p->config.receipt_topic = BACKEND_TOPIC;
 }
@@ -59,44 +59,44 @@ PLAIN_CASE(test_invariants_hold_when_messages_wait_for_a_fuller_batch)
         .tune = tune_batch_wait,
         .first_seed = 500001,
         .episodes = 6,
-        .marks = {BATCHED, MARKS}});
+        .marks = {BATCHED, SIM_EVENTS}});
 }
 
 /* Sets up a broker whose ACL wrongly denies topics. The backlogs are longer than
  * the number of rows that the relay reads ahead. All other faults are made
  * rarer. */
-static void tune_acl(struct params *p, struct luck *l)
+static void tune_acl(struct params *p, struct rng *l)
 {
     episode_tune_acl(p, l);
     for (int i = 0; i < WRONG_ACL; i++)
-        p->rates[i] = luck_hits(l, 700) ? 0 : p->rates[i];
-    if (luck_hits(l, 500))
+        p->rates[i] = rng_chance(l, 700) ? 0 : p->rates[i];
+    if (rng_chance(l, 500))
         p->rates[WRONG_ACL] = 0; /* the ACL is not corrected midway */
     p->starts_denied = 1;
     p->max_commands = 10;
     p->batch = 40;
     p->most_messages = 400;
-    p->config.max_rows = luck_hits(l, 200) ? 300 : 0;
-    if (luck_hits(l, 300))
-        p->config.batch_max = 2 + luck_below(l, FLIGHT_MESSAGES - 1);
-    if (luck_hits(l, 300))
+    p->config.max_rows = rng_chance(l, 200) ? 300 : 0;
+    if (rng_chance(l, 300))
+        p->config.batch_max = 2 + rng_below(l, FLIGHT_MESSAGES - 1);
+    if (rng_chance(l, 300))
         p->config.key_order = "pipelined";
 }
 
 /* Sets up a wrong ACL and a nearly full disk, so that the held messages exceed
  * the disk space allowed for them. */
-static void tune_tight_disk(struct params *p, struct luck *l)
+static void tune_tight_disk(struct params *p, struct rng *l)
 {
     tune_acl(p, l);
     p->rates[WRONG_ACL] = 0;
     p->steps = 400;
     p->most_messages = 800;
-    p->topics = luck_hits(l, 500) ? 4 : 0;
+    p->topics = rng_chance(l, 500) ? 4 : 0;
     p->coalesces = p->urgent = p->ttl_ms = 0;
     p->config.max_rows = p->config.max_attempts = 0;
     p->config.held_max_rows = p->config.held_max_per_key = 0;
     p->config.overflow = NULL;
-    p->tight_bytes = 8192 << luck_below(l, 3);
+    p->tight_bytes = 8192 << rng_below(l, 3);
 }
 
 static void run_acl(
@@ -106,7 +106,7 @@ static void run_acl(
         .tune = tune,
         .first_seed = first_seed,
         .episodes = episodes,
-        .marks = {WRONG_ACL, MARKS}});
+        .marks = {WRONG_ACL, SIM_EVENTS}});
 
     (void)printf("denied %" PRIu64 ", with a hang-up %" PRIu64
                  ", by DISCONNECT %" PRIu64 "; gave way %" PRIu64 "\n",
@@ -147,9 +147,9 @@ PLAIN_CASE(test_simulation_has_produced_every_kind_of_fault_and_outcome)
         return;
     while (missing(least) > 0 && all.episodes < most)
         episode_run(1 + all.episodes, NULL, &all);
-    for (int i = 0; i < MARKS; i++)
-        (void)printf("%7" PRIu64 "  %s\n", all.count[i], sim_mark_texts[i]);
-    assert_string_equal(all.broken, "");
+    for (int i = 0; i < SIM_EVENTS; i++)
+        (void)printf("%7" PRIu64 "  %s\n", all.count[i], sim_event_texts[i]);
+    assert_string_equal(all.violation, "");
     assert_int_equal(missing(least), 0);
 }
 

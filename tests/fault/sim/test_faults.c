@@ -8,7 +8,7 @@
 
 #include "trials.h"
 
-static void more(struct params *p, enum sim_mark fault, unsigned rate)
+static void more(struct params *p, enum sim_event fault, unsigned rate)
 {
     p->rates[fault] = rate;
 }
@@ -25,7 +25,7 @@ static void nothing(struct params *p)
 
 /* ---- T1: a rollback leaves no message ---- */
 
-static void tune_T1(struct params *p, struct luck *l)
+static void tune_T1(struct params *p, struct rng *l)
 {
     (void)l;
     more(p, IO_ERROR, 50);
@@ -40,12 +40,12 @@ PLAIN_CASE(test_T1_rollback_leaves_no_outbox_row)
         .tune = tune_T1,
         .first_seed = 10000,
         .episodes = 6,
-        .marks = {ROLLED_BACK, SAVEPOINT_BACK, MARKS}});
+        .marks = {ROLLED_BACK, SAVEPOINT_BACK, SIM_EVENTS}});
 }
 
 /* ---- T2: every committed message is sent ---- */
 
-static void tune_T2(struct params *p, struct luck *l)
+static void tune_T2(struct params *p, struct rng *l)
 {
     (void)l;
     p->is_full_writer = 1;
@@ -62,12 +62,12 @@ PLAIN_CASE(test_T2_crash_after_commit_loses_no_message)
         .tune = tune_T2,
         .first_seed = 20000,
         .episodes = 6,
-        .marks = {KILL, KILL_IN_CALL, POWER_CUT, CUT_IN_CALL, MARKS}});
+        .marks = {KILL, KILL_IN_CALL, POWER_CUT, CUT_IN_CALL, SIM_EVENTS}});
 }
 
 /* ---- T3: several relays ---- */
 
-static void tune_T3(struct params *p, struct luck *l)
+static void tune_T3(struct params *p, struct rng *l)
 {
     (void)l;
     p->processes = 3;
@@ -84,12 +84,12 @@ PLAIN_CASE(test_T3_only_one_of_several_relays_holds_the_lease)
         .tune = tune_T3,
         .first_seed = 30000,
         .episodes = 6,
-        .marks = {TAKEN_OVER, MARKS}});
+        .marks = {TAKEN_OVER, SIM_EVENTS}});
 }
 
 /* ---- T4: the process crashes after the broker has received a message ---- */
 
-static void tune_T4(struct params *p, struct luck *l)
+static void tune_T4(struct params *p, struct rng *l)
 {
     (void)l;
     p->most_messages = 300;
@@ -106,13 +106,13 @@ PLAIN_CASE(test_T4_message_is_resent_unchanged_after_a_crash)
         .tune = tune_T4,
         .first_seed = 40000,
         .episodes = 6,
-        .marks = {KILL_AT_PUBLISH, MARKS}});
+        .marks = {KILL_AT_PUBLISH, SIM_EVENTS}});
     assert_true(t.count[REPEATED] > 0);
 }
 
 /* ---- T5: a command is delivered repeatedly ---- */
 
-static void tune_T5(struct params *p, struct luck *l)
+static void tune_T5(struct params *p, struct rng *l)
 {
     (void)l;
     p->max_commands = 100;
@@ -129,12 +129,12 @@ PLAIN_CASE(test_T5_command_that_is_delivered_repeatedly_has_one_effect)
         .tune = tune_T5,
         .first_seed = 50000,
         .episodes = 6,
-        .marks = {ACCEPTED_AGAIN, MARKS}});
+        .marks = {ACCEPTED_AGAIN, SIM_EVENTS}});
 }
 
 /* ---- T6: the process crashes after storing or handling a command ---- */
 
-static void tune_T6(struct params *p, struct luck *l)
+static void tune_T6(struct params *p, struct rng *l)
 {
     (void)l;
     p->max_commands = 100;
@@ -151,12 +151,12 @@ PLAIN_CASE(test_T6_crash_before_the_puback_does_not_run_a_command_twice)
         .tune = tune_T6,
         .first_seed = 60000,
         .episodes = 6,
-        .marks = {KILL_AT_HOOK, MARKS}});
+        .marks = {KILL_AT_HOOK, SIM_EVENTS}});
 }
 
 /* ---- T7: the broker is unreachable ---- */
 
-static void tune_T7(struct params *p, struct luck *l)
+static void tune_T7(struct params *p, struct rng *l)
 {
     (void)l;
     more(p, OUTAGE, 10);
@@ -171,12 +171,12 @@ PLAIN_CASE(test_T7_broker_outage_is_retried_with_backoff)
         .tune = tune_T7,
         .first_seed = 70000,
         .episodes = 6,
-        .marks = {OUTAGE, REFUSE_CONNECT, MUTE_CONNECT, MARKS}});
+        .marks = {OUTAGE, REFUSE_CONNECT, MUTE_CONNECT, SIM_EVENTS}});
 }
 
 /* ---- T8: a message can never be delivered ---- */
 
-static void tune_T8(struct params *p, struct luck *l)
+static void tune_T8(struct params *p, struct rng *l)
 {
     (void)l;
     more(p, REFUSE, 300);
@@ -192,12 +192,12 @@ PLAIN_CASE(test_T8_undeliverable_message_becomes_dead)
         .tune = tune_T8,
         .first_seed = 80000,
         .episodes = 6,
-        .marks = {DEAD, MARKS}});
+        .marks = {DEAD, SIM_EVENTS}});
 }
 
 /* ---- T9: a relay that sleeps for longer than its lease ---- */
 
-static void tune_T9(struct params *p, struct luck *l)
+static void tune_T9(struct params *p, struct rng *l)
 {
     (void)l;
     nothing(p);
@@ -215,12 +215,12 @@ PLAIN_CASE(test_T9_expired_lease_is_taken_over)
         .tune = tune_T9,
         .first_seed = 90000,
         .episodes = 6,
-        .marks = {TAKEN_OVER, MARKS}});
+        .marks = {TAKEN_OVER, SIM_EVENTS}});
 }
 
 /* ---- T10: the order of a key ---- */
 
-static void tune_T10(struct params *p, struct luck *l)
+static void tune_T10(struct params *p, struct rng *l)
 {
     (void)l;
     p->keys = 2;
@@ -238,12 +238,12 @@ PLAIN_CASE(test_T10_order_of_a_key_survives_refusals)
         .tune = tune_T10,
         .first_seed = 100000,
         .episodes = 6,
-        .marks = {HELD, BEHIND, REPEATED, MARKS}});
+        .marks = {HELD, BEHIND, REPEATED, SIM_EVENTS}});
 }
 
 /* ---- basic guarantees ---- */
 
-static void tune_no_relay(struct params *p, struct luck *l)
+static void tune_no_relay(struct params *p, struct rng *l)
 {
     (void)l;
     nothing(p);
@@ -259,13 +259,13 @@ PLAIN_CASE(test_commit_without_relay_leaves_the_row_unsent)
         .tune = tune_no_relay,
         .first_seed = 110000,
         .episodes = 4,
-        .marks = {COMMIT_HELD, MARKS}});
+        .marks = {COMMIT_HELD, SIM_EVENTS}});
     assert_int_equal(t.sent_before_healed, 0);
     assert_true(t.waited_before_healed > 0);
-    assert_int_equal(t.count[PUBLISHED], t.stood);
+    assert_int_equal(t.count[PUBLISHED], t.committed_messages);
 }
 
-static void tune_no_fault(struct params *p, struct luck *l)
+static void tune_no_fault(struct params *p, struct rng *l)
 {
     (void)l;
     nothing(p);
@@ -285,12 +285,12 @@ PLAIN_CASE(test_each_message_is_sent_exactly_once_without_faults)
         .tune = tune_no_fault,
         .first_seed = 120000,
         .episodes = 4,
-        .marks = {PUBLISHED, MARKS}});
-    assert_int_equal(t.count[PUBLISHED], t.stood);
-    assert_int_equal(t.publishes, t.stood);
+        .marks = {PUBLISHED, SIM_EVENTS}});
+    assert_int_equal(t.count[PUBLISHED], t.committed_messages);
+    assert_int_equal(t.publishes, t.committed_messages);
 }
 
-static void tune_publish_and_crash(struct params *p, struct luck *l)
+static void tune_publish_and_crash(struct params *p, struct rng *l)
 {
     (void)l;
     nothing(p);
@@ -308,14 +308,14 @@ PLAIN_CASE(test_crash_after_publish_repeats_messages_with_the_same_ids)
         .tune = tune_publish_and_crash,
         .first_seed = 130000,
         .episodes = 4,
-        .marks = {KILL_AT_PUBLISH, MARKS}});
-    assert_int_equal(t.count[PUBLISHED], t.stood);
-    assert_true(t.publishes > t.stood);
+        .marks = {KILL_AT_PUBLISH, SIM_EVENTS}});
+    assert_int_equal(t.count[PUBLISHED], t.committed_messages);
+    assert_true(t.publishes > t.committed_messages);
 }
 
 /* ---- a power cut must not bring a dead message back ---- */
 
-static void tune_deaths(struct params *p, struct luck *l)
+static void tune_deaths(struct params *p, struct rng *l)
 {
     nothing(p);
     p->processes = 1;
@@ -324,7 +324,7 @@ static void tune_deaths(struct params *p, struct luck *l)
     p->most_messages = 300;
     p->mqtt_version = 5; /* MQTT 3.1.1 cannot refuse a message */
     p->batch = 40;
-    p->config.max_attempts = luck_below(l, 2) ? 1 : 20;
+    p->config.max_attempts = rng_below(l, 2) ? 1 : 20;
     more(p, REFUSE_FOR_GOOD, 300);
     more(p, POWER_CUT, 100);
 }
@@ -336,12 +336,12 @@ PLAIN_CASE(test_dead_message_stays_dead_after_a_power_cut)
         .tune = tune_deaths,
         .first_seed = 140000,
         .episodes = 20,
-        .marks = {DEAD, POWER_CUT, MARKS}});
+        .marks = {DEAD, POWER_CUT, SIM_EVENTS}});
 }
 
 /* ---- commands of one key, whose handlers ask for a retry ---- */
 
-static void tune_command_keys(struct params *p, struct luck *l)
+static void tune_command_keys(struct params *p, struct rng *l)
 {
     (void)l;
     nothing(p);
@@ -358,7 +358,7 @@ PLAIN_CASE(test_command_waits_while_an_older_one_of_its_key_is_retried)
         .tune = tune_command_keys,
         .first_seed = 150000,
         .episodes = 4,
-        .marks = {HANDLER_RETRIES, MARKS}});
+        .marks = {HANDLER_RETRIES, SIM_EVENTS}});
 }
 
 int main(int argc, char **argv)

@@ -26,8 +26,8 @@ static void put(
  * on. */
 static int64_t draw(struct radio *r, int64_t least, uint32_t doublings)
 {
-    least <<= luck_below(&r->luck, doublings);
-    return luck_between(&r->luck, least, 2 * least);
+    least <<= rng_below(&r->rng, doublings);
+    return rng_between(&r->rng, least, 2 * least);
 }
 
 static void alarms_overtake_a_drain(struct radio *r)
@@ -37,13 +37,13 @@ static void alarms_overtake_a_drain(struct radio *r)
 
     r->rate = GPRS;
     r->rtt_ms = 1000;
-    r->bench.r.options.batch_max = luck_hits(&r->luck, 500) ? 64 : 1;
+    r->bench.r.options.batch_max = rng_chance(&r->rng, 500) ? 64 : 1;
     radio_start(r);
     put(r, "first", 1, draw(r, 200, 6));
     put(r, "bulk", 200 * GPRS / bytes, bytes);
     radio_run(r, 25000);
     for (int i = 0; i < 15; i++) {
-        radio_run(r, luck_between(&r->luck, 3000, 6000));
+        radio_run(r, rng_between(&r->rng, 3000, 6000));
         put(r, "alarm", 1, 50);
         /* Allow 4 s for the alarm to arrive, and half a round trip for its
          * PUBACK. */
@@ -73,7 +73,7 @@ static void a_drain_fills_the_link(struct radio *r)
 {
     r->rate = draw(r, 250, 10);
     r->rtt_ms = draw(r, 80, 7);
-    r->has_nagle = luck_hits(&r->luck, 500);
+    r->has_nagle = rng_chance(&r->rng, 500);
     radio_start(r);
     assert_goodput(r, draw(r, 1000, 4));
 }
@@ -108,11 +108,11 @@ static void send_readings(struct radio *r, int minutes)
 static void a_moving_transfer_is_not_given_up(struct radio *r)
 {
     r->rate = draw(r, 250, 2);
-    r->rtt_ms = luck_between(&r->luck, 100, 10000);
+    r->rtt_ms = rng_between(&r->rng, 100, 10000);
     r->bench.r.options.health_topic = "health";
     radio_start(r);
     for (int i = 0; i < 4; i++)
-        put(r, "large", 1, luck_between(&r->luck, 10000, 60000));
+        put(r, "large", 1, rng_between(&r->rng, 10000, 60000));
     radio_run(r, 20000);
     /* The link stalls for ten round trips, as in a TCP retransmission. */
     r->is_cut = 1;
@@ -141,7 +141,7 @@ static void start_with_outages(struct radio *r, int64_t up_ms)
     r->rtt_ms = draw(r, 300, 2);
     r->up_ms = up_ms;
     r->down_ms = draw(r, 20000, 2);
-    r->outage = (enum outage)luck_below(&r->luck, OUTAGES);
+    r->outage = (enum outage)rng_below(&r->rng, OUTAGES);
     r->bench.r.options.reconnect_cap_ms = 20000;
     r->bench.r.options.retry_cap_ms = MINUTE_MS;
     radio_start(r);
@@ -166,19 +166,19 @@ static void outages_kill_no_message(struct radio *r)
  * four times while the large message was in flight. */
 static void hidden_outages_kill_no_message(struct radio *r)
 {
-    r->luck.state = 43;
+    r->rng.state = 43;
     outages_kill_no_message(r);
 }
 
 static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
 {
     start_with_outages(
-        r, luck_hits(&r->luck, 500) ? 4 * MINUTE_MS : 999 * MINUTE_MS);
+        r, rng_chance(&r->rng, 500) ? 4 * MINUTE_MS : 999 * MINUTE_MS);
     if (r->outage == OUTAGE_BEHIND_PROXY)
         /* Switch the outages off. Behind a proxy, an outage would look the same to
          * the relay as a late hang-up by the broker. */
         r->down_ms = 0;
-    put(r, luck_hits(&r->luck, 500) ? "poison" : "oversize", 1,
+    put(r, rng_chance(&r->rng, 500) ? "poison" : "oversize", 1,
         draw(r, 200, 8));
     send_readings(r, 120);
     assert_int_equal(dead(r), 1);
@@ -213,7 +213,7 @@ static void bulk_waits_no_longer_than_allowed(struct radio *r)
     r->bench.r.options.batch_wait_ms = (uint32_t)(gaps * gap_ms);
     radio_start(r);
     for (int i = 1; i <= PUTS; i++) {
-        r->bench.w.sim.wall_ms += luck_between(&r->luck, -9, 9) * MINUTE_MS;
+        r->bench.w.sim.wall_ms += rng_between(&r->rng, -9, 9) * MINUTE_MS;
         put(r, "reading", 1, 65);
         radio_run(r, gap_ms);
         assert_true((int)r->bench.r.e.shared.meter.sent >= i - gaps);

@@ -4,28 +4,28 @@
 
 #include "trials.h"
 
-static void tune_lossy(struct params *p, struct luck *l)
+static void tune_lossy(struct params *p, struct rng *l)
 {
     static const unsigned permille[] = {20, 100, 300, 700};
 
-    p->loses = permille[luck_below(l, 4)];
+    p->loses = permille[rng_below(l, 4)];
 }
 
-static void tune_receipts(struct params *p, struct luck *l)
+static void tune_receipts(struct params *p, struct rng *l)
 {
     static const uint32_t windows[] = {8, 30, 500};
 
     tune_lossy(p, l);
     p->steps *= 3; /* run longer, because a receipt takes seconds */
     p->config.receipt_topic = BACKEND_TOPIC;
-    p->config.receipt_s = 1 + luck_below(l, 5);
-    p->config.receipt_window = windows[luck_below(l, 3)];
+    p->config.receipt_s = 1 + rng_below(l, 5);
+    p->config.receipt_window = windows[rng_below(l, 3)];
 }
 
-static void tune_liar(struct params *p, struct luck *l)
+static void tune_liar(struct params *p, struct rng *l)
 {
     tune_receipts(p, l);
-    p->consumer_lies = 1;
+    p->consumer_confirms_missing = 1;
 }
 
 PLAIN_CASE(test_receipts_recover_what_the_broker_loses)
@@ -35,16 +35,16 @@ PLAIN_CASE(test_receipts_recover_what_the_broker_loses)
         .tune = tune_receipts,
         .first_seed = 300000,
         .episodes = 12,
-        .marks = {REPEATED, MARKS}});
+        .marks = {REPEATED, SIM_EVENTS}});
 }
 
 static void assert_loss_is_noticed(episode_tune tune)
 {
     struct tally tally = {0};
 
-    for (uint64_t seed = 300000; seed < 300012 && !tally.broken[0]; seed++)
+    for (uint64_t seed = 300000; seed < 300012 && !tally.violation[0]; seed++)
         episode_run(seed, tune, &tally);
-    assert_non_null(strstr(tally.broken, "R1_consumer_has_all"));
+    assert_non_null(strstr(tally.violation, "R1_consumer_has_all"));
 }
 
 PLAIN_CASE(test_lossy_broker_loses_messages_without_receipts)

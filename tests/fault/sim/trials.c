@@ -39,8 +39,8 @@ static void run_one(const struct trials *t, uint64_t seed, struct tally *all)
     struct tally again = {0};
 
     episode_run(seed, t->tune, all);
-    if (all->broken[0] != '\0')
-        fail_with(t, seed, all->broken);
+    if (all->violation[0] != '\0')
+        fail_with(t, seed, all->violation);
     if (seed % 8 != 0)
         return;
     episode_run(seed, t->tune, &again);
@@ -59,7 +59,7 @@ struct tally trials_run(const struct trials *t)
 
     for (uint64_t i = 0; i < count; i++)
         run_one(t, first + i, &all);
-    for (int i = 0; t->marks[i] != MARKS; i++)
+    for (int i = 0; t->marks[i] != SIM_EVENTS; i++)
         trials += all.count[t->marks[i]];
     if (only == NULL && trials == 0)
         fail_msg("%s was never tried", t->test);
@@ -73,7 +73,7 @@ struct tally trials_run(const struct trials *t)
     return all;
 }
 
-void trials_must_break(const struct trials *t, const char *control)
+void trials_must_fail(const struct trials *t, const char *control)
 {
     uint64_t count = t->episodes * times_of_control();
     uint64_t hits = 0;
@@ -82,7 +82,7 @@ void trials_must_break(const struct trials *t, const char *control)
         struct tally one = {0};
 
         episode_run(t->first_seed + i, t->tune, &one);
-        hits += one.broken[0] != '\0';
+        hits += one.violation[0] != '\0';
     }
     proof_control(t->row, control, hits, count);
     assert_int_not_equal(hits, 0);

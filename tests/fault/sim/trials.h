@@ -17,14 +17,14 @@ struct trials {
     uint64_t first_seed;
     uint64_t episodes; /* the number of episodes in a default run */
     /* The events that this test is meant to provoke. The test fails unless at least
-     * one of them occurs. The list ends with the value MARKS. */
-    enum sim_mark marks[5];
+     * one of them occurs. The list ends with the value SIM_EVENTS. */
+    enum sim_event marks[5];
 };
 
 /* Runs the episodes. Every eighth runs twice and must give the same trace. */
 struct tally trials_run(const struct trials *t);
 /* Runs a negative control: at least one episode must violate an invariant. */
-void trials_must_break(const struct trials *t, const char *control);
+void trials_must_fail(const struct trials *t, const char *control);
 /* If argv[1] names a test, makes cmocka run only that test. The command that
  * replays an episode relies on this. */
 void trials_filter(int argc, char **argv);

@@ -14,15 +14,15 @@ static struct wire *self(struct postbag_transport *t)
     return (struct wire *)t;
 }
 
-static void demand(struct wire *wire, int holds, const char *what)
+static void require(struct wire *wire, int holds, const char *what)
 {
     if (!holds)
-        broken(wire->world, "transport", "%s", what);
+        violation(wire->world, "transport", "%s", what);
 }
 
 static int64_t soon(struct world *w, int64_t most_ms)
 {
-    return w->now_us + luck_between(&w->luck, 1, most_ms * 1000);
+    return w->now_us + rng_between(&w->rng, 1, most_ms * 1000);
 }
 
 static int wire_connect(struct postbag_transport *t,
@@ -31,7 +31,7 @@ static int wire_connect(struct postbag_transport *t,
     struct wire *wire = self(t);
     struct world *w = wire->world;
 
-    demand(wire, wire->state == WIRE_CLOSED, "connect while connected");
+    require(wire, wire->state == WIRE_CLOSED, "connect while connected");
     if (wire->process->is_dying)
         return POSTBAG_ELINK;
     S9_reconnects_back_off(w, wire);
@@ -41,19 +41,19 @@ static int wire_connect(struct postbag_transport *t,
     wire->answer_us = soon(w, 50);
     if (w->broker.away_until_us > w->now_us || wire->is_cut) {
         wire->connack = -1;
-    } else if (strikes(w, REFUSE_CONNECT)) {
+    } else if (should_inject(w, REFUSE_CONNECT)) {
         static const int reasons[] = {-1, 0x80, 0x87, 0x88, 0x89, 0x97, 0x9f};
         static const int reasons_4[] = {-1, 2, 3, 3, 3, 4, 5};
 
-        happened(w, REFUSE_CONNECT);
+        count_event(w, REFUSE_CONNECT);
         wire->connack =
             (w->p.mqtt_version >= 5 ? reasons
-                                    : reasons_4)[luck_below(&w->luck, 7)];
-    } else if (strikes(w, MUTE_CONNECT)) {
-        happened(w, MUTE_CONNECT);
+                                    : reasons_4)[rng_below(&w->rng, 7)];
+    } else if (should_inject(w, MUTE_CONNECT)) {
+        count_event(w, MUTE_CONNECT);
         wire->answer_us = 0;
     }
-    say(w, "p%d %s connects", wire->process->index,
+    trace_line(w, "p%d %s connects", wire->process->index,
         wire->is_inbound ? "in" : "out");
     return POSTBAG_OK;
 }
@@ -62,18 +62,19 @@ static int wire_connect(struct postbag_transport *t,
 
 enum { VALUE_BYTES = 64 };
 
-static uint64_t mix(uint64_t print, const void *bytes, size_t len)
+static uint64_t mix(uint64_t message_hash, const void *bytes, size_t len)
 {
     const unsigned char *p = bytes;
 
     for (size_t i = 0; i < len; i++)
-        print = (print ^ p[i]) * UINT64_C(1099511628211);
-    return (print ^ len) * UINT64_C(1099511628211);
+        message_hash = (message_hash ^ p[i]) * UINT64_C(1099511628211);
+    return (message_hash ^ len) * UINT64_C(1099511628211);
 }
 
-static uint64_t mix_text(uint64_t print, const char *text)
+static uint64_t mix_text(uint64_t message_hash, const char *text)
 {
-    return text == NULL ? mix(print, "", 0) : mix(print, text, strlen(text));
+    return text == NULL ? mix(message_hash, "", 0)
+                        : mix(message_hash, text, strlen(text));
 }
 
 /* Removes the string member `name`, which must not be the first, from the
@@ -106,22 +107,22 @@ static void take_replay(char *event)
         memmove(at, at + strlen(member), strlen(at + strlen(member)) + 1);
 }
 
-/* Adds a message's `sequence` attribute to the hash `print`. The attribute begins
- * with the stream id. With receipts, the last digits of that id change whenever a
- * relay starts, so the hash omits them. */
+/* Adds a message's `sequence` attribute to the hash `message_hash`. The
+ * attribute begins with the stream id. With receipts, the last digits of that
+ * id change whenever a relay starts, so the hash omits them. */
 static uint64_t mix_sequence(
-    const struct world *w, uint64_t print, const char *sequence)
+    const struct world *w, uint64_t message_hash, const char *sequence)
 {
     enum { FIXED_DIGITS = 12, STREAM_DIGITS = 32 };
 
     if (w->p.config.receipt_topic == NULL || strlen(sequence) < STREAM_DIGITS)
-        return mix_text(print, sequence);
+        return mix_text(message_hash, sequence);
     return mix_text(
-        mix(print, sequence, FIXED_DIGITS), sequence + STREAM_DIGITS);
+        mix(message_hash, sequence, FIXED_DIGITS), sequence + STREAM_DIGITS);
 }
 
 /* Hashes an MQTT 3.1.1 event, which is one JSON object. */
-static uint64_t print_of_event(const struct world *w, uint64_t print,
+static uint64_t hash_of_event(const struct world *w, uint64_t message_hash,
     const struct postbag_frame *f, char *id)
 {
     char event[1024];
@@ -135,35 +136,35 @@ static uint64_t print_of_event(const struct world *w, uint64_t print,
     take_member(event, "timequality", NULL);
     take_member(event, "expirytime", NULL);
     take_member(event, "sequence", sequence);
-    return mix_sequence(w, mix_text(print, event), sequence);
+    return mix_sequence(w, mix_text(message_hash, event), sequence);
 }
 
 /* Hashes a frame, and copies its id to id[VALUE_BYTES]. The hash omits the
  * attributes that may differ between attempts: `replay`, and also `time` and
  * `timequality`, which are corrected once the clock is set. */
-static uint64_t print_of(
+static uint64_t hash_of(
     const struct world *w, const struct postbag_frame *f, char *id)
 {
-    uint64_t print = mix_text(UINT64_C(14695981039346656037), f->topic);
+    uint64_t message_hash = mix_text(UINT64_C(14695981039346656037), f->topic);
 
     if (f->property_count == 0)
-        print = print_of_event(w, print, f, id);
+        message_hash = hash_of_event(w, message_hash, f, id);
     else
-        print = mix(print, f->payload, f->payload_len);
-    print = mix_text(print, f->content_type);
-    print = mix_text(print, f->response_topic);
+        message_hash = mix(message_hash, f->payload, f->payload_len);
+    message_hash = mix_text(message_hash, f->content_type);
+    message_hash = mix_text(message_hash, f->response_topic);
     for (size_t i = 0; i < f->property_count; i++) {
         const struct postbag_property *p = &f->properties[i];
 
         if (strcmp(p->name, "id") == 0)
             (void)snprintf(id, 40, "%s", p->value);
         if (strcmp(p->name, "sequence") == 0)
-            print = mix_sequence(w, print, p->value);
+            message_hash = mix_sequence(w, message_hash, p->value);
         else if (strncmp(p->name, "time", 4) != 0 &&
                  strcmp(p->name, "replay") != 0)
-            print = mix_text(mix_text(print, p->name), p->value);
+            message_hash = mix_text(mix_text(message_hash, p->name), p->value);
     }
-    return mix(print, &f->retain, sizeof(f->retain));
+    return mix(message_hash, &f->retain, sizeof(f->retain));
 }
 
 /* Chooses the reason code and the time of the PUBACK. An MQTT 3.1.1 broker
@@ -175,22 +176,22 @@ static void plan_answer(
     struct world *w = wire->world;
 
     flight->ack_us = soon(w, 20);
-    if (strikes(w, ACK_LATE)) {
-        happened(w, ACK_LATE);
+    if (should_inject(w, ACK_LATE)) {
+        count_event(w, ACK_LATE);
         flight->ack_us = soon(w, 4000);
     }
     if (w->p.mqtt_version < 5)
         return;
-    if (m->refusals_left == 0 && strikes(w, REFUSE))
-        m->refusals_left = 1 + luck_below(&w->luck, 3);
-    if (strikes(w, REFUSE_FOR_GOOD))
-        m->is_hopeless = 1;
-    if (m->is_hopeless && !w->is_healed) {
+    if (m->refusals_left == 0 && should_inject(w, REFUSE))
+        m->refusals_left = 1 + rng_below(&w->rng, 3);
+    if (should_inject(w, REFUSE_FOR_GOOD))
+        m->is_refused_permanently = 1;
+    if (m->is_refused_permanently && !w->is_healed) {
         flight->reason = 0x90;
     } else if (m->refusals_left > 0 && !w->is_healed) {
         m->refusals_left--;
-        flight->reason = reasons[luck_below(&w->luck, 3)];
-    } else if (strikes(w, THROTTLE)) {
+        flight->reason = reasons[rng_below(&w->rng, 3)];
+    } else if (should_inject(w, THROTTLE)) {
         flight->reason = 0x97;
     }
 }
@@ -203,23 +204,23 @@ static void end_soon(struct wire *wire, int64_t most_ms)
     wire->is_mute = 1;
     wire->is_deaf = 1;
     wire->lost_us = soon(w, most_ms);
-    wire->lost_reason = reasons[luck_below(&w->luck, 6)];
+    wire->lost_reason = reasons[rng_below(&w->rng, 6)];
     if (w->p.mqtt_version < 5)
         wire->lost_reason = 0;
     wire->lost_err = wire->lost_reason == 0 ? POSTBAG_ELINK : POSTBAG_EREFUSED;
 }
 
-static void reach_broker(
-    struct wire *wire, struct message *m, struct flight *flight, uint64_t print)
+static void reach_broker(struct wire *wire, struct message *m,
+    struct flight *flight, uint64_t message_hash)
 {
     struct world *w = wire->world;
 
     w->broker.publishes++;
     m->published++;
-    happened(w, m->published == 1 ? PUBLISHED : REPEATED);
+    count_event(w, m->published == 1 ? PUBLISHED : REPEATED);
     if (m->published == 1)
-        m->first_place = ++w->book.first_deliveries;
-    m->prints[w->broker.is_batch] = print;
+        m->arrival_rank = ++w->model.first_deliveries;
+    m->hashes[w->broker.is_batch] = message_hash;
     m->is_denied = acl_denies(w, m);
     if (m->is_denied) {
         flight->ack_us = soon(w, 20);
@@ -228,14 +229,14 @@ static void reach_broker(
     }
     plan_answer(wire, m, flight);
     if (m->is_poison && !w->is_healed) {
-        happened(w, POISON);
+        count_event(w, POISON);
         flight->ack_us = 0;
         end_soon(wire, 10);
-    } else if (strikes(w, ACK_LOST)) {
-        happened(w, ACK_LOST);
+    } else if (should_inject(w, ACK_LOST)) {
+        count_event(w, ACK_LOST);
         flight->ack_us = 0;
         end_soon(wire, 3000);
-        if (luck_hits(&w->luck, 300))
+        if (rng_chance(&w->rng, 300))
             /* no disconnect is reported: the relay must time out */
             wire->lost_us = 0;
     }
@@ -250,8 +251,8 @@ static void line_up(struct wire *wire, struct flight *flight)
 
     if (flight->ack_us == 0 || w->p.rates[ACKS_REORDERED] == 0)
         return;
-    if (strikes(w, ACKS_REORDERED)) {
-        happened(w, ACKS_REORDERED);
+    if (should_inject(w, ACKS_REORDERED)) {
+        count_event(w, ACKS_REORDERED);
         return;
     }
     for (int i = 0; i < wire->flight_count; i++)
@@ -263,23 +264,23 @@ static int may_send(struct wire *wire)
 {
     struct world *w = wire->world;
 
-    demand(wire, wire->state >= WIRE_CONNECTING, "send without a connection");
+    require(wire, wire->state >= WIRE_CONNECTING, "send without a connection");
     if (wire->process->is_dying || wire->state != WIRE_UP ||
         wire->flight_count == FLIGHTS)
         return POSTBAG_ELINK;
-    if (strikes(w, SEND_AGAIN_LATER)) {
-        happened(w, SEND_AGAIN_LATER);
+    if (should_inject(w, SEND_AGAIN_LATER)) {
+        count_event(w, SEND_AGAIN_LATER);
         return POSTBAG_EAGAIN;
     }
-    if (strikes(w, SEND_FAILS)) {
-        happened(w, SEND_FAILS);
+    if (should_inject(w, SEND_FAILS)) {
+        count_event(w, SEND_FAILS);
         end_soon(wire, 100);
         return POSTBAG_ELINK;
     }
     return POSTBAG_OK;
 }
 
-static int send_question(
+static int send_receipt_request(
     struct wire *wire, const struct postbag_frame *f, uint32_t token)
 {
     if (!wire->is_mute)
@@ -308,11 +309,11 @@ static int unpack(
             .payload_len = (size_t)(end - at - 1)};
         at = end;
     }
-    demand(wire,
+    require(wire,
         *at == ']' && count > 1 &&
             count <= (int)wire->world->p.config.batch_max,
         "a batch has too few or too many messages");
-    happened(wire->world, BATCHED);
+    count_event(wire->world, BATCHED);
     return count;
 }
 
@@ -324,27 +325,27 @@ static int carry(
 {
     struct world *w = wire->world;
     char text[VALUE_BYTES] = "";
-    uint64_t print = print_of(wire->world, f, text);
+    uint64_t message_hash = hash_of(wire->world, f, text);
     struct flight alone = {0};
     struct postbag_id id;
     struct message *m = NULL;
 
     if (postbag_id_parse(&id, text) == POSTBAG_OK)
-        m = book_find(w, id.b);
+        m = model_find(w, id.b);
     if (m == NULL) {
-        broken(w, "S1_atomicity", "a message was sent that nobody put");
+        violation(w, "S1_atomicity", "a message was sent that nobody put");
         return POSTBAG_ELINK;
     }
-    say(w, "p%d sends m%d seq %" PRId64 "%s", wire->process->index,
-        (int)(m - w->book.messages), m->seq, wire->is_mute ? " in vain" : "");
-    check_attempt(w, wire->process, m, print);
+    trace_line(w, "p%d sends m%d seq %" PRId64 "%s", wire->process->index,
+        (int)(m - w->model.messages), m->seq, wire->is_mute ? " in vain" : "");
+    check_attempt(w, wire->process, m, message_hash);
     if (!wire->is_mute)
-        reach_broker(wire, m, &alone, print);
+        reach_broker(wire, m, &alone, message_hash);
     if (flight->count == 0 || alone.ack_us == 0)
         flight->ack_us = alone.ack_us;
     if (flight->reason == 0)
         flight->reason = alone.reason;
-    flight->messages[flight->count++] = (int)(m - w->book.messages);
+    flight->messages[flight->count++] = (int)(m - w->model.messages);
     m->may_repeat = acl_may_be_probe(w, m);
     m->last_disruption = w->disruptions;
     m->connection = w->broker.connection;
@@ -365,7 +366,7 @@ static int wire_send(
     if (err != POSTBAG_OK)
         return err;
     if (strcmp(f->topic, BACKEND_TOPIC "/ask") == 0)
-        return send_question(wire, f, token);
+        return send_receipt_request(wire, f, token);
     count = unpack(wire, f, events);
     process_nest(w);
     w->broker.connection =
@@ -379,15 +380,15 @@ static int wire_send(
     if (flight.ack_us != 0 && flight.reason == 0)
         for (int i = 0; i < count; i++)
             backend_accept(
-                w, &events[i], &w->book.messages[flight.messages[i]]);
+                w, &events[i], &w->model.messages[flight.messages[i]]);
     else if (count > 1)
-        happened(w, BATCH_FAILED);
+        count_event(w, BATCH_FAILED);
     line_up(wire, &flight);
-    if (!wire->is_mute && acl_denies(w, &w->book.messages[flight.messages[0]]))
+    if (!wire->is_mute && acl_denies(w, &w->model.messages[flight.messages[0]]))
         acl_answer(wire, &flight);
     wire->flights[wire->flight_count++] = flight;
-    if (strikes(w, KILL_AT_PUBLISH)) {
-        happened(w, KILL_AT_PUBLISH);
+    if (should_inject(w, KILL_AT_PUBLISH)) {
+        count_event(w, KILL_AT_PUBLISH);
         process_kill(wire->process, "at publish");
     }
     return POSTBAG_OK;
@@ -398,12 +399,12 @@ static int wire_subscribe(
 {
     struct wire *wire = self(t);
 
-    demand(wire, filters != NULL && count > 0, "subscribe to nothing");
+    require(wire, filters != NULL && count > 0, "subscribe to nothing");
     if (wire->process->is_dying || wire->state != WIRE_UP)
         return POSTBAG_ELINK;
     wire->suback_us = soon(wire->world, 30);
-    if (strikes(wire->world, NO_SUBACK)) {
-        happened(wire->world, NO_SUBACK);
+    if (should_inject(wire->world, NO_SUBACK)) {
+        count_event(wire->world, NO_SUBACK);
         wire->suback_us = 0;
     }
     return POSTBAG_OK;
@@ -412,7 +413,7 @@ static int wire_subscribe(
 static int wire_update_subscriptions(struct postbag_transport *t,
     struct postbag_subscription *list, size_t count)
 {
-    demand(self(t), list[0].reason == POSTBAG_UNANSWERED, "an answer is set");
+    require(self(t), list[0].reason == POSTBAG_UNANSWERED, "an answer is set");
     self(t)->requests = list;
     self(t)->request_count = count;
     return wire_subscribe(t, &list[0].filter, count);
@@ -423,7 +424,7 @@ static int wire_update_subscriptions(struct postbag_transport *t,
  * full. */
 static int wire_withhold_puback(struct postbag_transport *t)
 {
-    self(t)->is_withheld = luck_hits(&self(t)->world->luck, 900);
+    self(t)->is_withheld = rng_chance(&self(t)->world->rng, 900);
     return self(t)->is_withheld;
 }
 
@@ -440,7 +441,7 @@ static void note_unanswered(struct message *m, int is_death, int is_batch)
         m->ends++;
 }
 
-static void forget_flights(struct wire *wire, int is_told)
+static void forget_flights(struct wire *wire, int has_story_row)
 {
     struct world *w = wire->world;
 
@@ -448,9 +449,9 @@ static void forget_flights(struct wire *wire, int is_told)
         const struct flight *f = &wire->flights[i];
 
         for (int k = 0; k < f->count; k++)
-            note_unanswered(&w->book.messages[f->messages[k]],
-                wire->process->is_dying || !is_told, f->count > 1);
-        if (is_told)
+            note_unanswered(&w->model.messages[f->messages[k]],
+                wire->process->is_dying || !has_story_row, f->count > 1);
+        if (has_story_row)
             wire->up->settled(
                 wire->up->ctx, wire->flights[i].token, POSTBAG_ELINK, 0, NULL);
     }
@@ -463,9 +464,9 @@ static void forget_flights(struct wire *wire, int is_told)
  * and resends the message. */
 static void forget_unwritten(struct world *w)
 {
-    for (int i = 0; i < w->book.message_count; i++)
-        if (w->book.messages[i].state != 0)
-            w->book.messages[i].may_repeat = 1;
+    for (int i = 0; i < w->model.message_count; i++)
+        if (w->model.messages[i].state != 0)
+            w->model.messages[i].may_repeat = 1;
 }
 
 static void wire_disconnect(struct postbag_transport *t, unsigned abort)
@@ -473,7 +474,7 @@ static void wire_disconnect(struct postbag_transport *t, unsigned abort)
     struct wire *wire = self(t);
 
     (void)abort;
-    demand(wire, wire->state >= WIRE_CONNECTING, "disconnect while closed");
+    require(wire, wire->state >= WIRE_CONNECTING, "disconnect while closed");
     forget_flights(wire, 1);
     forget_unwritten(wire->world);
     wire->state = WIRE_CLOSED;
@@ -485,7 +486,7 @@ static void wire_disconnect(struct postbag_transport *t, unsigned abort)
 
 static void wire_destroy(struct postbag_transport *t)
 {
-    demand(self(t), self(t)->state == WIRE_CLOSED, "destroy while connected");
+    require(self(t), self(t)->state == WIRE_CLOSED, "destroy while connected");
     self(t)->state = WIRE_FREE;
 }
 

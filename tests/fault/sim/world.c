@@ -8,7 +8,7 @@
 
 #include "memdisk.h"
 
-void say(struct world *w, const char *format, ...)
+void trace_line(struct world *w, const char *format, ...)
 {
     char line[512];
     va_list args;
@@ -24,7 +24,7 @@ void say(struct world *w, const char *format, ...)
             (double)w->now_us / 1e6, line);
 }
 
-void broken(struct world *w, const char *rule, const char *format, ...)
+void violation(struct world *w, const char *rule, const char *format, ...)
 {
     char what[300];
     va_list args;
@@ -32,19 +32,19 @@ void broken(struct world *w, const char *rule, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(what, sizeof(what), format, args);
     va_end(args);
-    say(w, "BROKEN %s: %s", rule, what);
-    if (w->broken[0] == '\0')
-        (void)snprintf(w->broken, sizeof(w->broken),
+    trace_line(w, "BROKEN %s: %s", rule, what);
+    if (w->violation[0] == '\0')
+        (void)snprintf(w->violation, sizeof(w->violation),
             "seed %" PRIu64 ", step %" PRIu64 ": %s: %s", w->seed, w->steps,
             rule, what);
 }
 
-int strikes(struct world *w, enum sim_mark fault)
+int should_inject(struct world *w, enum sim_event fault)
 {
-    return !w->is_healed && luck_hits(&w->luck, w->p.rates[fault]);
+    return !w->is_healed && rng_chance(&w->rng, w->p.rates[fault]);
 }
 
-void happened(struct world *w, enum sim_mark what)
+void count_event(struct world *w, enum sim_event what)
 {
     w->count[what]++;
 }
@@ -67,15 +67,15 @@ void world_cut(struct world *w)
 {
     w->is_cutting = 0;
     for (int i = 0; i < PROCESSES; i++)
-        (void)process_bury(&w->processes[i]);
-    look_close(w);
-    stranger_leave(w);
-    w->must_look_at_all = 1;
-    w->now_us += luck_between(&w->luck, 1, 60000) * 1000;
-    w->boot_us = w->now_us - luck_between(&w->luck, 1000, 20000) * 1000;
+        (void)process_reap(&w->processes[i]);
+    observer_close(w);
+    other_program_leave(w);
+    w->needs_full_check = 1;
+    w->now_us += rng_between(&w->rng, 1, 60000) * 1000;
+    w->boot_us = w->now_us - rng_between(&w->rng, 1000, 20000) * 1000;
     w->boot++;
     w->disruptions++;
-    if (luck_hits(&w->luck, 300))
+    if (rng_chance(&w->rng, 300))
         w->wall_offset_ms = -w->now_us / 1000 + 5000;
-    say(w, "boot %u", w->boot);
+    trace_line(w, "boot %u", w->boot);
 }

@@ -41,13 +41,13 @@ struct params {
     /* Of 1000 messages, how many have a coalesce value, and how many are
      * urgent. */
     unsigned coalesces, urgent;
-    int has_no_relay;      /* no relay runs until the faults have stopped */
-    int disk_lies;         /* the disk ignores syncs */
-    unsigned mqtt_version; /* 5 is MQTT 5, and 4 is MQTT 3.1.1 */
+    int has_no_relay;       /* no relay runs until the faults have stopped */
+    int disk_ignores_syncs; /* the disk ignores syncs */
+    unsigned mqtt_version;  /* 5 is MQTT 5, and 4 is MQTT 3.1.1 */
     /* How many packets per 1000 the broker loses after it has acknowledged them. */
     unsigned loses;
     /* The back end also confirms messages that it has not received. */
-    int consumer_lies;
+    int consumer_confirms_missing;
     int has_two_connections; /* never use single_connection */
     int starts_denied;       /* the ACL is wrong from the start */
     /* The free space while the disk is nearly full (acl.is_disk_tight), or 0 if
@@ -55,7 +55,7 @@ struct params {
     int64_t tight_bytes;
     /* A negative control sets this function, to falsify the results before the
      * final check. May be NULL. */
-    void (*spoil)(struct world *w);
+    void (*falsify)(struct world *w);
     struct postbag_config config;
 };
 
@@ -67,7 +67,7 @@ struct file_lock {
 
 struct world {
     uint64_t seed;
-    struct luck luck;
+    struct rng rng;
     struct params p;
 
     /* now_us is the simulated time, which never goes back. boot_us is its value
@@ -84,16 +84,16 @@ struct world {
     int depth;      /* number of calls into processes that have not returned */
     int is_cutting; /* the power was cut during a call into a process */
     int is_nested;  /* a process has preempted another */
-    int64_t io_heals_us, room_heals_us;
-    struct sqlite3 *stranger; /* another program's connection */
-    int64_t stranger_until_us;
+    int64_t io_heals_us, disk_full_until_us;
+    struct sqlite3 *other_program; /* another program's connection */
+    int64_t other_program_until_us;
 
     struct broker broker;
     struct acl acl;
     struct backend backend;
-    struct book book;
-    struct look seen, before;
-    struct process bystander; /* provides the port for admin connections */
+    struct model model;
+    struct observer seen, before;
+    struct process admin_process; /* provides the port for admin connections */
     /* the process whose relay ran in this step, or NULL */
     struct process *stepped;
     struct process *owner; /* the process that holds the lease */
@@ -106,26 +106,26 @@ struct world {
     struct process *nested_owner;
     /* Counts crashes, takeovers and other events that justify a resend. */
     uint64_t disruptions;
-    int is_healed, must_look_at_all;
+    int is_healed, needs_full_check;
     uint64_t sent_before_healed, waited_before_healed;
 
-    uint64_t count[MARKS];
+    uint64_t count[SIM_EVENTS];
     uint64_t steps;
     uint64_t hash; /* hash of all lines of the trace */
     int is_traced;
-    char broken[400]; /* describes the first violated invariant, or is "" */
+    char violation[400]; /* describes the first violated invariant, or is "" */
 };
 
 /* Adds one line to the trace. */
-void say(struct world *w, const char *format, ...)
+void trace_line(struct world *w, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Records that an invariant is violated. */
-void broken(struct world *w, const char *rule, const char *format, ...)
+void violation(struct world *w, const char *rule, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Decides at random whether to inject the fault now. The caller counts it with
- * happened(). */
-int strikes(struct world *w, enum sim_mark fault);
-void happened(struct world *w, enum sim_mark what);
+ * count_event(). */
+int should_inject(struct world *w, enum sim_event fault);
+void count_event(struct world *w, enum sim_event what);
 
 /* Returns the simulated milliseconds since the last boot. */
 static inline int64_t boot_ms(const struct world *w)
@@ -137,9 +137,11 @@ const char *world_db(struct world *w);
 /* Reboots after a power cut has killed all processes. */
 void world_cut(struct world *w);
 /* Makes another program open a read or write transaction for a random time. */
-void stranger_begin(struct world *w, enum sim_mark fault);
-void stranger_end(struct world *w); /* ends the transaction if its time is up */
-void stranger_leave(struct world *w); /* ends the transaction at once */
+void other_program_begin(struct world *w, enum sim_event fault);
+/* Ends the transaction if its time is up. */
+void other_program_end(struct world *w);
+/* Ends the transaction at once. */
+void other_program_leave(struct world *w);
 /* Returns the simulated wall clock. SQLite reads it through the simulated
  * disk. */
 int64_t world_wall_ms(void *ctx);
