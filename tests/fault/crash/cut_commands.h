@@ -28,11 +28,11 @@ static const struct command commands[COMMANDS] = {
 
 /* A consumer, its topic filter, and the ids of the commands that must take
  * effect. */
-struct audience {
+struct consumer_spec {
     const char *name, *filter, *effects;
 };
 
-static const struct audience audiences[] = {
+static const struct consumer_spec consumer_specs[] = {
     {"all", "cmd/#", "1 2 3 4 7 8"},
     {"doors", "cmd/door/+", "1 2 3 7 8"},
 };

@@ -260,7 +260,8 @@ static void fill(struct bytes *b, size_t at, size_t len, uint64_t *seed)
         b->at[i] = (uint8_t)damage_random(seed);
 }
 
-static void spoil_run(struct bytes *b, uint64_t *seed, size_t *at, size_t *len)
+static void corrupt_run(
+    struct bytes *b, uint64_t *seed, size_t *at, size_t *len)
 {
     *at = damage_random(seed) % b->len;
     *len = 1 + damage_random(seed) % 64;
@@ -276,7 +277,7 @@ static uint8_t *page_at(
     return d->db.at + (n - 1) * o->page_size;
 }
 
-static void spoil_page(
+static void corrupt_page(
     struct damaged *d, const struct original *o, uint64_t *seed)
 {
     uint8_t *a = page_at(d, o, seed);
@@ -317,27 +318,27 @@ static void touch(
             d->touched[n + 1] = 1;
 }
 
-static void spoil_db(
+static void corrupt_db(
     struct damaged *d, const struct original *o, uint64_t *seed)
 {
     size_t at = 0;
 
     if (d->kind == DAMAGE_BIT) {
         flip_bit(&d->db, seed, &at);
-        d->spoilt = 1;
+        d->overwritten = 1;
         touch(d, o, at, 1);
     } else if (d->kind == DAMAGE_RUN) {
-        spoil_run(&d->db, seed, &at, &d->spoilt);
-        touch(d, o, at, d->spoilt);
+        corrupt_run(&d->db, seed, &at, &d->overwritten);
+        touch(d, o, at, d->overwritten);
     } else if (d->kind == DAMAGE_TRUNCATE) {
         d->db.len = damage_random(seed) % d->db.len;
         touch(d, o, d->db.len, o->db.len - d->db.len);
     } else {
-        spoil_page(d, o, seed);
+        corrupt_page(d, o, seed);
     }
 }
 
-static void spoil_wal(
+static void corrupt_wal(
     struct damaged *d, const struct original *other, uint64_t *seed)
 {
     size_t at;
@@ -352,7 +353,7 @@ static void spoil_wal(
     } else if (d->kind == DAMAGE_WAL_BIT) {
         flip_bit(&d->wal, seed, &at);
     } else if (d->kind == DAMAGE_WAL_RUN) {
-        spoil_run(&d->wal, seed, &at, &len);
+        corrupt_run(&d->wal, seed, &at, &len);
     } else {
         d->wal.len = damage_random(seed) % d->wal.len;
     }
@@ -366,14 +367,14 @@ void damage_make(struct damaged *d, const struct original *o,
     d->db = copy_of(&o->db);
     d->wal = copy_of(&o->wal);
     if (d->kind <= DAMAGE_TRUNCATE) {
-        spoil_db(d, o, seed);
+        corrupt_db(d, o, seed);
     } else if (d->kind == DAMAGE_SHM) {
         d->shm.len = 32768;
         d->shm.at = calloc(1, d->shm.len);
         assert_non_null(d->shm.at);
         fill(&d->shm, 0, 1 + damage_random(seed) % d->shm.len, seed);
     } else {
-        spoil_wal(d, other, seed);
+        corrupt_wal(d, other, seed);
     }
 }
 

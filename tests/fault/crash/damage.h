@@ -69,7 +69,8 @@ struct damaged {
     enum damage_kind kind;
     struct bytes db, wal, shm; /* shm.len is 0 if there is no -shm file */
     uint8_t touched[PAGES_MOST + 1];
-    size_t spoilt; /* bytes overwritten in place; 0 for other kinds of damage */
+    size_t
+        overwritten; /* bytes overwritten in place; 0 for other kinds of damage */
 };
 
 const char *damage_name(enum damage_kind kind);

@@ -7,16 +7,16 @@
 #include "relay.h"
 #include "unit.h"
 
-struct figures {
+struct damage_totals {
     unsigned trials, salvaged, whole, refused, published, expected;
     /* Counts published messages that differ from what was put, in trials that
      * overwrote a few bytes. SQLite cannot detect such damage inside a row. */
     unsigned in_place;
     unsigned of_kind[DAMAGE_KINDS], lost_of_kind[DAMAGE_KINDS];
 };
-extern struct figures figures;
+extern struct damage_totals damage_totals;
 
-struct case_of {
+struct damage_trial {
     uint64_t seed;
     const struct original *o, *other;
     struct damaged d;
@@ -45,6 +45,6 @@ struct case_of {
  * fake_transport. */
 void check_sent(void *ctx, const struct fake_sent *s);
 /* Salvages the damaged database and checks the result (damage_salvage.c). */
-void run_salvage(struct case_of *t);
+void run_salvage(struct damage_trial *t);
 
 #endif

@@ -9,20 +9,21 @@
 
 /* ---- the salvage ------------------------------------------------------- */
 
-static int tell_finding(
+static int report_finding(
     void *ctx, const char *check, const char *dest, const char *text)
 {
-    TRIAL_FAILS((struct case_of *)ctx, "the salvage is not sound: %s %s: %s",
-        check, dest == NULL ? "" : dest, text);
+    TRIAL_FAILS((struct damage_trial *)ctx,
+        "the salvage is not sound: %s %s: %s", check, dest == NULL ? "" : dest,
+        text);
     return 0;
 }
 
-static void assert_saved_is_sound(struct case_of *t)
+static void assert_saved_is_sound(struct damage_trial *t)
 {
     const struct postbag_admin_config c = {
         .struct_size = sizeof(c), .db_path = t->saved, .port = &t->w.sim.port};
     const struct postbag_verify v = {
-        .struct_size = sizeof(v), .ctx = t, .finding = tell_finding};
+        .struct_size = sizeof(v), .ctx = t, .finding = report_finding};
     struct postbag_fault why = {0};
     struct postbag_admin *a;
 
@@ -36,7 +37,7 @@ static void assert_saved_is_sound(struct case_of *t)
  * pages. The salvage may lose such rows if there is a WAL. It may also lose them if
  * the damage hit a page that is needed to find rows or their delivery state
  * (is_vital). */
-static int is_bound(const struct case_of *t)
+static int is_bound(const struct damage_trial *t)
 {
     if (t->o->wal.len != 0 || t->d.kind > DAMAGE_TRUNCATE)
         return 0;
@@ -61,7 +62,7 @@ static sqlite3_stmt *prepare(struct sqlite3 *db, const char *sql)
     return s;
 }
 
-static void assert_has_rows(struct case_of *t, struct sqlite3 *db,
+static void assert_has_rows(struct damage_trial *t, struct sqlite3 *db,
     const struct stored *list, size_t count, const char *sql)
 {
     sqlite3_stmt *s = prepare(db, sql);
@@ -69,7 +70,7 @@ static void assert_has_rows(struct case_of *t, struct sqlite3 *db,
     for (size_t i = 0; i < count; i++) {
         if (t->d.touched[list[i].page])
             continue;
-        figures.expected++;
+        damage_totals.expected++;
         sqlite3_bind_int64(s, 1, list[i].key);
         if (sqlite3_step(s) != SQLITE_ROW)
             TRIAL_FAILS(t, "lost: %lld, page %u: %s", (long long)list[i].key,
@@ -96,7 +97,7 @@ static int is_message(sqlite3_stmt *s, const struct known *k)
            memcmp(sqlite3_column_blob(s, 2), k->payload, len) == 0;
 }
 
-static void assert_has_messages(struct case_of *t, struct sqlite3 *db)
+static void assert_has_messages(struct damage_trial *t, struct sqlite3 *db)
 {
     sqlite3_stmt *s = prepare(db, find_message);
 
@@ -105,7 +106,7 @@ static void assert_has_messages(struct case_of *t, struct sqlite3 *db)
 
         if (!k->is_pending || t->d.touched[k->page])
             continue;
-        figures.expected++;
+        damage_totals.expected++;
         sqlite3_bind_int64(s, 1, k->seq);
         if (!is_message(s, k))
             TRIAL_FAILS(
@@ -115,7 +116,7 @@ static void assert_has_messages(struct case_of *t, struct sqlite3 *db)
     sqlite3_finalize(s);
 }
 
-static void assert_has_all(struct case_of *t)
+static void assert_has_all(struct damage_trial *t)
 {
     struct sqlite3 *db = NULL;
 
@@ -126,7 +127,7 @@ static void assert_has_all(struct case_of *t)
     (void)sqlite3_close(db);
 }
 
-static void assert_unchanged(struct case_of *t)
+static void assert_unchanged(struct damage_trial *t)
 {
     struct bytes now = file_read(t->w.t.path);
 
@@ -139,7 +140,7 @@ static void assert_unchanged(struct case_of *t)
 /* Counts the dead messages that are larger than a page and have a wrong key.
  * SQLite cannot detect damage in a row's last overflow page. So the salvage may
  * copy a garbled key, and the relay then makes that message dead. */
-static size_t count_large_dead(const struct case_of *t)
+static size_t count_large_dead(const struct damage_trial *t)
 {
     struct sqlite3 *db = NULL;
 
@@ -153,7 +154,8 @@ static size_t count_large_dead(const struct case_of *t)
 }
 
 /* Checks that a relay delivers the unsent messages of the salvaged database. */
-static void deliver_saved(struct case_of *t, const struct postbag_salvaged *s)
+static void deliver_saved(
+    struct damage_trial *t, const struct postbag_salvaged *s)
 {
     struct relay r;
 
@@ -164,14 +166,14 @@ static void deliver_saved(struct case_of *t, const struct postbag_salvaged *s)
     r.out->on_send_ctx = t;
     assert_ok(relay_may_open(&r));
     relay_run_ms(&r, 5000);
-    if (t->d.spoilt == 0 &&
+    if (t->d.overwritten == 0 &&
         r.out->count + count_large_dead(t) < (size_t)s->messages)
         TRIAL_FAILS(t, "%lld messages were salvaged, but only %zu sent: %s",
             (long long)s->messages, r.out->count, r.log);
     relay_close(&r);
 }
 
-static void remove_saved(const struct case_of *t)
+static void remove_saved(const struct damage_trial *t)
 {
     static const char *const ends[] = {
         "", "-wal", "-shm", "-postbag", "-housekeeper"};
@@ -183,7 +185,7 @@ static void remove_saved(const struct case_of *t)
     }
 }
 
-void run_salvage(struct case_of *t)
+void run_salvage(struct damage_trial *t)
 {
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
         .db_path = t->w.t.path,
@@ -198,8 +200,8 @@ void run_salvage(struct case_of *t)
     if (err != POSTBAG_OK && is_bound(t))
         TRIAL_FAILS(t, "no salvage: %s", why.text);
     if (err == POSTBAG_OK) {
-        figures.salvaged++;
-        figures.whole +=
+        damage_totals.salvaged++;
+        damage_totals.whole +=
             s.damaged == 0 && s.holes == 0 && s.left_out == 0 && !s.without_wal;
         if (t->seed % 2 == 0) /* the slow checks run only for some seeds */
             assert_saved_is_sound(t);
@@ -210,7 +212,7 @@ void run_salvage(struct case_of *t)
     } else {
         assert_true(err == POSTBAG_ECORRUPT || err == POSTBAG_ESTORAGE ||
                     err == POSTBAG_ESCHEMA);
-        figures.lost_of_kind[t->d.kind]++;
+        damage_totals.lost_of_kind[t->d.kind]++;
     }
     remove_saved(t);
 }

@@ -34,16 +34,16 @@ static void name_file(struct world *w, const struct memdisk *disk)
 
 static void note_message(struct outbox_cut *b, const char *data, const char *id)
 {
-    struct cut_told *told = &b->told[(int)strtol(data, NULL, 10)];
+    struct cut_history *history = &b->history[(int)strtol(data, NULL, 10)];
 
-    if (!told->is_sent)
-        told->rank = ++b->ranks;
-    told->is_sent = 1;
-    told->packet = b->relay.out->count + 1;
+    if (!history->is_sent)
+        history->rank = ++b->ranks;
+    history->is_sent = 1;
+    history->packet = b->relay.out->count + 1;
     b->cut->promises++;
-    if (told->id[0] != '\0')
-        assert_memory_equal(told->id, id, 36);
-    (void)snprintf(told->id, sizeof(told->id), "%.36s", id);
+    if (history->id[0] != '\0')
+        assert_memory_equal(history->id, id, 36);
+    (void)snprintf(history->id, sizeof(history->id), "%.36s", id);
 }
 
 static int is_batch(const struct fake_sent *s)
@@ -75,7 +75,7 @@ void outbox_cut_begin(
 {
     memset(b, 0, sizeof(*b));
     b->cut = c;
-    c->look = outbox_look;
+    c->look = outbox_check_image;
     c->ctx = b;
     power_cut_begin(c);
     power_cut_port(&b->before.sim, 1);
@@ -86,13 +86,13 @@ void outbox_cut_begin(
     power_cut_watch(c);
     b->before.t.app = tempdb_connect(&b->before.t);
     sql_run(b->before.t.app, "PRAGMA synchronous=%s", synchronous);
-    b->is_promised = strcmp(synchronous, "FULL") == 0;
+    b->must_be_durable = strcmp(synchronous, "FULL") == 0;
     listen(b);
 }
 
 void outbox_cut_end(struct outbox_cut *b)
 {
-    power_cut_rest(b->cut);
+    power_cut_pause(b->cut);
     relay_close(&b->relay);
     assert_int_equal(sqlite3_close(b->before.t.app), SQLITE_OK);
     power_cut_end(b->cut);
@@ -116,7 +116,7 @@ void outbox_cut_restart(struct outbox_cut *b)
  * has a large payload of about 3000 bytes. */
 static void put_one(struct outbox_cut *b, int number, int key)
 {
-    b->told[number].key = key;
+    b->history[number].key = key;
     sql_run(b->before.t.app,
         "INSERT INTO state VALUES (%d);"
         "INSERT INTO outbox(topic, payload, key) VALUES ('t',"
@@ -135,7 +135,7 @@ void outbox_cut_put(struct outbox_cut *b, int key, int n)
         put_one(b, number, key);
     sql_run(b->before.t.app, "COMMIT");
     for (int number = first; number <= b->count; number++)
-        b->told[number].is_committed = 1;
+        b->history[number].is_committed = 1;
     b->cut->promises++;
     relay_run_ms(&b->relay, 1);
 }
@@ -150,24 +150,27 @@ void outbox_cut_run_ms(struct outbox_cut *b, int64_t ms)
 static void note_dead(struct outbox_cut *b)
 {
     for (int number = 1; number <= b->count; number++)
-        if (b->told[number].is_refused && !b->told[number].is_dead)
-            b->told[number].is_dead = sql_get(b->before.t.app,
-                                          "SELECT count(*) FROM outbox_held"
-                                          " WHERE seq = %d AND state = 'dead'",
-                                          number) == 1;
+        if (b->history[number].is_refused && !b->history[number].is_dead)
+            b->history[number].is_dead =
+                sql_get(b->before.t.app,
+                    "SELECT count(*) FROM outbox_held"
+                    " WHERE seq = %d AND state = 'dead'",
+                    number) == 1;
     b->cut->promises++;
 }
 
 void outbox_cut_answer(struct outbox_cut *b, size_t i, int reason)
 {
     const struct fake_sent *s = &b->relay.out->sent[i];
-    struct cut_told *told = &b->told[(int)strtol(s->payload, NULL, 10)];
+    struct cut_history *history =
+        &b->history[(int)strtol(s->payload, NULL, 10)];
 
     assert_true(i < b->relay.out->count);
     for (int number = 1; number <= b->count && reason == 0; number++)
-        b->told[number].is_acknowledged |= b->told[number].packet == i + 1;
+        b->history[number].is_acknowledged |=
+            b->history[number].packet == i + 1;
     if (reason != 0 && !is_batch(s))
-        told->is_refused = 1;
+        history->is_refused = 1;
     fake_settle(b->relay.out, i, reason);
     relay_run_ms(&b->relay, 1);
     if (reason != 0)
@@ -197,12 +200,12 @@ void outbox_cut_requeue(struct outbox_cut *b)
 
     assert_ok(postbag_admin_open(&a, &c, NULL));
     for (int number = 1; number <= b->count; number++)
-        b->told[number].is_in_hand = b->told[number].is_dead;
+        b->history[number].is_requeuing = b->history[number].is_dead;
     assert_ok(postbag_admin_requeue(a, NULL, 0, NULL, &count));
     assert_true(count > 0);
     for (int number = 1; number <= b->count; number++) {
-        b->told[number].is_requeued |= b->told[number].is_dead;
-        b->told[number].is_dead = b->told[number].is_in_hand = 0;
+        b->history[number].is_requeued |= b->history[number].is_dead;
+        b->history[number].is_dead = b->history[number].is_requeuing = 0;
     }
     b->cut->promises++;
     postbag_admin_close(a);

@@ -24,13 +24,13 @@ enum { CUT_NUMBERS = 800, CUT_KEYS = 3, CUT_PER_TRANSACTION = 2 };
 
 /* The history of one message before the power cut. Each message has a number. Its
  * transaction also inserts that number into the table `state`. */
-struct cut_told {
+struct cut_history {
     int is_committed, is_sent, is_acknowledged, is_dead, is_requeued;
-    int is_refused; /* the broker refused it, so it may be dead */
-    int is_in_hand; /* a requeue is under way and may be on disk already */
-    int key;        /* the number of its key, or 0 if it has no key */
-    int rank;       /* 1 for the first message sent, 2 for the second, ... */
-    size_t packet;  /* 1 + the index of the packet that last carried it */
+    int is_refused;   /* the broker refused it, so it may be dead */
+    int is_requeuing; /* a requeue is under way and may be on disk already */
+    int key;          /* the number of its key, or 0 if it has no key */
+    int rank;         /* 1 for the first message sent, 2 for the second, ... */
+    size_t packet;    /* 1 + the index of the packet that last carried it */
     char id[40];
 };
 
@@ -38,10 +38,10 @@ struct outbox_cut {
     struct power_cut *cut;
     struct world before, after;
     struct relay relay;
-    struct cut_told told[CUT_NUMBERS];
+    struct cut_history history[CUT_NUMBERS];
     int count;
     int ranks;
-    int is_promised; /* commits must survive a power cut */
+    int must_be_durable; /* commits must survive a power cut */
 };
 
 /* Creates the tables, connects the application, and prepares a relay without

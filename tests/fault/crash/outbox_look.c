@@ -97,26 +97,28 @@ static void read_all(struct sqlite3 *db, struct looked *l)
 
 /* ---- comparing the disk image with what happened before the cut -------- */
 
-/* Compares one message's history before the power cut (`told`) with what the disk
- * image holds of it (`left`). Returns SOUND, or the violated guarantee. */
+/* Compares one message's history before the power cut (`history`) with what the
+ * disk image holds of it (`left`). Returns SOUND, or the violated guarantee. */
 static enum finding judge_one(const struct looked *l,
-    const struct cut_told *told, const struct left *left)
+    const struct cut_history *history, const struct left *left)
 {
-    int is_passed = told->is_acknowledged || told->is_dead || left->is_held;
+    int is_passed =
+        history->is_acknowledged || history->is_dead || left->is_held;
 
-    if (told->is_sent && !left->has_state)
+    if (history->is_sent && !left->has_state)
         return PHANTOM;
-    if (l->b->is_promised && told->is_committed && !left->has_state)
+    if (l->b->must_be_durable && history->is_committed && !left->has_state)
         return LOST;
     if (left->has_row && !left->has_state)
         return APART;
     if (left->has_state && !left->has_row && !is_passed)
-        return told->is_sent || told->is_committed ? LOST : APART;
-    if (left->has_row && told->id[0] != '\0' && strcmp(left->id, told->id) != 0)
+        return history->is_sent || history->is_committed ? LOST : APART;
+    if (left->has_row && history->id[0] != '\0' &&
+        strcmp(left->id, history->id) != 0)
         return RENAMED;
-    if (told->is_dead && !left->is_dead && !told->is_in_hand)
+    if (history->is_dead && !left->is_dead && !history->is_requeuing)
         return LOST;
-    if (told->is_requeued && left->is_dead)
+    if (history->is_requeued && left->is_dead)
         return LOST;
     return SOUND;
 }
@@ -126,7 +128,7 @@ static enum finding judge(const struct looked *l)
     enum finding found = l->states == l->newest ? SOUND : APART;
 
     for (int n = 1; n <= l->b->count; n++) {
-        enum finding one = judge_one(l, &l->b->told[n], &l->left[n]);
+        enum finding one = judge_one(l, &l->b->history[n], &l->left[n]);
 
         if (one != SOUND && (found == SOUND || one < found))
             found = one;
@@ -163,13 +165,13 @@ static void send_rest(struct world *w, struct looked *l)
 }
 
 static enum finding judge_again(
-    const struct cut_told *told, const struct left *left)
+    const struct cut_history *history, const struct left *left)
 {
     if (!left->has_state)
         return SOUND;
     if (left->rank == 0)
-        return told->is_acknowledged || left->is_dead ? SOUND : FORGOTTEN;
-    if (told->is_sent && strcmp(told->id, left->again) != 0)
+        return history->is_acknowledged || left->is_dead ? SOUND : FORGOTTEN;
+    if (history->is_sent && strcmp(history->id, left->again) != 0)
         return RENAMED;
     return left->id[0] == '\0' || strcmp(left->id, left->again) == 0 ? SOUND
                                                                      : RENAMED;
@@ -179,10 +181,10 @@ static enum finding judge_again(
  * Repeats do not count. The numbering continues after the power cut. */
 static int rank_of(const struct looked *l, int number)
 {
-    const struct cut_told *told = &l->b->told[number];
+    const struct cut_history *history = &l->b->history[number];
 
-    if (told->is_sent)
-        return told->rank;
+    if (history->is_sent)
+        return history->rank;
     return l->left[number].rank > 0 ? l->b->ranks + l->left[number].rank : 0;
 }
 
@@ -195,9 +197,10 @@ static int is_in_order(const struct looked *l)
 
     for (int n = 1; n <= l->b->count; n++) {
         int rank = rank_of(l, n);
-        int *before = &last[l->b->told[n].key];
+        int *before = &last[l->b->history[n].key];
 
-        if (l->b->told[n].key == 0 || rank == 0 || l->b->told[n].is_refused)
+        if (l->b->history[n].key == 0 || rank == 0 ||
+            l->b->history[n].is_refused)
             continue;
         if (rank < *before)
             return 0;
@@ -213,7 +216,7 @@ static enum finding judge_next_relay(struct outbox_cut *b, struct looked *l)
     power_cut_port(&b->after.sim, 2);
     send_rest(&b->after, l);
     for (int n = 1; n <= b->count && found == SOUND; n++)
-        found = judge_again(&b->told[n], &l->left[n]);
+        found = judge_again(&b->history[n], &l->left[n]);
     if (found == SOUND && !is_in_order(l))
         found = DISORDER;
     return found;
@@ -221,7 +224,7 @@ static enum finding judge_next_relay(struct outbox_cut *b, struct looked *l)
 
 /* ---- the whole check ---------------------------------------------------- */
 
-enum finding outbox_look(void *ctx, unsigned depth)
+enum finding outbox_check_image(void *ctx, unsigned depth)
 {
     struct outbox_cut *b = ctx;
     struct looked l = {.b = b};
@@ -238,7 +241,7 @@ enum finding outbox_look(void *ctx, unsigned depth)
         !power_cut_is_verified(b->after.t.path))
         found = DAMAGED;
     assert_int_equal(sqlite3_close(db), SQLITE_OK);
-    if (found == SOUND && (depth & CUT_GO_ON) != 0)
+    if (found == SOUND && (depth & CUT_RESUME) != 0)
         found = judge_next_relay(b, &l);
     if (found == SOUND && (depth & CUT_VERIFY_AFTER) != 0 &&
         !power_cut_is_verified(b->after.t.path))

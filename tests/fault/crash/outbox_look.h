@@ -6,6 +6,6 @@
 
 #include "power_cut.h"
 
-enum finding outbox_look(void *ctx, unsigned depth);
+enum finding outbox_check_image(void *ctx, unsigned depth);
 
 #endif

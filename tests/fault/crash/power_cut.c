@@ -68,8 +68,8 @@ static unsigned depth_of(uint64_t image)
     if (image % 32 == 0)
         return CUT_VERIFY;
     if (image % 128 == 16)
-        return CUT_GO_ON | CUT_VERIFY_AFTER;
-    return image % 32 == 16 ? CUT_GO_ON : 0;
+        return CUT_RESUME | CUT_VERIFY_AFTER;
+    return image % 32 == 16 ? CUT_RESUME : 0;
 }
 
 static void look(struct power_cut *c, enum memdisk_left left, unsigned draw)
@@ -77,7 +77,7 @@ static void look(struct power_cut *c, enum memdisk_left left, unsigned draw)
     uint64_t luck = c->seed + memdisk_changes(c->disk) * 1000003u + draw * 101u;
     enum finding found;
 
-    if (c->first != SOUND && !c->goes_on)
+    if (c->first != SOUND && !c->continue_on_failure)
         return;
     memdisk_image(c->disk, left, luck, c->left);
     found = c->look(c->ctx, depth_of(c->images));
@@ -86,7 +86,7 @@ static void look(struct power_cut *c, enum memdisk_left left, unsigned draw)
     if (c->first != SOUND || found == SOUND)
         return;
     c->first = found;
-    if (!c->goes_on)
+    if (!c->continue_on_failure)
         print_message("cut after change %llu, left %d, draw %u, pages of %u:"
                       " %s\nPOSTBAG_SEED=%llu\n",
             (unsigned long long)memdisk_changes(c->disk), (int)left, draw,
@@ -131,7 +131,7 @@ void power_cut_resume(struct power_cut *c)
     memdisk_watch(c->disk, before_change, c);
 }
 
-void power_cut_rest(struct power_cut *c)
+void power_cut_pause(struct power_cut *c)
 {
     before_change(c, MEMDISK_ANY);
     memdisk_watch(c->disk, NULL, NULL);
@@ -260,53 +260,54 @@ static double seconds(void)
 
 /* Runs the scenario with consecutive seeds until `images` disk images have been
  * checked. Returns the last seed. */
-static uint64_t play_until(struct power_cut *sum, power_cut_scene play,
-    uint64_t images, uint64_t first)
+static uint64_t run_scenario_until(struct power_cut *sum,
+    power_cut_scenario play, uint64_t images, uint64_t first)
 {
     uint64_t seed = first;
 
     do {
-        struct power_cut c = {.seed = seed, .goes_on = sum->goes_on};
+        struct power_cut c = {
+            .seed = seed, .continue_on_failure = sum->continue_on_failure};
 
         play(&c);
         sum->images += c.images;
         for (int i = 0; i < FINDINGS; i++)
             sum->found[i] += c.found[i];
-        if (c.first != SOUND && !sum->goes_on)
+        if (c.first != SOUND && !sum->continue_on_failure)
             fail_msg("%s", words[c.first]);
         seed++;
     } while (sum->images < images);
     return seed - 1;
 }
 
-void power_cut_prove(const char *row, power_cut_scene play, unsigned share)
+void power_cut_prove(const char *row, power_cut_scenario play, unsigned share)
 {
     struct power_cut sum = {0};
     double begun = seconds();
     uint64_t first = test_seed();
-    uint64_t last = play_until(&sum, play, images_of(share), first);
+    uint64_t last = run_scenario_until(&sum, play, images_of(share), first);
 
     /* Run at least two seeds, because some scenarios alternate between two
      * variants. */
     if (last == first)
-        last = play_until(&sum, play, 0, first + 1);
+        last = run_scenario_until(&sum, play, 0, first + 1);
     print_message("%s: %llu images, %.0f in a second\n", row,
         (unsigned long long)sum.images,
         (double)sum.images / (seconds() - begun + 0.001));
     proof_say(row, sum.images, first, last);
 }
 
-void power_cut_control(const char *row, const char *name, power_cut_scene play,
-    enum finding expected)
+void power_cut_control(const char *row, const char *name,
+    power_cut_scenario play, enum finding expected)
 {
-    struct power_cut sum = {.goes_on = 1};
+    struct power_cut sum = {.continue_on_failure = 1};
     uint64_t first = test_seed();
     uint64_t hits = 0;
 
     is_quiet = 1;
     /* One run of the scenario may miss a rare violation, so try up to 8 seeds. */
     for (uint64_t seed = first; seed < first + 8 && hits == 0; seed++) {
-        (void)play_until(&sum, play, 0, seed);
+        (void)run_scenario_until(&sum, play, 0, seed);
         hits = expected == FINDINGS ? sum.images - sum.found[SOUND]
                                     : sum.found[expected];
     }

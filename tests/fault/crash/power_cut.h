@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Simulates power cuts. A scenario, called a scene, runs on an in-memory disk
+ * Simulates power cuts. A scenario runs on an in-memory disk
  * (memdisk.h). Before each change to a file, the test checks the disk images that a
  * cut could leave. The images differ in which unsynced writes survive: none, all,
  * all but with the last one torn, or a random subset. Several moments can leave the
  * same image. It is then checked only at the last of those moments, when the most
  * data must be durable.
  *
- *     POSTBAG_SEED=N    sets the seed of the first scene
- *     POSTBAG_FULL=1    runs more scenes, with all page sizes
- *     POSTBAG_PROVE=1   runs many more scenes
+ *     POSTBAG_SEED=N    sets the seed of the first scenario
+ *     POSTBAG_FULL=1    runs more scenarios, with all page sizes
+ *     POSTBAG_PROVE=1   runs many more scenarios
  */
 #ifndef POSTBAG_TESTS_POWER_CUT_H
 #define POSTBAG_TESTS_POWER_CUT_H
@@ -37,9 +37,9 @@ enum finding {
 };
 
 /* Flags that select the slow checks of a disk image. CUT_VERIFY runs Postbag's
- * verification. CUT_GO_ON resumes work on the image, as after a reboot.
+ * verification. CUT_RESUME resumes work on the image, as after a reboot.
  * CUT_VERIFY_AFTER verifies the image after that work. */
-enum { CUT_VERIFY = 1, CUT_GO_ON = 2, CUT_VERIFY_AFTER = 4 };
+enum { CUT_VERIFY = 1, CUT_RESUME = 2, CUT_VERIFY_AFTER = 4 };
 
 struct power_cut {
     /* Set by the caller: */
@@ -50,8 +50,8 @@ struct power_cut {
      * a random subset of the writes. 0 counts as 1. */
     unsigned draws;
     /* Continue after a failed check. Negative controls set this. */
-    int goes_on;
-    /* State of the scene: */
+    int continue_on_failure;
+    /* State of the scenario: */
     struct memdisk *disk, *left;
     unsigned page_size; /* selected by the seed */
     uint64_t images, found[FINDINGS];
@@ -67,17 +67,17 @@ void power_cut_install(void);
 
 /* ---- one run of a scenario ---- */
 
-/* Creates two empty disks: c->disk for the scene, and c->left for the image that a
- * power cut leaves. */
+/* Creates two empty disks: c->disk for the scenario, and c->left for the image
+ * that a power cut leaves. */
 void power_cut_begin(struct power_cut *c);
 /* Makes the disk's current content durable, and starts checking. From then on,
  * before each change to a file, the test checks the images that a power cut could
  * leave. All files must be closed when this is called. */
 void power_cut_watch(struct power_cut *c);
 /* Checks the images that a power cut would leave now, and then stops checking. */
-void power_cut_rest(struct power_cut *c);
-/* Resumes the checks that power_cut_rest has stopped. A scene can use the two calls
- * to leave a long setup unchecked. */
+void power_cut_pause(struct power_cut *c);
+/* Resumes the checks that power_cut_pause has stopped. A scenario can use the
+ * two calls to leave a long setup unchecked. */
 void power_cut_resume(struct power_cut *c);
 void power_cut_end(struct power_cut *c);
 /* Returns the database's path on that disk. It is valid until the next call. */
@@ -97,20 +97,20 @@ int power_cut_is_verified(const char *path);
 
 /* ---- runs with many seeds ---- */
 
-/* A "scene" is a test scenario. It runs once, and counts in *c the disk images
- * that were checked and their results. On entry, only `seed` and `goes_on` are
- * set. */
-typedef void (*power_cut_scene)(struct power_cut *c);
+/* A test scenario. It runs once, and counts in *c the disk images that were
+ * checked and their results. On entry, only `seed` and `continue_on_failure`
+ * are set. */
+typedef void (*power_cut_scenario)(struct power_cut *c);
 
 /* Runs the scenario with many seeds, and fails unless every disk image is SOUND.
  * `row` names the result in the report of tests/prove. All power-cut tests together
  * check a target number of images. `share` is the percentage of that number that
  * this test must check. */
-void power_cut_prove(const char *row, power_cut_scene play, unsigned share);
-/* Runs a negative control: a scene with a deliberate bug. At least one image must
- * have the finding `expected`, or the test fails. Pass FINDINGS to accept any
- * finding other than SOUND. */
-void power_cut_control(const char *row, const char *name, power_cut_scene play,
-    enum finding expected);
+void power_cut_prove(const char *row, power_cut_scenario play, unsigned share);
+/* Runs a negative control: a scenario with a deliberate bug. At least one image
+ * must have the finding `expected`, or the test fails. Pass FINDINGS to accept
+ * any finding other than SOUND. */
+void power_cut_control(const char *row, const char *name,
+    power_cut_scenario play, enum finding expected);
 
 #endif

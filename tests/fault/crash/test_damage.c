@@ -28,7 +28,7 @@ static struct original originals[ORIGINALS];
  * fails. */
 static uint64_t unfinished_seed;
 
-struct figures figures;
+struct damage_totals damage_totals;
 
 /* ---- what may be published --------------------------------------------- */
 
@@ -52,7 +52,7 @@ static int is_as_put(const struct known *k, const struct fake_sent *s)
                0;
 }
 
-static int was_put_now(const struct case_of *t, const struct fake_sent *s)
+static int was_put_now(const struct damage_trial *t, const struct fake_sent *s)
 {
     for (size_t i = 0; i < t->put_count; i++)
         if (strcmp(t->put[i], s->id) == 0)
@@ -62,14 +62,14 @@ static int was_put_now(const struct case_of *t, const struct fake_sent *s)
 
 void check_sent(void *ctx, const struct fake_sent *s)
 {
-    struct case_of *t = ctx;
+    struct damage_trial *t = ctx;
 
-    figures.published++;
+    damage_totals.published++;
     if (is_as_put(find(t->o, s->id), s) || was_put_now(t, s) ||
         (t->d.kind == DAMAGE_WAL_OTHER && is_as_put(find(t->other, s->id), s)))
         return;
-    if (t->d.spoilt > 0) {
-        figures.in_place++;
+    if (t->d.overwritten > 0) {
+        damage_totals.in_place++;
         return;
     }
     TRIAL_FAILS(
@@ -78,7 +78,7 @@ void check_sent(void *ctx, const struct fake_sent *s)
 
 /* ---- components that run on the damaged database ------------------------ */
 
-static void run_firmware(struct case_of *t)
+static void run_firmware(struct damage_trial *t)
 {
     struct sqlite3 *db = NULL;
     struct postbag_writer *w = NULL;
@@ -116,7 +116,7 @@ end:
 
 /* Runs a relay on the damaged database, if it opens. relay_run_ms fails the test
  * if the engine is in a busy loop. */
-static void run_relay(struct case_of *t)
+static void run_relay(struct damage_trial *t)
 {
     struct relay r;
 
@@ -125,7 +125,7 @@ static void run_relay(struct case_of *t)
     r.out->on_send = check_sent;
     r.out->on_send_ctx = t;
     if (relay_may_open(&r) != POSTBAG_OK) {
-        figures.refused++;
+        damage_totals.refused++;
         return;
     }
     relay_run_ms(&r, 3000);
@@ -135,7 +135,7 @@ static void run_relay(struct case_of *t)
 static int count_finding(
     void *ctx, const char *check, const char *dest, const char *text)
 {
-    struct case_of *t = ctx;
+    struct damage_trial *t = ctx;
 
     (void)check;
     (void)dest;
@@ -151,7 +151,7 @@ static int look_at(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-static void run_tools(struct case_of *t)
+static void run_tools(struct damage_trial *t)
 {
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
         .db_path = t->w.t.path,
@@ -179,7 +179,7 @@ static void run_tools(struct case_of *t)
 
 /* ---- a trial ----------------------------------------------------------- */
 
-static void run_trial(struct case_of *t, uint64_t seed)
+static void run_trial(struct damage_trial *t, uint64_t seed)
 {
     uint64_t state = seed;
 
@@ -188,8 +188,8 @@ static void run_trial(struct case_of *t, uint64_t seed)
     t->o = &originals[damage_random(&state) % ORIGINALS];
     t->other = &originals[damage_random(&state) % ORIGINALS];
     damage_make(&t->d, t->o, t->other, &state);
-    figures.trials++;
-    figures.of_kind[t->d.kind]++;
+    damage_totals.trials++;
+    damage_totals.of_kind[t->d.kind]++;
     tempdb_make(&t->w.t);
     sim_port_init(&t->w.sim);
     (void)snprintf(t->saved, sizeof(t->saved), "%s/saved", t->w.t.folder);
@@ -218,18 +218,19 @@ PLAIN_CASE(test_damaged_database_crashes_nothing_and_sends_no_garbage)
     uint64_t first =
         given == NULL ? test_first_seed(1) : strtoull(given, NULL, 10);
     unsigned trials = given == NULL ? trials_wanted() : 1;
-    struct case_of t;
+    struct damage_trial t;
 
     for (unsigned i = 0; i < trials; i++)
         run_trial(&t, first + i);
     print_message("%u salvaged (%u whole), %u relays refused, %u published (%u"
                   " changed in place), %u rows had to be saved\n",
-        figures.salvaged, figures.whole, figures.refused, figures.published,
-        figures.in_place, figures.expected);
+        damage_totals.salvaged, damage_totals.whole, damage_totals.refused,
+        damage_totals.published, damage_totals.in_place,
+        damage_totals.expected);
     for (int k = 0; k < DAMAGE_KINDS; k++)
         print_message("  %s: %u, not readable %u\n",
-            damage_name((enum damage_kind)k), figures.of_kind[k],
-            figures.lost_of_kind[k]);
+            damage_name((enum damage_kind)k), damage_totals.of_kind[k],
+            damage_totals.lost_of_kind[k]);
     proof_say("F19_damage", trials, first, first + trials - 1);
 }
 
@@ -237,7 +238,8 @@ PLAIN_CASE(test_damaged_database_crashes_nothing_and_sends_no_garbage)
 
 enum { CONTROLS = 8 };
 
-static void begin_control(struct case_of *t, struct original *o, unsigned i)
+static void begin_control(
+    struct damage_trial *t, struct original *o, unsigned i)
 {
     uint64_t state = i;
 
@@ -254,7 +256,7 @@ static void begin_control(struct case_of *t, struct original *o, unsigned i)
     damage_write(&t->d, t->w.t.path);
 }
 
-static void end_control(struct case_of *t)
+static void end_control(struct damage_trial *t)
 {
     world_remove(&t->w);
     damage_free(&t->d);
@@ -265,7 +267,7 @@ static void end_control(struct case_of *t)
 PLAIN_CASE(test_check_detects_a_sent_message_that_was_never_put)
 {
     unsigned hits = 0;
-    struct case_of t;
+    struct damage_trial t;
 
     for (unsigned i = 0; i < CONTROLS; i++) {
         struct original *o = &originals[i % ORIGINALS];
@@ -288,7 +290,7 @@ PLAIN_CASE(test_check_detects_a_sent_message_that_was_never_put)
 PLAIN_CASE(test_check_detects_rows_that_the_salvage_lost)
 {
     unsigned hits = 0;
-    struct case_of t;
+    struct damage_trial t;
 
     for (unsigned i = 0; i < CONTROLS; i += 2) {
         struct original *o = &originals[i % ORIGINALS];

@@ -111,8 +111,9 @@ static struct inbox_world *new_world(char *path, const struct memdisk *disk)
     w->port.room = NULL;
     w->consumers.versions = (struct order_rules){
         .gap = ORDER_DEFER, .defer_ms = 60000, .defer_rows = 10};
-    for (size_t i = 0; i < COUNT(audiences); i++)
-        world_add(w, audiences[i].name, audiences[i].filter, handle, NULL);
+    for (size_t i = 0; i < COUNT(consumer_specs); i++)
+        world_add(
+            w, consumer_specs[i].name, consumer_specs[i].filter, handle, NULL);
     w->again_topics = "re/#";
     return w;
 }
@@ -153,7 +154,7 @@ static void begin(struct inbox_cut *b, struct power_cut *c)
 
 static void end(struct inbox_cut *b)
 {
-    power_cut_rest(b->cut);
+    power_cut_pause(b->cut);
     world_free_bare(b->before);
     world_free_bare(b->after);
     power_cut_end(b->cut);
@@ -165,14 +166,14 @@ static void deliver(struct inbox_world *w, int command)
     const struct command *c = &commands[command];
 
     assert_ok(accept_command(w, c));
-    for (size_t i = 0; i < COUNT(audiences); i++) {
-        if (!postbag__filter_matches(audiences[i].filter, c->topic))
+    for (size_t i = 0; i < COUNT(consumer_specs); i++) {
+        if (!postbag__filter_matches(consumer_specs[i].filter, c->topic))
             continue;
         if (command == OTHER || command == NAMELESS)
-            promise(
-                audiences[i].name, "state = 'dead' AND payload", c->payload);
+            promise(consumer_specs[i].name, "state = 'dead' AND payload",
+                c->payload);
         else
-            promise(audiences[i].name, "id", c->id);
+            promise(consumer_specs[i].name, "id", c->id);
     }
 }
 
@@ -229,13 +230,13 @@ static int is_together(struct inbox_world *w, int *is_bad)
 
 static int has_each_effect_once(struct inbox_world *w)
 {
-    for (size_t i = 0; i < COUNT(audiences); i++) {
+    for (size_t i = 0; i < COUNT(consumer_specs); i++) {
         char sql[300];
 
         (void)snprintf(sql, sizeof(sql),
             "SELECT ifnull(group_concat(id, ' '), '') = '%s' FROM (SELECT id"
             " FROM effect WHERE consumer = '%s' ORDER BY id)",
-            audiences[i].effects, audiences[i].name);
+            consumer_specs[i].effects, consumer_specs[i].name);
         if (temp_db_get(&w->t, sql) != 1)
             return 0;
     }
@@ -291,7 +292,7 @@ static enum finding look(void *ctx, unsigned depth)
     if (postbag__db_open(&w->t.db, w->t.path, DB_WRITE, DB_NORMAL, 1000) ==
         POSTBAG_OK)
         found = judge(w);
-    if (found == SOUND && (depth & CUT_GO_ON) != 0 && !is_repeated_well(w))
+    if (found == SOUND && (depth & CUT_RESUME) != 0 && !is_repeated_well(w))
         found = REPEATED;
     lay_down(w);
     if (found == SOUND && (depth & (CUT_VERIFY | CUT_VERIFY_AFTER)) != 0 &&

@@ -126,7 +126,7 @@ static void break_promise(struct power_cut *c, const char *synchronous)
     struct outbox_cut b;
 
     outbox_cut_begin(&b, c, synchronous);
-    b.is_promised = 1;
+    b.must_be_durable = 1;
     outbox_cut_up(&b);
     for (int i = 0; i < 12; i++)
         outbox_cut_put(&b, i % 3, 1);

@@ -216,7 +216,7 @@ static void rebuild(struct power_cut *c)
     power_cut_watch(c);
     run(&b->relay, &b->before, b->is_sent);
     assert_has(b->relay.log, "is rebuilt");
-    power_cut_rest(c);
+    power_cut_pause(c);
     power_cut_end(c);
     free(b);
 }

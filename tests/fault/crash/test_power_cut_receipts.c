@@ -74,7 +74,7 @@ static enum finding look(void *ctx, unsigned depth)
     if (postbag__db_open(&db, path, DB_WRITE, DB_NORMAL, 0) == POSTBAG_OK)
         found = look_at(s, &db);
     /* Switching receipts on and off after the cut must lose no message either. */
-    if (found == SOUND && (depth & CUT_GO_ON) != 0) {
+    if (found == SOUND && (depth & CUT_RESUME) != 0) {
         receipts_on(&db, "main");
         receipts_off(&db, "main");
         if (count_kept(&db) != messages - CONFIRMED + 1)
@@ -123,7 +123,7 @@ static void begin(struct scene *s, struct power_cut *c)
 
 static void end(struct scene *s)
 {
-    power_cut_rest(s->cut);
+    power_cut_pause(s->cut);
     postbag__db_close(&s->db);
     power_cut_end(s->cut);
 }

@@ -28,7 +28,7 @@ static uint64_t draw(uint64_t below)
 /* ---- the application and the relay whose power is cut ------------------ */
 
 /* Like outbox_cut_put, but tolerates a power cut. If the first cut undid some puts,
- * the new puts get the same seqs, and overwrite the old entries in b->told. */
+ * the new puts get the same seqs, and overwrite the old entries in b->history. */
 static void put(struct outbox_cut *b, sqlite3 *app)
 {
     char sql[200];
@@ -38,13 +38,13 @@ static void put(struct outbox_cut *b, sqlite3 *app)
 
     if (is_bad || number >= CUT_NUMBERS)
         return;
-    b->told[number] = (struct cut_told){0};
+    b->history[number] = (struct cut_history){0};
     b->count = number > b->count ? number : b->count;
     (void)snprintf(sql, sizeof(sql),
         "BEGIN IMMEDIATE; INSERT INTO state VALUES (%d);"
         "INSERT INTO outbox(topic, payload) VALUES ('t', '%d'); COMMIT",
         number, number);
-    b->told[number].is_committed =
+    b->history[number].is_committed =
         sqlite3_exec(app, sql, NULL, NULL, NULL) == SQLITE_OK;
     if (sqlite3_get_autocommit(app) == 0)
         (void)sqlite3_exec(app, "ROLLBACK", NULL, NULL, NULL);
@@ -54,15 +54,16 @@ static void put(struct outbox_cut *b, sqlite3 *app)
 static void note_sent(void *ctx, const struct fake_sent *s)
 {
     struct outbox_cut *b = ctx;
-    struct cut_told *told = &b->told[(int)strtol(s->payload, NULL, 10)];
+    struct cut_history *history =
+        &b->history[(int)strtol(s->payload, NULL, 10)];
 
     if (memdisk_is_dead(b->cut->left, 0))
         return;
-    if (!told->is_sent)
-        told->rank = ++b->ranks;
-    told->is_sent = 1;
-    told->is_acknowledged = 1;
-    (void)snprintf(told->id, sizeof(told->id), "%s", s->id);
+    if (!history->is_sent)
+        history->rank = ++b->ranks;
+    history->is_sent = 1;
+    history->is_acknowledged = 1;
+    (void)snprintf(history->id, sizeof(history->id), "%s", s->id);
 }
 
 static void cut_off(void *ctx)
@@ -91,7 +92,7 @@ static void run(struct outbox_cut *b, struct relay *r, sqlite3 *app)
 
 /* Runs the application and the relay until the second power cut. That cut can
  * happen even before the database is open. */
-static void run_until_dark(struct outbox_cut *b)
+static void run_until_power_cut(struct outbox_cut *b)
 {
     struct relay *r = calloc(1, sizeof(*r));
     sqlite3 *app;
@@ -129,7 +130,7 @@ static void cut_again(struct outbox_cut *b)
     memdisk_lie(b->cut->left, lies);
     memdisk_die_at(
         b->cut->left, -1, calls[i], 1 + draw(most[i]), cut_off, b->cut);
-    run_until_dark(b);
+    run_until_power_cut(b);
     memdisk_die_at(b->cut->left, -1, calls[i], 0, NULL, NULL);
     if (!memdisk_is_dead(b->cut->left, 0))
         cut_off(b->cut);
@@ -139,16 +140,16 @@ static void cut_again(struct outbox_cut *b)
 static enum finding look(void *ctx, unsigned depth)
 {
     struct outbox_cut *b = ctx;
-    struct cut_told was[CUT_NUMBERS];
+    struct cut_history was[CUT_NUMBERS];
     int ranks = b->ranks;
     int count = b->count;
     enum finding found;
 
     luck = b->cut->seed + b->cut->images;
-    memcpy(was, b->told, sizeof(was));
+    memcpy(was, b->history, sizeof(was));
     cut_again(b);
-    found = outbox_look(ctx, depth);
-    memcpy(b->told, was, sizeof(was));
+    found = outbox_check_image(ctx, depth);
+    memcpy(b->history, was, sizeof(was));
     b->ranks = ranks;
     b->count = count;
     return found;

@@ -16,7 +16,7 @@ struct salvage_cut {
     struct power_cut *cut;
     struct memdisk *source;
     struct sim_port port;
-    int is_promised;
+    int must_be_durable;
     unsigned looks;
 };
 
@@ -85,7 +85,7 @@ static enum finding look_at(struct salvage_cut *s, const char *path)
     postbag_admin_close(a);
     if (err == POSTBAG_OK)
         return look_inside(path);
-    return s->is_promised ? LOST : SOUND;
+    return s->must_be_durable ? LOST : SOUND;
 }
 
 static enum finding look(void *ctx, unsigned depth)
@@ -101,7 +101,7 @@ static enum finding look(void *ctx, unsigned depth)
     if (s->looks++ % 2 == 1) /* check every second image without its WAL */
         (void)vfs->xDelete(vfs, wal, 0);
     found = look_at(s, path);
-    if (found != SOUND || (depth & CUT_VERIFY) == 0 || !s->is_promised)
+    if (found != SOUND || (depth & CUT_VERIFY) == 0 || !s->must_be_durable)
         return found;
     return power_cut_is_verified(path) ? SOUND : DAMAGED;
 }
@@ -124,9 +124,9 @@ static void begin(struct salvage_cut *s, struct power_cut *c)
 
 static void end(struct salvage_cut *s)
 {
-    s->is_promised = 1;
+    s->must_be_durable = 1;
     s->cut->promises++;
-    power_cut_rest(s->cut);
+    power_cut_pause(s->cut);
     power_cut_end(s->cut);
     memdisk_free(s->source);
 }

@@ -14,9 +14,9 @@
 struct schema_cut {
     struct power_cut *cut;
     struct sim_port port;
-    int tables;      /* number of Postbag's objects in the complete schema */
-    int is_promised; /* the tables must survive a power cut */
-    int rows;        /* the application's rows; 0 if it has no database yet */
+    int tables; /* number of Postbag's objects in the complete schema */
+    int must_be_durable; /* the tables must survive a power cut */
+    int rows; /* the application's rows; 0 if it has no database yet */
 };
 
 /* ---- checking a disk image ---------------------------------------------- */
@@ -51,7 +51,7 @@ static enum finding look_at(struct schema_cut *s, struct sqlite3 *db)
         rows = power_cut_get(db, &is_bad, "SELECT count(*) FROM state");
     if (is_bad)
         return DAMAGED;
-    if (rows != s->rows || (s->is_promised && ours == 0))
+    if (rows != s->rows || (s->must_be_durable && ours == 0))
         return LOST;
     return ours == 0 || ours == s->tables ? SOUND : APART;
 }
@@ -67,7 +67,7 @@ static enum finding look(void *ctx, unsigned depth)
     if (sqlite3_open(path, &db) == SQLITE_OK)
         found = look_at(s, db);
     assert_int_equal(sqlite3_close(db), SQLITE_OK);
-    if (found != SOUND || (depth & (CUT_GO_ON | CUT_VERIFY)) == 0)
+    if (found != SOUND || (depth & (CUT_RESUME | CUT_VERIFY)) == 0)
         return found;
     if (make_tables(s, s->cut->left) != POSTBAG_OK)
         return FORGOTTEN;
@@ -128,7 +128,7 @@ static void make_database(struct schema_cut *s, const char *journal_mode)
 static void ensure(struct schema_cut *s)
 {
     assert_ok(make_tables(s, s->cut->disk));
-    s->is_promised = 1;
+    s->must_be_durable = 1;
     s->cut->promises++;
     /* A second call on a complete schema changes nothing. */
     assert_ok(make_tables(s, s->cut->disk));
@@ -154,7 +154,7 @@ static void migrate(struct power_cut *c)
         assert_int_equal(sql_get(app, "SELECT count(*) FROM state"), s.rows);
     }
     ensure(&s);
-    power_cut_rest(c);
+    power_cut_pause(c);
     assert_int_equal(sqlite3_close(app), SQLITE_OK);
     power_cut_end(c);
 }
@@ -192,7 +192,7 @@ static void one_by_one(struct power_cut *c)
                          " AND name NOT LIKE 'sqlite%'",
                          run_each, to, NULL),
         SQLITE_OK);
-    power_cut_rest(c);
+    power_cut_pause(c);
     assert_int_equal(sqlite3_close(to), SQLITE_OK);
     assert_int_equal(sqlite3_close(from), SQLITE_OK);
     power_cut_end(c);
