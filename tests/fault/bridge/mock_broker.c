@@ -56,8 +56,8 @@ static void answer_requests(struct mock_broker *b)
         for (int t = 0; t < TOPICS; t++) {
             if (!postbag__filter_matches(l->requests[i].filter, topic_names[t]))
                 continue;
-            if (b->retained[t].serial != 0 && b->habit != SENDS_NONE &&
-                (b->habit != HAS_NO_IDS || !b->is_subscribed[t]))
+            if (b->retained[t].serial != 0 && b->replay_mode != SENDS_NONE &&
+                (b->replay_mode != HAS_NO_IDS || !b->is_subscribed[t]))
                 enqueue(b, b->retained[t], 1);
             b->is_subscribed[t] = 1;
         }
@@ -96,18 +96,18 @@ static void take_send(struct mock_broker *b)
 {
     struct mock_connection *l = &b->link;
     const struct message m = l->sends[0];
-    int reason = b->judge(b, &m);
+    int reason = b->puback_reason(b, &m);
 
     if (reason == 0)
         mock_publish(b, m, b->ignores_no_local);
-    if (reason == 0 || b->manner != DISCONNECT) {
+    if (reason == 0 || b->refusal_mode != DISCONNECT) {
         memmove(l->sends, l->sends + 1, --l->send_count * sizeof(m));
         l->events->settled(l->events->ctx, m.token,
             reason == 0 ? POSTBAG_OK : POSTBAG_EREFUSED, reason, NULL);
     }
-    if (reason == 0 || b->manner == PUBACK)
+    if (reason == 0 || b->refusal_mode == PUBACK)
         return;
-    if (b->manner == PUBACK_AND_CLOSE) {
+    if (b->refusal_mode == PUBACK_AND_CLOSE) {
         mock_cut(b);
         return;
     }
@@ -164,8 +164,8 @@ static int open_link(struct postbag_transport *t,
         .state = CONNECTING, .events = events, .generation = c->generation};
     b->queued = 0;
     for (size_t i = 0; i < count; i++)
-        if (!b->queue[i].is_replay || b->habit == KEEPS_ID ||
-            b->habit == HAS_NO_IDS)
+        if (!b->queue[i].is_replay || b->replay_mode == KEEPS_ID ||
+            b->replay_mode == HAS_NO_IDS)
             b->queue[b->queued++] = b->queue[i];
     return POSTBAG_OK;
 }
@@ -239,11 +239,11 @@ static unsigned hints(struct postbag_transport *t, unsigned is_message)
     unsigned bits =
         is_message && b->link.is_answered ? POSTBAG_HINT_ANSWERED : 0;
 
-    if (b->habit == HAS_NO_IDS)
+    if (b->replay_mode == HAS_NO_IDS)
         return bits | POSTBAG_HINT_NEW_ONLY;
-    if (!is_message || (m->is_replay && b->habit == OMITS_ID))
+    if (!is_message || (m->is_replay && b->replay_mode == OMITS_ID))
         return bits;
-    if (m->is_replay && b->habit == KEEPS_ID)
+    if (m->is_replay && b->replay_mode == KEEPS_ID)
         bits |= POSTBAG_HINT_REPLAY;
     if (m->round != b->round || !b->link.is_answered)
         bits |= POSTBAG_HINT_OLD_ID;

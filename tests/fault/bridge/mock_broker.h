@@ -13,10 +13,22 @@ extern const char *const topic_names[TOPICS];
 /* What the broker does with the Subscription Identifier when it answers a SUBSCRIBE
  * with a retained message. SENDS_NONE means that the broker sends no retained
  * messages at all. */
-enum habit { KEEPS_ID, OMITS_ID, REPLACES_ID, HAS_NO_IDS, SENDS_NONE, HABITS };
+enum replay_mode {
+    KEEPS_ID,
+    OMITS_ID,
+    REPLACES_ID,
+    HAS_NO_IDS,
+    SENDS_NONE,
+    REPLAY_MODES
+};
 
 /* How the broker refuses a message. */
-enum manner { PUBACK, PUBACK_AND_DISCONNECT, PUBACK_AND_CLOSE, DISCONNECT };
+enum refusal_mode {
+    PUBACK,
+    PUBACK_AND_DISCONNECT,
+    PUBACK_AND_CLOSE,
+    DISCONNECT
+};
 
 struct message {
     /* The message's number, sent as a user property. 0 means "no message". */
@@ -36,11 +48,11 @@ struct message {
 
 struct mock_broker {
     struct postbag_transport transport;
-    enum habit habit;
-    enum manner manner;
+    enum replay_mode replay_mode;
+    enum refusal_mode refusal_mode;
     int ignores_no_local, is_unreachable;
     /* Called for each message from the relay. Returns the PUBACK's reason code. */
-    int (*judge)(struct mock_broker *b, const struct message *m);
+    int (*puback_reason)(struct mock_broker *b, const struct message *m);
     void (*before_puback)(void); /* runs before the relay sends a PUBACK */
 
     struct message retained[TOPICS];

@@ -84,7 +84,7 @@ static void maybe_crash(void)
         _exit(CRASHED);
 }
 
-static int strikes(enum fault fault, unsigned one_in)
+static int should_inject(enum fault fault, unsigned one_in)
 {
     if (w->fault != fault || !w->is_stormy || !is_running || below(one_in) != 0)
         return 0;
@@ -98,7 +98,7 @@ static int sql_call(struct db *db, const char *sql, const void *caller)
         POSTBAG_EIO, POSTBAG_EBUSY, POSTBAG_ENOSPC, POSTBAG_ENOMEM};
 
     (void)caller;
-    if (!strikes(STATEMENTS, 40))
+    if (!should_inject(STATEMENTS, 40))
         return POSTBAG_OK;
     int err = errors[below(COUNT(errors))];
     TRACE("%s in %.100s", postbag_error_name(err), sql);
@@ -112,15 +112,16 @@ void *__wrap_postbag__resize(void *ptr, size_t size);
 
 void *__wrap_postbag__alloc(size_t size)
 {
-    return strikes(ALLOCATIONS, 10) ? NULL : __real_postbag__alloc(size);
+    return should_inject(ALLOCATIONS, 10) ? NULL : __real_postbag__alloc(size);
 }
 
 void *__wrap_postbag__resize(void *ptr, size_t size)
 {
-    return strikes(ALLOCATIONS, 10) ? NULL : __real_postbag__resize(ptr, size);
+    return should_inject(ALLOCATIONS, 10) ? NULL
+                                          : __real_postbag__resize(ptr, size);
 }
 
-static int judge(struct mock_broker *b, const struct message *m)
+static int puback_reason(struct mock_broker *b, const struct message *m)
 {
     int side = (int)(b - w->brokers);
     int reason = w->is_stormy && below(6) == 0 ? 0x80 : 0;
@@ -257,7 +258,7 @@ static void storm_event(void)
         for (unsigned n = below(3); n < 3; n++)
             publish(topic, below(5) == 0 ? 0 : NEW_VALUE, below(5) != 0, 1);
     } else if (kind < 29) {
-        if (b->is_unreachable && b->habit < HAS_NO_IDS)
+        if (b->is_unreachable && b->replay_mode < HAS_NO_IDS)
             publish(topic, NEW_VALUE, 1, 0);
     } else if (kind < 37) {
         mock_cut(b);
@@ -295,11 +296,11 @@ static void lose_session(int side)
     struct mock_broker *b = &w->brokers[side];
     int topic = FIRST_TWO_WAY + (int)below(TOPICS - FIRST_TWO_WAY);
 
-    if (b->habit == SENDS_NONE)
+    if (b->replay_mode == SENDS_NONE)
         return;
     TRACE("broker %d loses the session", side);
     mock_lose_session(b);
-    if (w->brokers[1 - side].habit < HAS_NO_IDS && below(2) == 0) {
+    if (w->brokers[1 - side].replay_mode < HAS_NO_IDS && below(2) == 0) {
         memset(b->retained, 0, sizeof(b->retained));
         w->restored_upto = w->serial;
         /* Topic number `side` is the one that is forwarded only from this
@@ -310,7 +311,7 @@ static void lose_session(int side)
 }
 
 /* Cuts one connection and checks that unchanged retained values are not
- * forwarded again. A broker with the habit REPLACES_ID is an exception. After a
+ * forwarded again. A broker in the mode REPLACES_ID is an exception. After a
  * SUBSCRIBE, its retained messages look new to the bridge, so each may be
  * forwarded once more. */
 static void reconnect(void)
@@ -322,7 +323,7 @@ static void reconnect(void)
         const struct mock_broker *b = &w->brokers[side];
         int extra = w->sends_to[1 - side];
 
-        for (int t = 0; t < TOPICS && b->habit == REPLACES_ID; t++)
+        for (int t = 0; t < TOPICS && b->replay_mode == REPLACES_ID; t++)
             extra -= b->retained[t].serial != 0 && b->is_subscribed[t];
         require(extra <= 0, "unchanged values that a reconnect sent:", extra);
     }
@@ -378,8 +379,8 @@ static void calm(void)
 static void live(void)
 {
     bridge = bridge_new(&w->sim.port, (struct log){log_line, NULL});
-    TRACE("start with habits %d and %d", w->brokers[0].habit,
-        w->brokers[1].habit);
+    TRACE("start with habits %d and %d", w->brokers[0].replay_mode,
+        w->brokers[1].replay_mode);
     open_engine();
     configure();
     while (w->event <= STORMS * STORM_EVENTS) {
@@ -409,9 +410,9 @@ static int passes(enum fault fault, uint64_t seed)
     sim_port_init(&w->sim);
     tempdb_make(&w->db);
     for (int side = LOCAL; side <= REMOTE; side++) {
-        w->brokers[side].habit = (enum habit)(
-            (side == LOCAL ? seed + seed / HABITS : seed) % HABITS);
-        w->brokers[side].judge = judge;
+        w->brokers[side].replay_mode = (enum replay_mode)(
+            (side == LOCAL ? seed + seed / REPLAY_MODES : seed) % REPLAY_MODES);
+        w->brokers[side].puback_reason = puback_reason;
         w->brokers[side].before_puback = maybe_crash;
         w->brokers[side].ignores_no_local = below(2) == 0;
     }
@@ -431,8 +432,8 @@ static int passes(enum fault fault, uint64_t seed)
 }
 
 /* Runs `few` episodes, or `many` if POSTBAG_PROVE is set. An episode's seed
- * selects how each of the two brokers behaves (enum habit). Any 25 consecutive
- * seeds cover all combinations. */
+ * selects how each of the two brokers behaves (enum replay_mode). Any 25
+ * consecutive seeds cover all combinations. */
 static void run_episodes(enum fault fault, unsigned few, unsigned many)
 {
     uint64_t first = test_seed();

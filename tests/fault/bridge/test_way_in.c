@@ -29,7 +29,7 @@ static struct world {
     int newest[TOPICS], overtaken;
 } w;
 
-static int judge(struct mock_broker *b, const struct message *m)
+static int puback_reason(struct mock_broker *b, const struct message *m)
 {
     int reason = (w.forbidden & 1u << m->topic) != 0 ? NOT_AUTHORIZED
                  : m->serial <= w.bad_upto           ? w.reason
@@ -75,7 +75,7 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
 
 /* Starts a bridge that forwards up/# to the remote broker, with the option
  * drop_qos0. It forwards the other topics to the local broker. */
-static void start(enum manner manner, struct postbag_config c)
+static void start(enum refusal_mode refusal_mode, struct postbag_config c)
 {
     static const char *const filters[] = {"up/#", "down/#", "set/#"};
     struct route_options o = {.name = "site",
@@ -89,8 +89,8 @@ static void start(enum manner manner, struct postbag_config c)
     sim_port_init(&w.sim);
     tempdb_make(&w.db);
     for (int side = LOCAL; side <= REMOTE; side++) {
-        w.brokers[side].judge = judge;
-        w.brokers[side].manner = manner;
+        w.brokers[side].puback_reason = puback_reason;
+        w.brokers[side].refusal_mode = refusal_mode;
     }
     for (int i = 0; i < 3; i++)
         o.rules.list[i] = (struct rule){.is_source = {i == 0, i != 0},
@@ -156,10 +156,11 @@ static const struct postbag_config quick = {.retry_cap_ms = LONGEST_BACKOFF};
 
 PLAIN_CASE(test_wrong_acl_makes_no_message_dead_and_causes_no_db_writes)
 {
-    for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
+    for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= DISCONNECT;
+         refusal_mode++) {
         int hours = getenv("POSTBAG_PROVE") != NULL ? 24 : 1;
 
-        start(manner, defaults);
+        start(refusal_mode, defaults);
         w.forbidden = ALL_TOPICS;
         publish(DOWN, 100);
         publish(SET_A, 100);
@@ -169,7 +170,8 @@ PLAIN_CASE(test_wrong_acl_makes_no_message_dead_and_causes_no_db_writes)
         run_ms((int64_t)hours * HOUR);
         assert_int_equal(dead(), 0);
         assert_int_equal(get("PRAGMA data_version"), version);
-        assert_in_range(w.refusals, 1, hours * (manner == PUBACK ? 120 : 25));
+        assert_in_range(
+            w.refusals, 1, hours * (refusal_mode == PUBACK ? 120 : 25));
         assert_int_equal(stats().forwards_blocked.count, 1);
         w.forbidden = 0;
         run_ms(6 * MINUTE);
@@ -182,8 +184,9 @@ PLAIN_CASE(test_wrong_acl_makes_no_message_dead_and_causes_no_db_writes)
 
 PLAIN_CASE(test_allowed_topics_are_forwarded_while_one_topic_is_forbidden)
 {
-    for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
-        start(manner, quick);
+    for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= DISCONNECT;
+         refusal_mode++) {
+        start(refusal_mode, quick);
         w.forbidden = 1 << SET_A;
         for (int i = 0; i < 50; i++) {
             publish(DOWN, 9);
@@ -205,8 +208,9 @@ PLAIN_CASE(test_allowed_topics_are_forwarded_while_one_topic_is_forbidden)
 
 PLAIN_CASE(test_newly_allowed_topic_resumes_while_another_stays_forbidden)
 {
-    for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
-        start(manner, quick);
+    for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= DISCONNECT;
+         refusal_mode++) {
+        start(refusal_mode, quick);
         w.forbidden = ALL_TOPICS;
         publish(SET_A, 5);
         publish(SET_B, 5);
@@ -221,8 +225,9 @@ PLAIN_CASE(test_newly_allowed_topic_resumes_while_another_stays_forbidden)
 
 static void refuse_three_messages(int reason, int64_t ms)
 {
-    for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
-        start(manner, quick);
+    for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= DISCONNECT;
+         refusal_mode++) {
+        start(refusal_mode, quick);
         w.bad_upto = 3;
         w.reason = reason;
         publish(DOWN, 3);
@@ -250,9 +255,10 @@ PLAIN_CASE(
 
 PLAIN_CASE(test_forbidden_messages_become_dead_after_max_attempts_if_it_is_set)
 {
-    for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
-        start(manner, (struct postbag_config){
-                          .max_attempts = 3, .retry_cap_ms = LONGEST_BACKOFF});
+    for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= DISCONNECT;
+         refusal_mode++) {
+        start(refusal_mode, (struct postbag_config){.max_attempts = 3,
+                                .retry_cap_ms = LONGEST_BACKOFF});
         w.forbidden = 1 << SET_A;
         publish(SET_A, 2);
         publish(DOWN, 1);
@@ -270,9 +276,10 @@ PLAIN_CASE(test_forbidden_messages_become_dead_after_max_attempts_if_it_is_set)
 PLAIN_CASE(
     test_full_inbox_drops_forbidden_messages_only_if_allowed_ones_need_room)
 {
-    for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
-        start(manner, (struct postbag_config){.inbox_max_rows = 16,
-                          .retry_cap_ms = LONGEST_BACKOFF});
+    for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= DISCONNECT;
+         refusal_mode++) {
+        start(refusal_mode, (struct postbag_config){.inbox_max_rows = 16,
+                                .retry_cap_ms = LONGEST_BACKOFF});
         w.forbidden = ALL_TOPICS;
         publish(SET_A, 20);
         publish(DOWN, 20);
