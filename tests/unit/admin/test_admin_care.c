@@ -14,7 +14,7 @@
 struct world {
     struct tempdb t;
     struct postbag_admin *a;
-    char told[1024];
+    char reports[1024];
     int end_at; /* the callback with this number returns 7; if 0, all succeed */
 };
 
@@ -57,11 +57,11 @@ static int tear_down(void **state)
 
 /* ---- verify ---- */
 
-static int tell(struct world *w, const char *what)
+static int append_report(struct world *w, const char *what)
 {
-    size_t used = strlen(w->told);
+    size_t used = strlen(w->reports);
 
-    (void)snprintf(w->told + used, sizeof(w->told) - used, "%s|", what);
+    (void)snprintf(w->reports + used, sizeof(w->reports) - used, "%s|", what);
     return --w->end_at == 0 ? 7 : 0;
 }
 
@@ -70,7 +70,7 @@ static int on_finding(
 {
     (void)dest;
     (void)text;
-    return tell(ctx, check);
+    return append_report(ctx, check);
 }
 
 static int on_ledger(
@@ -80,7 +80,7 @@ static int on_ledger(
 
     (void)snprintf(text, sizeof(text), "%s %d put %d dropped", dest,
         (int)status->put, (int)status->dropped);
-    return tell(ctx, text);
+    return append_report(ctx, text);
 }
 
 static int on_dropped(void *ctx, const char *dest, const char *reason,
@@ -90,7 +90,7 @@ static int on_dropped(void *ctx, const char *dest, const char *reason,
 
     (void)snprintf(text, sizeof(text), "%s %s %d %d", dest, reason,
         (int)messages, (int)bytes);
-    return tell(ctx, text);
+    return append_report(ctx, text);
 }
 
 static int verify(struct world *w)
@@ -101,7 +101,7 @@ static int verify(struct world *w)
         .ledger = on_ledger,
         .dropped = on_dropped};
 
-    w->told[0] = '\0';
+    w->reports[0] = '\0';
     return postbag_admin_verify(w->a, &v);
 }
 
@@ -122,10 +122,11 @@ CASE(test_verify_reports_both_problems_and_message_counts)
     drop_two(w);
     assert_ok(verify(w));
     assert_string_equal(
-        w->told, "main 3 put 2 dropped|main discarded 1 2|main ttl 1 2|");
+        w->reports, "main 3 put 2 dropped|main discarded 1 2|main ttl 1 2|");
     sql_run(w->t.app, "DELETE FROM outbox_lost WHERE lo = 2");
     assert_ok(verify(w));
-    assert_string_equal(w->told, "ledger|main 3 put 2 dropped|main ttl 1 2|");
+    assert_string_equal(
+        w->reports, "ledger|main 3 put 2 dropped|main ttl 1 2|");
 }
 
 CASE(test_verify_stops_when_a_callback_returns_an_error)
@@ -135,7 +136,7 @@ CASE(test_verify_stops_when_a_callback_returns_an_error)
                       "INSERT INTO outbox_lost"
                       " VALUES ('main', 2, 1, 1, 2, 'discarded', 1, 1)");
     for (int i = 1; i <= 4; i++) {
-        const char *at = w->told;
+        const char *at = w->reports;
 
         w->end_at = i;
         assert_int_equal(verify(w), 7);
@@ -152,7 +153,7 @@ CASE(test_verify_ends_its_transaction)
     assert_false(postbag__in_transaction(&w->a->db));
     drop_two(w);
     assert_ok(verify(w));
-    assert_has(w->told, "main 3 put");
+    assert_has(w->reports, "main 3 put");
 }
 
 CASE(test_verify_works_without_callbacks)
@@ -171,8 +172,8 @@ CASE(test_verify_continues_past_a_missing_table)
     drop_two(w);
     sql_run(w->t.app, "DROP TABLE outbox_held");
     assert_ok(verify(w));
-    assert_has(w->told, "schema|"); /* verify reports the missing table */
-    assert_has(w->told, "|ledger|");
+    assert_has(w->reports, "schema|"); /* verify reports the missing table */
+    assert_has(w->reports, "|ledger|");
 }
 
 CASE(test_verify_reports_missing_byte_totals)
@@ -180,18 +181,18 @@ CASE(test_verify_reports_missing_byte_totals)
     drop_two(w);
     sql_run(w->t.app, "DELETE FROM outbox_sum");
     assert_ok(verify(w));
-    assert_string_equal(w->told, "ledger|total|ledger|");
+    assert_string_equal(w->reports, "ledger|total|ledger|");
 }
 
 CASE(test_verify_reports_a_missing_dest_table)
 {
     sql_run(w->t.app, "DROP TABLE outbox_dest");
     assert_ok(verify(w));
-    assert_has(w->told, "schema|");
-    assert_has(w->told, "|ledger|");
+    assert_has(w->reports, "schema|");
+    assert_has(w->reports, "|ledger|");
     sql_run(w->t.app, "DROP TABLE outbox_meta");
     assert_ok(verify(w));
-    assert_string_equal(w->told, "file|");
+    assert_string_equal(w->reports, "file|");
 }
 
 /* ---- replay ---- */
@@ -216,7 +217,7 @@ CASE(test_replay_queues_delivered_rows_to_be_sent_again)
         sql_text(w->t.app, "SELECT seq, state, replay FROM outbox_held"),
         "1|retry|1 2|retry|1");
     assert_ok(verify(w));
-    assert_string_equal(w->told, "main 4 put 0 dropped|");
+    assert_string_equal(w->reports, "main 4 put 0 dropped|");
     assert_ok(postbag_admin_replay(a, &which, NULL, NULL));
     assert_ok(postbag_admin_replay(a, &which, &count, &next));
     assert_int_equal(count, 0);
@@ -253,12 +254,12 @@ static int on_row(void *ctx, const struct postbag_row *row)
     char text[40];
 
     (void)snprintf(text, sizeof(text), "%d", (int)row->seq);
-    return tell(ctx, text);
+    return append_report(ctx, text);
 }
 
 static int on_sync(void *ctx)
 {
-    return tell(ctx, "sync");
+    return append_report(ctx, "sync");
 }
 
 static int64_t archived(struct world *w)
@@ -281,16 +282,16 @@ CASE(test_archive_saves_progress_only_after_the_sync_callback_succeeds)
                       " WHERE lane = 0");
     /* If the row callback or the sync callback fails, no progress is saved. */
     for (int i = 2; i <= 3; i++) {
-        w->told[0] = '\0';
+        w->reports[0] = '\0';
         w->end_at = i;
         assert_int_equal(postbag_admin_archive(a, &x, &count, &gone), 7);
-        assert_string_equal(w->told, i == 2 ? "1|2|" : "1|2|sync|");
+        assert_string_equal(w->reports, i == 2 ? "1|2|" : "1|2|sync|");
         assert_int_equal(count, 0);
         assert_int_equal(archived(w), 0);
     }
-    w->told[0] = '\0';
+    w->reports[0] = '\0';
     assert_ok(postbag_admin_archive(a, &x, &count, &gone));
-    assert_string_equal(w->told, "1|2|sync|");
+    assert_string_equal(w->reports, "1|2|sync|");
     assert_int_equal(count, 2);
     assert_int_equal(gone, 0);
     assert_int_equal(archived(w), 2);

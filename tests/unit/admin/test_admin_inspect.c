@@ -11,7 +11,7 @@ struct world {
     struct tempdb t;
     struct sim_port sim;
     struct postbag_admin *a;
-    int64_t told;
+    int64_t reported;
 };
 
 static int set_up(void **state)
@@ -41,7 +41,7 @@ static int see_command(void *ctx, const struct postbag_inbox_detail *command)
 {
     struct world *w = ctx;
 
-    w->told = command->row.arrival;
+    w->reported = command->row.arrival;
     return 0;
 }
 
@@ -50,7 +50,7 @@ static int see_lost(void *ctx, const struct postbag_lost *lost)
     struct world *w = ctx;
 
     assert_string_equal(lost->dest, "main");
-    w->told += lost->messages;
+    w->reported += lost->messages;
     return 0;
 }
 
@@ -59,9 +59,9 @@ CASE(test_command_is_shown_by_number_or_id)
     sql_run(w->t.app, "INSERT INTO inbox(consumer, id, state, received_ms)"
                       " VALUES ('c', 'x', 'due', 1), ('c', 'y', 'due', 1)");
     assert_ok(postbag_admin_inbox_show(w->a, 2, NULL, 0, see_command, w));
-    assert_int_equal(w->told, 2);
+    assert_int_equal(w->reported, 2);
     assert_ok(postbag_admin_inbox_show(w->a, 0, "x", 1, see_command, w));
-    assert_int_equal(w->told, 1);
+    assert_int_equal(w->reported, 1);
     assert_int_equal(postbag_admin_inbox_show(w->a, 3, NULL, 0, see_command, w),
         POSTBAG_ENOTFOUND);
     assert_int_equal(postbag_admin_inbox_show(w->a, 0, NULL, 0, see_command, w),
@@ -77,14 +77,14 @@ CASE(test_listing_losses_needs_an_existing_destination)
                       " at_ms) VALUES ('main', 1, 3, 3, 9, 'ttl', 1),"
                       " ('main', 5, 5, 1, 9, 'limit', 1)");
     assert_ok(postbag_admin_lost_list(w->a, &f, see_lost, w));
-    assert_int_equal(w->told, 4);
+    assert_int_equal(w->reported, 4);
     f.dest = "cloud";
     assert_int_equal(
         postbag_admin_lost_list(w->a, &f, see_lost, w), POSTBAG_ENOTFOUND);
     f.struct_size = 0;
     assert_int_equal(
         postbag_admin_lost_list(w->a, &f, see_lost, w), POSTBAG_EVERSION);
-    assert_int_equal(w->told, 4);
+    assert_int_equal(w->reported, 4);
 }
 
 int main(void)

@@ -18,7 +18,7 @@ static void write_file(const char *path, const char *text)
 
 CASE(test_salvage_refuses_an_existing_target)
 {
-    settle_file(w);
+    checkpoint_and_close(w);
     write_file(w->saved, "mine");
     assert_int_equal(salvage(w), POSTBAG_EINVAL);
     assert_has(w->why.text, "there is a file");
@@ -34,7 +34,7 @@ CASE(test_salvage_requires_a_target_path)
 
 CASE(test_salvage_reports_a_text_file_as_corrupt)
 {
-    settle_file(w);
+    checkpoint_and_close(w);
     write_file(w->t.path, "this is no database, and never was, of any kind");
     assert_int_equal(salvage(w), POSTBAG_ECORRUPT);
     assert_int_equal(w->why.code, POSTBAG_ECORRUPT);
@@ -51,7 +51,7 @@ CASE(test_output_of_an_interrupted_salvage_is_refused)
     put_messages(w, 20);
     sql_run(w->t.app, "UPDATE outbox_meta SET value = 'unfinished'"
                       " WHERE key = 'schema_version'");
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_int_equal(postbag_admin_open(&a, &c, &why), POSTBAG_ESCHEMA);
     assert_has(why.text, "an interrupted salvage");
     assert_int_equal(salvage(w), POSTBAG_ESCHEMA);
@@ -65,7 +65,7 @@ CASE(test_salvage_of_a_truncated_file_saves_early_rows)
     uint32_t pages;
 
     put_messages(w, 400);
-    settle_file(w);
+    checkpoint_and_close(w);
     w->t.app = tempdb_connect(&w->t);
     pages = (uint32_t)sql_get(w->t.app, "PRAGMA page_count");
     (void)sqlite3_close(w->t.app);
@@ -74,7 +74,7 @@ CASE(test_salvage_of_a_truncated_file_saves_early_rows)
     assert_ok(salvage(w));
     assert_true(w->s.messages > 200);
     assert_true(w->s.messages < 400);
-    assert_saved_is_sound(w);
+    assert_saved_is_valid(w);
 }
 
 static int refuse(void *ctx, const char *name, int64_t rows, int64_t damaged,
@@ -94,7 +94,7 @@ CASE(test_callback_can_stop_a_salvage)
     const struct postbag_salvage how = {
         .struct_size = sizeof(how), .to = w->saved, .table = refuse};
 
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_int_equal(salvage_with(w, &how), 42);
 }
 
@@ -103,7 +103,7 @@ CASE(test_salvage_ignores_an_invalid_wal)
     char wal[160];
 
     put_messages(w, 20);
-    settle_file(w);
+    checkpoint_and_close(w);
     (void)snprintf(wal, sizeof(wal), "%s-wal", w->t.path);
     write_file(wal, "this is no WAL, it is longer than the header of one");
     assert_ok(salvage(w));

@@ -3,10 +3,10 @@
  * and of a later one. */
 #include <sqlite3.h>
 
+#include "db_invariants.h"
 #include "failing_sql.h"
 #include "relay.h"
 #include "schema/schema.h"
-#include "sound.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
@@ -71,7 +71,7 @@ CASE(test_init_creates_all_tables_or_none)
     }
     fail_at = 0;
     assert_int_equal(found, all);
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 /* Creating the tables invalidates the connection's prepared ROLLBACK statement, and

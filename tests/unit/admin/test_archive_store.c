@@ -11,7 +11,7 @@ struct world {
     struct tempdb t;
     struct db db;
     struct archive_batch batch;
-    char told[400];
+    char reports[400];
 };
 
 /* Creates rows 1 to 9.  Row 2 is dead, 3 is for another destination, 4 was
@@ -54,10 +54,10 @@ static int tear_down(void **state)
 static int note(void *ctx, const struct postbag_row *row)
 {
     struct world *w = ctx;
-    size_t used = strlen(w->told);
+    size_t used = strlen(w->reports);
 
     assert_int_equal(row->payload_len, 1);
-    (void)snprintf(w->told + used, sizeof(w->told) - used, "%d %s|",
+    (void)snprintf(w->reports + used, sizeof(w->reports) - used, "%d %s|",
         (int)row->seq, postbag_row_state_name(row->state));
     return row->seq == 99 ? 5 : 0;
 }
@@ -66,10 +66,10 @@ static int note(void *ctx, const struct postbag_row *row)
  * seq and state of each exported row. */
 static const char *next(struct world *w, int64_t most)
 {
-    w->told[0] = '\0';
+    w->reports[0] = '\0';
     assert_ok(postbag__archive_next(&w->db, "main", most, note, w, &w->batch));
     assert_ok(postbag__archive_mark(&w->db, "main", w->batch.upto));
-    return w->told;
+    return w->reports;
 }
 
 CASE(test_archive_stops_at_the_first_pending_row)

@@ -8,11 +8,11 @@
 #include "tempdb.h"
 #include "unit.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *d, name)
 
 enum { DB_BYTES = 1 << 20, WAL_BYTES = 256 * 1024 };
 
-struct desk {
+struct fixture {
     struct tempdb t;
     struct sim_port sim;
     struct postbag_fault why;
@@ -20,7 +20,7 @@ struct desk {
 
 static int set_up(void **state)
 {
-    static struct desk d;
+    static struct fixture d;
 
     memset(&d, 0, sizeof(d));
     tempdb_make(&d.t);
@@ -31,13 +31,13 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct desk *d = *state;
+    struct fixture *d = *state;
 
     tempdb_remove(&d->t);
     return 0;
 }
 
-static int prepare(struct desk *d, int64_t db_bytes, int64_t wal_bytes)
+static int prepare(struct fixture *d, int64_t db_bytes, int64_t wal_bytes)
 {
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
         .db_path = d->t.path,
@@ -47,7 +47,7 @@ static int prepare(struct desk *d, int64_t db_bytes, int64_t wal_bytes)
     return postbag_prepare(&c, db_bytes, wal_bytes, &d->why);
 }
 
-static int64_t bytes(struct desk *d, const char *end)
+static int64_t bytes(struct fixture *d, const char *end)
 {
     char path[160];
     struct stat st;

@@ -3,8 +3,8 @@
  * and how the relay sends them. */
 #include "admin/repair_store.h"
 
+#include "db_invariants.h"
 #include "relay.h"
-#include "sound.h"
 #include "unit.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct table *w, name)
@@ -62,7 +62,7 @@ static int tear_down(void **state)
 static int64_t replay(struct table *w, const struct postbag_replay *which)
 {
     const struct postbag_verify v = {
-        .struct_size = sizeof(v), .finding = sound_finding};
+        .struct_size = sizeof(v), .finding = fail_on_violation};
     struct postbag_replay complete = *which;
     int64_t count = -1;
 
@@ -254,7 +254,7 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
     test_replayed_message_becomes_dead_if_it_is_refused)
 {
     const struct postbag_verify v = {
-        .struct_size = sizeof(v), .finding = sound_finding};
+        .struct_size = sizeof(v), .finding = fail_on_violation};
     struct relay *r;
     struct db db;
 
@@ -325,7 +325,7 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
     test_original_stays_published_if_its_dead_replay_is_dropped)
 {
     const struct postbag_verify v = {
-        .struct_size = sizeof(v), .finding = sound_finding};
+        .struct_size = sizeof(v), .finding = fail_on_violation};
     struct relay *r = with_values(b);
     struct db db;
 

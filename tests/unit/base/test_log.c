@@ -4,15 +4,15 @@
 
 #include "unit.h"
 
-struct heard {
+struct captured_log {
     struct postbag_log_line line;
     char text[400];
     unsigned lines;
 };
 
-static void hear(void *ctx, const struct postbag_log_line *line)
+static void capture_line(void *ctx, const struct postbag_log_line *line)
 {
-    struct heard *h = ctx;
+    struct captured_log *h = ctx;
 
     h->line = *line;
     (void)snprintf(h->text, sizeof(h->text), "%s", line->text);
@@ -21,8 +21,8 @@ static void hear(void *ctx, const struct postbag_log_line *line)
 
 PLAIN_CASE(test_log_hook_receives_the_level_code_and_text)
 {
-    struct heard h = {0};
-    const struct log log = {.write = hear, .ctx = &h};
+    struct captured_log h = {0};
+    const struct log log = {.write = capture_line, .ctx = &h};
 
     postbag__log(&log, POSTBAG_LOG_WARNING, POSTBAG_ELINK, "link %d", 7);
     assert_int_equal(h.lines, 1);
@@ -36,8 +36,8 @@ PLAIN_CASE(test_logged_fault_names_the_failed_operation)
 {
     const struct postbag_fault fault = {
         .code = POSTBAG_ENOSPC, .cause = 13, .text = "disk full"};
-    struct heard h = {0};
-    const struct log log = {.write = hear, .ctx = &h};
+    struct captured_log h = {0};
+    const struct log log = {.write = capture_line, .ctx = &h};
 
     postbag__log_fault(&log, POSTBAG_LOG_ERROR, "save the cursor", &fault);
     assert_int_equal(h.line.level, POSTBAG_LOG_ERROR);
@@ -49,8 +49,8 @@ PLAIN_CASE(test_logged_fault_names_the_failed_operation)
 PLAIN_CASE(test_log_line_that_is_too_long_is_cut)
 {
     char longer[400];
-    struct heard h = {0};
-    const struct log log = {.write = hear, .ctx = &h};
+    struct captured_log h = {0};
+    const struct log log = {.write = capture_line, .ctx = &h};
 
     memset(longer, 'x', sizeof(longer) - 1);
     longer[sizeof(longer) - 1] = '\0';
@@ -62,7 +62,7 @@ PLAIN_CASE(test_log_line_that_is_too_long_is_cut)
 PLAIN_CASE(test_log_without_a_hook_calls_nothing)
 {
     const struct postbag_fault fault = {.code = POSTBAG_EIO};
-    struct heard h = {0};
+    struct captured_log h = {0};
     const struct log log = {.write = NULL, .ctx = &h};
 
     postbag__log(&log, POSTBAG_LOG_ERROR, POSTBAG_EIO, "unheard");

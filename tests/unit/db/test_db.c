@@ -8,9 +8,9 @@
 #include "tempdb.h"
 #include "unit.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *d, name)
 
-struct desk {
+struct fixture {
     struct tempdb t;
     struct db db;
     struct stmt s;
@@ -18,7 +18,7 @@ struct desk {
 
 static int set_up(void **state)
 {
-    struct desk *d = calloc(1, sizeof(*d));
+    struct fixture *d = calloc(1, sizeof(*d));
 
     assert_non_null(d);
     tempdb_make(&d->t);
@@ -31,7 +31,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct desk *d = *state;
+    struct fixture *d = *state;
 
     postbag__finish(&d->s);
     postbag__db_close(&d->db);

@@ -8,13 +8,14 @@
 #include <unistd.h>
 
 #include "db/db.h"
-#include "desk.h"
+#include "engine_fixture.h"
 #include "own_connection.h"
 #include "postbag/care.h"
 #include "postbag/prepare.h"
 #include "postbag/upgrade.h"
 
-#define CASE(name) CASE_OF(set_up_empty, tear_down, struct desk *d, name)
+#define CASE(name) \
+    CASE_OF(set_up_empty, tear_down, struct engine_fixture *d, name)
 
 enum { SECTOR = 4096, FRAME = 4096 + 24 };
 
@@ -43,7 +44,7 @@ static int see(sqlite3 *db, char **error, const sqlite3_api_routines *api)
 
 static int set_up_empty(void **state)
 {
-    struct desk *d;
+    struct engine_fixture *d;
 
     (void)set_up(state);
     d = *state;
@@ -63,7 +64,8 @@ static int64_t size_of(const char *path, const char *end)
     return stat(name, &st) == 0 ? st.st_size : -1;
 }
 
-static struct postbag_admin_config tool(const struct desk *d, unsigned writable)
+static struct postbag_admin_config tool(
+    const struct engine_fixture *d, unsigned writable)
 {
     return (struct postbag_admin_config){
         .struct_size = sizeof(struct postbag_admin_config),
@@ -76,7 +78,7 @@ static struct postbag_admin_config tool(const struct desk *d, unsigned writable)
 
 /* Opens a new connection with the options that d->c has now, and tries to open
  * a writer on it. Returns the result of postbag_writer_open. */
-static int try_writer(struct desk *d, struct postbag_fault *why)
+static int try_writer(struct engine_fixture *d, struct postbag_fault *why)
 {
     struct postbag_writer_config c = {.struct_size = sizeof(c),
         .port = d->c.port,
@@ -158,7 +160,7 @@ CASE(test_writer_whose_connection_lacks_an_engine_option_is_refused)
     struct postbag_fault why;
 
     d->c.single_process = d->c.sector_padding = 1;
-    open_it(d);
+    open_engine(d);
     d->c.sector_padding = 0;
     assert_int_equal(try_writer(d, &why), POSTBAG_ESTORAGE);
     assert_has(why.text, "psow=0");
@@ -195,7 +197,7 @@ CASE(test_single_process_lock_stays_held_when_other_connections_close)
     sqlite3 *plain;
 
     d->c.single_process = 1;
-    open_it(d);
+    open_engine(d);
     assert_ok(try_writer(d, NULL));
     assert_ok(postbag_admin_open(&a, &usual, NULL));
     postbag_admin_close(a);
@@ -258,7 +260,7 @@ CASE(test_path_is_not_parsed_as_a_uri_with_sector_padding)
     (void)snprintf(path, sizeof(path), "/%s/a?psow=1#%%41 .db", d->t.folder);
     d->c.db_path = path;
     d->c.sector_padding = 1;
-    open_it(d);
+    open_engine(d);
     assert_true(size_of(path, "") > 0);
     assert_int_equal(seen.padded, seen.all);
 }
@@ -266,7 +268,7 @@ CASE(test_path_is_not_parsed_as_a_uri_with_sector_padding)
 /* Returns whether the next write to the WAL would touch a sector that contains part
  * of the last commit. Padding does not count as part of the commit. SQLite pads by
  * repeating the commit's last frame. */
-static int is_last_commit_exposed(const struct desk *d)
+static int is_last_commit_exposed(const struct engine_fixture *d)
 {
     unsigned char last[8];
     unsigned char before[8];
@@ -291,19 +293,19 @@ static int is_last_commit_exposed(const struct desk *d)
 CASE(test_sector_padding_keeps_the_next_write_out_of_the_last_commits_sector)
 {
     d->c.sector_padding = 1;
-    open_it(d);
+    open_engine(d);
     assert_false(is_last_commit_exposed(d));
 }
 
 CASE(test_commit_shares_a_sector_with_the_next_write_without_sector_padding)
 {
-    open_it(d);
+    open_engine(d);
     assert_true(is_last_commit_exposed(d));
     assert_int_equal(seen.single + seen.padded, 0);
     assert_true(size_of(d->t.path, "-shm") > 0);
 }
 
-static void store_padding(struct desk *d)
+static void store_padding(struct engine_fixture *d)
 {
     struct postbag_admin_config c = tool(d, 1);
 

@@ -8,16 +8,16 @@
 #include "tempdb.h"
 #include "unit.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *d, name)
 
-struct desk {
+struct fixture {
     struct tempdb t;
     struct db db;
 };
 
 static int set_up(void **state)
 {
-    struct desk *d = calloc(1, sizeof(*d));
+    struct fixture *d = calloc(1, sizeof(*d));
 
     assert_non_null(d);
     tempdb_make_outbox(&d->t);
@@ -29,7 +29,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct desk *d = *state;
+    struct fixture *d = *state;
 
     postbag__db_close(&d->db);
     tempdb_remove(&d->t);
@@ -37,30 +37,30 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void commit(struct desk *d, int times)
+static void commit(struct fixture *d, int times)
 {
     for (int i = 0; i < times; i++)
         sql_run(d->t.app, "UPDATE outbox_dest SET epoch = epoch + 1");
 }
 
 /* Read something, so that the connection sees the WAL. */
-static void look(struct desk *d)
+static void read_once(struct fixture *d)
 {
     int64_t epoch;
 
     assert_ok(SQL_GET(&d->db, "SELECT epoch FROM outbox_dest", SQL_TO(&epoch)));
 }
 
-static int64_t frames(struct desk *d)
+static int64_t frames(struct fixture *d)
 {
     int64_t n = -1;
 
-    look(d);
+    read_once(d);
     assert_ok(postbag__wal_frames(&d->db, &n));
     return n;
 }
 
-static void checkpoint_all(struct desk *d)
+static void checkpoint_all(struct fixture *d)
 {
     int total = 0;
     int done = 0;
@@ -148,7 +148,7 @@ CASE(test_wal_sync_works_before_and_after_the_first_read)
     assert_ok(postbag__sync_wal(&fresh));
     postbag__db_close(&fresh);
     commit(d, 1);
-    look(d);
+    read_once(d);
     assert_ok(postbag__sync_wal(&d->db));
 }
 

@@ -2,8 +2,8 @@
 /* Tests safeguards against SQLite's WAL-reset bug, and against a second copy of
  * SQLite in the process. The tests need neither the bug nor a second copy. */
 #include "hooked_vfs.h"
+#include "housekeeper_helpers.h"
 #include "reset_bug.h"
-#include "upkeep.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 

@@ -11,18 +11,18 @@
 #include "tempdb.h"
 #include "unit.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct post *p, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *p, name)
 
 enum { POLL_MS = 5000, NOW = 1000000 };
 
-struct post {
+struct fixture {
     struct tempdb t;
     struct db db;
     struct watch w;
     int64_t now_us;
 };
 
-static int step(struct post *p, unsigned reasons)
+static int step(struct fixture *p, unsigned reasons)
 {
     int changed = -1;
 
@@ -33,7 +33,7 @@ static int step(struct post *p, unsigned reasons)
 
 static int set_up(void **state)
 {
-    struct post *p = calloc(1, sizeof(*p));
+    struct fixture *p = calloc(1, sizeof(*p));
 
     assert_non_null(p);
     tempdb_make_outbox(&p->t);
@@ -48,7 +48,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct post *p = *state;
+    struct fixture *p = *state;
 
     postbag__db_close(&p->db);
     tempdb_remove(&p->t);
@@ -56,14 +56,14 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void commit(struct post *p)
+static void commit(struct fixture *p)
 {
     sql_run(p->t.app, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
 }
 
 /* Lets `ms` milliseconds pass, and steps the watch at each deadline that it
  * asks for. Returns the number of these wake-ups. */
-static int wake_ups(struct post *p, int64_t ms)
+static int wake_ups(struct fixture *p, int64_t ms)
 {
     int64_t end = p->now_us + ms * 1000;
     int count = 0;
@@ -157,7 +157,7 @@ CASE(test_watch_skips_fast_polling_if_the_wal_index_shows_a_finished_commit)
 }
 
 static struct {
-    struct post *post;
+    struct fixture *fixture;
     const sqlite3_io_methods *real;
     int loses_locks;
 } syncing;
@@ -167,7 +167,7 @@ static struct {
  * still invisible. */
 static int step_and_sync(sqlite3_file *wal, int flags)
 {
-    struct post *p = syncing.post;
+    struct fixture *p = syncing.fixture;
     char shm[sizeof(p->t.path) + 4];
 
     (void)snprintf(shm, sizeof(shm), "%s-shm", p->t.path);
@@ -177,14 +177,14 @@ static int step_and_sync(sqlite3_file *wal, int flags)
     return syncing.real->xSync(wal, flags);
 }
 
-static void assert_found_at_the_first_poll(struct post *p, const char *sql)
+static void assert_found_at_the_first_poll(struct fixture *p, const char *sql)
 {
     static sqlite3_io_methods methods;
     sqlite3_file *wal = NULL;
 
     assert_ok(sqlite3_file_control(
         p->t.app, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal));
-    syncing.post = p;
+    syncing.fixture = p;
     syncing.real = wal->pMethods;
     methods = *wal->pMethods;
     methods.xSync = step_and_sync;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests when the relay measures the free disk space. Also tests the trigger that
  * the relay installs on a full disk to refuse plain SQL inserts. */
-#include "upkeep.h"
+#include "housekeeper_helpers.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 

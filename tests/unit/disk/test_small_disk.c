@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how the relay's purge, checkpoints and free-space checks work together.
  * The simulated disk has a few MiB, and refuses writes when it is full. */
+#include "housekeeper_helpers.h"
 #include "limited_disk.h"
-#include "upkeep.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
 
@@ -60,7 +60,7 @@ CASE(test_relay_preallocates_little_space_on_a_copy_on_write_file_system)
 {
     b->w.sim.is_copy_on_write = 1;
     relay_run_ms(start_on_disk(b, 8 * MIB), 100);
-    assert_true(bytes_ahead(b) <= AHEAD_BYTES * 3 / 2);
+    assert_true(preallocated_bytes(b) <= PREALLOCATED_BYTES * 3 / 2);
 }
 
 /* ---- plain SQL ---- */

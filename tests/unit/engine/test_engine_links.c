@@ -144,7 +144,7 @@ CASE(test_live_state_file_keeps_certificate_expiry_times_while_the_link_is_down)
 /* ---- dead messages ---- */
 
 /* Puts a message, which the broker refuses permanently. */
-static void bury_one(struct relay *r)
+static void dead_letter_one(struct relay *r)
 {
     relay_put(r, "t", 1);
     relay_run_ms(r, 1);
@@ -156,7 +156,7 @@ CASE(test_engine_logs_a_dead_message_at_once)
 {
     struct relay *r = bench_up(b);
 
-    bury_one(r);
+    dead_letter_one(r);
     assert_has(r->log,
         "\n1 message is dead: refused: topic name invalid (0x90);"
         " see postbag dead ls\n");
@@ -186,10 +186,10 @@ CASE(test_engine_logs_many_dead_messages_in_one_line)
 
     b->r.options.poll_ms = 60000;
     r = bench_up(b);
-    bury_one(r);
+    dead_letter_one(r);
     r->log[0] = '\0';
     for (int i = 0; i < 17; i++)
-        bury_one(r);
+        dead_letter_one(r);
     assert_null(strstr(r->log, "dead"));
     /* The engine wakes by itself to log the 17 dead messages. */
     relay_idle_ms(r, 10000);
@@ -206,7 +206,7 @@ CASE(test_engine_logs_dead_messages_at_shutdown)
     struct relay *r = bench_up(b);
 
     for (int i = 0; i < 3; i++)
-        bury_one(r);
+        dead_letter_one(r);
     postbag__engine_shut(&r->e);
     assert_has(r->log, "2 messages are dead");
 }

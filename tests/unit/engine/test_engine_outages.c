@@ -18,9 +18,9 @@ enum { HOUR_MS = 3600 * 1000, DAY_MS = 24 * HOUR_MS };
 
 /* ---- the network ---- */
 
-enum trouble { REFUSED, NO_ANSWER, LOST };
+enum outage_kind { REFUSED, NO_ANSWER, LOST };
 
-static void set_trouble(struct relay *r, enum trouble what)
+static void set_outage(struct relay *r, enum outage_kind what)
 {
     r->out->connect_err = what == REFUSED ? POSTBAG_ELINK : 0;
     r->out->auto_up = 0;
@@ -28,9 +28,10 @@ static void set_trouble(struct relay *r, enum trouble what)
 
 /* Runs for `ms` during an outage. Each connection attempt is refused at once,
  * hangs, or fails late. */
-static void endure(struct relay *r, enum trouble what, int64_t ms)
+static void run_during_outage(
+    struct relay *r, enum outage_kind what, int64_t ms)
 {
-    set_trouble(r, what);
+    set_outage(r, what);
     for (int64_t end_us = r->world->sim.mono_us + ms * 1000;
          r->world->sim.mono_us < end_us;) {
         relay_idle_ms(r, what == LOST ? 5000 : ms);
@@ -96,7 +97,7 @@ CASE(test_relay_reconnects_at_the_backoff_rate_during_a_long_outage)
     relay_open(r);
     attempts = attempts_in(r, DAY_MS);
     assert_in_range(attempts, 500, 560);
-    endure(r, REFUSED, DAY_MS);
+    run_during_outage(r, REFUSED, DAY_MS);
     assert_in_range(r->out->connects, attempts - 1, attempts + 1);
     assert_int_equal(r->out->count, 0);
     expect_nothing_charged(b);
@@ -114,10 +115,10 @@ CASE(test_day_long_outage_during_sending_loses_no_message)
     relay_put(r, "t", 200);
     relay_run_ms(r, 10);
     assert_true(r->out->in_flight > 60);
-    set_trouble(r, REFUSED);
+    set_outage(r, REFUSED);
     fake_lose(r->out, POSTBAG_ELINK, 0);
     for (int hour = 0; hour < 24; hour++) {
-        endure(r, (enum trouble)(hour % 3), HOUR_MS);
+        run_during_outage(r, (enum outage_kind)(hour % 3), HOUR_MS);
         relay_put(r, "u", 10);
     }
     /* After the first few, attempts are between 30 s and 300 s apart. */
@@ -142,7 +143,7 @@ static void boot_anew(struct bench *b, int is_orderly)
     b->w.sim.wall_ms = 30 * 1000;
     relay_init(r, &b->w);
     r->options.poll_ms = 60000;
-    set_trouble(r, REFUSED);
+    set_outage(r, REFUSED);
     relay_open(r);
 }
 
@@ -161,7 +162,8 @@ CASE(test_month_long_outage_with_reboots_at_1970_loses_no_message)
         boot_anew(b, day % 5 == 4);
         for (int hour = 0; hour < 24; hour += 8) {
             relay_put(r, "u", 5);
-            endure(r, (enum trouble)((day + hour / 8) % 3), 8 * HOUR_MS);
+            run_during_outage(
+                r, (enum outage_kind)((day + hour / 8) % 3), 8 * HOUR_MS);
         }
         put += 15;
         connects += r->out->connects;
@@ -186,14 +188,14 @@ CASE(test_brief_connections_during_an_outage_count_no_attempts)
     (void)bench_up(b);
     for (int day = 0; day < 30; day++) {
         boot_anew(b, 0);
-        endure(r, REFUSED, 12 * HOUR_MS);
+        run_during_outage(r, REFUSED, 12 * HOUR_MS);
         r->out->connect_err = 0;
         r->out->auto_up = 1;
         while (r->out->in_flight == 0)
             relay_idle_ms(r, 1000);
-        set_trouble(r, REFUSED);
+        set_outage(r, REFUSED);
         fake_lose(r->out, POSTBAG_ELINK, 0);
-        endure(r, REFUSED, 12 * HOUR_MS);
+        run_during_outage(r, REFUSED, 12 * HOUR_MS);
         expect_nothing_charged(b);
     }
     recover(r);

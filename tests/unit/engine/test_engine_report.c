@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests what postbag_stats reports about the link, the lease and commands. */
 #include "base/rfc3339.h"
-#include "desk.h"
+#include "engine_fixture.h"
 #include "postbag/stats.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 
-static struct postbag_stats stats(struct desk *d)
+static struct postbag_stats stats(struct engine_fixture *d)
 {
     struct postbag_stats s = {.struct_size = sizeof(s)};
 
@@ -17,7 +17,7 @@ static struct postbag_stats stats(struct desk *d)
 CASE(test_lost_connections_are_counted_by_reason)
 {
     d->c.reconnect_cap_ms = 1000;
-    open_it(d);
+    open_engine(d);
     for (int i = 0; i < 5; i++) {
         step_ms(d, 2000);
         fake_lose(d->out, i < 3 ? POSTBAG_ELINK : POSTBAG_EREFUSED, 0x8b);
@@ -37,14 +37,14 @@ CASE(test_taking_the_lease_of_a_dead_relay_counts_as_a_takeover)
 {
     sql_run(d->t.app, "UPDATE outbox_dest SET owner = randomblob(16),"
                       " boot = randomblob(16), lease_until = 1");
-    open_it(d);
+    open_engine(d);
     step_ms(d, 1000);
     assert_int_equal(stats(d).takeovers, 1);
     assert_int_equal(stats(d).takeover_s, 60);
 }
 
 /* Delivers a command, and handles it 30 ms later. */
-static void command(struct desk *d, const char *id, const char *sent)
+static void command(struct engine_fixture *d, const char *id, const char *sent)
 {
     const struct postbag_property p[] = {{"id", id}, {"time", sent}};
     const struct postbag_frame f = {
@@ -84,7 +84,7 @@ CASE(test_postbag_stats_writes_nothing_beyond_the_given_struct_size)
 {
     struct postbag_stats s = {.sent = 7, .nacks = 7};
 
-    open_it(d);
+    open_engine(d);
     assert_int_equal(postbag_stats(NULL, &s), POSTBAG_EINVAL);
     assert_int_equal(postbag_stats(d->p, NULL), POSTBAG_EINVAL);
     assert_int_equal(postbag_stats(d->p, &s), POSTBAG_EVERSION);

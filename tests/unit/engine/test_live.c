@@ -21,7 +21,7 @@ struct world {
     unsigned warnings;
 };
 
-static void hear(void *ctx, const struct postbag_log_line *line)
+static void count_warnings(void *ctx, const struct postbag_log_line *line)
 {
     struct world *w = ctx;
 
@@ -35,7 +35,7 @@ static int set_up(void **state)
     memset(&w, 0, sizeof(w));
     tempdb_make(&w.t);
     sim_port_init(&w.sim);
-    w.log.write = hear;
+    w.log.write = count_warnings;
     w.log.ctx = &w;
     w.facts.is_owner = 1;
     w.facts.link = "up";

@@ -4,7 +4,7 @@
 #include <stdatomic.h>
 #include <time.h>
 
-#include "desk.h"
+#include "engine_fixture.h"
 
 static atomic_int is_hanging, is_released;
 
@@ -24,7 +24,7 @@ static int hang(void *ctx, const char *path, const void *buf, size_t len)
     return postbag_linux_port()->replace_file(ctx, path, buf, len);
 }
 
-CASE_OF(set_up, tear_down, struct desk *d,
+CASE_OF(set_up, tear_down, struct engine_fixture *d,
     test_delivery_continues_while_writing_the_live_state_hangs)
 {
     int64_t sent;
@@ -32,7 +32,7 @@ CASE_OF(set_up, tear_down, struct desk *d,
     d->c.port = &d->port;
     d->port.replace_file = hang;
     d->c.run_dir = d->t.folder;
-    open_it(d);
+    open_engine(d);
     assert_ok(postbag_start(d->p));
     for (int i = 0; i < 5000 && !is_hanging; i++)
         nap();

@@ -6,10 +6,10 @@
  * find no problem.
  */
 #include "base/config.h"
+#include "db_invariants.h"
 #include "failing_sql.h"
 #include "postbag/care.h"
 #include "relay.h"
-#include "sound.h"
 
 /* ---- messages ---------------------------------------------------------- */
 
@@ -53,7 +53,7 @@ static void set_script(struct relay *r)
 {
     r->out->auto_settle = 1;
     r->out->refuse_topic = "bad";
-    r->out->refuse_reason = draw(2) ? 0x87 : 0x90;
+    r->out->refuse_reason = random_below(2) ? 0x87 : 0x90;
 }
 
 static int see_row(void *ctx, const struct postbag_row *row)
@@ -105,7 +105,7 @@ static void check_fault(struct postbag_admin *a, int err, const char *call)
 
 #define may_fail(a, call) check_fault(a, call, #call)
 
-static void look(struct postbag_admin *a)
+static void run_admin_queries(struct postbag_admin *a)
 {
     int findings = 0;
     const struct postbag_verify v = {
@@ -132,7 +132,7 @@ static void repair(struct postbag_admin *a)
         .struct_size = sizeof(archive), .row = see_row, .sync = sync_nothing};
     const struct postbag_inbox_choice all = {.struct_size = sizeof(all)};
 
-    switch (draw(7)) {
+    switch (random_below(7)) {
     case 0:
         may_fail(a, postbag_admin_requeue(a, NULL, 0, NULL, NULL));
         break;
@@ -170,24 +170,24 @@ static void administer(struct relay *r)
         assert_true(one_in > 0 && why.code != POSTBAG_OK);
         return;
     }
-    look(a);
+    run_admin_queries(a);
     repair(a);
     postbag_admin_close(a);
 }
 
 /* Runs the relay for a while during the failures. At random, it also runs admin
  * calls and kills the relay. */
-static void live(struct relay *r)
+static void run_with_failures(struct relay *r)
 {
     if (!r->is_open)
         open_again(r);
     if (r->is_open && r->out->connects == 0)
         set_script(r);
     if (r->is_open)
-        relay_run_ms(r, 200 + draw(4000));
-    if (draw(3) == 0)
+        relay_run_ms(r, 200 + random_below(4000));
+    if (random_below(3) == 0)
         administer(r);
-    if (r->is_open && draw(8) == 0)
+    if (r->is_open && random_below(8) == 0)
         relay_kill(r);
     if (!r->is_open && r->out == NULL) {
         r->out = fake_transport_new();
@@ -195,7 +195,7 @@ static void live(struct relay *r)
     }
 }
 
-static void heal(struct bench *b)
+static void run_without_failures(struct bench *b)
 {
     struct relay *r = &b->r;
 
@@ -214,27 +214,27 @@ static void heal(struct bench *b)
     administer(r);
 }
 
-static void live_once(uint64_t seed)
+static void run_seed(uint64_t seed)
 {
     struct bench *b;
 
-    begin_life(seed);
+    seed_rng(seed);
     assert_int_equal(bench_set_up((void **)&b), 0);
     b->r.window = 4;
     b->r.options.max_attempts = 2;
     b->r.options.dead_max_rows = 2;
     b->r.options.keep_s = 5;
     put_all(&b->r);
-    one_in = 20 + draw(400);
+    one_in = 20 + random_below(400);
     for (int i = 0; i < 12; i++)
-        live(&b->r);
-    heal(b);
+        run_with_failures(&b->r);
+    run_without_failures(b);
     assert_int_equal(bench_tear_down((void **)&b), 0);
 }
 
 PLAIN_CASE(test_relay_delivers_all_after_random_sql_failures_end)
 {
-    run_lives("F16_statements", 15, live_once);
+    run_seeds("F16_statements", 15, run_seed);
 }
 
 /* ---- a refused backlog, which is held and delivered in groups ---------- */
@@ -260,11 +260,11 @@ static void run_backlog(struct relay *r, int reason, int seconds)
     }
 }
 
-static void live_refused(uint64_t seed)
+static void run_seed_refused(uint64_t seed)
 {
     struct bench *b;
 
-    begin_life(seed);
+    seed_rng(seed);
     memset(is_accepted, 0, sizeof(is_accepted));
     assert_int_equal(bench_set_up((void **)&b), 0);
     sql_run(b->w.t.app,
@@ -277,7 +277,7 @@ static void live_refused(uint64_t seed)
     b->r.out->auto_settle = 1;
     b->r.out->on_send = note_accepted;
     b->r.out->on_send_ctx = b->r.out;
-    one_in = 20 + draw(200);
+    one_in = 20 + random_below(200);
     run_backlog(&b->r, 0x87, 120);
     run_backlog(&b->r, 0, 300);
     one_in = 0;
@@ -288,13 +288,13 @@ static void live_refused(uint64_t seed)
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
     relay_close(&b->r);
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
     assert_int_equal(bench_tear_down((void **)&b), 0);
 }
 
 PLAIN_CASE(test_refused_backlog_is_delivered_despite_random_sql_failures)
 {
-    run_lives("F16_statements", 15, live_refused);
+    run_seeds("F16_statements", 15, run_seed_refused);
 }
 
 int main(void)

@@ -78,9 +78,9 @@ CASE(test_command_is_refused_if_its_deferred_successor_cannot_be_made_due)
     w->generation++; /* the broker redelivers the command on a new connection */
     assert_ok(postbag__receiver_accept(w->receiver, w->generation, &f));
     work(w);
-    assert_int_equal(told_count, 3);
-    expect_told(1, 2, 1, POSTBAG_ORDER_NEXT);
-    expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
+    assert_int_equal(seen_count, 3);
+    expect_seen(1, 2, 1, POSTBAG_ORDER_NEXT);
+    expect_seen(2, 3, 2, POSTBAG_ORDER_NEXT);
 }
 
 /* ---- purging done commands ---- */

@@ -3,10 +3,10 @@
  * threads and stopping. */
 #include <time.h>
 
-#include "desk.h"
+#include "engine_fixture.h"
 #include "postbag/slow.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 
 /* ---- opening ---- */
 
@@ -55,7 +55,7 @@ CASE(test_null_arguments_are_refused_or_ignored)
 
 CASE(test_step_delivers_messages_without_a_thread)
 {
-    open_it(d);
+    open_engine(d);
     put(d);
     /* The engine does not connect before the first step. */
     assert_int_equal(d->out->connects, 0);
@@ -70,7 +70,7 @@ CASE(test_step_and_work_require_an_output_pointer)
 {
     int did = 1;
 
-    open_it(d);
+    open_engine(d);
     put(d);
     assert_int_equal(postbag_step(d->p, NULL), POSTBAG_EINVAL);
     assert_int_equal(postbag_work(d->p, NULL), POSTBAG_EINVAL);
@@ -86,7 +86,7 @@ CASE(test_step_sets_a_retry_time_after_an_io_error)
     int64_t next_us = 0;
 
     add_inbound(d);
-    open_it(d);
+    open_engine(d);
     assert_ok(postbag_on(d->p, "c", "f", NULL, NULL));
     d->sim.fails[SIM_WAKE_NEW] = POSTBAG_EIO;
     assert_int_equal(postbag_step(d->p, &next_us), POSTBAG_EIO);
@@ -99,7 +99,7 @@ CASE(test_stop_waits_for_pubacks_until_its_timeout)
 {
     int64_t before;
 
-    open_it(d);
+    open_engine(d);
     d->out->auto_settle = 0;
     put(d);
     put(d);
@@ -117,7 +117,7 @@ CASE(test_stop_returns_at_once_if_all_messages_are_settled)
 {
     int64_t before;
 
-    open_it(d);
+    open_engine(d);
     put(d);
     step_ms(d, 100);
     assert_int_equal(cursor(d), 0);
@@ -129,7 +129,7 @@ CASE(test_stop_returns_at_once_if_all_messages_are_settled)
 
 CASE(test_close_without_a_stop_loses_no_message)
 {
-    open_it(d);
+    open_engine(d);
     put(d);
     step_ms(d, 100);
     postbag_close(d->p);
@@ -139,14 +139,14 @@ CASE(test_close_without_a_stop_loses_no_message)
     d->c.transport = &d->out->base;
     d->destroyed = 0;
     d->out->destroyed = &d->destroyed;
-    open_it(d);
+    open_engine(d);
     step_ms(d, 2000);
     assert_int_equal(cursor(d), 1);
 }
 
 CASE(test_wake_calls_the_wake_function_of_the_port)
 {
-    open_it(d);
+    open_engine(d);
     postbag_wake(d->p);
     assert_int_equal(d->sim.calls[SIM_WAKE], 1);
 }
@@ -155,7 +155,7 @@ CASE(test_wake_calls_the_wake_function_of_the_port)
 
 CASE(test_handler_cannot_be_added_without_an_inbound_transport)
 {
-    open_it(d);
+    open_engine(d);
     assert_int_equal(postbag_on(d->p, "a", "cmd/#", handle, d), POSTBAG_ESTATE);
 }
 
@@ -164,7 +164,7 @@ CASE(test_handler_cannot_be_added_after_the_first_step)
     int64_t next_us;
 
     add_inbound(d);
-    open_it(d);
+    open_engine(d);
     assert_int_equal(
         postbag_on(d->p, "a", "cmd/#/x", handle, d), POSTBAG_EINVAL);
     assert_ok(postbag_on(d->p, "a", "cmd/#", handle, d));
@@ -214,7 +214,7 @@ CASE(test_step_sets_a_retry_time_when_out_of_memory)
 static enum postbag_outcome note_slow(
     void *ctx, const struct postbag_command *cmd)
 {
-    struct desk *d = ctx;
+    struct engine_fixture *d = ctx;
 
     assert_string_equal(cmd->topic, "cmd/a");
     assert_int_equal(d->handled, 0);
@@ -229,7 +229,7 @@ CASE(test_postbag_on_slow_runs_the_slow_part_before_the_handler)
 
     add_inbound(d);
     d->c.no_identity = "unprotected";
-    open_it(d);
+    open_engine(d);
     assert_int_equal(
         postbag_on_slow(d->p, "s", "cmd/#", NULL, handle, d), POSTBAG_EINVAL);
     assert_int_equal(postbag_on_slow(d->p, "s", "cmd/#", note_slow, NULL, d),
@@ -246,7 +246,7 @@ CASE(test_postbag_on_slow_runs_the_slow_part_before_the_handler)
 /* ---- threads ---- */
 
 /* Waits up to 10 s of real time for the cursor to reach seq. */
-static void wait_for_cursor(struct desk *d, int64_t seq)
+static void wait_for_cursor(struct engine_fixture *d, int64_t seq)
 {
     const struct timespec pause = {.tv_nsec = 5000000};
 
@@ -266,7 +266,7 @@ CASE(test_relay_thread_delivers_what_a_writer_commits)
 
     d->c.port = &d->port;
     d->c.ack_delay_ms = 1;
-    open_it(d);
+    open_engine(d);
     wc.engine = d->p;
     assert_ok(postbag_writer_open(&w, &wc, NULL));
     assert_ok(postbag_start(d->p));
@@ -287,7 +287,7 @@ CASE(test_engine_starts_again_after_a_stop)
 {
     d->c.port = &d->port;
     d->c.ack_delay_ms = 1;
-    open_it(d);
+    open_engine(d);
     for (int64_t round = 1; round <= 2; round++) {
         put(d);
         assert_ok(postbag_start(d->p));
@@ -313,7 +313,7 @@ CASE(test_start_can_be_retried_if_no_thread_could_be_created)
     d->c.port = &d->port;
     d->c.ack_delay_ms = 1;
     d->port.thread_start = no_thread;
-    open_it(d);
+    open_engine(d);
     put(d);
     assert_int_equal(postbag_start(d->p), POSTBAG_EIO);
     d->port.thread_start = postbag_linux_port()->thread_start;
@@ -325,7 +325,7 @@ CASE(test_close_ends_a_running_thread)
 {
     d->c.port = &d->port;
     d->c.ack_delay_ms = 1;
-    open_it(d);
+    open_engine(d);
     put(d);
     assert_ok(postbag_start(d->p));
     wait_for_cursor(d, 1);

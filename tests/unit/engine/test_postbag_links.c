@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests struct postbag with an outbound and an inbound link.  Both links obey
  * postbag_link_hint and postbag_reconnect. */
-#include "desk.h"
+#include "engine_fixture.h"
 #include "postbag/bulk.h"
 #include "postbag/stats.h"
 
 #include "base/live_path.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 
 /* ---- inbound ---- */
 
@@ -68,7 +68,7 @@ CASE(test_suback_wait_is_extended_while_commands_arrive)
     assert_int_equal(d->in->aborts, 1);
 }
 
-static const char *live_state(const struct desk *d)
+static const char *live_state(const struct engine_fixture *d)
 {
     static char text[2000];
     char path[300];
@@ -131,7 +131,7 @@ CASE(test_inbound_backoff_is_reset_even_if_no_command_arrived)
 /* ---- hints ---- */
 
 /* Makes both links fail, with a backoff that lasts more than a minute. */
-static void lose_both(struct desk *d)
+static void lose_both(struct engine_fixture *d)
 {
     add_inbound(d);
     d->c.reconnect_base_ms = 300000;

@@ -4,27 +4,27 @@
  * from the engine's options. */
 #include "postbag/versions.h"
 
-#include "desk.h"
+#include "engine_fixture.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 
 /* Opens the engine with two consumers, "a" and "b", that get the same commands. */
-static void open_two(struct desk *d)
+static void open_two(struct engine_fixture *d)
 {
     add_inbound(d);
     open_with_commands(d);
     assert_ok(postbag_on(d->p, "b", "cmd/#", handle, d));
 }
 
-static int set_rules(
-    struct desk *d, const char *consumer, struct postbag_version_rules rules)
+static int set_rules(struct engine_fixture *d, const char *consumer,
+    struct postbag_version_rules rules)
 {
     rules.struct_size = sizeof(rules);
     return postbag_on_versions(d->p, consumer, &rules);
 }
 
 /* Delivers one command per digit in `versions`, all with the same key. */
-static void deliver(struct desk *d, const char *versions)
+static void deliver(struct engine_fixture *d, const char *versions)
 {
     step_ms(d, 100);
     for (size_t i = 0; versions[i] != '\0'; i++) {
@@ -42,7 +42,7 @@ static void deliver(struct desk *d, const char *versions)
 }
 
 static void expect_states(
-    struct desk *d, const char *consumer, const char *states)
+    struct engine_fixture *d, const char *consumer, const char *states)
 {
     assert_string_equal(
         sql_text(d->t.app,

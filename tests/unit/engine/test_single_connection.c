@@ -2,9 +2,9 @@
 /* Tests an engine that sends messages and receives commands on the same connection,
  * with a mock transport and a virtual clock. The tests cover what happens after a
  * command is refused, and which disconnects make a message a suspect. */
-#include "desk.h"
+#include "engine_fixture.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 
 enum { DRAINED = 300 };
 
@@ -24,7 +24,7 @@ static int is_other(
     return t != other;
 }
 
-static void let_withhold(struct desk *d)
+static void let_withhold(struct engine_fixture *d)
 {
     ops = *d->out->base.ops;
     ops.withhold_puback = withhold;
@@ -32,7 +32,7 @@ static void let_withhold(struct desk *d)
     withheld = 0;
 }
 
-static int deliver(struct desk *d, const char *payload)
+static int deliver(struct engine_fixture *d, const char *payload)
 {
     const struct postbag_frame f = {
         .topic = "cmd/a", .payload = payload, .payload_len = strlen(payload)};
@@ -40,7 +40,7 @@ static int deliver(struct desk *d, const char *payload)
     return d->out->up->arrived(d->out->up->ctx, d->out->connect.generation, &f);
 }
 
-static void wait_up(struct desk *d)
+static void wait_up(struct engine_fixture *d)
 {
     for (int i = 0; i < 1000 && !d->out->is_up; i++)
         step_ms(d, 20);
@@ -48,7 +48,7 @@ static void wait_up(struct desk *d)
     assert_true(d->out->is_up);
 }
 
-static void open_single(struct desk *d)
+static void open_single(struct engine_fixture *d)
 {
     d->c.single_connection = 1;
     d->c.reconnect_cap_ms = 2000;
@@ -58,7 +58,7 @@ static void open_single(struct desk *d)
 
 /* Opens the engine and fills the inbox to its limit of `rows` commands.  No handler
  * runs, so the inbox stays full. */
-static void fill_inbox(struct desk *d, unsigned rows)
+static void fill_inbox(struct engine_fixture *d, unsigned rows)
 {
     char payload[32];
 
@@ -70,7 +70,7 @@ static void fill_inbox(struct desk *d, unsigned rows)
     }
 }
 
-static void handle_some(struct desk *d, int count)
+static void handle_some(struct engine_fixture *d, int count)
 {
     for (int i = 0, did = 0; i < count; i++) {
         assert_ok(postbag_work(d->p, &did));
@@ -80,7 +80,7 @@ static void handle_some(struct desk *d, int count)
 
 /* Checks that no message is isolated as a suspect. Isolation would leave only
  * one message in flight. */
-static void assert_full_window(struct desk *d)
+static void assert_full_window(struct engine_fixture *d)
 {
     wait_up(d);
     assert_int_equal(d->out->in_flight, 2);
@@ -127,7 +127,7 @@ static const char *large_command(void)
     return text;
 }
 
-static int64_t log_rows(struct desk *d)
+static int64_t log_rows(struct engine_fixture *d)
 {
     return sql_get(d->t.app, "SELECT count(*) FROM outbox");
 }
@@ -136,7 +136,7 @@ static int64_t log_rows(struct desk *d)
  * and waits until the engine reconnects to get the command again.  Then sends many
  * messages, and checks that their rows are not purged while the command is still
  * missing. */
-static void drain_during_redelivery(struct desk *d)
+static void drain_during_redelivery(struct engine_fixture *d)
 {
     let_withhold(d);
     d->c.max_payload = 1 << 20;

@@ -97,7 +97,7 @@ static void assert_bounds(void)
 
 /* Simulates one day of traffic.  During a fault, the traffic is enough to fill the
  * disk in about two weeks. */
-static void live_a_day(unsigned faults)
+static void simulate_day(unsigned faults)
 {
     day++;
     sim_pass_ms(&dev.sim, (int64_t)DAY_S * 1000);
@@ -115,7 +115,7 @@ static void live_a_day(unsigned faults)
             postbag_writer_fault(dev.writer)->text);
 }
 
-static void live_through(unsigned faults, int days)
+static void simulate(unsigned faults, int days)
 {
     if (HAS(faults, OUTAGE))
         go_offline();
@@ -125,7 +125,7 @@ static void live_through(unsigned faults, int days)
     if (HAS(faults, STOPPED_RELAY))
         stop_relay();
     for (int i = 0; i < days; i++)
-        live_a_day(faults);
+        simulate_day(faults);
     run_ms(30000);
     assert_bounds();
     if (dev.engine == NULL)
@@ -144,13 +144,13 @@ CASE_WITH(NULL, remove_device, test_year_of_faults_loses_no_required_message)
 
         /* Run with one fault, and then with a second.  A random draw decides
          * whether the first fault continues during the second. */
-        live_through(faults, 14 + draw(14));
+        simulate(faults, 14 + draw(14));
         if (first == STOPPED_RELAY)
             assert_recovers();
         faults = draw(2) ? faults : 0;
-        live_through(faults | 1u << draw(FAULTS), 7 + draw(14));
+        simulate(faults | 1u << draw(FAULTS), 7 + draw(14));
         assert_recovers();
-        live_through(0, 14 + draw(21));
+        simulate(0, 14 + draw(21));
     }
     assert_recovers();
     assert_in_range(dev.commands - dev.replies, 0, lost("limit"));

@@ -10,22 +10,22 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "claim_desk.h"
+#include "claim_fixture.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct claim_fixture *d, name)
 
 static int set_up(void **state)
 {
     wal_syncs_fail = 0;
-    return desk_set_up(state);
+    return claim_set_up(state);
 }
 
 static int tear_down(void **state)
 {
-    return desk_tear_down(state);
+    return claim_tear_down(state);
 }
 
-static void expect_result(struct desk *d, const char *text)
+static void expect_result(struct claim_fixture *d, const char *text)
 {
     assert_int_equal(d->claim.is, POSTBAG_CLAIM_DONE);
     assert_int_equal(d->claim.result_len, strlen(text));
@@ -36,36 +36,36 @@ static void expect_result(struct desk *d, const char *text)
 
 CASE(test_repeated_request_gets_the_stored_result_and_has_no_effect)
 {
-    assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_NEW);
+    assert_int_equal(process_request(d, "a"), POSTBAG_CLAIM_NEW);
     assert_true(d->claim.claimed_ms > 0);
     assert_ok(postbag_commit(d->w));
     for (int i = 0; i < 3; i++) {
-        assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_DONE);
+        assert_int_equal(process_request(d, "a"), POSTBAG_CLAIM_DONE);
         expect_result(d, "201");
         assert_ok(postbag_commit(d->w));
     }
-    assert_int_equal(desk_effects(d), 1);
+    assert_int_equal(count_effects(d), 1);
     assert_int_equal(sql_get(d->db, "SELECT seen FROM inbox"), 4);
 }
 
 CASE(test_stored_result_survives_a_restart)
 {
-    (void)desk_serve(d, "a");
+    (void)process_request(d, "a");
     assert_ok(postbag_commit(d->w));
-    desk_leave(d);
-    desk_connect(d);
-    (void)desk_look(d, "a", "open");
+    claim_disconnect(d);
+    claim_connect(d);
+    (void)claim_and_commit(d, "a", "open");
     expect_result(d, "201");
 }
 
 CASE(test_same_id_with_other_content_is_a_conflict)
 {
-    (void)desk_serve(d, "a");
+    (void)process_request(d, "a");
     assert_ok(postbag_commit(d->w));
-    assert_int_equal(desk_look(d, "a", "shut"), POSTBAG_CLAIM_CONFLICT);
+    assert_int_equal(claim_and_commit(d, "a", "shut"), POSTBAG_CLAIM_CONFLICT);
     assert_int_equal(d->claim.arrival, 0);
     assert_null(d->claim.result);
-    assert_int_equal(desk_look(d, "a", "open"), POSTBAG_CLAIM_DONE);
+    assert_int_equal(claim_and_commit(d, "a", "open"), POSTBAG_CLAIM_DONE);
     assert_string_equal(
         sql_text(d->db, "SELECT state, seen FROM inbox"), "done|2");
 }
@@ -109,21 +109,21 @@ CASE(test_request_is_new_if_its_consumer_or_source_or_id_differs)
 CASE(test_missing_result_is_distinguished_from_an_empty_result)
 {
     assert_ok(postbag_begin(d->w));
-    assert_ok(desk_claim(d, "a", ""));
+    assert_ok(claim_request(d, "a", ""));
     assert_ok(postbag_inbox_finish(d->w, d->claim.arrival, NULL, 0));
-    assert_ok(desk_claim(d, "b", ""));
+    assert_ok(claim_request(d, "b", ""));
     assert_ok(postbag_inbox_finish(d->w, d->claim.arrival, "", 0));
     assert_ok(postbag_commit(d->w));
-    assert_int_equal(desk_look(d, "a", ""), POSTBAG_CLAIM_DONE);
+    assert_int_equal(claim_and_commit(d, "a", ""), POSTBAG_CLAIM_DONE);
     assert_null(d->claim.result);
-    assert_int_equal(desk_look(d, "b", ""), POSTBAG_CLAIM_DONE);
+    assert_int_equal(claim_and_commit(d, "b", ""), POSTBAG_CLAIM_DONE);
     assert_non_null(d->claim.result);
     assert_int_equal(d->claim.result_len, 0);
 }
 
 CASE(test_finished_request_is_stored_with_its_id_hash_and_result)
 {
-    (void)desk_serve(d, "a");
+    (void)process_request(d, "a");
     assert_ok(postbag_commit(d->w));
     assert_string_equal(
         sql_text(d->db, "SELECT consumer, source, id, length(content_hash),"
@@ -144,7 +144,7 @@ CASE(test_finished_request_is_stored_with_its_id_hash_and_result)
 
 CASE(test_claim_needs_a_transaction)
 {
-    assert_int_equal(desk_claim(d, "a", ""), POSTBAG_ENOTXN);
+    assert_int_equal(claim_request(d, "a", ""), POSTBAG_ENOTXN);
     assert_int_equal(postbag_inbox_finish(d->w, 1, NULL, 0), POSTBAG_ENOTXN);
     assert_int_equal(sql_get(d->db, "SELECT count(*) FROM inbox"), 0);
 }
@@ -205,7 +205,7 @@ CASE(test_finish_refuses_a_result_that_is_too_long)
     static const char longest[POSTBAG_RESULT_MAX + 1];
 
     assert_ok(postbag_begin(d->w));
-    assert_ok(desk_claim(d, "a", ""));
+    assert_ok(claim_request(d, "a", ""));
     assert_int_equal(
         postbag_inbox_finish(d->w, d->claim.arrival, longest, sizeof(longest)),
         POSTBAG_ETOOBIG);
@@ -214,7 +214,7 @@ CASE(test_finish_refuses_a_result_that_is_too_long)
     assert_ok(postbag_inbox_finish(
         d->w, d->claim.arrival, longest, POSTBAG_RESULT_MAX));
     assert_ok(postbag_commit(d->w));
-    (void)desk_look(d, "a", "");
+    (void)claim_and_commit(d, "a", "");
     assert_int_equal(d->claim.result_len, POSTBAG_RESULT_MAX);
 }
 
@@ -224,13 +224,13 @@ CASE(test_finish_refuses_a_result_that_is_too_long)
  */
 CASE(test_request_can_be_finished_only_once)
 {
-    (void)desk_serve(d, "a");
+    (void)process_request(d, "a");
     assert_int_equal(postbag_inbox_finish(d->w, d->claim.arrival, "500", 3),
         POSTBAG_ENOTFOUND);
     assert_int_equal(postbag_inbox_finish(d->w, d->claim.arrival + 1, "", 0),
         POSTBAG_ENOTFOUND);
     assert_ok(postbag_commit(d->w));
-    (void)desk_look(d, "a", "open");
+    (void)claim_and_commit(d, "a", "open");
     expect_result(d, "201");
 }
 
@@ -239,16 +239,16 @@ CASE(test_request_can_be_finished_only_once)
 /* The point in serving a request at which the process exits. */
 enum point { CLAIMED, ACTED, FINISHED, COMMITTED, COMMIT_UNKNOWN };
 
-static void serve_until(struct desk *d, enum point end)
+static void serve_until(struct claim_fixture *d, enum point end)
 {
-    desk_connect(d);
+    claim_connect(d);
     /* Write once first, so that the WAL already has its header. */
     sql_run(d->db, "PRAGMA synchronous=FULL; PRAGMA user_version=1");
     assert_ok(postbag_begin(d->w));
-    assert_ok(desk_claim(d, "a", "open"));
+    assert_ok(claim_request(d, "a", "open"));
     if (end == CLAIMED)
         _exit(0);
-    desk_act(d, "a");
+    insert_effect(d, "a");
     if (end == ACTED)
         _exit(0);
     assert_ok(postbag_inbox_finish(d->w, d->claim.arrival, "201", 3));
@@ -264,20 +264,20 @@ static void serve_until(struct desk *d, enum point end)
  * Runs `serve` in a child process, which exits at the point `end`. Then reopens the
  * database in this process.
  */
-static void crash(
-    struct desk *d, void (*serve)(struct desk *, enum point), enum point end)
+static void crash(struct claim_fixture *d,
+    void (*serve)(struct claim_fixture *, enum point), enum point end)
 {
     int status;
     pid_t pid;
 
-    desk_leave(d);
+    claim_disconnect(d);
     pid = fork();
     assert_true(pid >= 0);
     if (pid == 0)
         serve(d, end);
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_int_equal(status, 0);
-    desk_connect(d);
+    claim_connect(d);
 }
 
 CASE(test_crash_before_the_commit_leaves_no_claim_and_no_effect)
@@ -286,35 +286,35 @@ CASE(test_crash_before_the_commit_leaves_no_claim_and_no_effect)
 
     for (size_t i = 0; i < COUNT(all); i++) {
         crash(d, serve_until, all[i]);
-        assert_int_equal(desk_effects(d), 0);
+        assert_int_equal(count_effects(d), 0);
         assert_int_equal(sql_get(d->db, "SELECT count(*) FROM inbox"), 0);
     }
-    assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_NEW);
+    assert_int_equal(process_request(d, "a"), POSTBAG_CLAIM_NEW);
     assert_ok(postbag_commit(d->w));
-    assert_int_equal(desk_effects(d), 1);
+    assert_int_equal(count_effects(d), 1);
 }
 
 CASE(test_request_is_done_after_a_crash_that_follows_the_commit)
 {
     crash(d, serve_until, COMMITTED);
-    assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_DONE);
+    assert_int_equal(process_request(d, "a"), POSTBAG_CLAIM_DONE);
     expect_result(d, "201");
     assert_ok(postbag_commit(d->w));
-    assert_int_equal(desk_effects(d), 1);
+    assert_int_equal(count_effects(d), 1);
 }
 
 /*
  * Lets `serve` crash at the point `end`, and then serves the same request again.
  * Returns how often the request took effect.
  */
-static int64_t effects_after(
-    struct desk *d, void (*serve)(struct desk *, enum point), enum point end)
+static int64_t effects_after(struct claim_fixture *d,
+    void (*serve)(struct claim_fixture *, enum point), enum point end)
 {
     sql_run(d->db, "DELETE FROM inbox; DELETE FROM effect");
     crash(d, serve, end);
-    if (desk_look(d, "a", "open") == POSTBAG_CLAIM_NEW)
-        desk_act(d, "a");
-    return desk_effects(d);
+    if (claim_and_commit(d, "a", "open") == POSTBAG_CLAIM_NEW)
+        insert_effect(d, "a");
+    return count_effects(d);
 }
 
 /*
@@ -322,15 +322,15 @@ static int64_t effects_after(
  * The claim and the effect are in separate transactions. The process exits after
  * only one of the two has committed.
  */
-static void serve_marking_alone(struct desk *d, enum point end)
+static void serve_marking_alone(struct claim_fixture *d, enum point end)
 {
-    desk_connect(d);
+    claim_connect(d);
     if (end == ACTED) {
-        desk_act(d, "a");
+        insert_effect(d, "a");
         _exit(0);
     }
     assert_ok(postbag_begin(d->w));
-    assert_ok(desk_claim(d, "a", "open"));
+    assert_ok(claim_request(d, "a", "open"));
     assert_ok(postbag_inbox_finish(d->w, d->claim.arrival, "201", 3));
     assert_ok(postbag_commit(d->w));
     _exit(0);
@@ -349,11 +349,11 @@ CASE(test_separate_commits_of_claim_and_effect_lose_or_repeat_the_effect)
  * first, and a second transaction finishes it. The process exits before that second
  * transaction commits.
  */
-static void claim_alone(struct desk *d, enum point end)
+static void claim_alone(struct claim_fixture *d, enum point end)
 {
-    desk_connect(d);
+    claim_connect(d);
     assert_ok(postbag_begin(d->w));
-    assert_ok(desk_claim(d, "a", "open"));
+    assert_ok(claim_request(d, "a", "open"));
     assert_ok(postbag_commit(d->w));
     if (end == COMMITTED)
         _exit(0);
@@ -368,15 +368,17 @@ CASE(test_crash_between_claim_and_finish_leaves_the_request_in_progress)
 
     for (size_t i = 0; i < COUNT(all); i++) {
         crash(d, claim_alone, all[i]);
-        assert_int_equal(desk_look(d, "a", "open"), POSTBAG_CLAIM_IN_PROGRESS);
+        assert_int_equal(
+            claim_and_commit(d, "a", "open"), POSTBAG_CLAIM_IN_PROGRESS);
         assert_null(d->claim.result);
-        assert_int_equal(desk_look(d, "a", "shut"), POSTBAG_CLAIM_CONFLICT);
+        assert_int_equal(
+            claim_and_commit(d, "a", "shut"), POSTBAG_CLAIM_CONFLICT);
     }
-    (void)desk_look(d, "a", "open");
+    (void)claim_and_commit(d, "a", "open");
     assert_ok(postbag_begin(d->w));
     assert_ok(postbag_inbox_finish(d->w, d->claim.arrival, "200", 3));
     assert_ok(postbag_commit(d->w));
-    (void)desk_look(d, "a", "open");
+    (void)claim_and_commit(d, "a", "open");
     expect_result(d, "200");
 }
 
@@ -389,15 +391,15 @@ CASE(test_crash_between_claim_and_finish_leaves_the_request_in_progress)
 CASE(test_request_is_new_after_a_failed_sync_without_a_crash)
 {
     sql_run(d->db, "PRAGMA synchronous=FULL");
-    (void)desk_serve(d, "a");
+    (void)process_request(d, "a");
     wal_syncs_fail = 1;
     assert_int_equal(postbag_commit(d->w), POSTBAG_EIO);
     wal_syncs_fail = 0;
-    assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_NEW);
+    assert_int_equal(process_request(d, "a"), POSTBAG_CLAIM_NEW);
     assert_ok(postbag_commit(d->w));
-    assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_DONE);
+    assert_int_equal(process_request(d, "a"), POSTBAG_CLAIM_DONE);
     assert_ok(postbag_commit(d->w));
-    assert_int_equal(desk_effects(d), 1);
+    assert_int_equal(count_effects(d), 1);
 }
 
 /*
@@ -407,10 +409,10 @@ CASE(test_request_is_new_after_a_failed_sync_without_a_crash)
 CASE(test_request_is_done_after_a_failed_sync_and_a_crash)
 {
     crash(d, serve_until, COMMIT_UNKNOWN);
-    assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_DONE);
+    assert_int_equal(process_request(d, "a"), POSTBAG_CLAIM_DONE);
     expect_result(d, "201");
     assert_ok(postbag_commit(d->w));
-    assert_int_equal(desk_effects(d), 1);
+    assert_int_equal(count_effects(d), 1);
 }
 
 /*
@@ -420,12 +422,12 @@ CASE(test_request_is_done_after_a_failed_sync_and_a_crash)
  */
 CASE(test_commit_of_a_repeated_claim_syncs_the_wal)
 {
-    (void)desk_serve(d, "a");
+    (void)process_request(d, "a");
     assert_ok(postbag_commit(d->w));
     sql_run(d->db, "PRAGMA synchronous=FULL");
     for (int i = 0; i < 3; i++) {
         wal_syncs = 0;
-        (void)desk_look(d, "a", "open");
+        (void)claim_and_commit(d, "a", "open");
         assert_int_equal(wal_syncs, 1);
     }
 }

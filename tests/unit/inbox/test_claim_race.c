@@ -5,7 +5,7 @@
  * get an error. A deliberately unsafe variant shows that the test can detect a
  * race.
  */
-#include "claim_desk.h"
+#include "claim_fixture.h"
 
 #include <pthread.h>
 #include <sys/mman.h>
@@ -13,7 +13,7 @@
 
 #include "racers.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct claim_fixture *d, name)
 
 enum { PROCESSES = 4, THREADS = 2, RACERS = PROCESSES * THREADS, ROUNDS = 50 };
 
@@ -21,7 +21,7 @@ enum { PROCESSES = 4, THREADS = 2, RACERS = PROCESSES * THREADS, ROUNDS = 50 };
  * Serves a request. Returns 1 if it was new, 0 for a duplicate, and a negative
  * value on an error.
  */
-typedef int (*serve_fn)(struct desk *d, const char *id);
+typedef int (*serve_fn)(struct claim_fixture *d, const char *id);
 
 /* The state that the processes share. */
 struct track {
@@ -33,7 +33,7 @@ struct track {
 
 struct racer {
     struct track *track;
-    const struct desk *home;
+    const struct claim_fixture *home;
     serve_fn serve;
     int number, rounds;
 };
@@ -42,15 +42,15 @@ static struct track *the_track;
 
 /* ---- ways to serve a request ------------------------------------------- */
 
-static int serve_by_claim(struct desk *d, const char *id)
+static int serve_by_claim(struct claim_fixture *d, const char *id)
 {
     int err = postbag_begin(d->w);
 
     if (err != POSTBAG_OK)
         return err;
-    err = desk_claim(d, id, "open");
+    err = claim_request(d, id, "open");
     if (err == POSTBAG_OK && d->claim.is == POSTBAG_CLAIM_NEW) {
-        desk_act(d, id);
+        insert_effect(d, id);
         err = postbag_inbox_finish(d->w, d->claim.arrival, id, strlen(id));
     }
     if (err == POSTBAG_OK)
@@ -72,14 +72,14 @@ static int serve_by_claim(struct desk *d, const char *id)
  * Serves a request after a plain BEGIN, which takes no write lock. The claim is the
  * transaction's first write, so it must take the lock itself.
  */
-static int serve_by_plain_begin(struct desk *d, const char *id)
+static int serve_by_plain_begin(struct claim_fixture *d, const char *id)
 {
     int err;
 
     sql_run(d->db, "BEGIN");
-    err = desk_claim(d, id, "open");
+    err = claim_request(d, id, "open");
     if (err == POSTBAG_OK && d->claim.is == POSTBAG_CLAIM_NEW) {
-        desk_act(d, id);
+        insert_effect(d, id);
         err = postbag_inbox_finish(d->w, d->claim.arrival, id, strlen(id));
     }
     sql_run(d->db, "COMMIT");
@@ -91,7 +91,7 @@ static int serve_by_plain_begin(struct desk *d, const char *id)
  * function SELECTs the id and, if it is missing, INSERTs it into a table that has
  * no unique constraint.
  */
-static int serve_after_a_look(struct desk *d, const char *id)
+static int serve_after_a_look(struct claim_fixture *d, const char *id)
 {
     int is_known =
         sql_get(d->db, "SELECT count(*) FROM loose WHERE id = '%s'", id) > 0;
@@ -111,9 +111,9 @@ static int serve_after_a_look(struct desk *d, const char *id)
 static void *run(void *arg)
 {
     struct racer *r = arg;
-    struct desk d = *r->home;
+    struct claim_fixture d = *r->home;
 
-    desk_connect(&d);
+    claim_connect(&d);
     for (int i = 0; i < r->rounds; i++) {
         char id[16];
 
@@ -121,7 +121,7 @@ static void *run(void *arg)
         (void)pthread_barrier_wait(&r->track->start);
         r->track->outcome[r->number][i] = r->serve(&d, id);
     }
-    desk_leave(&d);
+    claim_disconnect(&d);
     return NULL;
 }
 
@@ -137,7 +137,7 @@ static void run_process(struct racer all[THREADS])
     _exit(0);
 }
 
-static void race(const struct desk *home, serve_fn serve, int rounds)
+static void race(const struct claim_fixture *home, serve_fn serve, int rounds)
 {
     pid_t pids[PROCESSES];
 
@@ -159,12 +159,12 @@ static void race(const struct desk *home, serve_fn serve, int rounds)
  * Counts the rounds in which exactly one thread wrote the effect and all other
  * threads saw a duplicate.
  */
-static int right_rounds(const struct desk *home, int rounds)
+static int right_rounds(const struct claim_fixture *home, int rounds)
 {
-    struct desk d = *home;
+    struct claim_fixture d = *home;
     int right = 0;
 
-    desk_connect(&d);
+    claim_connect(&d);
     for (int i = 0; i < rounds; i++) {
         int first = 0, again = 0;
 
@@ -176,17 +176,17 @@ static int right_rounds(const struct desk *home, int rounds)
                  sql_get(d.db, "SELECT count(*) FROM effect WHERE id = 'r%d'",
                      i) == 1;
     }
-    desk_leave(&d);
+    claim_disconnect(&d);
     return right;
 }
 
 static int set_up(void **state)
 {
-    struct desk *d = calloc(1, sizeof(*d));
+    struct claim_fixture *d = calloc(1, sizeof(*d));
     pthread_barrierattr_t shared;
 
     assert_non_null(d);
-    desk_make(d);
+    claim_create_db(d);
     the_track = mmap(NULL, sizeof(*the_track), PROT_READ | PROT_WRITE,
         MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert_true(the_track != MAP_FAILED);
@@ -202,7 +202,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct desk *d = *state;
+    struct claim_fixture *d = *state;
 
     (void)munmap(the_track, sizeof(*the_track));
     tempdb_remove(&d->t);
@@ -224,11 +224,11 @@ CASE(test_concurrent_claims_after_a_plain_begin_have_one_effect)
 
 CASE(test_race_is_detected_if_threads_select_and_then_insert)
 {
-    struct desk own = *d;
+    struct claim_fixture own = *d;
 
-    desk_connect(&own);
+    claim_connect(&own);
     sql_run(own.db, "CREATE TABLE loose(id)");
-    desk_leave(&own);
+    claim_disconnect(&own);
     race(d, serve_after_a_look, 3);
     assert_int_equal(right_rounds(d, 3), 0);
 }

@@ -35,13 +35,13 @@ CASE(test_deferred_commands_run_in_order_once_the_gap_is_filled)
 
     send_all(w, "143");
     work(w);
-    assert_int_equal(told_count, 1);
+    assert_int_equal(seen_count, 1);
     assert_int_equal(waiting(w), 2);
     send(w, "cmd/a", "k", "2", "late");
     work(w);
-    assert_int_equal(told_count, 4);
+    assert_int_equal(seen_count, 4);
     for (int i = 1; i < 4; i++)
-        expect_told(i, i + 1, i, POSTBAG_ORDER_NEXT);
+        expect_seen(i, i + 1, i, POSTBAG_ORDER_NEXT);
 }
 
 CASE(test_deferred_command_does_not_block_other_keys)
@@ -52,7 +52,7 @@ CASE(test_deferred_command_does_not_block_other_keys)
     send(w, "cmd/a", "other", "9", "o");
     send(w, "cmd/a", NULL, "", "n");
     work(w);
-    assert_int_equal(told_count, 3);
+    assert_int_equal(seen_count, 3);
     assert_int_equal(waiting(w), 1);
 }
 
@@ -63,13 +63,13 @@ CASE(test_deferred_command_runs_after_its_timeout_despite_the_gap)
     send_all(w, "1347");
     world_pass_ms(w, WAIT_MS - 1);
     work(w);
-    assert_int_equal(told_count, 1);
+    assert_int_equal(seen_count, 1);
     world_pass_ms(w, 1);
     work(w);
-    assert_int_equal(told_count, 4);
-    expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
-    expect_told(2, 4, 3, POSTBAG_ORDER_NEXT);
-    expect_told(3, 7, 4, POSTBAG_ORDER_GAP);
+    assert_int_equal(seen_count, 4);
+    expect_seen(1, 3, 1, POSTBAG_ORDER_GAP);
+    expect_seen(2, 4, 3, POSTBAG_ORDER_NEXT);
+    expect_seen(3, 7, 4, POSTBAG_ORDER_GAP);
 }
 
 /*
@@ -87,9 +87,9 @@ CASE(test_deferral_timeout_runs_lower_versions_first)
     send(w, "cmd/a", "k", "9", "higher");
     world_pass_ms(w, WAIT_MS / 2);
     work(w);
-    assert_int_equal(told_count, 3);
-    expect_told(1, 4, 1, POSTBAG_ORDER_GAP);
-    expect_told(2, 7, 4, POSTBAG_ORDER_GAP);
+    assert_int_equal(seen_count, 3);
+    expect_seen(1, 4, 1, POSTBAG_ORDER_GAP);
+    expect_seen(2, 7, 4, POSTBAG_ORDER_GAP);
     assert_int_equal(waiting(w), 1);
 }
 
@@ -113,8 +113,8 @@ CASE(test_deferral_ends_at_a_reboot)
     w->boot = 2;
     world_restart(w);
     work(w);
-    assert_int_equal(told_count, 2);
-    expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
+    assert_int_equal(seen_count, 2);
+    expect_seen(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
 CASE(test_deferral_ends_when_the_monotonic_clock_restarts)
@@ -126,8 +126,8 @@ CASE(test_deferral_ends_when_the_monotonic_clock_restarts)
     w->mono_us = 1000;
     world_restart(w);
     work(w);
-    assert_int_equal(told_count, 2);
-    expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
+    assert_int_equal(seen_count, 2);
+    expect_seen(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
 CASE(test_deferral_survives_a_restart_of_the_process)
@@ -140,7 +140,7 @@ CASE(test_deferral_survives_a_restart_of_the_process)
     assert_int_equal(waiting(w), 1);
     send(w, "cmd/a", "k", "2", "late");
     work(w);
-    expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
+    expect_seen(2, 3, 2, POSTBAG_ORDER_NEXT);
 }
 
 CASE(test_deferral_ends_when_too_many_commands_wait)
@@ -152,11 +152,11 @@ CASE(test_deferral_ends_when_too_many_commands_wait)
     send(w, "cmd/a", "k", "3", "one more");
     assert_int_equal(waiting(w), 0);
     work(w);
-    assert_int_equal(told_count, 5);
-    expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
-    expect_told(2, 4, 3, POSTBAG_ORDER_NEXT);
-    expect_told(3, 6, 4, POSTBAG_ORDER_GAP);
-    expect_told(4, 8, 6, POSTBAG_ORDER_GAP);
+    assert_int_equal(seen_count, 5);
+    expect_seen(1, 3, 1, POSTBAG_ORDER_GAP);
+    expect_seen(2, 4, 3, POSTBAG_ORDER_NEXT);
+    expect_seen(3, 6, 4, POSTBAG_ORDER_GAP);
+    expect_seen(4, 8, 6, POSTBAG_ORDER_GAP);
 }
 
 /*
@@ -177,9 +177,9 @@ CASE(test_deferral_ends_at_the_inbox_row_limit)
     work(w);
     send(w, "cmd/a", "k", "2", "missing");
     work(w);
-    assert_int_equal(told_count, 5);
-    expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
-    expect_told(4, 2, 7, POSTBAG_ORDER_BACK);
+    assert_int_equal(seen_count, 5);
+    expect_seen(1, 3, 1, POSTBAG_ORDER_GAP);
+    expect_seen(4, 2, 7, POSTBAG_ORDER_BACK);
 }
 
 CASE(test_deferral_ends_at_the_inbox_byte_limit)
@@ -202,7 +202,7 @@ CASE(test_limit_on_deferred_commands_ends_the_wait_only_for_the_key_over_it)
     send(w, "cmd/a", "other", "5", "o5");
     assert_int_equal(waiting(w), ROWS);
     work(w);
-    expect_told(2, 5, 1, POSTBAG_ORDER_GAP);
+    expect_seen(2, 5, 1, POSTBAG_ORDER_GAP);
 }
 
 CASE(test_redelivered_deferred_command_counts_as_a_duplicate)
@@ -229,7 +229,7 @@ CASE_OF(set_up, tear_down, struct inbox_world *w,
     w->consumers.list[0].versions.repeat = ORDER_REFUSE;
     send_all(w, "1332");
     work(w);
-    assert_int_equal(told_count, 3);
+    assert_int_equal(seen_count, 3);
     assert_int_equal(refused(w, "version repeat"), 1);
     assert_int_equal(
         temp_db_get(&w->t, "SELECT count(*) FROM inbox WHERE state = 'dead'"
@@ -248,9 +248,9 @@ CASE(test_deferred_commands_still_run_in_order_after_a_rule_change)
     send(w, "cmd/a", "k", "2", "late");
     send(w, "cmd/a", "k", "5", "next");
     work(w);
-    assert_int_equal(told_count, 5);
+    assert_int_equal(seen_count, 5);
     for (int i = 1; i < 5; i++)
-        expect_told(i, i + 1, i, POSTBAG_ORDER_NEXT);
+        expect_seen(i, i + 1, i, POSTBAG_ORDER_NEXT);
 }
 
 CASE(test_deferred_command_runs_even_if_the_rule_now_refuses_gaps)
@@ -262,8 +262,8 @@ CASE(test_deferred_command_runs_even_if_the_rule_now_refuses_gaps)
     set_rules(w, &refuse);
     world_pass_ms(w, WAIT_MS);
     work(w);
-    assert_int_equal(told_count, 2);
-    expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
+    assert_int_equal(seen_count, 2);
+    expect_seen(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
 /*
@@ -283,13 +283,13 @@ CASE(test_command_after_an_allowed_gap_still_waits_for_deferred_lower_versions)
     assert_int_equal(waiting(w), 2);
     send(w, "cmd/a", "k", "3", "lower");
     work(w);
-    expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
-    expect_told(2, 4, 3, POSTBAG_ORDER_NEXT);
+    expect_seen(1, 3, 1, POSTBAG_ORDER_GAP);
+    expect_seen(2, 4, 3, POSTBAG_ORDER_NEXT);
     assert_int_equal(waiting(w), 1);
     world_pass_ms(w, WAIT_MS / 2);
     work(w);
-    assert_int_equal(told_count, 4);
-    expect_told(3, 6, 4, POSTBAG_ORDER_GAP);
+    assert_int_equal(seen_count, 4);
+    expect_seen(3, 6, 4, POSTBAG_ORDER_GAP);
 }
 
 int main(void)

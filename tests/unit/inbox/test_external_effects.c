@@ -144,8 +144,9 @@ CASE(test_external_effects_happen_once_with_an_idempotency_key)
 /* ---- 2. the handler puts a message instead of making the call ---------- */
 
 /*
- * The state of the handler `tell`. On every attempt, that handler either calls the
- * external system or puts a message. Its first attempt returns POSTBAG_RETRY.
+ * The state of the handler `notify_valve`. On every attempt, that handler either
+ * calls the external system or puts a message. Its first attempt returns
+ * POSTBAG_RETRY.
  */
 struct plan {
     /*
@@ -155,7 +156,7 @@ struct plan {
     int tries;
 };
 
-static enum postbag_outcome tell(
+static enum postbag_outcome notify_valve(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
     struct plan *p = ctx;
@@ -177,7 +178,7 @@ CASE(test_effect_is_queued_once_if_the_handler_puts_it_as_a_message)
     struct plan p = {0};
 
     assert_ok(postbag__schema_add_dest(&w->t.db, "valves"));
-    open_world(w, tell, &p);
+    open_world(w, notify_valve, &p);
     for (int life = 0; life < 3; life++) {
         world_deliver(w, "1", NULL);
         (void)world_run_one(w);

@@ -3,9 +3,9 @@
  * Tests feedback loops, in which a device receives its own messages as commands.
  * The mock broker sends each published message back to the device.
  */
-#include "command_desk.h"
+#include "command_fixture.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 
 static struct {
     int puts; /* messages put by each run of the handler */
@@ -20,7 +20,7 @@ static struct {
 static enum postbag_outcome publish(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
-    struct desk *d = ctx;
+    struct engine_fixture *d = ctx;
     char text[24];
     struct postbag_message m = {
         .struct_size = sizeof(m), .topic = "cmd/a", .payload = text};
@@ -34,7 +34,7 @@ static enum postbag_outcome publish(
     return POSTBAG_DONE;
 }
 
-static void echo(struct desk *d)
+static void echo(struct engine_fixture *d)
 {
     step_ms(d, 10);
     for (; loop.echoed < d->out->count; loop.echoed++) {
@@ -47,25 +47,25 @@ static void echo(struct desk *d)
             .properties = &id,
             .property_count = s->id[0] != '\0'};
 
-        assert_ok(arrive(d, &f));
+        assert_ok(deliver_frame(d, &f));
     }
 }
 
-static void open_loop(
-    struct desk *d, postbag_handler handler, int puts, int is_counting)
+static void open_loop(struct engine_fixture *d, postbag_handler handler,
+    int puts, int is_counting)
 {
     memset(&loop, 0, sizeof(loop));
     loop.puts = puts;
     loop.is_counting = is_counting;
     d->c.inbox_loop_limit = 16;
-    open_for(d, "cmd/#", handler);
+    open_with_consumer(d, "cmd/#", handler);
 }
 
 /*
  * Delivers one command, and keeps sending the handler's messages back as new
  * commands. Returns how often the handler ran before the engine ended that loop.
  */
-static int run_loop(struct desk *d)
+static int run_loop(struct engine_fixture *d)
 {
     assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
     for (int i = 0; i < 25; i++) {
@@ -77,7 +77,7 @@ static int run_loop(struct desk *d)
     return d->handled;
 }
 
-static int64_t dead_in_a_loop(struct desk *d)
+static int64_t dead_in_a_loop(struct engine_fixture *d)
 {
     return sql_get(d->t.app, "SELECT count(*) FROM inbox WHERE state = 'dead'"
                              " AND error LIKE 'feedback loop%%'");
@@ -136,7 +136,7 @@ CASE(test_commands_that_only_share_the_payload_of_our_output_are_not_a_loop)
             .properties = &id,
             .property_count = 1};
 
-        assert_ok(arrive(d, &f));
+        assert_ok(deliver_frame(d, &f));
         work_all(d);
     }
     assert_int_equal(d->handled, 10);
@@ -182,7 +182,7 @@ CASE(test_own_health_message_is_not_given_to_consumers_with_wildcard_filters)
 CASE(test_own_health_message_that_comes_back_is_logged_once)
 {
     d->c.health_topic = "gw/health";
-    open_for(d, "gw/#", NULL);
+    open_with_consumer(d, "gw/#", NULL);
     assert_ok(deliver(d, "gw/health", "{}"));
     assert_ok(deliver(d, "gw/health", "{}"));
     assert_string_equal(inbox(d, "topic"), "");
@@ -217,18 +217,19 @@ CASE(test_duplicate_gets_no_reply_if_its_response_topic_is_its_own_topic)
         .response_topic = "re/1"};
 
     d->c.reply_topics = "#";
-    open_for(d, "cmd/#", reply);
-    assert_ok(arrive(d, &f));
+    open_with_consumer(d, "cmd/#", reply);
+    assert_ok(deliver_frame(d, &f));
     work_all(d);
     f.response_topic = "cmd/a";
-    assert_ok(arrive(d, &f));
+    assert_ok(deliver_frame(d, &f));
     f.response_topic = "re/2";
-    assert_ok(arrive(d, &f));
+    assert_ok(deliver_frame(d, &f));
     step_ms(d, 10);
     assert_string_equal(fake_topics(d->out, 0), "re/1 re/2");
 }
 
-static void arrive_with_sequence(struct desk *d, const char *stream, int count)
+static void arrive_with_sequence(
+    struct engine_fixture *d, const char *stream, int count)
 {
     char sequence[60];
     const struct postbag_property p[] = {{"id", "1"}, {"sequence", sequence}};
@@ -237,7 +238,7 @@ static void arrive_with_sequence(struct desk *d, const char *stream, int count)
 
     (void)snprintf(sequence, sizeof(sequence), "%.32s-%020d", stream, 1);
     for (int i = 0; i < count; i++)
-        assert_ok(arrive(d, &f));
+        assert_ok(deliver_frame(d, &f));
 }
 
 /*
@@ -247,7 +248,7 @@ static void arrive_with_sequence(struct desk *d, const char *stream, int count)
  */
 CASE(test_engine_warns_of_a_loop_when_many_of_its_own_messages_come_back)
 {
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     arrive_with_sequence(d, "of another device", 256);
     assert_int_equal(times_logged("feedback loop"), 0);
     arrive_with_sequence(d,

@@ -285,7 +285,7 @@ CASE(test_failed_commit_is_retried_and_uses_no_attempt)
     int did;
     int err;
 
-    prove_handler(w);
+    warm_up_handler(w);
     script.put = 1;
     world_deliver(w, "1", NULL);
     w->port.hook = lift_limit;

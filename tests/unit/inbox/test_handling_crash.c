@@ -6,7 +6,7 @@
  * crashing, the worker usually skips that extra commit.
  */
 #include "file_limit.h"
-#include "inbox_life.h"
+#include "inbox_child.h"
 
 #define CASE(name) CASE_OF(set_up_lives, tear_down, struct inbox_world *w, name)
 
@@ -41,7 +41,7 @@ static int count_deaths(struct inbox_world *w)
 {
     int deaths = 0;
 
-    while (!live(w, SIGSEGV)) {
+    while (!handle_in_child(w, SIGSEGV)) {
         assert_true(++deaths < 100);
         world_pass_ms(w, 4 * WORLD_RETRY_BASE_MS);
     }
@@ -72,8 +72,8 @@ CASE(test_crashing_command_does_not_block_other_commands)
     world_deliver(w, "x", "k");
     world_deliver(w, "1", "other");
     assert_int_equal(world_deliver_on(w, "cmd/b", "2", "k", "go"), POSTBAG_OK);
-    assert_int_equal(live(w, SIGSEGV), 0);
-    assert_int_equal(live(w, SIGSEGV), 1);
+    assert_int_equal(handle_in_child(w, SIGSEGV), 0);
+    assert_int_equal(handle_in_child(w, SIGSEGV), 1);
     assert_int_equal(in_state(w, "done"), 2);
     assert_int_equal(
         temp_db_get(&w->t, "SELECT attempts FROM inbox WHERE id = 'x'"

@@ -7,7 +7,7 @@
 #include <pthread.h>
 
 #include "failing_mem.h"
-#include "inbox_life.h"
+#include "inbox_child.h"
 
 #define CASE(name) CASE_OF(set_up_slow, tear_down, struct inbox_world *w, name)
 
@@ -482,7 +482,7 @@ CASE(test_command_whose_slow_part_crashes_is_dead_after_max_attempts)
 
     slow.kill = 1;
     world_deliver(w, "1", "k");
-    while (!live(w, SIGKILL)) {
+    while (!handle_in_child(w, SIGKILL)) {
         assert_true(++deaths < 100);
         world_pass_ms(w, 4 * WORLD_RETRY_BASE_MS);
     }

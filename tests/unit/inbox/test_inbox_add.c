@@ -89,7 +89,7 @@ CASE(test_added_command_becomes_dead_after_its_ttl)
     add(p, &plain, 1000);
     world_pass_ms(p->world, 1001);
     assert_int_equal(next(p), POSTBAG_ENOTFOUND);
-    assert_string_equal(row_is(p, "state"), "dead");
+    assert_string_equal(inbox_columns(p, "state"), "dead");
 }
 
 CASE(test_add_refuses_bad_arguments)

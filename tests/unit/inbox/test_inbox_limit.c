@@ -80,7 +80,8 @@ CASE(test_duplicate_command_is_counted_once)
     run(t, "ROLLBACK", 1, 5, 0);
 }
 
-static void take(struct temp_db *t, uint32_t max_rows, uint32_t max_bytes)
+static void apply_limits(
+    struct temp_db *t, uint32_t max_rows, uint32_t max_bytes)
 {
     struct inbox_fill was;
     struct inbox_fill now;
@@ -91,13 +92,13 @@ static void take(struct temp_db *t, uint32_t max_rows, uint32_t max_bytes)
 
 CASE(test_setting_one_inbox_limit_leaves_the_other_unchanged)
 {
-    take(t, 5, 0);
+    apply_limits(t, 5, 0);
     assert_int_equal(fill(t).max_rows, 5);
     assert_int_equal(fill(t).max_bytes, 67108864);
-    take(t, 0, 7);
+    apply_limits(t, 0, 7);
     assert_int_equal(fill(t).max_rows, 5);
     assert_int_equal(fill(t).max_bytes, 7);
-    take(t, POSTBAG__NO_LIMIT, POSTBAG__NO_LIMIT);
+    apply_limits(t, POSTBAG__NO_LIMIT, POSTBAG__NO_LIMIT);
     assert_int_equal(fill(t).max_rows, 0);
     assert_int_equal(fill(t).max_bytes, 0);
 }
@@ -106,8 +107,8 @@ CASE(test_setting_unchanged_limits_writes_nothing)
 {
     uint32_t commits = t->db.commits;
 
-    take(t, 100000, 67108864);
-    take(t, 0, 0);
+    apply_limits(t, 100000, 67108864);
+    apply_limits(t, 0, 0);
     assert_int_equal(t->db.commits, commits);
 }
 

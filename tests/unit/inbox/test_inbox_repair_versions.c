@@ -78,7 +78,7 @@ CASE(test_next_version_is_accepted_after_a_refused_one_is_requeued)
     send(w, "cmd/a", "k", "4", "next");
     work(w);
     assert_int_equal(refused(w, "version gap"), 0);
-    assert_int_equal(told_count, 4);
+    assert_int_equal(seen_count, 4);
 }
 
 CASE(test_requeuing_all_commands_records_the_highest_version)
@@ -89,12 +89,12 @@ CASE(test_requeuing_all_commands_records_the_highest_version)
     send(w, "cmd/a", "other", "4", "o4");
     requeue(w, NULL, 3);
     work(w);
-    assert_int_equal(told_count, 5);
+    assert_int_equal(seen_count, 5);
     send(w, "cmd/a", "k", "7", "next");
     send(w, "cmd/a", "other", "5", "o5");
     work(w);
-    assert_int_equal(told_count, 7);
-    expect_told(5, 7, 6, POSTBAG_ORDER_NEXT);
+    assert_int_equal(seen_count, 7);
+    expect_seen(5, 7, 6, POSTBAG_ORDER_NEXT);
 }
 
 CASE(test_requeuing_never_lowers_the_last_version_of_a_key)
@@ -130,8 +130,8 @@ CASE(test_next_version_is_accepted_after_refused_ones_are_discarded)
     discard(w, "2-4");
     send(w, "cmd/a", "k", "5", "next");
     work(w);
-    assert_int_equal(told_count, 3);
-    expect_told(2, 5, 4, POSTBAG_ORDER_NEXT);
+    assert_int_equal(seen_count, 3);
+    expect_seen(2, 5, 4, POSTBAG_ORDER_NEXT);
 }
 
 CASE(test_later_version_does_not_wait_for_a_discarded_deferred_one)
@@ -141,12 +141,12 @@ CASE(test_later_version_does_not_wait_for_a_discarded_deferred_one)
     send_all(w, "134");
     discard(w, "1-3");
     work(w);
-    assert_int_equal(told_count, 1);
+    assert_int_equal(seen_count, 1);
     send(w, "cmd/a", "k", "2", "late");
     work(w);
-    assert_int_equal(told_count, 3);
-    expect_told(1, 2, 1, POSTBAG_ORDER_NEXT);
-    expect_told(2, 4, 3, POSTBAG_ORDER_NEXT);
+    assert_int_equal(seen_count, 3);
+    expect_seen(1, 2, 1, POSTBAG_ORDER_NEXT);
+    expect_seen(2, 4, 3, POSTBAG_ORDER_NEXT);
 }
 
 /*
@@ -163,8 +163,8 @@ CASE(test_discarded_version_can_be_sent_again_under_another_id)
     send(w, "cmd/a", "k", "3", "under another id");
     send(w, "cmd/a", "k", "5", "gap");
     work(w);
-    assert_int_equal(told_count, 3);
-    expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
+    assert_int_equal(seen_count, 3);
+    expect_seen(2, 3, 2, POSTBAG_ORDER_NEXT);
     assert_int_equal(refused(w, "version gap"), 1);
 }
 

@@ -26,7 +26,7 @@
  * Writes invalid values into rows, to simulate a damaged page. A STRICT table would
  * refuse values of the wrong type, so the schema is relaxed during the update.
  */
-static void spoil(struct inbox_world *w, const char *set)
+static void corrupt(struct inbox_world *w, const char *set)
 {
     sqlite3 *db = tempdb_connect(&w->t.file);
 
@@ -98,7 +98,7 @@ static void check_one(const char *set, const char *column)
     world_deliver(w, "c1", "k");
     world_deliver(w, "c2", "k");
     (void)snprintf(where, sizeof(where), "%s WHERE arrival = 1", set);
-    spoil(w, where);
+    corrupt(w, where);
     assert_int_equal(world_run_one(w), 1);
     assert_int_equal(script.ran, 0);
     if (dead_of(w, column) != 1)
@@ -133,7 +133,7 @@ CASE_WITH(NULL, NULL, test_command_with_a_damaged_retry_time_is_due_at_once)
     world_deliver(w, "c1", "k");
     assert_int_equal(world_run_one(w), 1);
     script.outcome = POSTBAG_DONE;
-    spoil(w, "due_ms = 'never', error = 7");
+    corrupt(w, "due_ms = 'never', error = 7");
     assert_int_equal(world_run_one(w), 1);
     assert_int_equal(script.ran, 2);
     (void)tear_down(state);
@@ -148,7 +148,7 @@ CASE_WITH(NULL, NULL, test_damaged_command_cannot_be_requeued)
     (void)set_up(state);
     w = *state;
     world_deliver(w, "c1", "k");
-    spoil(w, "key = 7");
+    corrupt(w, "key = 7");
     assert_int_equal(world_run_one(w), 1);
     assert_ok(postbag__inbox_requeue(&w->t.db, &one, &count));
     assert_int_equal(count, 0);
@@ -173,11 +173,11 @@ CASE_WITH(NULL, NULL, test_pulling_skips_a_damaged_command_and_makes_it_dead)
     assert_ok(postbag_writer_open(&pull, &c, NULL));
     world_deliver(w, "c1", "k");
     world_deliver(w, "c2", "k");
-    spoil(w, "topic = NULL WHERE arrival = 1");
+    corrupt(w, "topic = NULL WHERE arrival = 1");
     assert_ok(postbag_inbox_next(pull, "a", &cmd));
     assert_int_equal(cmd.arrival, 2);
     assert_int_equal(dead_of(w, "topic"), 1);
-    spoil(w, "attempts = 9223372036854775807 WHERE arrival = 2");
+    corrupt(w, "attempts = 9223372036854775807 WHERE arrival = 2");
     assert_int_not_equal(
         postbag_inbox_put_off(pull, 2, NULL, NULL), POSTBAG_OK);
     assert_int_equal(postbag_inbox_next(pull, "a", &cmd), POSTBAG_ENOTFOUND);
@@ -212,7 +212,7 @@ CASE_WITH(NULL, NULL, test_damaged_deferred_command_becomes_dead)
             " (8, 'a', 'c8', 'deferred', 'cmd/a', 'p', 'k', 3, 1, x'99', 1),"
             " (9, 'a', 'c9', 'deferred', 'cmd/a', 'p', 'k', 4, 1, x'99', 1)");
         (void)snprintf(where, sizeof(where), "%s WHERE arrival = 8", sets[i]);
-        spoil(w, where);
+        corrupt(w, where);
         for (int n = 0; n < 4; n++)
             (void)world_run_one(w);
         assert_string_equal(script.ids, "c9 ");
@@ -222,7 +222,7 @@ CASE_WITH(NULL, NULL, test_damaged_deferred_command_becomes_dead)
     }
 }
 
-static int look(void *ctx, const struct postbag_inbox_row *row)
+static int check_row(void *ctx, const struct postbag_inbox_row *row)
 {
     assert_string_equal(row->source, "");
     assert_string_equal(row->consumer, "a");
@@ -240,8 +240,8 @@ CASE_WITH(NULL, NULL, test_damaged_command_can_still_be_listed)
     (void)set_up(state);
     w = *state;
     world_deliver(w, "c1", "k");
-    spoil(w, "source = NULL, topic = NULL");
-    assert_ok(postbag__list_inbox(&w->t.db, &all, look, &seen));
+    corrupt(w, "source = NULL, topic = NULL");
+    assert_ok(postbag__list_inbox(&w->t.db, &all, check_row, &seen));
     assert_int_equal(seen, 1);
     assert_int_equal(world_run_one(w), 1);
     assert_int_equal(dead_of(w, "source"), 1);

@@ -50,7 +50,7 @@ CASE(test_command_is_not_acknowledged_if_its_commit_fails)
 
 CASE(test_state_done_is_synced_together_with_the_effect)
 {
-    prove_handler(w);
+    warm_up_handler(w);
     world_deliver(w, "1", NULL);
     wal_syncs = 0;
     assert_int_equal(world_run_one(w), 1);
@@ -60,7 +60,7 @@ CASE(test_state_done_is_synced_together_with_the_effect)
 
 CASE(test_state_dead_is_synced_when_a_command_is_rejected)
 {
-    prove_handler(w);
+    warm_up_handler(w);
     script.outcome = POSTBAG_REJECT;
     world_deliver(w, "1", NULL);
     wal_syncs = 0;
@@ -71,7 +71,7 @@ CASE(test_state_dead_is_synced_when_a_command_is_rejected)
 
 CASE(test_scheduling_a_retry_does_not_sync_the_wal)
 {
-    prove_handler(w);
+    warm_up_handler(w);
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
     wal_syncs = 0;

@@ -58,9 +58,9 @@ static int deliver(struct inbox_world *w, int number)
 static void deliver_some(struct inbox_world *w, char acked[COMMANDS])
 {
     for (int i = 0; i < COMMANDS; i++) {
-        if (one_in != 0 && draw(3) == 0)
+        if (one_in != 0 && random_below(3) == 0)
             continue;
-        if (!acked[i] || draw(5) == 0) {
+        if (!acked[i] || random_below(5) == 0) {
             int err = deliver(w, i);
 
             assert_true(err == POSTBAG_OK || one_in != 0);
@@ -81,17 +81,17 @@ static void handle_some(struct inbox_world *w)
     }
 }
 
-static void live_once(uint64_t seed)
+static void run_seed(uint64_t seed)
 {
     char acked[COMMANDS] = {0};
     struct inbox_world *w = world_new();
 
-    begin_life(seed);
+    seed_rng(seed);
     temp_db_run(&w->t, "CREATE TABLE effects(id TEXT)");
     world_add(w, "c", "cmd/#", add_effect, NULL);
     world_open_receiver(w, 100);
     world_open_worker(w, "re/#");
-    one_in = 10 + draw(120);
+    one_in = 10 + random_below(120);
     for (int i = 0; i < 6; i++) {
         deliver_some(w, acked);
         handle_some(w);
@@ -117,7 +117,7 @@ static void live_once(uint64_t seed)
 
 PLAIN_CASE(test_each_command_has_one_effect_or_is_dead_despite_sql_failures)
 {
-    run_lives("F16_statements_inbox", 15, live_once);
+    run_seeds("F16_statements_inbox", 15, run_seed);
 }
 
 int main(void)

@@ -13,12 +13,12 @@ CASE(test_handler_is_told_how_each_version_relates_to_the_previous_one)
 {
     send_all(w, "12553");
     work(w);
-    assert_int_equal(told_count, 5);
-    expect_told(0, 1, 0, POSTBAG_ORDER_FIRST);
-    expect_told(1, 2, 1, POSTBAG_ORDER_NEXT);
-    expect_told(2, 5, 2, POSTBAG_ORDER_GAP);
-    expect_told(3, 5, 5, POSTBAG_ORDER_REPEAT);
-    expect_told(4, 3, 5, POSTBAG_ORDER_BACK);
+    assert_int_equal(seen_count, 5);
+    expect_seen(0, 1, 0, POSTBAG_ORDER_FIRST);
+    expect_seen(1, 2, 1, POSTBAG_ORDER_NEXT);
+    expect_seen(2, 5, 2, POSTBAG_ORDER_GAP);
+    expect_seen(3, 5, 5, POSTBAG_ORDER_REPEAT);
+    expect_seen(4, 3, 5, POSTBAG_ORDER_BACK);
 }
 
 /*
@@ -29,8 +29,8 @@ CASE(test_version_is_compared_with_the_latest_one_rather_than_the_highest)
 {
     send_all(w, "912");
     work(w);
-    expect_told(1, 1, 9, POSTBAG_ORDER_BACK);
-    expect_told(2, 2, 1, POSTBAG_ORDER_NEXT);
+    expect_seen(1, 1, 9, POSTBAG_ORDER_BACK);
+    expect_seen(2, 2, 1, POSTBAG_ORDER_NEXT);
 }
 
 CASE(test_duplicate_does_not_change_the_last_version_of_its_key)
@@ -40,13 +40,13 @@ CASE(test_duplicate_does_not_change_the_last_version_of_its_key)
     send(w, "cmd/a", "k", "1", "x");
     send(w, "cmd/a", "k", "3", "z");
     work(w);
-    assert_int_equal(told_count, 3);
-    expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
+    assert_int_equal(seen_count, 3);
+    expect_seen(2, 3, 2, POSTBAG_ORDER_NEXT);
 }
 
 CASE(test_versions_are_tracked_separately_per_key_and_consumer)
 {
-    world_add(w, "b", "cmd/b", note, NULL);
+    world_add(w, "b", "cmd/b", record_version, NULL);
     send(w, "cmd/a", "k", "1", "1");
     send(w, "cmd/a", "other", "7", "2");
     send(w, "cmd/b", "k", "2", "3");
@@ -65,9 +65,9 @@ CASE(test_command_without_a_key_or_version_is_not_ordered)
     send(w, "cmd/a", "k", "", "1");
     send(w, "cmd/a", NULL, "5", "2");
     work(w);
-    assert_int_equal(told_count, 2);
-    assert_int_equal(told[0].order, POSTBAG_ORDER_NONE);
-    assert_int_equal(told[1].order, POSTBAG_ORDER_NONE);
+    assert_int_equal(seen_count, 2);
+    assert_int_equal(seen_version[0].order, POSTBAG_ORDER_NONE);
+    assert_int_equal(seen_version[1].order, POSTBAG_ORDER_NONE);
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_key"), 0);
 }
 
@@ -83,11 +83,11 @@ CASE(test_later_versions_are_refused_until_the_missing_one_arrives)
     send_all(w, "1342");
     work(w);
     assert_int_equal(refused(w, "version gap"), 2);
-    assert_int_equal(told_count, 2);
-    expect_told(1, 2, 1, POSTBAG_ORDER_NEXT);
+    assert_int_equal(seen_count, 2);
+    expect_seen(1, 2, 1, POSTBAG_ORDER_NEXT);
     send(w, "cmd/a", "k", "3", "again");
     work(w);
-    expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
+    expect_seen(2, 3, 2, POSTBAG_ORDER_NEXT);
 }
 
 CASE(test_repeated_and_lower_versions_are_refused_if_configured)
@@ -100,8 +100,8 @@ CASE(test_repeated_and_lower_versions_are_refused_if_configured)
     work(w);
     assert_int_equal(refused(w, "version repeat"), 1);
     assert_int_equal(refused(w, "version back"), 2);
-    assert_int_equal(told_count, 2);
-    expect_told(1, 6, 5, POSTBAG_ORDER_NEXT);
+    assert_int_equal(seen_count, 2);
+    expect_seen(1, 6, 5, POSTBAG_ORDER_NEXT);
 }
 
 /*
@@ -122,7 +122,7 @@ CASE(test_version_of_a_command_that_is_dead_on_arrival_is_not_recorded)
     assert_ok(postbag__receiver_accept(w->receiver, 1, &nameless));
     send(w, "cmd/a", "k", "3", "3");
     work(w);
-    expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
+    expect_seen(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
 CASE(test_last_version_of_a_key_survives_a_restart)
@@ -131,7 +131,7 @@ CASE(test_last_version_of_a_key_survives_a_restart)
     world_restart(w);
     send(w, "cmd/a", "k", "3", "2");
     work(w);
-    expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
+    expect_seen(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
 /*
@@ -165,9 +165,9 @@ CASE(test_last_version_is_kept_while_a_command_of_its_key_is_deferred)
     send(w, "cmd/a", "k", "4", "higher");
     send(w, "cmd/a", "k", "2", "late");
     work(w);
-    assert_int_equal(told_count, 4);
+    assert_int_equal(seen_count, 4);
     for (int i = 1; i < 4; i++)
-        expect_told(i, i + 1, i, POSTBAG_ORDER_NEXT);
+        expect_seen(i, i + 1, i, POSTBAG_ORDER_NEXT);
 }
 
 CASE(test_last_version_is_deleted_once_no_deferred_command_needs_it)

@@ -15,7 +15,7 @@ CASE(test_effect_of_a_command_commits_together_with_its_done_state)
     world_deliver(p->world, "1", NULL);
     assert_ok(postbag_begin(p->w[0]));
     expect_next(p, "1");
-    act_and_mark(p);
+    insert_effect_and_mark_done(p);
     assert_int_equal(next(p), POSTBAG_ENOTFOUND);
     postbag_rollback(p->w[0]);
     assert_string_equal(effects(p), "");
@@ -23,8 +23,9 @@ CASE(test_effect_of_a_command_commits_together_with_its_done_state)
     assert_string_equal(effects(p), "1");
     assert_int_equal(next(p), POSTBAG_ENOTFOUND);
     assert_string_equal(
-        row_is(p, "state, attempts, payload, processed_ms = 1800000000000,"
-                  " mono_ms"),
+        inbox_columns(p,
+            "state, attempts, payload, processed_ms = 1800000000000,"
+            " mono_ms"),
         "done|1|NULL|1|60000");
     world_deliver(p->world, "1", NULL);
     assert_int_equal(next(p), POSTBAG_ENOTFOUND);
@@ -82,7 +83,7 @@ CASE(test_pulled_command_stays_valid_until_the_next_pull)
     assert_ok(postbag_inbox_next(p->w[0], consumer, &p->cmd));
     consumer[0] = 'x';
     expect_all_parts(&p->cmd);
-    act_and_mark(p);
+    insert_effect_and_mark_done(p);
     assert_ok(postbag_commit(p->w[0]));
     expect_all_parts(&p->cmd);
     world_deliver(p->world, "2", NULL);
@@ -126,13 +127,13 @@ CASE(test_only_one_of_two_writers_can_mark_a_command_done)
     assert_int_equal(p->cmd.arrival, arrival);
     serve(p, "1");
     assert_ok(postbag_begin(p->w[1]));
-    act(p, 1);
+    insert_effect(p, 1);
     assert_int_equal(postbag_inbox_done(p->w[1], arrival), POSTBAG_ENOTFOUND);
     postbag_rollback(p->w[1]);
     assert_int_equal(
         postbag_inbox_put_off(p->w[1], arrival, NULL, NULL), POSTBAG_ENOTFOUND);
     assert_string_equal(effects(p), "1");
-    assert_string_equal(row_is(p, "state, attempts"), "done|1");
+    assert_string_equal(inbox_columns(p, "state, attempts"), "done|1");
 }
 
 CASE(test_marking_a_command_done_needs_an_open_transaction)
@@ -141,7 +142,7 @@ CASE(test_marking_a_command_done_needs_an_open_transaction)
     expect_next(p, "1");
     assert_int_equal(
         postbag_inbox_done(p->w[0], p->cmd.arrival), POSTBAG_ENOTXN);
-    assert_string_equal(row_is(p, "state"), "due");
+    assert_string_equal(inbox_columns(p, "state"), "due");
     assert_ok(postbag_begin(p->w[0]));
     assert_int_equal(postbag_inbox_done(p->w[0], 99), POSTBAG_ENOTFOUND);
     postbag_rollback(p->w[0]);
@@ -164,7 +165,7 @@ CASE(test_reply_commits_with_the_command_and_is_resent_for_a_duplicate)
         assert_ok(postbag_begin(p->w[0]));
         expect_next(p, "1");
         assert_ok(reply(p));
-        act_and_mark(p);
+        insert_effect_and_mark_done(p);
         if (is_good)
             assert_ok(postbag_commit(p->w[0]));
         postbag_rollback(p->w[0]);

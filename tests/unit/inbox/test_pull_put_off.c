@@ -20,7 +20,8 @@ CASE(test_postponing_a_command_uses_an_attempt_and_backs_off)
     expect_next(p, "1");
     assert_ok(postbag_inbox_put_off(p->w[0], p->cmd.arrival, NULL, &is_dead));
     assert_int_equal(is_dead, 0);
-    assert_string_equal(row_is(p, "state, attempts, due_ms - 60000, error"),
+    assert_string_equal(
+        inbox_columns(p, "state, attempts, due_ms - 60000, error"),
         "due|1|1000|the application put the command off");
     assert_int_equal(next(p), POSTBAG_ENOTFOUND);
     world_pass_ms(p->world, 999);
@@ -30,12 +31,12 @@ CASE(test_postponing_a_command_uses_an_attempt_and_backs_off)
     assert_int_equal(p->cmd.attempt, 2);
     assert_ok(postbag_inbox_put_off(p->w[0], p->cmd.arrival, &how, NULL));
     assert_string_equal(
-        row_is(p, "attempts, due_ms - 61000, error"), "2|80|jammed?");
+        inbox_columns(p, "attempts, due_ms - 61000, error"), "2|80|jammed?");
     /* Simulate a reboot, after which a postponed command is due at once. */
     p->world->boot++;
-    leave(p);
-    connect_one(p, 0);
-    connect_one(p, 1);
+    close_writers(p);
+    connect_writer(p, 0);
+    connect_writer(p, 1);
     expect_next(p, "1");
 }
 
@@ -61,7 +62,7 @@ CASE(test_postponing_with_an_option_out_of_range_is_refused)
             POSTBAG_EINVAL);
         assert_has(postbag_writer_fault(p->w[0])->text, all[i].text);
     }
-    assert_string_equal(row_is(p, "state, attempts"), "due|0");
+    assert_string_equal(inbox_columns(p, "state, attempts"), "due|0");
 }
 
 CASE(test_postponing_the_last_attempt_makes_the_command_dead)
@@ -78,7 +79,7 @@ CASE(test_postponing_the_last_attempt_makes_the_command_dead)
         assert_int_equal(is_dead, i);
     }
     assert_string_equal(
-        row_is(p, "state, attempts, payload, due_ms"), "dead|2|go|NULL");
+        inbox_columns(p, "state, attempts, payload, due_ms"), "dead|2|go|NULL");
     assert_int_equal(
         postbag_inbox_put_off(p->w[0], p->cmd.arrival, &how, &is_dead),
         POSTBAG_ENOTFOUND);
@@ -109,7 +110,7 @@ CASE(test_postponing_is_refused_inside_a_transaction)
     assert_int_equal(postbag_inbox_put_off(p->w[0], p->cmd.arrival, NULL, NULL),
         POSTBAG_ESTATE);
     assert_ok(postbag_commit(p->w[0]));
-    assert_string_equal(row_is(p, "state, attempts"), "due|0");
+    assert_string_equal(inbox_columns(p, "state, attempts"), "due|0");
 }
 
 /* ---- crashes ----------------------------------------------------------- */
@@ -120,19 +121,19 @@ enum point { LOOKED, ACTED, MARKED, COMMITTED, POINTS };
  * Handles a command, but stops at the point `end`. Then it simulates a crash by
  * reopening the connections, which rolls back uncommitted work.
  */
-static void live_until(struct pullers *p, enum point end)
+static void crash_at(struct pullers *p, enum point end)
 {
     assert_ok(postbag_begin(p->w[0]));
     assert_ok(next(p));
     if (end >= ACTED)
-        act(p, 0);
+        insert_effect(p, 0);
     if (end >= MARKED)
         assert_ok(postbag_inbox_done(p->w[0], p->cmd.arrival));
     if (end >= COMMITTED)
         assert_ok(postbag_commit(p->w[0]));
-    leave(p);
-    connect_one(p, 0);
-    connect_one(p, 1);
+    close_writers(p);
+    connect_writer(p, 0);
+    connect_writer(p, 1);
 }
 
 CASE(test_command_has_one_effect_wherever_the_process_crashes)
@@ -141,7 +142,7 @@ CASE(test_command_has_one_effect_wherever_the_process_crashes)
 
     for (enum point end = LOOKED; end < POINTS; end++) {
         world_deliver(p->world, ids[end], NULL);
-        live_until(p, end);
+        crash_at(p, end);
         if (end < COMMITTED)
             serve(p, ids[end]);
         assert_int_equal(next(p), POSTBAG_ENOTFOUND);
@@ -164,9 +165,10 @@ CASE(test_postponed_command_can_still_be_marked_done)
     assert_int_equal(
         postbag_inbox_next(p->w[1], "p", &none), POSTBAG_ENOTFOUND);
     assert_ok(postbag_begin(p->w[0]));
-    act_and_mark(p);
+    insert_effect_and_mark_done(p);
     assert_ok(postbag_commit(p->w[0]));
-    assert_string_equal(row_is(p, "state, due_ms, error"), "done|NULL|NULL");
+    assert_string_equal(
+        inbox_columns(p, "state, due_ms, error"), "done|NULL|NULL");
 }
 
 CASE(test_crashing_command_becomes_dead_if_postponed_before_each_attempt)
@@ -186,7 +188,7 @@ CASE(test_crashing_command_becomes_dead_if_postponed_before_each_attempt)
         world_pass_ms(p->world, 10000);
     }
     assert_int_equal(begun, 2);
-    assert_string_equal(row_is(p, "state, attempts"), "dead|3");
+    assert_string_equal(inbox_columns(p, "state, attempts"), "dead|3");
 }
 
 /* ---- expiry ------------------------------------------------------------ */
@@ -288,7 +290,7 @@ CASE(test_command_is_pulled_again_after_a_rollback)
     expect_next(p, "a");
     world_deliver(p->world, "b", NULL);
     assert_ok(postbag_begin(p->w[0]));
-    act_and_mark(p);
+    insert_effect_and_mark_done(p);
     expect_next(p, "b");
     sql_run(p->db[0], "ROLLBACK");
     serve(p, "a");

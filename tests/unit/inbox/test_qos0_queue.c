@@ -3,7 +3,7 @@
  * Tests QoS 0 commands that arrive while the inbox is full. The broker will not
  * send them again, so the engine queues them in memory.
  */
-#include "command_desk.h"
+#include "command_fixture.h"
 
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
 
@@ -19,19 +19,19 @@ static unsigned arrived_qos(struct postbag_transport *t)
  * Opens an engine whose inbox has room for one command, and fills the inbox with
  * the command "first".
  */
-static struct desk *open_full(void **state)
+static struct engine_fixture *open_full(void **state)
 {
-    struct desk *d = *state;
+    struct engine_fixture *d = *state;
 
     qos = 0;
-    own_ops(d->out)->arrived_qos = arrived_qos;
+    writable_ops(d->out)->arrived_qos = arrived_qos;
     d->c.inbox_max_rows = 1;
-    open_for(d, "cmd/#", handle);
+    open_with_consumer(d, "cmd/#", handle);
     assert_ok(deliver(d, "cmd/a", "{\"id\":\"first\"}"));
     return d;
 }
 
-static void drain(struct desk *d)
+static void drain(struct engine_fixture *d)
 {
     for (int i = 0; i < 5; i++) {
         work_all(d);
@@ -41,7 +41,7 @@ static void drain(struct desk *d)
 
 CASE(test_queued_commands_keep_their_order_and_content)
 {
-    struct desk *d = open_full(state);
+    struct engine_fixture *d = open_full(state);
     char text[] = "second";
     const struct postbag_property p[] = {{"id", text}, {"unit", text}};
     const struct postbag_frame f = {.topic = "cmd/a",
@@ -54,7 +54,7 @@ CASE(test_queued_commands_keep_their_order_and_content)
         .properties = p,
         .property_count = COUNT(p)};
 
-    assert_ok(arrive(d, &f));
+    assert_ok(deliver_frame(d, &f));
     /* Overwrite the frame's strings, to check that the engine has copied them. */
     memset(text, 'x', 6);
     work_all(d);
@@ -74,7 +74,7 @@ CASE(test_queued_commands_keep_their_order_and_content)
 
 CASE(test_qos_1_command_does_not_overtake_queued_qos_0_commands)
 {
-    struct desk *d = open_full(state);
+    struct engine_fixture *d = open_full(state);
 
     assert_ok(deliver(d, "cmd/a", "{\"id\":\"second\"}"));
     assert_ok(deliver(d, "cmd/a", "{\"id\":\"third\"}"));
@@ -88,7 +88,7 @@ CASE(test_qos_1_command_does_not_overtake_queued_qos_0_commands)
 }
 
 static int deliver_id(
-    struct desk *d, const char *id, size_t bytes, uint32_t expiry_s)
+    struct engine_fixture *d, const char *id, size_t bytes, uint32_t expiry_s)
 {
     static const char zeros[400000];
     const struct postbag_property p = {"id", id};
@@ -99,12 +99,12 @@ static int deliver_id(
         .property_count = 1,
         .expiry_s = expiry_s};
 
-    return arrive(d, &f);
+    return deliver_frame(d, &f);
 }
 
 CASE(test_commands_beyond_a_mebibyte_of_queue_are_lost_and_counted)
 {
-    struct desk *d = *state;
+    struct engine_fixture *d = *state;
 
     d->c.max_payload = 400000;
     (void)open_full(state);
@@ -121,7 +121,7 @@ CASE(test_commands_beyond_a_mebibyte_of_queue_are_lost_and_counted)
 
 CASE(test_time_in_the_queue_counts_towards_the_expiry_of_a_command)
 {
-    struct desk *d = open_full(state);
+    struct engine_fixture *d = open_full(state);
 
     assert_ok(deliver_id(d, "short", 1, 5));
     assert_ok(deliver_id(d, "long", 1, 60));
@@ -138,7 +138,7 @@ CASE(test_time_in_the_queue_counts_towards_the_expiry_of_a_command)
 
 CASE(test_closing_stores_queued_commands_that_fit_and_logs_the_rest)
 {
-    struct desk *d = open_full(state);
+    struct engine_fixture *d = open_full(state);
 
     assert_ok(deliver_id(d, "a", 1, 0));
     assert_ok(deliver_id(d, "b", 1, 0));

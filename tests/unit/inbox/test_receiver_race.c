@@ -33,7 +33,7 @@ static enum postbag_outcome add_effect(
 
 /* ---- the receiver ------------------------------------------------------ */
 
-static int take(struct receiver *r, int number)
+static int accept_command(struct receiver *r, int number)
 {
     char id[12];
     const struct postbag_property p[] = {{"id", id}};
@@ -69,7 +69,7 @@ static void accept_all(struct inbox_world *w, struct track *track)
 
     for (int i = 0; i < IDS; i++) {
         (void)pthread_barrier_wait(&track->line);
-        if (take(r, i) != POSTBAG_OK)
+        if (accept_command(r, i) != POSTBAG_OK)
             atomic_fetch_add(&track->failed, 1);
     }
     postbag__receiver_counts(r, &c);

@@ -4,9 +4,9 @@
  * inbox_reply. These tests check how the engine later moves such replies to the
  * outbox.
  */
-#include "command_desk.h"
+#include "command_fixture.h"
 
-#define CASE(name) CASE_OF(set_up, close_all, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, close_all, struct engine_fixture *d, name)
 
 static struct postbag_writer *puller;
 
@@ -14,7 +14,7 @@ static struct postbag_writer *puller;
  * Fills the outbox with bulk messages. The relay sends none of them until the test
  * calls postbag_allow_bulk().
  */
-static void fill_outbox(struct desk *d)
+static void fill_outbox(struct engine_fixture *d)
 {
     d->c.max_rows = 8;
     d->c.bulk_hours = "never";
@@ -60,7 +60,7 @@ static void keep(const char *topic, size_t bytes)
     assert_ok(postbag_commit(puller));
 }
 
-static int64_t kept(struct desk *d)
+static int64_t kept(struct engine_fixture *d)
 {
     return sql_get(d->t.app, "SELECT count(*) FROM inbox_reply");
 }
@@ -69,7 +69,7 @@ static int64_t kept(struct desk *d)
  * Lets the relay send the eight bulk messages that fill the outbox. Returns the
  * topics of the replies that it sends after them.
  */
-static const char *send_all(struct desk *d)
+static const char *send_all(struct engine_fixture *d)
 {
     postbag_allow_bulk(d->p, 1, 3600);
     step_ms(d, 20000);
@@ -79,7 +79,7 @@ static const char *send_all(struct desk *d)
 CASE(test_engine_without_consumers_sends_waiting_replies_once_they_fit)
 {
     fill_outbox(d);
-    open_it(d);
+    open_engine(d);
     assert_ok(postbag_queue_kept_replies(d->p));
     keep("re/1", 1);
     keep("re/2", 1);
@@ -95,7 +95,7 @@ CASE(test_engine_without_consumers_sends_waiting_replies_once_they_fit)
  * not yet checked, as if plain SQL had stored them. So the engine's option
  * reply_topics decides whether they are sent.
  */
-static void keep_unchecked(struct desk *d)
+static void keep_unchecked(struct engine_fixture *d)
 {
     keep("other/1", 1);
     keep("re/2", 1);
@@ -106,7 +106,7 @@ CASE(test_waiting_reply_to_a_forbidden_topic_is_dropped_and_logged)
 {
     fill_outbox(d);
     d->c.reply_topics = "re/#";
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     keep_unchecked(d);
     assert_string_equal(send_all(d), "re/2");
     assert_has(lines, "gets no reply on other/1");
@@ -121,7 +121,7 @@ CASE(test_waiting_reply_to_a_forbidden_topic_is_dropped_and_logged)
 CASE(test_engine_without_consumers_keeps_replies_that_its_reply_topics_forbids)
 {
     fill_outbox(d);
-    open_it(d);
+    open_engine(d);
     assert_ok(postbag_queue_kept_replies(d->p));
     keep_unchecked(d);
     assert_string_equal(send_all(d), "");
@@ -135,7 +135,7 @@ CASE(test_reply_that_can_never_be_put_does_not_block_later_replies)
 
     fill_outbox(d);
     d->c.max_payload = 1000;
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     keep("re/large", 1);
     assert_ok(postbag_begin(puller));
     assert_ok(answer("re/nowhere", &unknown_dest));
@@ -155,7 +155,7 @@ CASE(test_invalid_reply_is_refused_even_if_the_outbox_is_full)
 
     fill_outbox(d);
     d->c.max_payload = 1000;
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     keep("re/good", 1000);
     assert_ok(postbag_begin(puller));
     m.priority = 4;
@@ -175,7 +175,7 @@ CASE(test_postbag_reply_or_keep_fails_outside_a_transaction)
         .struct_size = sizeof(cmd), .response_topic = "re/2"};
 
     fill_outbox(d);
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     keep("re/1", 1);
     assert_int_equal(postbag_reply_or_keep(puller, &cmd, &m), POSTBAG_ENOTXN);
     assert_int_equal(postbag_reply_or_keep(puller, NULL, &m), POSTBAG_EINVAL);
@@ -193,7 +193,7 @@ CASE(test_reply_to_a_cloud_service_overtakes_waiting_bulk_replies)
     fill_outbox(d);
     /* The outbox then has room for an urgent message, but not for bulk. */
     d->c.max_rows = 9;
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     keep("re/1", 1);
     keep("v1/devices/me/rpc/response/7", 0);
     step_ms(d, 6000);
@@ -207,7 +207,7 @@ CASE(test_many_replies_that_wait_for_room_are_sent_in_order)
     char topic[24];
 
     fill_outbox(d);
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     assert_ok(postbag_begin(puller));
     for (int i = 0; i < 70; i++) {
         (void)snprintf(topic, sizeof(topic), "re/%d", i);
@@ -236,15 +236,15 @@ CASE(test_waiting_replies_to_repeated_commands_fill_at_most_half_of_the_inbox)
     d->c.reply_topics = "re/#";
     d->c.inbox_max_rows = 4000000000u;
     d->c.inbox_max_bytes = 2000;
-    open_for(d, "cmd/#", NULL);
-    assert_ok(arrive(d, &f));
+    open_with_consumer(d, "cmd/#", NULL);
+    assert_ok(deliver_frame(d, &f));
     assert_ok(postbag_begin(puller));
     assert_ok(postbag_inbox_next(puller, "a", &cmd));
     assert_ok(postbag_reply_or_keep(puller, &cmd, &m));
     assert_ok(postbag_inbox_done(puller, cmd.arrival));
     assert_ok(postbag_commit(puller));
     for (int i = 0; i < 10; i++)
-        assert_ok(arrive(d, &f));
+        assert_ok(deliver_frame(d, &f));
     assert_int_equal(kept(d), 4);
     assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
 }

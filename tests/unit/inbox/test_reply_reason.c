@@ -3,9 +3,10 @@
  * Tests the field `name` of a command, postbag_reply_text, and the reason that the
  * sender gets when its command is rejected.
  */
-#include "command_desk.h"
+#include "command_fixture.h"
 
-#define CASE(name) CASE_OF(set_up_replies, tear_down, struct desk *d, name)
+#define CASE(name) \
+    CASE_OF(set_up_replies, tear_down, struct engine_fixture *d, name)
 
 /* The text that the handlers use as their reply, or as their reason to reject. */
 static const char *text;
@@ -50,7 +51,7 @@ static enum postbag_outcome fails_in_sql(
 static int set_up_replies(void **state)
 {
     int err = set_up(state);
-    struct desk *d = *state;
+    struct engine_fixture *d = *state;
 
     d->c.reply_topics = "res/#";
     d->c.reply_dead = 1;
@@ -59,7 +60,8 @@ static int set_up_replies(void **state)
     return err;
 }
 
-static void ask(struct desk *d, const char *topic, const char *response_topic)
+static void ask(
+    struct engine_fixture *d, const char *topic, const char *response_topic)
 {
     static int count;
     char id[16];
@@ -71,12 +73,12 @@ static void ask(struct desk *d, const char *topic, const char *response_topic)
         .properties = &property,
         .property_count = 1};
 
-    assert_ok(arrive(d, &f));
+    assert_ok(deliver_frame(d, &f));
     work_all(d);
 }
 
 static void expect_last_reply(
-    struct desk *d, const char *status, const char *reason)
+    struct engine_fixture *d, const char *status, const char *reason)
 {
     const char *last = "FROM outbox ORDER BY seq DESC LIMIT 1";
 
@@ -99,7 +101,7 @@ CASE(test_command_name_is_derived_from_the_end_of_the_topic)
         {"a/b/c", "c"}, {"alone", "alone"}, {"gw/gw1/cmd/", ""}};
 
     text = "";
-    open_for(d, "#", replies);
+    open_with_consumer(d, "#", replies);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         ask(d, cases[i][0], NULL);
         assert_string_equal(name, cases[i][1]);
@@ -110,7 +112,7 @@ CASE(test_postbag_reply_text_rejects_or_retries_if_the_reply_put_fails)
 {
     d->c.max_payload = 4;
     d->c.max_rows = 1;
-    open_for(d, "cmd/#", replies);
+    open_with_consumer(d, "cmd/#", replies);
     text = "too long";
     ask(d, "cmd/no-reply-wanted", NULL);
     ask(d, "cmd/too-large", "res/1");
@@ -135,7 +137,7 @@ CASE(test_rejection_reason_reaches_the_sender_as_valid_short_text)
     char reason[1000] = {0};
     char cut[POSTBAG_REASON_MAX] = {0};
 
-    open_for(d, "cmd/#", rejects);
+    open_with_consumer(d, "cmd/#", rejects);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         text = cases[i][0];
         ask(d, "cmd/dose", "res/1");
@@ -159,7 +161,7 @@ CASE(test_rejection_reason_reaches_the_sender_as_valid_short_text)
 
 CASE(test_sql_errors_and_retry_reasons_are_not_sent_to_the_sender)
 {
-    open_for(d, "cmd/#", fails_in_sql);
+    open_with_consumer(d, "cmd/#", fails_in_sql);
     ask(d, "cmd/reject", "res/1");
     expect_last_reply(d, "rejected", "none");
     ask(d, "cmd/retry", "res/1");
@@ -181,7 +183,7 @@ CASE(test_postbag_on_slow_callback_can_reject_a_command_with_a_reason)
 CASE(test_rejection_reason_is_sent_once_the_full_outbox_has_room)
 {
     d->c.max_rows = 1;
-    open_for(d, "cmd/#", rejects);
+    open_with_consumer(d, "cmd/#", rejects);
     put(d);
     text = "busy";
     ask(d, "cmd/dose", "res/1");
@@ -190,8 +192,8 @@ CASE(test_rejection_reason_is_sent_once_the_full_outbox_has_room)
     expect_last_reply(d, "rejected", "busy");
 }
 
-static void put_off(
-    struct desk *d, const char *response_topic, struct postbag_put_off how)
+static void put_off(struct engine_fixture *d, const char *response_topic,
+    struct postbag_put_off how)
 {
     struct postbag_writer *w = open_writer(d, NULL);
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
@@ -211,7 +213,7 @@ CASE(test_pulled_command_that_dies_gets_a_reply_only_if_a_reason_is_given)
     const struct postbag_put_off reject = {
         .why = "private", .for_good = 1, .reason = "too\nmuch"};
 
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     put_off(d, "res/1", (struct postbag_put_off){.why = "a", .for_good = 1});
     put_off(d, NULL, reject);
     put_off(d, "elsewhere", reject);

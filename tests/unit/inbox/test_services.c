@@ -4,13 +4,13 @@
  * brokers that reorder commands. The tests use a mock transport and a simulated
  * clock.
  */
-#include "command_desk.h"
+#include "command_fixture.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 
 #define JOBS "$aws/things/t/jobs/"
 
-static size_t polls_after_s(struct desk *d, int64_t seconds)
+static size_t polls_after_s(struct engine_fixture *d, int64_t seconds)
 {
     step_ms(d, seconds * 1000);
     return fake_count(d->out, JOBS "start-next");
@@ -20,7 +20,7 @@ CASE(test_aws_start_next_request_is_repeated_until_it_is_accepted)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
-    open_for(d, JOBS "notify-next", NULL);
+    open_with_consumer(d, JOBS "notify-next", NULL);
     assert_ok(deliver(d, JOBS "start-next/accepted", "{}"));
     assert_int_equal(polls_after_s(d, 600), 1);
     assert_ok(deliver(d, JOBS "notify-next", "{}"));
@@ -38,7 +38,7 @@ CASE(test_aws_job_notification_is_stored_if_the_filter_matches_any_thing_name)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
-    open_for(d, "$aws/things/+/jobs/notify-next", NULL);
+    open_with_consumer(d, "$aws/things/+/jobs/notify-next", NULL);
     assert_ok(deliver(d, JOBS "notify-next",
         "{\"execution\":{\"jobId\":\"j\",\"executionNumber\":1}}"));
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM inbox"), 1);
@@ -48,7 +48,7 @@ CASE(test_aws_job_notification_is_stored_if_the_filter_matches_any_thing_name)
 CASE(test_rpc_request_whose_reply_topic_is_forbidden_is_logged)
 {
     d->c.reply_topics = "a/#";
-    open_for(d, "#", NULL);
+    open_with_consumer(d, "#", NULL);
     assert_ok(deliver(d, "a/rpc/request/1", "{\"id\":1}"));
     assert_null(strstr(lines, "reply_topics"));
     assert_ok(deliver(d, "b/rpc/request/2", "{\"id\":2}"));
@@ -71,7 +71,7 @@ CASE(test_reply_by_a_handler_to_a_forbidden_topic_is_logged)
     d->c.log = keep_line;
     d->c.single_connection = 1;
     lines[0] = '\0';
-    open_it(d);
+    open_engine(d);
     assert_ok(postbag_on(d->p, "a", "#", reply_blindly, &err));
     step_ms(d, 2000);
     assert_ok(deliver(d, "cmd/a",
@@ -86,9 +86,9 @@ CASE(test_reply_by_a_handler_to_a_forbidden_topic_is_logged)
  * Stores command 1, and refuses command 2 because the database is locked. Then
  * reconnects and redelivers command 1, as if its PUBACK had been lost.
  */
-static void refuse_and_reconnect(struct desk *d)
+static void refuse_and_reconnect(struct engine_fixture *d)
 {
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
     sql_run(d->t.app, "BEGIN IMMEDIATE");
     assert_int_equal(deliver(d, "cmd/a", "{\"id\":2}"), POSTBAG_EBUSY);
@@ -98,7 +98,7 @@ static void refuse_and_reconnect(struct desk *d)
     assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
 }
 
-static uint32_t overtaken(struct desk *d)
+static uint32_t overtaken(struct engine_fixture *d)
 {
     struct postbag_stats s = {.struct_size = sizeof(s)};
 
@@ -159,7 +159,7 @@ CASE(test_status_of_an_iothub_method_reply_goes_into_the_topic)
     d->c.reply_topics = "$iothub/#";
     d->c.reply_dead = d->c.max_attempts = 1;
     d->out->link.mqtt_version = 4;
-    open_for(d, "$iothub/methods/POST/open/#", reply_with_status);
+    open_with_consumer(d, "$iothub/methods/POST/open/#", reply_with_status);
     assert_ok(deliver(d, METHOD "1", "404"));
     assert_ok(deliver(d, METHOD "2", "4/4"));
     assert_ok(deliver(d, METHOD "3", "4040"));
@@ -185,7 +185,7 @@ CASE(test_same_id_under_a_new_request_number_is_a_duplicate)
         {"a/req/1", "a/req/"}, {"a/req/1", "a/req/1x"}};
     char payload[24];
 
-    open_for(d, "#", NULL);
+    open_with_consumer(d, "#", NULL);
     for (unsigned i = 0; i < COUNT(topics); i++) {
         (void)snprintf(payload, sizeof(payload), "{\"id\":%u}", i);
         assert_ok(deliver(d, topics[i][0], payload));
@@ -211,7 +211,7 @@ CASE(test_json_members_of_a_cloudevent_act_as_mqtt_properties)
         "\"bad\\u0000name\":1,\"correlationdatahex\":\"00zz\""};
     char event[160];
 
-    open_for(d, "#", NULL);
+    open_with_consumer(d, "#", NULL);
     for (unsigned i = 0; i < COUNT(members); i++) {
         (void)snprintf(event, sizeof(event),
             "{\"specversion\":\"1.0\",\"source\":\"s\",\"id\":\"%u\",%s}", i,
@@ -225,7 +225,7 @@ CASE(test_json_members_of_a_cloudevent_act_as_mqtt_properties)
 
 CASE(test_error_says_so_if_a_json_payload_is_wrapped_in_quotes)
 {
-    open_for(d, "#", NULL);
+    open_with_consumer(d, "#", NULL);
     assert_ok(deliver(d, "cmd/a", "'{\"id\":1}'"));
     assert_ok(deliver(d, "cmd/a", "\"{\\\"id\\\":1}\""));
     assert_ok(deliver(d, "cmd/a", "\"text\""));
@@ -242,8 +242,8 @@ CASE(test_empty_message_that_clears_a_retained_command_is_not_stored)
         .payload_len = 8,
         .retain = 1};
 
-    open_for(d, "#", NULL);
-    assert_ok(arrive(d, &f));
+    open_with_consumer(d, "#", NULL);
+    assert_ok(deliver_frame(d, &f));
     assert_ok(deliver(d, "cmd/state", ""));
     assert_ok(deliver(d, "cmd/other", ""));
     assert_string_equal(
@@ -291,12 +291,12 @@ CASE(test_repeated_rpc_call_is_answered_on_its_newest_response_topic)
         .correlation_len = 3};
 
     d->c.identity = "json:$.id";
-    open_for(d, "#", NULL);
-    assert_ok(arrive(d, &f));
+    open_with_consumer(d, "#", NULL);
+    assert_ok(deliver_frame(d, &f));
     f.topic = "a/request/2";
     f.response_topic = "re/2";
     f.correlation = "two";
-    assert_ok(arrive(d, &f));
+    assert_ok(deliver_frame(d, &f));
     assert_string_equal(
         inbox(d, "seen, response_topic, correlation_data"), "2|re/2|two");
 }
@@ -304,7 +304,7 @@ CASE(test_repeated_rpc_call_is_answered_on_its_newest_response_topic)
 CASE(test_cloudevent_id_is_found_in_the_payload_without_a_json_path)
 {
     d->c.identity = "id";
-    open_for(d, "#", NULL);
+    open_with_consumer(d, "#", NULL);
     assert_ok(deliver(
         d, "cmd/a", "{\"specversion\":\"1.0\",\"source\":\"s\",\"id\":\"7\"}"));
     assert_string_equal(inbox(d, "state, source, id"), "due|s|7");
@@ -329,7 +329,7 @@ CASE(test_aws_start_next_request_is_repeated_if_the_latest_answer_rejects_it)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
-    open_for(d, JOBS "notify-next", NULL);
+    open_with_consumer(d, JOBS "notify-next", NULL);
     assert_ok(deliver(d, JOBS "start-next/accepted", "{}"));
     assert_ok(deliver(d, JOBS "start-next/rejected", "{}"));
     assert_int_equal(polls_after_s(d, 30), 2);

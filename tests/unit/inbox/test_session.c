@@ -3,11 +3,11 @@
  * Tests the MQTT session on which commands arrive. The tests use a mock transport
  * and a simulated clock.
  */
-#include "command_desk.h"
+#include "command_fixture.h"
 
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
 
-static int deliver_inbound(struct desk *d)
+static int deliver_inbound(struct engine_fixture *d)
 {
     const struct postbag_property id = {"id", "1"};
     const struct postbag_frame f = {
@@ -21,7 +21,7 @@ static int deliver_inbound(struct desk *d)
  * The test fills the later members with 0xff, so the engine would crash if it
  * called one.
  */
-CASE_OF(set_up, tear_down, struct desk *d,
+CASE_OF(set_up, tear_down, struct engine_fixture *d,
     test_commands_arrive_through_a_transport_built_for_release_0_1_0)
 {
     static struct postbag_transport_ops old;
@@ -41,7 +41,7 @@ CASE_OF(set_up, tear_down, struct desk *d,
     assert_int_equal(stats(d).accepted, 1);
 }
 
-CASE_OF(set_up, tear_down, struct desk *d,
+CASE_OF(set_up, tear_down, struct engine_fixture *d,
     test_reconnect_does_not_write_to_the_database)
 {
     add_inbound(d);
@@ -56,7 +56,7 @@ CASE_OF(set_up, tear_down, struct desk *d,
     assert_int_equal(stats(d).sessions_lost.count, 0);
 }
 
-CASE_OF(set_up, tear_down, struct desk *d,
+CASE_OF(set_up, tear_down, struct engine_fixture *d,
     test_blocked_status_clears_if_a_refused_command_is_not_redelivered)
 {
     add_inbound(d);
@@ -78,7 +78,7 @@ CASE_OF(set_up, tear_down, struct desk *d,
  * If `stores_first` is set, each connection first delivers one command
  * successfully. Returns how often the engine connects in 20 s.
  */
-static unsigned meet_locks(struct desk *d, int stores_first)
+static unsigned meet_locks(struct engine_fixture *d, int stores_first)
 {
     unsigned connects = 0;
 
@@ -128,7 +128,7 @@ static struct {
      * If not NULL, the broker sends this engine a command instead of a SUBACK, and
      * the connection then ends.
      */
-    struct desk *redelivers_to;
+    struct engine_fixture *redelivers_to;
 } broker;
 
 static int answer_requests(struct postbag_transport *base,
@@ -159,10 +159,10 @@ static uint32_t granted_expiry(struct postbag_transport *t)
     return broker.expiry_s;
 }
 
-static struct desk *attach_broker(void **state)
+static struct engine_fixture *attach_broker(void **state)
 {
-    struct desk *d = *state;
-    struct postbag_transport_ops *ops = own_ops(d->out);
+    struct engine_fixture *d = *state;
+    struct postbag_transport_ops *ops = writable_ops(d->out);
 
     memset(&broker, 0, sizeof(broker));
     broker.granted = 1;
@@ -173,7 +173,7 @@ static struct desk *attach_broker(void **state)
     return d;
 }
 
-static void reconnect(struct desk *d)
+static void reconnect(struct engine_fixture *d)
 {
     fake_lose(d->out, POSTBAG_ELINK, 0);
     step_ms(d, 3000);
@@ -181,10 +181,10 @@ static void reconnect(struct desk *d)
 
 CASE(test_missing_suback_is_not_logged_if_the_engine_itself_disconnected)
 {
-    struct desk *d = attach_broker(state);
+    struct engine_fixture *d = attach_broker(state);
 
     d->c.inbox_max_rows = 1;
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     assert_ok(deliver(d, "cmd/a", "{\"id\":\"1\"}"));
     broker.redelivers_to = d;
     reconnect(d);
@@ -196,10 +196,10 @@ CASE(test_missing_suback_is_not_logged_if_the_engine_itself_disconnected)
 
 CASE(test_filter_granted_at_qos_0_is_reported_until_qos_1_is_granted)
 {
-    struct desk *d = attach_broker(state);
+    struct engine_fixture *d = attach_broker(state);
 
     broker.granted = 0;
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     reconnect(d);
     assert_int_equal(stats(d).filters_qos0.count, 1);
     assert_int_equal(times_logged("granted at QoS 0 only"), 1);
@@ -210,10 +210,10 @@ CASE(test_filter_granted_at_qos_0_is_reported_until_qos_1_is_granted)
 
 CASE(test_session_expiry_that_the_broker_shortens_is_logged_once_per_value)
 {
-    struct desk *d = attach_broker(state);
+    struct engine_fixture *d = attach_broker(state);
 
     broker.expiry_s = 60;
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     reconnect(d);
     assert_int_equal(stats(d).session_shortened.count, 1);
     assert_int_equal(times_logged("keeps the session for 60 s"), 1);
@@ -226,13 +226,13 @@ CASE(test_session_expiry_that_the_broker_shortens_is_logged_once_per_value)
 }
 
 /* Records the filter old/# in the database, as if an earlier run had subscribed. */
-static void add_old_filter(struct desk *d)
+static void add_old_filter(struct engine_fixture *d)
 {
     sql_run(d->t.app, "INSERT INTO outbox_meta VALUES ('session/main/0',"
                       " CAST('old/#' || char(0) AS BLOB))");
 }
 
-static int64_t has_old_filter(struct desk *d)
+static int64_t has_old_filter(struct engine_fixture *d)
 {
     return sql_get(d->t.app, "SELECT instr(value, CAST('old/#' AS BLOB)) > 0"
                              " FROM outbox_meta WHERE key = 'session/main/0'");
@@ -244,11 +244,11 @@ static int64_t has_old_filter(struct desk *d)
  */
 CASE(test_filter_stays_recorded_if_the_broker_refuses_to_unsubscribe)
 {
-    struct desk *d = attach_broker(state);
+    struct engine_fixture *d = attach_broker(state);
 
     add_old_filter(d);
     broker.unsuback = 0x87;
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     reconnect(d);
     assert_int_equal(broker.unsubscribes, 1);
     assert_has(lines, "the broker refuses to unsubscribe");
@@ -258,11 +258,11 @@ CASE(test_filter_stays_recorded_if_the_broker_refuses_to_unsubscribe)
 
 CASE(test_commands_arrive_although_the_broker_hangs_up_on_unsubscribe)
 {
-    struct desk *d = attach_broker(state);
+    struct engine_fixture *d = attach_broker(state);
 
     add_old_filter(d);
     broker.unsuback = POSTBAG_UNANSWERED;
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     step_ms(d, 20000);
     assert_int_equal(broker.unsubscribes, 3);
     assert_has(lines, "did not answer our UNSUBSCRIBE");
@@ -272,7 +272,7 @@ CASE(test_commands_arrive_although_the_broker_hangs_up_on_unsubscribe)
 
 CASE(test_old_filters_are_forgotten_if_the_broker_lost_the_session)
 {
-    struct desk *d = attach_broker(state);
+    struct engine_fixture *d = attach_broker(state);
 
     add_old_filter(d);
     open_logged(d);
@@ -294,12 +294,12 @@ static int withhold_puback(struct postbag_transport *t)
 
 CASE(test_engine_reconnects_once_the_inbox_is_below_max_bytes)
 {
-    struct desk *d = attach_broker(state);
+    struct engine_fixture *d = attach_broker(state);
 
-    own_ops(d->out)->withhold_puback = withhold_puback;
+    writable_ops(d->out)->withhold_puback = withhold_puback;
     d->c.inbox_max_rows = 4000000000u;
     d->c.inbox_max_bytes = 8;
-    open_for(d, "cmd/#", handle);
+    open_with_consumer(d, "cmd/#", handle);
     assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
     assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
     put(d);
@@ -313,7 +313,7 @@ CASE(test_engine_reconnects_once_the_inbox_is_below_max_bytes)
     assert_string_equal(inbox(d, "id"), "1 2");
 }
 
-static int deliver_large(struct desk *d)
+static int deliver_large(struct engine_fixture *d)
 {
     static char payload[1000000];
     const struct postbag_property id = {"id", "1"};
@@ -323,18 +323,18 @@ static int deliver_large(struct desk *d)
         .properties = &id,
         .property_count = 1};
 
-    return arrive(d, &f);
+    return deliver_frame(d, &f);
 }
 
 CASE(test_engine_waits_for_disk_space_before_it_reconnects_for_a_redelivery)
 {
-    struct desk *d = attach_broker(state);
+    struct engine_fixture *d = attach_broker(state);
     unsigned connects;
 
-    own_ops(d->out)->withhold_puback = withhold_puback;
+    writable_ops(d->out)->withhold_puback = withhold_puback;
     d->c.reconnect_cap_ms = 300000;
     d->c.max_payload = 1000000;
-    open_for(d, "cmd/#", NULL);
+    open_with_consumer(d, "cmd/#", NULL);
     for (int i = 0; i < 3; i++) {
         d->sim.room.free_bytes = 0;
         assert_ok(deliver_large(d));

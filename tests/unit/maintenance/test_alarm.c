@@ -8,7 +8,7 @@
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
-struct told {
+struct alarm_calls {
     int levels[16];
     int count;
     struct postbag_pressure last;
@@ -16,14 +16,14 @@ struct told {
 
 static void note(void *ctx, int level, const struct postbag_pressure *p)
 {
-    struct told *t = ctx;
+    struct alarm_calls *t = ctx;
 
     assert_true(t->count < 16);
     t->levels[t->count++] = level;
     t->last = *p;
 }
 
-static struct relay *up(struct bench *b, struct told *t)
+static struct relay *up(struct bench *b, struct alarm_calls *t)
 {
     memset(t, 0, sizeof(*t));
     b->r.options.on_pressure = note;
@@ -31,7 +31,7 @@ static struct relay *up(struct bench *b, struct told *t)
     return bench_up(b);
 }
 
-static void expect(const struct told *t, int count, int level)
+static void expect(const struct alarm_calls *t, int count, int level)
 {
     assert_int_equal(t->count, count);
     assert_int_equal(t->levels[count - 1], level);
@@ -46,7 +46,7 @@ static void put(struct relay *r, int count)
 
 CASE(test_each_pressure_level_is_reported_once)
 {
-    struct told t;
+    struct alarm_calls t;
     struct relay *r;
 
     b->r.options.max_rows = 22; /* bulk may use 20 of the 22 rows */
@@ -69,7 +69,7 @@ CASE(test_each_pressure_level_is_reported_once)
 
 CASE(test_pressure_is_checked_at_most_ten_times_a_second)
 {
-    struct told t;
+    struct alarm_calls t;
     struct relay *r;
 
     b->r.options.max_rows = 228; /* bulk may use 200 of the 228 rows */
@@ -96,7 +96,7 @@ CASE(test_pressure_is_checked_at_most_ten_times_a_second)
 
 CASE(test_pressure_is_reported_when_other_programs_fill_the_disk)
 {
-    struct told t;
+    struct alarm_calls t;
     struct relay *r;
 
     b->r.options.min_free_bytes = 1000;

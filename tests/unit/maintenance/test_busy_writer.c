@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the relay while another writer almost always holds the write lock. */
-#include "upkeep.h"
+#include "housekeeper_helpers.h"
 
 #define CASE(name) CASE_WITH(bench_set_up, bench_tear_down, name)
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Checkpoints keep the WAL short, with and without SQLite's WAL-reset bug. */
 #include "hooked_vfs.h"
+#include "housekeeper_helpers.h"
 #include "reset_bug.h"
-#include "upkeep.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 

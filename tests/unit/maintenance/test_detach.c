@@ -8,12 +8,12 @@
 #include <sqlite3.h>
 #include <stdlib.h>
 
+#include "db_invariants.h"
 #include "outbox/dest_store.h"
 #include "query/status_store.h"
 #include "receipt_steps.h"
 #include "relay.h"
 #include "schema/schema.h"
-#include "sound.h"
 #include "unit.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct pair *p, name)
@@ -59,7 +59,7 @@ static int tear_down(void **state)
 
     close_relay(&p->a);
     close_relay(&p->b);
-    assert_sound(&p->w.t);
+    assert_db_valid(&p->w.t);
     world_remove(&p->w);
     free(p);
     return 0;
@@ -86,7 +86,7 @@ static void put(struct pair *p, int count, int priority, const char *dest)
 }
 
 /* Runs the relay of "main" until it has checked the other destinations for lag. */
-static void look(struct pair *p)
+static void run_lag_check(struct pair *p)
 {
     relay_run_ms(&p->a, 11 * 1000);
 }
@@ -138,10 +138,10 @@ CASE(test_backlog_is_dropped_when_it_reaches_the_byte_limit)
 {
     open_a(p, 0, 100);
     put(p, 9, 0, "");
-    look(p);
+    run_lag_check(p);
     assert_detached(p, 0);
     put(p, 1, 0, "");
-    look(p);
+    run_lag_check(p);
     assert_detached(p, 1);
     assert_string_equal(lost(p), "cloud|1|10|10|100|detached");
     assert_int_equal(status(p, "cloud").pending, 0);
@@ -155,7 +155,7 @@ CASE(test_backlog_is_dropped_when_a_bulk_row_gets_too_old)
     put(p, 1, 0, "");
     relay_run_ms(&p->a, 59 * MINUTE_MS);
     put(p, 1, 0, "");
-    look(p);
+    run_lag_check(p);
     assert_detached(p, 0);
     relay_run_ms(&p->a, MINUTE_MS);
     assert_detached(p, 1);
@@ -234,7 +234,7 @@ CASE(test_standby_does_not_detach_another_destination)
     open_a(p, 0, 100);
     put(p, 20, 0, "");
     relay_run_ms(&owner, 5000);
-    look(p);
+    run_lag_check(p);
     assert_int_equal(p->a.e.lease.is_owner, 0);
     assert_detached(p, 0);
     relay_close(&owner);
@@ -252,7 +252,7 @@ CASE(test_detach_keeps_rows_that_main_has_not_settled)
     p->a.out->auto_settle = 0;
     put(p, 5, 0, "");
     put(p, 2, 1, "");
-    look(p);
+    run_lag_check(p);
     assert_string_equal(lost(p), "cloud|1|15|15|150|detached");
     assert_int_equal(status(p, "cloud").pending, 7);
     assert_string_equal(
@@ -327,7 +327,7 @@ CASE(test_detached_rows_are_purged_after_keep_s)
     p->a.options.keep_s = 60;
     open_a(p, 0, 100);
     put(p, 600, 0, "");
-    look(p);
+    run_lag_check(p);
     assert_detached(p, 1);
     assert_int_equal(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 600);
     relay_run_ms(&p->a, 2 * MINUTE_MS);
@@ -344,7 +344,7 @@ CASE(test_detach_lets_puts_succeed_again_at_the_size_limit)
     relay_run_ms(&p->a, 2000);
     sql_fails(p->w.t.app, "outbox is full",
         "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
-    look(p);
+    run_lag_check(p);
     put(p, 20, 0, "");
     assert_detached(p, 1);
 }
@@ -355,13 +355,13 @@ CASE(test_detach_changes_nothing_if_the_loss_cannot_be_recorded)
                         " SELECT RAISE(ABORT, 'no'); END");
     open_a(p, 0, 100);
     put(p, 20, 0, "");
-    look(p);
+    run_lag_check(p);
     assert_detached(p, 0);
     assert_int_equal(status(p, "cloud").pending, 20);
     assert_int_equal(sql_get(p->w.t.app, "SELECT sum(epoch) FROM outbox_dest"),
         1); /* only the epoch of "main" has risen */
     sql_run(p->w.t.app, "DROP TRIGGER no");
-    look(p);
+    run_lag_check(p);
     assert_detached(p, 1);
     assert_has(p->a.log, "20 messages (200 bytes)");
 }
@@ -379,7 +379,7 @@ CASE(test_running_detach_stops_without_error_if_its_destination_is_removed)
     assert_ok(postbag__db_borrow(&db, p->w.t.app));
     assert_ok(postbag__dest_remove(&db, "cloud"));
     postbag__db_give_back(&db);
-    look(p);
+    run_lag_check(p);
     assert_int_equal(p->a.e.detach.is_running, 0);
     assert_int_equal(p->a.err, POSTBAG_OK);
 }
@@ -455,7 +455,7 @@ CASE(test_drop_oldest_keeps_an_urgent_backlog)
 {
     open_dropping(p, 400, 0);
     put_steadily(p, 390, 1);
-    look(p);
+    run_lag_check(p);
     assert_string_equal(lost(p), "");
     assert_int_equal(sql_get(p->w.t.app,
                          "SELECT epoch FROM outbox_dest WHERE name = 'cloud'"),
@@ -467,7 +467,7 @@ CASE(test_overflow_reject_drops_nothing_for_the_offline_destination)
     p->a.options.max_rows = 400;
     relay_open(&p->a);
     put_steadily(p, 350, 0);
-    look(p);
+    run_lag_check(p);
     assert_string_equal(lost(p), "");
 }
 
@@ -531,7 +531,7 @@ CASE(test_detach_keeps_unconfirmed_rows_as_dead_letters)
     deliver(&db, "cloud", 0, 300);
     postbag__db_close(&db);
     open_a(p, 0, 100);
-    look(p);
+    run_lag_check(p);
     assert_string_equal(lost(p), "cloud|301|1000|700|7000|detached");
     assert_int_equal(status(p, "cloud").dead, 300);
     assert_int_equal(status(p, "cloud").unconfirmed, 0);

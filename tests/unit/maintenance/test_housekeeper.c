@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Exactly one relay per database does the housekeeping, such as checkpoints. */
-#include "upkeep.h"
+#include "housekeeper_helpers.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* After a backlog is delivered, its rows are purged at a limited rate (paced) as
  * long as the application keeps committing. */
-#include "upkeep.h"
+#include "housekeeper_helpers.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests which rows the relay purges from the log, and when. */
+#include "housekeeper_helpers.h"
 #include "schema/schema.h"
-#include "upkeep.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 

@@ -3,9 +3,9 @@
  * truncates an oversized WAL. */
 #include <unistd.h>
 
+#include "housekeeper_helpers.h"
 #include "postbag/prepare.h"
 #include "reset_bug.h"
-#include "upkeep.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
 
@@ -32,11 +32,11 @@ CASE(test_database_file_is_enlarged_before_the_wal_is_checkpointed)
         sql_run(b->w.t.app, "INSERT INTO big VALUES (zeroblob(50 * 4096))");
         relay_step(&b->r);
         assert_true(sql_get(b->w.t.app, "PRAGMA page_count") > 50 * i);
-        assert_true(bytes_ahead(b) >= AHEAD_BYTES);
+        assert_true(preallocated_bytes(b) >= PREALLOCATED_BYTES);
     }
     /* A checkpoint leaves the file at a multiple of its growth step. */
     commit_and_step(b, 150);
-    assert_int_equal(file_bytes(b) % (AHEAD_BYTES / 2), 0);
+    assert_int_equal(file_bytes(b) % (PREALLOCATED_BYTES / 2), 0);
     assert_intact(b);
 }
 
@@ -49,7 +49,8 @@ CASE(test_checkpoint_keeps_the_preallocated_space)
     for (int i = 0; i < 100; i++) {
         sql_run(b->w.t.app, "INSERT INTO big VALUES (zeroblob(10000))");
         relay_step(&b->r);
-        assert_in_range(bytes_ahead(b), AHEAD_BYTES, AHEAD_BYTES * 3 / 2);
+        assert_in_range(preallocated_bytes(b), PREALLOCATED_BYTES,
+            PREALLOCATED_BYTES * 3 / 2);
     }
     assert_true(wal_bytes(b) < 2 * FRAMES * FRAME_BYTES);
 }
@@ -61,7 +62,8 @@ CASE(test_checkpoint_shrinks_a_vacuumed_file)
     relay_step(&b->r);
     sql_run(b->w.t.app, "DROP TABLE big; VACUUM");
     relay_step(&b->r);
-    assert_in_range(bytes_ahead(b), AHEAD_BYTES, AHEAD_BYTES * 3 / 2);
+    assert_in_range(
+        preallocated_bytes(b), PREALLOCATED_BYTES, PREALLOCATED_BYTES * 3 / 2);
     assert_intact(b);
 }
 
@@ -89,14 +91,14 @@ static void start_and_truncate_file(struct bench *b)
     b->r.options.checkpoint_frames = 100000;
     relay_put(start(b), "t", 1);
     (void)sql_text(b->w.t.app, "PRAGMA wal_checkpoint(TRUNCATE)");
-    assert_int_equal(bytes_ahead(b), 0);
+    assert_int_equal(preallocated_bytes(b), 0);
 }
 
 CASE(test_relay_enlarges_the_database_file_again_after_a_checkpoint_shrinks_it)
 {
     start_and_truncate_file(b);
     commit_and_step(b, 1);
-    assert_true(bytes_ahead(b) >= AHEAD_BYTES);
+    assert_true(preallocated_bytes(b) >= PREALLOCATED_BYTES);
 }
 
 static void checkpoint_lock(struct bench *b, int action)
@@ -124,7 +126,7 @@ CASE(test_relay_does_not_enlarge_the_database_file_during_another_checkpoint)
     assert_int_equal(file_bytes(b), before);
     checkpoint_lock(b, SQLITE_SHM_UNLOCK);
     commit_and_step(b, 1);
-    assert_true(file_bytes(b) >= before + AHEAD_BYTES);
+    assert_true(file_bytes(b) >= before + PREALLOCATED_BYTES);
 }
 
 CASE(test_shm_file_is_enlarged_before_a_long_wal_needs_it)

@@ -79,7 +79,7 @@ static void remember(struct bench *b)
 }
 
 /* Runs a relay that sends three messages and stops. */
-static void live(struct bench *b)
+static void run_relay_once(struct bench *b)
 {
     struct relay *r = again(b);
 
@@ -118,7 +118,7 @@ static void assert_seen(struct bench *b, const char *text, const char *sends)
 
 CASE(test_same_database_keeps_its_stream_id)
 {
-    live(b);
+    run_relay_once(b);
     assert_int_equal(noted(b), 3);
     assert_same(b);
     relay_put(again(b), "u", 2);
@@ -199,7 +199,7 @@ CASE(test_relays_that_start_together_agree_on_the_stream_id)
 
 CASE(test_older_database_copy_sends_its_pending_rows_under_a_new_stream_id)
 {
-    live(b);
+    run_relay_once(b);
     /* Simulate a copy from before row 3 was put and row 2 was delivered. */
     sql_run(b->w.t.app, "DROP TRIGGER outbox_newest;"
                         "DELETE FROM outbox WHERE seq = 3;"
@@ -211,7 +211,7 @@ CASE(test_older_database_copy_sends_its_pending_rows_under_a_new_stream_id)
 
 CASE(test_copied_database_gets_a_new_stream_id)
 {
-    live(b);
+    run_relay_once(b);
     b->w.sim.file = 77;
     /* The stream id stays the same, because the -witness file shows that no row is
      * missing. */
@@ -223,7 +223,7 @@ CASE(test_copied_database_gets_a_new_stream_id)
 
 CASE(test_database_from_another_machine_gets_a_new_stream_id)
 {
-    live(b);
+    run_relay_once(b);
     b->w.sim.machine = 2;
     assert_seen(b, "comes from another machine", "");
 }
@@ -232,7 +232,7 @@ CASE(test_database_from_another_machine_gets_a_new_stream_id)
  * it reaches the -witness file.  The next relay just starts another stream. */
 CASE(test_power_cut_during_a_stream_change_starts_another_stream)
 {
-    live(b);
+    run_relay_once(b);
     b->w.sim.machine = 2;
     b->w.sim.fails[SIM_REPLACE_FILE] = POSTBAG_EIO;
     assert_has(again(b)->log, "comes from another machine");
@@ -285,7 +285,7 @@ CASE(test_failure_to_write_the_witness_file_is_logged_once)
 
 CASE(test_unreadable_witness_file_is_ignored)
 {
-    live(b);
+    run_relay_once(b);
     b->w.sim.fails[SIM_READ_FILE] = POSTBAG_EIO;
     assert_same(b);
     b->w.sim.fails[SIM_READ_FILE] = 0;
@@ -300,7 +300,7 @@ CASE(test_witness_file_records_only_rows_that_are_synced)
 {
     struct relay *r;
 
-    live(b);
+    run_relay_once(b);
     b->r.out = NULL;
     relay_init(&b->r, &b->w);
     b->r.options.skip_sync_before_send = 1;
@@ -317,7 +317,7 @@ CASE(test_witness_file_records_only_rows_that_are_synced)
 
 CASE(test_copies_are_not_detected_if_the_port_has_no_file_ids)
 {
-    live(b);
+    run_relay_once(b);
     b->w.sim.machine = 2;
     b->w.sim.port.file_id = NULL;
     assert_same(b);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests when and how often a link reconnects, and how events affect it. */
-#include "link_wire.h"
+#include "link_fixture.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct wire *w, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct link_fixture *w, name)
 
 /* ---- connecting ---- */
 
@@ -10,7 +10,7 @@ CASE(test_link_stores_the_values_of_the_connack_when_it_comes_up)
 {
     w->t->link.receive_max = 7;
     w->t->link.session_present = 1;
-    come_up(w);
+    bring_link_up(w);
     assert_int_equal(w->l.info.receive_max, 7);
     assert_int_equal(w->l.info.session_present, 1);
     assert_int_equal(step(w), LINK_SAME);
@@ -23,7 +23,7 @@ CASE(test_link_passes_its_options_to_the_transport)
     w->options.receive_max = 16;
     w->options.max_packet = 999;
     init(w);
-    come_up(w);
+    bring_link_up(w);
     assert_int_equal(w->t->connect.session_expiry_s, 60);
     assert_int_equal(w->t->connect.receive_max, 16);
     assert_int_equal(w->t->connect.max_packet, 999);
@@ -144,7 +144,7 @@ CASE(test_link_backoff_uses_its_whole_range)
  * the broker answered a message.  Returns the link's failure count, which
  * determines the next backoff. */
 static uint32_t failures_after(
-    struct wire *w, int64_t life_ms, int was_used, int proved)
+    struct link_fixture *w, int64_t life_ms, int was_used, int proved)
 {
     init(w);
     w->t->connect_err = POSTBAG_ELINK;
@@ -218,7 +218,7 @@ CASE(test_failure_count_is_lowered_only_while_the_link_is_waiting)
 
 CASE(test_lost_link_is_aborted_and_its_error_names_the_reason)
 {
-    come_up(w);
+    bring_link_up(w);
     fake_lose(w->t, POSTBAG_EREFUSED, 0x8b);
     assert_int_equal(step(w), LINK_WENT_DOWN);
     assert_string_equal(
@@ -251,7 +251,7 @@ CASE(test_events_of_an_older_connection_are_ignored)
     const struct postbag_link info = {.mqtt_version = 5};
     uint32_t old;
 
-    come_up(w);
+    bring_link_up(w);
     old = w->l.generation;
     fake_lose(w->t, POSTBAG_ELINK, 0);
     (void)step(w);
@@ -267,7 +267,7 @@ CASE(test_events_of_an_older_connection_are_ignored)
 CASE(test_connection_number_skips_values_whose_low_16_bits_are_zero)
 {
     w->l.generation = 0xffff;
-    come_up(w);
+    bring_link_up(w);
     assert_int_equal(w->t->connect.generation, 0x10001);
 }
 
@@ -275,7 +275,7 @@ CASE(test_link_aborts_on_a_reported_failure_only_if_it_is_connected)
 {
     postbag__link_fail(&w->l, w->sim.mono_us, "x");
     assert_int_equal(w->l.state, LINK_OFF);
-    come_up(w);
+    bring_link_up(w);
     postbag__link_fail(&w->l, w->sim.mono_us, "no PUBACK in time");
     assert_int_equal(w->t->aborts, 1);
     assert_string_equal(w->l.error, "no PUBACK in time");
@@ -285,13 +285,13 @@ CASE(test_link_aborts_on_a_reported_failure_only_if_it_is_connected)
 
 CASE(test_stopped_link_disconnects_cleanly_and_can_be_restarted)
 {
-    come_up(w);
+    bring_link_up(w);
     postbag__link_stop(&w->l);
     assert_int_equal(w->t->disconnects, 1);
     assert_int_equal(w->t->aborts, 0);
     postbag__link_stop(&w->l);
     assert_int_equal(w->t->disconnects, 1);
-    come_up(w);
+    bring_link_up(w);
     postbag__link_start(&w->l, w->sim.mono_us);
     assert_int_equal(w->l.state, LINK_UP);
 }

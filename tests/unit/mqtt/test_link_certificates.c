@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the certificate warnings that are logged when a link comes up. */
-#include "link_wire.h"
+#include "link_fixture.h"
 
-CASE_OF(set_up, tear_down, struct wire *w, test_link_logs_certificate_expiry)
+CASE_OF(set_up, tear_down, struct link_fixture *w,
+    test_link_logs_certificate_expiry)
 {
     static const struct {
         int64_t left_s;
@@ -18,12 +19,12 @@ CASE_OF(set_up, tear_down, struct wire *w, test_link_logs_certificate_expiry)
     for (size_t i = 0; i < COUNT(all); i++) {
         w->t->link.own_certificate_end_s =
             w->sim.wall_ms / 1000 + all[i].left_s;
-        come_up(w);
+        bring_link_up(w);
         assert_string_equal(w->log, all[i].line);
         postbag__link_stop(&w->l);
     }
     w->t->link.server_certificate_end_s = w->sim.wall_ms / 1000 + 86400;
-    come_up(w);
+    bring_link_up(w);
     assert_string_equal(
         w->log, "<4>outbound link: the broker's certificate expires in 1 days");
 }

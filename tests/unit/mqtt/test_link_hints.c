@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how a link reacts to clock changes, to hints that the network is gone or
  * back, and to a renewal, which is a request to reconnect with new credentials. */
-#include "link_wire.h"
+#include "link_fixture.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct wire *w, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct link_fixture *w, name)
 
 /* ---- hints and clocks ---- */
 
 /* Loses the connection, so that the link waits for the full first backoff. */
-static void wait_long(struct wire *w)
+static void wait_long(struct link_fixture *w)
 {
     (void)wait_after(w, 0, POSTBAG_ELINK, 0);
     assert_int_equal(w->l.state, LINK_WAITING);
@@ -16,7 +16,7 @@ static void wait_long(struct wire *w)
 
 /* Lets `attempts` connects fail.  The jitter gives each backoff its longest value.
  * The link is left waiting for its next connect. */
-static void wait_long_failing(struct wire *w, int attempts)
+static void wait_long_failing(struct link_fixture *w, int attempts)
 {
     w->sim.random_byte = 0xff;
     postbag__link_start(&w->l, w->sim.mono_us);
@@ -27,7 +27,7 @@ static void wait_long_failing(struct wire *w, int attempts)
     assert_int_equal(w->t->connects, attempts);
 }
 
-static void hint(struct wire *w, int is_up)
+static void hint(struct link_fixture *w, int is_up)
 {
     postbag__link_note_hint(&w->l, is_up);
     assert_int_equal(step(w), LINK_SAME);
@@ -55,7 +55,7 @@ CASE(test_network_back_hint_is_ignored_by_a_stopped_or_connected_link)
     postbag__link_note_hint(&w->l, 1);
     assert_int_equal(step(w), LINK_SAME);
     assert_int_equal(w->l.state, LINK_OFF);
-    come_up(w);
+    bring_link_up(w);
     hint(w, 1);
     assert_int_equal(w->l.state, LINK_UP);
     assert_int_equal(w->t->connects, 1);
@@ -85,7 +85,7 @@ CASE(test_link_retries_after_the_longest_backoff_even_if_the_network_is_gone)
 
 CASE(test_network_gone_hint_does_not_close_an_open_connection)
 {
-    come_up(w);
+    bring_link_up(w);
     hint(w, 0);
     assert_int_equal(w->l.state, LINK_UP);
     fake_lose(w->t, POSTBAG_ELINK, 0);
@@ -99,7 +99,7 @@ CASE(test_network_gone_hint_does_not_close_an_open_connection)
  * and the log must say so. */
 CASE(test_pause_before_reconnecting_starts_when_the_network_is_reported_gone)
 {
-    come_up(w);
+    bring_link_up(w);
     hint(w, 0);
     sim_pass_ms(&w->sim, 1000);
     fake_lose(w->t, POSTBAG_ELINK, 0);
@@ -158,7 +158,7 @@ CASE(test_network_gone_hint_delays_the_return_to_the_first_server)
 
 /* ---- renewal: a request to reconnect with new credentials ---- */
 
-static void renew(struct wire *w)
+static void renew(struct link_fixture *w)
 {
     postbag__link_note_renewal(&w->l);
     assert_int_equal(step(w), LINK_SAME);
@@ -235,7 +235,7 @@ CASE(test_failed_connect_is_retried_at_once_if_credentials_changed_during_it)
 CASE(test_credential_renewal_before_the_start_is_ignored)
 {
     renew(w);
-    come_up(w);
+    bring_link_up(w);
     assert_has(w->log, "connected");
     assert_int_equal(step(w), LINK_SAME);
     assert_int_equal(w->l.is_leaving, 0);

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests slow handshakes and network changes, on simulated time. */
-#include "link_wire.h"
+#include "link_fixture.h"
 
-#define CASE(name) CASE_OF(set_up_network, tear_down, struct wire *w, name)
+#define CASE(name) \
+    CASE_OF(set_up_network, tear_down, struct link_fixture *w, name)
 
 enum { SECOND_MS = 1000, HOUR_MS = 3600 * 1000 };
 
 /* The mock transport reports this state. */
 static struct network {
-    struct wire *wire;
+    struct link_fixture *link_fixture;
     struct postbag_transport_ops ops;
     struct postbag_path path;
     int64_t packet_us; /* when the peer's last packet arrived */
@@ -17,7 +18,7 @@ static struct network {
 
 static void inspect(struct postbag_transport *t, struct postbag_path *out)
 {
-    const struct wire *w = net.wire;
+    const struct link_fixture *w = net.link_fixture;
     int64_t since_us =
         net.packet_us > w->l.attempt_us ? net.packet_us : w->l.attempt_us;
 
@@ -35,9 +36,9 @@ static int is_stranded(struct postbag_transport *t)
 static int set_up_network(void **state)
 {
     (void)set_up(state);
-    struct wire *w = *state;
+    struct link_fixture *w = *state;
 
-    net = (struct network){.wire = w,
+    net = (struct network){.link_fixture = w,
         .ops = *w->t->base.ops,
         .path.peer = "broker (192.0.2.1:8883)"};
     net.ops.inspect = inspect;
@@ -50,7 +51,7 @@ static int set_up_network(void **state)
 }
 
 /* Lets `ms` pass, and runs a step of the link only at each of its deadlines. */
-static void pass(struct wire *w, int64_t ms)
+static void pass(struct link_fixture *w, int64_t ms)
 {
     int64_t end_us = w->sim.mono_us + ms * 1000;
 
@@ -64,28 +65,29 @@ static void pass(struct wire *w, int64_t ms)
     sim_pass_ms(&w->sim, (end_us - w->sim.mono_us) / 1000);
 }
 
-static void answer_after(struct wire *w, uint32_t ms, uint32_t round_trip_ms)
+static void answer_after(
+    struct link_fixture *w, uint32_t ms, uint32_t round_trip_ms)
 {
     pass(w, ms);
     net.packet_us = w->sim.mono_us;
     net.path.round_trip_ms = round_trip_ms;
 }
 
-static void connect_up(struct wire *w)
+static void connect_up(struct link_fixture *w)
 {
     answer_after(w, 100, 100);
     fake_come_up(w->t);
     assert_int_equal(step(w), LINK_CAME_UP);
 }
 
-static void tell(struct wire *w, unsigned reasons)
+static void report_network(struct link_fixture *w, unsigned reasons)
 {
     postbag__link_note_network(&w->l, w->sim.mono_us, reasons);
 }
 
 /* Simulates an hour without a route. An attempt has then just failed, and the
  * backoff is at its cap. */
-static void be_offline(struct wire *w)
+static void be_offline(struct link_fixture *w)
 {
     w->t->connect_err = POSTBAG_ELINK;
     pass(w, HOUR_MS);
@@ -176,10 +178,10 @@ CASE(test_wait_for_suback_is_extended_by_incoming_data_but_not_by_pings)
 CASE(test_new_route_causes_three_connect_attempts_before_the_backoff_ends)
 {
     be_offline(w);
-    tell(w, POSTBAG_ADDRESS_REMOVED);
+    report_network(w, POSTBAG_ADDRESS_REMOVED);
     pass(w, 10 * SECOND_MS);
     assert_int_equal(w->t->connects, 0);
-    tell(w, POSTBAG_ROUTE_ADDED);
+    report_network(w, POSTBAG_ROUTE_ADDED);
     pass(w, 1500);
     assert_int_equal(w->t->connects, 1);
     pass(w, CAP_MS);
@@ -194,7 +196,8 @@ CASE(test_flapping_route_causes_a_bounded_number_of_connects)
             w->t->connect_err = is_silent ? 0 : POSTBAG_ELINK;
             w->t->connects = 0;
             for (int i = 0; i < HOUR_MS / gap_ms; i++) {
-                tell(w, POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED);
+                report_network(
+                    w, POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED);
                 pass(w, gap_ms);
             }
             assert_in_range(w->t->connects, 170, 186);
@@ -206,7 +209,7 @@ CASE(test_new_route_does_not_shorten_the_start_jitter)
 {
     w->l.options.start_jitter_ms = 30000;
     pass(w, 0);
-    tell(w, POSTBAG_ROUTE_ADDED | POSTBAG_RESUMED);
+    report_network(w, POSTBAG_ROUTE_ADDED | POSTBAG_RESUMED);
     pass(w, 29 * SECOND_MS);
     assert_int_equal(w->t->connects, 0);
 }
@@ -214,11 +217,11 @@ CASE(test_new_route_does_not_shorten_the_start_jitter)
 CASE(test_new_route_restarts_a_connect_only_if_the_server_has_not_answered)
 {
     pass(w, SECOND_MS);
-    tell(w, POSTBAG_ROUTE_ADDED);
+    report_network(w, POSTBAG_ROUTE_ADDED);
     answer_after(w, 1500, 2000);
     assert_int_equal(w->t->connects, 2);
     assert_int_equal(w->t->connect.server, 0);
-    tell(w, POSTBAG_ROUTE_ADDED);
+    report_network(w, POSTBAG_ROUTE_ADDED);
     pass(w, 10 * SECOND_MS);
     assert_int_equal(w->l.ends, 1);
 }
@@ -226,11 +229,11 @@ CASE(test_new_route_restarts_a_connect_only_if_the_server_has_not_answered)
 CASE(test_network_change_ends_only_a_connection_that_has_lost_its_route)
 {
     connect_up(w);
-    tell(w, POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED);
+    report_network(w, POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED);
     pass(w, HOUR_MS);
     assert_int_equal(w->l.ends, 0);
     net.is_stranded = 1;
-    tell(w, POSTBAG_ADDRESS_REMOVED);
+    report_network(w, POSTBAG_ADDRESS_REMOVED);
     sim_pass_ms(&w->sim, 1500);
     assert_int_equal(step(w), LINK_WENT_DOWN);
     assert_true(w->l.is_outage);
@@ -242,7 +245,7 @@ CASE(test_network_change_ends_only_a_connection_that_has_lost_its_route)
 CASE(test_new_route_while_connected_does_not_shorten_a_later_backoff)
 {
     connect_up(w);
-    tell(w, POSTBAG_ROUTE_ADDED);
+    report_network(w, POSTBAG_ROUTE_ADDED);
     pass(w, HOUR_MS);
     fake_lose(w->t, POSTBAG_ELINK, 0);
     pass(w, w->l.options.reconnect_base_ms - 1);
@@ -256,7 +259,7 @@ CASE(test_link_reconnects_at_once_if_a_new_route_breaks_its_path)
     w->l.options.reconnect_base_ms = CAP_MS;
     connect_up(w);
     net.is_stranded = 1;
-    tell(w, POSTBAG_ROUTE_ADDED);
+    report_network(w, POSTBAG_ROUTE_ADDED);
     pass(w, 1500);
     assert_int_equal(w->t->connects, 2);
 }
@@ -264,7 +267,7 @@ CASE(test_link_reconnects_at_once_if_a_new_route_breaks_its_path)
 CASE(test_link_reconnects_after_the_device_resumes_from_suspend)
 {
     connect_up(w);
-    tell(w, POSTBAG_RESUMED);
+    report_network(w, POSTBAG_RESUMED);
     pass(w, 1500);
     assert_has(w->l.error, "suspended");
     assert_int_equal(w->t->connects, 2);
@@ -282,7 +285,7 @@ CASE(test_connect_is_retried_early_only_if_the_server_did_not_answer)
         pass(w, SECOND_MS);
     answer_after(w, 0, 200);
     fake_lose(w->t, POSTBAG_ELINK, 0);
-    tell(w, POSTBAG_ROUTE_ADDED);
+    report_network(w, POSTBAG_ROUTE_ADDED);
     w->t->connects = 0;
     pass(w, CAP_MS - 1);
     assert_int_equal(w->t->connects, 0);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how the broker's reason codes affect the next attempt and the choice of
  * server. */
-#include "link_wire.h"
+#include "link_fixture.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct wire *w, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct link_fixture *w, name)
 
 /* ---- reason codes ---- */
 
@@ -60,7 +60,7 @@ CASE(test_session_takeover_backs_off_even_after_a_stable_connection)
 
 CASE(test_session_takeover_error_includes_the_text_of_the_transport)
 {
-    come_up(w);
+    bring_link_up(w);
     postbag__link_note_lost(&w->l, w->l.generation, POSTBAG_EREFUSED, 0x8e,
         "the broker disconnected us: 0x8e");
     (void)step(w);
@@ -120,7 +120,7 @@ CASE(test_link_reconnects_to_the_same_server_after_a_stable_connection)
 CASE(test_link_tries_the_next_server_after_an_ack_timeout)
 {
     w->t->servers = 2;
-    come_up(w);
+    bring_link_up(w);
     w->l.was_used = 1;
     sim_pass_ms(&w->sim, STABLE_MS);
     postbag__link_fail(&w->l, w->sim.mono_us, "no PUBACK in time");
@@ -143,7 +143,7 @@ CASE(test_redirected_link_tries_the_next_server_at_once)
 
 /* Connects to the second of two servers. This starts the timer after which the link
  * returns to the first server. */
-static void away(struct wire *w)
+static void away(struct link_fixture *w)
 {
     w->t->servers = 2;
     (void)wait_refused(w, POSTBAG_ELINK, 0);

@@ -4,8 +4,8 @@
 #include <sqlite3.h>
 #include <stdio.h>
 
+#include "db_invariants.h"
 #include "relay.h"
-#include "sound.h"
 #include "unit.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
@@ -67,7 +67,7 @@ CASE(test_delivered_rows_are_still_purged_after_a_backup_is_restored)
     restore(b, backup);
     deliver(r, "b", 1100);
     assert_true(sql_get(b->w.t.app, "SELECT count(*) FROM outbox") < 512);
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 CASE(test_pending_rows_of_a_restored_newer_backup_are_sent)
@@ -85,7 +85,7 @@ CASE(test_pending_rows_of_a_restored_newer_backup_are_sent)
     relay_run_ms(r, SOON_MS);
     assert_int_equal(fake_count(r->out, "waits5"), 1);
     deliver(r, "c", 3);
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 /* The relay is closed right after the backup is restored. So it tries to save
@@ -128,7 +128,7 @@ CASE(test_rows_are_sent_again_if_the_cursor_is_moved_back)
     sql_run(b->w.t.app, "UPDATE outbox_cursor SET acked = 7 WHERE lane = 0");
     relay_run_ms(r, SOON_MS);
     assert_string_equal(fake_topics(r->out, 10), "a8 a9 a10");
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 CASE(test_rows_skipped_by_moving_the_cursor_are_recorded_as_discarded)
@@ -140,7 +140,7 @@ CASE(test_rows_skipped_by_moving_the_cursor_are_recorded_as_discarded)
     relay_run_ms(r, SOON_MS);
     assert_string_equal(fake_topics(r->out, 0), "a8 a9 a10");
     assert_string_equal(losses(b), "7|discarded");
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 CASE(test_new_rows_are_sent_even_if_the_stored_cursor_was_beyond_the_log)
@@ -152,7 +152,7 @@ CASE(test_new_rows_are_sent_even_if_the_stored_cursor_was_beyond_the_log)
     r->out->auto_settle = 1;
     relay_run_ms(r, SOON_MS);
     deliver(r, "a", 10);
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 CASE(test_rows_deleted_by_another_program_are_recorded_as_discarded)
@@ -165,7 +165,7 @@ CASE(test_rows_deleted_by_another_program_are_recorded_as_discarded)
     assert_int_equal(r->out->count, 7);
     assert_string_equal(losses(b), "3|discarded");
     assert_has(r->log, "3 messages were deleted");
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 /* The test changes the stream id and then puts a message. To the relay, this
@@ -195,7 +195,7 @@ CASE(test_rows_are_resent_if_the_cursor_is_moved_back_just_before_a_put)
     relay_put(r, "b", 1);
     relay_run_ms(r, SOON_MS);
     assert_string_equal(fake_topics(r->out, 10), "a9 a10 b1");
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 CASE(test_vacuum_and_new_tables_cause_no_reconnect)

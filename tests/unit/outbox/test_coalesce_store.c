@@ -51,7 +51,7 @@ static const char *rows(void)
 /* Returns the ledger of one lane as text: the settled rows, the settled bytes,
  * the dropped rows and the passed rows. The destination's entry in outbox_lost
  * follows. */
-static const char *books(const char *dest, int lane)
+static const char *ledger_text(const char *dest, int lane)
 {
     return sql_text(t.app,
         "SELECT settled_rows, settled_bytes, dropped, passed,"
@@ -99,8 +99,8 @@ CASE(test_only_the_newest_of_a_thousand_coalescing_rows_is_kept)
      * adds just the one row that exists at that time. That makes 3 rows of 4
      * bytes. */
     assert_string_equal(
-        books("main", 0), "999|12|999|0|1-999 999 3996 coalesced");
-    assert_string_equal(books("cloud", 0), books("main", 0));
+        ledger_text("main", 0), "999|12|999|0|1-999 999 3996 coalesced");
+    assert_string_equal(ledger_text("cloud", 0), ledger_text("main", 0));
     expect_balance();
 }
 
@@ -111,7 +111,7 @@ CASE(test_rows_without_a_matching_coalesce_value_are_kept)
     put("'temp', NULL, 0, NULL");
     put("'other', NULL, 0, NULL");
     assert_string_equal(rows(), "1,2,3,4");
-    assert_string_equal(books("main", 0), "0|0|0|0|");
+    assert_string_equal(ledger_text("main", 0), "0|0|0|0|");
 }
 
 CASE(test_only_rows_with_matching_key_priority_and_dest_are_replaced)
@@ -126,12 +126,12 @@ CASE(test_only_rows_with_matching_key_priority_and_dest_are_replaced)
     /* A row for all destinations replaces rows for a single destination. */
     put("'c', NULL, 0, NULL");
     assert_string_equal(rows(), "1,2,6");
-    assert_string_equal(books("main", 0), "3|0|2|1|3-5 2 8 coalesced");
-    assert_string_equal(books("cloud", 0), "3|0|2|1|3-4 2 8 coalesced");
+    assert_string_equal(ledger_text("main", 0), "3|0|2|1|3-5 2 8 coalesced");
+    assert_string_equal(ledger_text("cloud", 0), "3|0|2|1|3-4 2 8 coalesced");
     put("'c', 'k', 0, NULL");
     put("'c', NULL, 1, NULL");
     assert_string_equal(rows(), "6,7,8");
-    assert_string_equal(books("main", 1), "1|0|1|0|1-5 4 16 coalesced");
+    assert_string_equal(ledger_text("main", 1), "1|0|1|0|1-5 4 16 coalesced");
     expect_balance();
 }
 
@@ -157,7 +157,7 @@ CASE(test_rollback_restores_the_replaced_row)
     assert_string_equal(rows(), "2");
     sql_run(t.app, "ROLLBACK");
     assert_string_equal(rows(), "1");
-    assert_string_equal(books("main", 0), "0|0|0|0|");
+    assert_string_equal(ledger_text("main", 0), "0|0|0|0|");
 }
 
 /* In SQLite, the OR IGNORE or OR REPLACE of an INSERT overrides the conflict
@@ -171,7 +171,7 @@ CASE(test_coalescing_works_under_insert_or_ignore_and_insert_or_replace)
         sql_run(t.app, "INSERT OR REPLACE INTO outbox(topic, payload, coalesce)"
                        " VALUES ('t', 'xyz', 'c')");
     }
-    assert_string_equal(books("main", 0), "7|0|7|0|1-7 7 28 coalesced");
+    assert_string_equal(ledger_text("main", 0), "7|0|7|0|1-7 7 28 coalesced");
     expect_balance();
 }
 

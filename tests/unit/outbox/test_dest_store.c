@@ -3,13 +3,13 @@
  * be exact from the start. */
 #include "outbox/dest_store.h"
 
+#include "db_invariants.h"
 #include "outbox/gauge.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/purge_store.h"
 #include "query/status_store.h"
 #include "schema/schema.h"
-#include "sound.h"
 #include "store_world.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
@@ -24,7 +24,7 @@ static int tear_down(void **state)
 {
     struct world *w = *state;
 
-    assert_sound(&w->t);
+    assert_db_valid(&w->t);
     return world_close(state);
 }
 

@@ -3,15 +3,15 @@
  * they stay readable after the log row is deleted. */
 #include <sqlite3.h>
 
-#include "held_shelf.h"
+#include "held_fixture.h"
 #include "last_plan.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct held_fixture *s, name)
 
 static const uint8_t other_boot[16] = {2};
 
 /* Returns the seqs of the due rows, ordered by due time. */
-static const char *due_at(struct shelf *s, const struct due *now)
+static const char *due_at(struct held_fixture *s, const struct due *now)
 {
     static char out[100];
     size_t used = 0;
@@ -68,7 +68,7 @@ CASE(test_held_stats_count_live_and_dead_rows)
     assert_int_equal(stats.dead_bytes, 3);
 }
 
-static int before(struct shelf *s, int64_t seq)
+static int before(struct held_fixture *s, int64_t seq)
 {
     return postbag__held_before(&s->h, seq, 2);
 }
@@ -183,19 +183,19 @@ CASE(test_rescheduling_counts_an_attempt_and_sets_the_due_time)
     assert_int_equal(ms, 900);
 }
 
-/* bury(), deliver() and drop() are the three ways to finish a held row. After
+/* dead_letter(), deliver() and drop() are the three ways to finish a held row. After
  * each of them, the row no longer blocks the later rows of its key. */
-static int bury(struct shelf *s, int64_t seq)
+static int dead_letter(struct held_fixture *s, int64_t seq)
 {
     return postbag__held_dead_letter(&s->h, seq, "no", 88, NULL);
 }
 
-static int deliver(struct shelf *s, int64_t seq)
+static int deliver(struct held_fixture *s, int64_t seq)
 {
     return postbag__held_remove(&s->h, seq, NULL, 88);
 }
 
-static int drop(struct shelf *s, int64_t seq)
+static int drop(struct held_fixture *s, int64_t seq)
 {
     return postbag__held_remove(&s->h, seq, "ttl", 88);
 }
@@ -203,10 +203,10 @@ static int drop(struct shelf *s, int64_t seq)
 CASE(test_finishing_a_held_row_makes_the_next_row_of_its_key_due)
 {
     static const struct {
-        int (*end)(struct shelf *s, int64_t seq);
+        int (*end)(struct held_fixture *s, int64_t seq);
         const char *outcome;
     } all[] = {
-        {bury, "1|dead|2 2|retry|1 6|behind|1"},
+        {dead_letter, "1|dead|2 2|retry|1 6|behind|1"},
         {deliver, "2|retry|1 6|behind|1"},
         {drop, "2|retry|1 6|behind|1"},
     };

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests dead rows: the stored reason, and how many are kept. */
-#include "held_shelf.h"
+#include "held_fixture.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct held_fixture *s, name)
 
 CASE(test_dead_row_records_time_and_reason)
 {
@@ -15,7 +15,7 @@ CASE(test_dead_row_records_time_and_reason)
 }
 
 /* Makes rows 1, 2, 3 and 5 dead, with 3 bytes each. The cursor is at row 3. */
-static void hold_dead(struct shelf *s)
+static void hold_dead(struct held_fixture *s)
 {
     sql_run(s->t.app, "DELETE FROM outbox_held; DELETE FROM outbox_lost;"
                       " UPDATE outbox_cursor SET acked = 3");

@@ -8,9 +8,9 @@
 #include "tempdb.h"
 #include "unit.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *s, name)
 
-struct shelf {
+struct fixture {
     struct tempdb t;
     struct db db;
     struct dest h;
@@ -19,7 +19,7 @@ struct shelf {
 /* Puts rows 1 to 3 into lane 1. The cursor passed rows 1 and 2 at 50 ms. */
 static int set_up(void **state)
 {
-    struct shelf *s = calloc(1, sizeof(*s));
+    struct fixture *s = calloc(1, sizeof(*s));
 
     assert_non_null(s);
     tempdb_make_outbox(&s->t);
@@ -37,7 +37,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct shelf *s = *state;
+    struct fixture *s = *state;
 
     postbag__db_close(&s->db);
     tempdb_remove(&s->t);
@@ -45,14 +45,14 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void hold(struct shelf *s, int64_t seq)
+static void hold(struct fixture *s, int64_t seq)
 {
     const struct hold hold = {.state = "retry", .attempts = 3, .error = "no"};
 
     assert_ok(postbag__held_hold(&s->h, seq, &hold, 60));
 }
 
-static const char *late(struct shelf *s)
+static const char *late(struct fixture *s)
 {
     return sql_text(s->t.app, "SELECT * FROM outbox_late");
 }

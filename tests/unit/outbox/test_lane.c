@@ -225,7 +225,7 @@ static void settle_one(struct lane *l, struct model *m)
     postbag__lane_settle(l, postbag__lane_find(l, m->rows[i].seq), outcome);
 }
 
-static void fly_one(struct lane *l, struct model *m)
+static void send_one(struct lane *l, struct model *m)
 {
     size_t i = m->first + below((uint32_t)(m->count - m->first));
 
@@ -288,7 +288,7 @@ static void operate(struct lane *l, struct model *m)
         break;
     case 5:
         if (!is_empty)
-            fly_one(l, m);
+            send_one(l, m);
         break;
     case 6:
         scan(l, m);

@@ -10,9 +10,9 @@
 #include "tempdb.h"
 #include "unit.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *s, name)
 
-struct shelf {
+struct fixture {
     struct tempdb t;
     struct db db;
     struct dest o;
@@ -22,7 +22,7 @@ struct shelf {
 
 static int set_up(void **state)
 {
-    struct shelf *s = calloc(1, sizeof(*s));
+    struct fixture *s = calloc(1, sizeof(*s));
 
     assert_non_null(s);
     tempdb_make_outbox(&s->t);
@@ -36,7 +36,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct shelf *s = *state;
+    struct fixture *s = *state;
 
     for (int i = 0; i < POSTBAG__LANES; i++)
         postbag__lane_free(&s->lanes[i]);
@@ -49,7 +49,7 @@ static int tear_down(void **state)
 
 /* Returns the seqs that a scan finds. A "-" marks a row for another
  * destination. */
-static const char *scan(struct shelf *s, int lane, int64_t after, int limit)
+static const char *scan(struct fixture *s, int lane, int64_t after, int limit)
 {
     static char out[200];
     struct scan rows;
@@ -67,7 +67,7 @@ static const char *scan(struct shelf *s, int lane, int64_t after, int limit)
     return out;
 }
 
-static void put(struct shelf *s)
+static void put(struct fixture *s)
 {
     sql_run(s->t.app,
         "INSERT INTO outbox_dest(name) VALUES ('cloud');"
@@ -110,7 +110,7 @@ CASE(test_scan_returns_sizes_and_key_hashes)
     postbag__scan_end(&rows);
 }
 
-static void assert_seeks(struct shelf *s, const char *seek)
+static void assert_seeks(struct fixture *s, const char *seek)
 {
     const char *plan = last_plan(&s->db);
 

@@ -9,9 +9,9 @@
 #include <sqlite3.h>
 #include <stdlib.h>
 
+#include "db_invariants.h"
 #include "relay.h"
 #include "schema/schema.h"
-#include "sound.h"
 #include "unit.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
@@ -165,7 +165,7 @@ CASE(test_purge_keeps_unsettled_rows_under_random_traffic)
     }
     assert_in_range(rows(b, "1"), 1, 2 * TAIL);
     relay_close(&other);
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 int main(void)

@@ -3,13 +3,13 @@
  * program writes to the database, even an older release. */
 #include "outbox/receipt_store.h"
 
+#include "db_invariants.h"
 #include "outbox/dest_store.h"
 #include "outbox/held_store.h"
 #include "outbox/limit_store.h"
 #include "purge_steps.h"
 #include "query/status_store.h"
 #include "receipt_steps.h"
-#include "sound.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct temp_db *t, name)
 
@@ -27,7 +27,7 @@ static int tear_down(void **state)
 {
     struct temp_db *t = *state;
 
-    assert_sound(&t->file);
+    assert_db_valid(&t->file);
     temp_db_close(t);
     free(t);
     return 0;
@@ -92,7 +92,7 @@ CASE(test_turning_receipts_off_restores_the_original_schema_exactly)
                                     " WHERE key = 'schema_version'"),
         2);
     assert_ok(postbag__schema_ensure(&t->db, 0));
-    assert_sound(&t->file);
+    assert_db_valid(&t->file);
     assert_int_equal(receipts_off(&t->db, "main"), 0);
     assert_string_equal(sql_text(t->db.handle, all), before);
     sqlite3_free(before);

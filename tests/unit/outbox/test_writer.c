@@ -15,15 +15,15 @@
 #include "tempdb.h"
 #include "unit.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *d, name)
 
-struct desk {
+struct fixture {
     struct tempdb t;
     struct sim_port sim;
     struct postbag_writer *w;
 };
 
-static void open_writer(struct desk *d)
+static void open_writer(struct fixture *d)
 {
     const struct postbag_writer_config c = {
         .struct_size = sizeof(c),
@@ -38,7 +38,7 @@ static void open_writer(struct desk *d)
 
 static int set_up(void **state)
 {
-    struct desk *d = calloc(1, sizeof(*d));
+    struct fixture *d = calloc(1, sizeof(*d));
 
     assert_non_null(d);
     tempdb_make_outbox(&d->t);
@@ -51,7 +51,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct desk *d = *state;
+    struct fixture *d = *state;
 
     postbag_writer_close(d->w);
     tempdb_remove(&d->t);
@@ -59,7 +59,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static int put(struct desk *d, const char *topic)
+static int put(struct fixture *d, const char *topic)
 {
     const struct postbag_message m = {.struct_size = sizeof(m),
         .topic = topic,
@@ -69,12 +69,12 @@ static int put(struct desk *d, const char *topic)
     return postbag_put(d->w, &m, NULL);
 }
 
-static int64_t rows(struct desk *d)
+static int64_t rows(struct fixture *d)
 {
     return sql_get(d->t.app, "SELECT count(*) FROM outbox");
 }
 
-static int64_t app_value(struct desk *d)
+static int64_t app_value(struct fixture *d)
 {
     return sql_get(d->t.app, "SELECT v FROM app");
 }
@@ -291,8 +291,8 @@ CASE(test_postbag_find_finds_a_held_message_after_its_log_row_is_purged)
 
 /* Checks that putting `m` fails with `err` and an error text that contains
  * `part`. The put must queue nothing and leave the transaction open. */
-static void expect_refusal(
-    struct desk *d, const struct postbag_message *m, int err, const char *part)
+static void expect_refusal(struct fixture *d, const struct postbag_message *m,
+    int err, const char *part)
 {
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "UPDATE app SET v = 1");
@@ -347,7 +347,7 @@ CASE(test_bad_message_is_refused_with_a_reason_and_the_rest_commits)
 
 /* Sets the broker profile of the destination "main" while the writer is open,
  * as another process may do. */
-static void set_profile(struct desk *d, const char *name)
+static void set_profile(struct fixture *d, const char *name)
 {
     struct db db;
 
@@ -456,14 +456,14 @@ CASE(test_put_reports_a_full_database_and_works_once_there_is_space)
 
 /* ---- postbag_end ---- */
 
-static int store(struct desk *d, const char *sql, const char *topic)
+static int store(struct fixture *d, const char *sql, const char *topic)
 {
     return postbag_end(d->w,
         postbag_begin(d->w) || sqlite3_exec(d->t.app, sql, NULL, NULL, NULL) ||
             postbag_put_text(d->w, topic, "text"));
 }
 
-static void assert_ended(struct desk *d, int err, int code, const char *text)
+static void assert_ended(struct fixture *d, int err, int code, const char *text)
 {
     const struct postbag_fault *why = postbag_writer_fault(d->w);
 

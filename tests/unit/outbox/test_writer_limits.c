@@ -7,9 +7,9 @@
 #include "tempdb.h"
 #include "unit.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *d, name)
 
-struct desk {
+struct fixture {
     struct tempdb t;
     struct sim_port sim;
     struct postbag_writer *w;
@@ -17,7 +17,7 @@ struct desk {
 
 static int set_up(void **state)
 {
-    static struct desk d;
+    static struct fixture d;
     struct postbag_writer_config c = {.struct_size = sizeof(c)};
 
     tempdb_make_outbox(&d.t);
@@ -32,14 +32,14 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct desk *d = *state;
+    struct fixture *d = *state;
 
     postbag_writer_close(d->w);
     tempdb_remove(&d->t);
     return 0;
 }
 
-static int put(struct desk *d, const char *topic)
+static int put(struct fixture *d, const char *topic)
 {
     const struct postbag_message m = {
         .struct_size = sizeof(m), .topic = topic, .priority = 1};
@@ -47,7 +47,7 @@ static int put(struct desk *d, const char *topic)
     return postbag_put(d->w, &m, NULL);
 }
 
-static void set_limits(struct desk *d, uint32_t max_rows, uint32_t max_bytes)
+static void set_limits(struct fixture *d, uint32_t max_rows, uint32_t max_bytes)
 {
     const struct limits l = {.max_rows = max_rows, .max_bytes = max_bytes};
     struct db db;
@@ -78,7 +78,7 @@ CASE(test_full_outbox_refuses_a_put_but_the_transaction_still_commits)
     assert_ok(postbag_commit(d->w));
 }
 
-static struct postbag_pressure pressure(struct desk *d)
+static struct postbag_pressure pressure(struct fixture *d)
 {
     struct postbag_pressure p = {.struct_size = sizeof(p)};
 

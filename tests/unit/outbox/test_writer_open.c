@@ -13,16 +13,16 @@
 #include "tempdb.h"
 #include "unit.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *d, name)
 
-struct desk {
+struct fixture {
     struct tempdb t;
     struct sim_port sim;
     struct postbag *engine;
     struct postbag_writer *w;
 };
 
-static struct postbag_writer *writer_on(struct desk *d, struct sqlite3 *db)
+static struct postbag_writer *writer_on(struct fixture *d, struct sqlite3 *db)
 {
     const struct postbag_writer_config c = {
         .struct_size = sizeof(c),
@@ -41,7 +41,7 @@ static struct postbag_writer *writer_on(struct desk *d, struct sqlite3 *db)
 
 static int set_up(void **state)
 {
-    struct desk *d = calloc(1, sizeof(*d));
+    struct fixture *d = calloc(1, sizeof(*d));
     struct postbag_config c = {.struct_size = sizeof(c)};
 
     assert_non_null(d);
@@ -59,7 +59,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct desk *d = *state;
+    struct fixture *d = *state;
 
     postbag_writer_close(d->w);
     postbag_close(d->engine);
@@ -76,14 +76,14 @@ static void put(struct postbag_writer *w)
     assert_ok(postbag_put(w, &m, NULL));
 }
 
-static int64_t rows(struct desk *d)
+static int64_t rows(struct fixture *d)
 {
     return sql_get(d->t.app, "SELECT count(*) FROM outbox");
 }
 
 /* ---- opening ---- */
 
-static int try_open(struct desk *d, struct sqlite3 *db, unsigned allow,
+static int try_open(struct fixture *d, struct sqlite3 *db, unsigned allow,
     struct postbag_fault *why)
 {
     const struct postbag_writer_config c = {.struct_size = sizeof(c),
@@ -126,7 +126,7 @@ CASE(test_writer_refuses_a_connection_without_a_busy_timeout)
 }
 
 /* Creates an unsuitable database with `sql`, and expects the open to fail. */
-static void expect_unfit(struct desk *d, const char *sql, int err)
+static void expect_unfit(struct fixture *d, const char *sql, int err)
 {
     struct tempdb other;
     struct postbag_fault why;
@@ -294,7 +294,7 @@ CASE(test_commit_is_durable_only_with_synchronous_full)
     assert_int_equal(postbag__is_durable(shared, 3), 0);
 }
 
-static int commit_is_durable(struct desk *d)
+static int commit_is_durable(struct fixture *d)
 {
     assert_ok(postbag_begin(d->w));
     put(d->w);

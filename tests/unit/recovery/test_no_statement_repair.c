@@ -5,8 +5,8 @@
  * The relay must retry by itself, and reach the same result as without the failure.
  */
 #include "damaged_pages.h"
+#include "db_invariants.h"
 #include "failing_sql.h"
-#include "sound.h"
 
 enum { LARGE = 1500, RESULT = 1024, CALLS = 1024, LONG_ENOUGH_MS = 20000 };
 
@@ -204,7 +204,7 @@ static int try_once(const struct scenario *s, unsigned nth, int err)
     assert_ok(b->r.err);
     relay_close(&b->r);
     sql_run(app(b), "VACUUM");
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
     assert_int_equal(bench_tear_down((void **)&b), 0);
     return failures > 0;
 }

@@ -29,7 +29,7 @@ static void add_collation(sqlite3 *db)
 /* Creates tables and an index that use a custom collation.  The salvage's
  * connection does not have that collation, so the salvage must copy their data
  * exactly as it is stored. */
-static void furnish_opaque(struct world *w)
+static void create_opaque(struct world *w)
 {
     add_collation(w->t.app);
     sql_run(w->t.app,
@@ -49,7 +49,7 @@ static int has_opaque(struct world *w)
            strcmp(sql_text(w->out, "PRAGMA integrity_check(o)"), "ok") == 0;
 }
 
-static void furnish(struct world *w)
+static void create_app_objects(struct world *w)
 {
     sql_run(w->t.app, "CREATE TABLE x(n INTEGER PRIMARY KEY, v TEXT)");
     sql_run(w->t.app,
@@ -57,7 +57,7 @@ static void furnish(struct world *w)
         "INSERT INTO x VALUES (1, 'a'), (2, 'b'), (3, 'c'), (4, 'd'),"
         " (5, 'e'), (6, 'f'); INSERT INTO y SELECT v, n FROM x;"
         "CREATE INDEX x_v ON x(v); CREATE VIEW z AS SELECT * FROM x");
-    furnish_opaque(w);
+    create_opaque(w);
     sql_run(w->t.app,
         "CREATE TABLE n(a INTEGER PRIMARY KEY AUTOINCREMENT);"
         "INSERT INTO n VALUES (7); CREATE TABLE h(oid, rowid, _rowid_);"
@@ -66,7 +66,7 @@ static void furnish(struct world *w)
         " 'CREATE VIRTUAL TABLE m USING my_module')");
     sql_run(w->t.app, "INSERT INTO outbox(topic, payload, key)"
                       " VALUES ('t', 'p', 'k'), ('u', 'q', 'l')");
-    settle_file(w);
+    checkpoint_and_close(w);
 }
 
 static void forget(struct world *w)
@@ -74,7 +74,7 @@ static void forget(struct world *w)
     (void)sqlite3_close(w->out);
     w->out = NULL;
     (void)remove(w->saved);
-    w->told[0] = '\0';
+    w->reports[0] = '\0';
     memset(&w->s, 0, sizeof(w->s));
 }
 
@@ -92,8 +92,8 @@ static void check_saved(struct world *w)
                 " FROM y) + (SELECT count(*) FROM outbox)"
                 " + (SELECT count(*) FROM h)"
                 " + (SELECT seq = 7 FROM sqlite_sequence)") == 2 * ROWS + 4;
-    if (!is_all && w->told[0] == '\0' && w->s.damaged == 0 && w->s.holes == 0 &&
-        w->s.left_out == 0)
+    if (!is_all && w->reports[0] == '\0' && w->s.damaged == 0 &&
+        w->s.holes == 0 && w->s.left_out == 0)
         fail_msg("rows are missing, but no loss was reported");
 }
 
@@ -133,12 +133,12 @@ static void fail_and_then_salvage(
 {
     unsigned before = failures;
 
-    furnish(w);
+    create_app_objects(w);
     assert_true(fail_each(w, error, first) > 0);
     forget(w);
     assert_ok(salvage(w));
-    assert_string_equal(w->told, "");
-    assert_saved_is_sound(w);
+    assert_string_equal(w->reports, "");
+    assert_saved_is_valid(w);
     proof_say(row, failures - before, 0, 0);
 }
 
@@ -176,7 +176,7 @@ CASE_OF(set_up, tear_down, struct world *w,
                       " FROM (VALUES (1), (2), (4), (8), (16))");
     const uint32_t leaves[] = {
         leaf_of(w, "spoilt_rows", 2), leaf_of(w, "spoilt_rows", 4)};
-    settle_file(w);
+    checkpoint_and_close(w);
     for (size_t i = 0; i < COUNT(leaves); i++)
         overwrite_page(w, leaves[i], 0);
     fail_with = POSTBAG_ENOMEM;

@@ -9,9 +9,9 @@
 
 #include "damaged_pages.h"
 #include "db/page_check.h"
+#include "db_invariants.h"
 #include "postbag/admin.h"
 #include "relay.h"
-#include "sound.h"
 #include "unit.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
@@ -53,7 +53,7 @@ static void assert_recovered(struct bench *b)
     assert_true(sql_get(app(b), "SELECT count(*) FROM outbox") < 600);
     relay_close(&b->r);
     sql_run(app(b), "VACUUM");
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 CASE(test_damaged_leaves_are_skipped_and_recorded)
@@ -229,7 +229,7 @@ static void assert_lost_and_sound(struct bench *b, int64_t rows)
 {
     assert_int_equal(lost(b), rows);
     sql_run(app(b), "VACUUM");
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 CASE(test_unconfirmed_rows_on_damaged_pages_are_counted_as_lost)
@@ -540,7 +540,7 @@ static void rebuild_with_auto_vacuum(struct bench *b, int mode, int leaf)
     assert_ok(postbag_admin_vacuum(&config, NULL, NULL, NULL));
     b->w.t.app = tempdb_connect(&b->w.t);
     assert_int_equal(sql_get(app(b), "PRAGMA auto_vacuum"), mode);
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 CASE(test_rebuild_works_with_full_auto_vacuum)
@@ -686,7 +686,7 @@ CASE(test_relay_reads_a_page_again_after_a_read_error_and_loses_no_row)
     put(b, ROWS, 100, 0);
     failing_at = (find(b, "pageno", "outbox", "leaf", 4) - 1) * PAGE;
     run_with_read_errors(b, 0);
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
 }
 
 CASE(test_read_error_during_a_rebuild_loses_no_extra_rows)

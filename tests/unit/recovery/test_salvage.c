@@ -15,9 +15,9 @@ CASE(test_salvage_copies_the_applications_tables_and_indexes)
         "CREATE TRIGGER on_state AFTER UPDATE ON state BEGIN SELECT 1; END;"
         "INSERT INTO state VALUES ('lamp', 'on');"
         "PRAGMA user_version=7; PRAGMA application_id=11");
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
-    assert_string_equal(w->told, "");
+    assert_string_equal(w->reports, "");
     assert_string_equal(sql_text(w->out, "SELECT * FROM state"), "lamp|on");
     assert_string_equal(
         sql_text(w->out, "SELECT type, name FROM sqlite_schema WHERE tbl_name"
@@ -35,7 +35,7 @@ CASE(test_salvage_runs_no_trigger)
                       "CREATE TRIGGER t AFTER INSERT ON a BEGIN"
                       " INSERT INTO b VALUES (NEW.x); END;"
                       "INSERT INTO a VALUES (1)");
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
     assert_int_equal(sql_get(w->out, "SELECT count(*) FROM b"), 1);
 }
@@ -46,9 +46,9 @@ CASE(test_salvage_reports_an_object_that_it_leaves_out)
         "CREATE TABLE state(v); CREATE INDEX i ON state(v);"
         "PRAGMA writable_schema=ON; UPDATE sqlite_schema"
         " SET sql = 'CREATE INDEX i ON state(nowhere)' WHERE name = 'i'");
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
-    assert_has(w->told, "left out: index i: ");
+    assert_has(w->reports, "left out: index i: ");
     assert_int_equal(w->s.left_out, 1);
 }
 
@@ -60,17 +60,17 @@ CASE(test_salvage_keeps_ids_seqs_and_keys)
 
     put_messages(w, 20);
     (void)snprintf(before, sizeof(before), "%s", sql_text(w->t.app, all));
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
     assert_string_equal(sql_text(w->out, all), before);
     assert_int_equal(w->s.messages, 20);
-    assert_saved_is_sound(w);
+    assert_saved_is_valid(w);
 }
 
 CASE(test_salvage_continues_the_seq_numbering)
 {
     put_messages(w, 20);
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
     sql_run(w->out, "INSERT INTO outbox(topic, payload) VALUES ('t', 'x')");
     assert_int_equal(sql_get(w->out, "SELECT max(seq) FROM outbox"), 21);
@@ -85,7 +85,7 @@ CASE(test_salvage_without_loss_keeps_the_stream)
 
     put_messages(w, 200);
     (void)snprintf(before, sizeof(before), "%s", sql_text(w->t.app, stream));
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
     assert_string_equal(sql_text(w->out, stream), before);
 }
@@ -99,9 +99,9 @@ CASE(test_salvage_starts_a_new_stream_if_the_last_rows_are_lost)
 
     put_messages(w, 200);
     (void)snprintf(before, sizeof(before), "%s", sql_text(w->t.app, stream));
-    spoil_leaf(w, "outbox", 200);
+    zero_leaf_and_salvage(w, "outbox", 200);
     assert_string_not_equal(sql_text(w->out, stream), before);
-    assert_saved_is_sound(w);
+    assert_saved_is_valid(w);
 }
 
 CASE(test_salvage_keeps_limits_and_profiles)
@@ -116,13 +116,13 @@ CASE(test_salvage_keeps_limits_and_profiles)
     assert_ok(postbag_admin_open(&a, &c, NULL));
     assert_ok(postbag_admin_set_profile(a, NULL, "aws"));
     postbag_admin_close(a);
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
     sql_fails(w->out, "max_payload",
         "INSERT INTO outbox(topic, payload) VALUES ('t', zeroblob(1235))");
     assert_string_equal(
         sql_text(w->out, "SELECT profile FROM outbox_dest"), "aws");
-    assert_saved_is_sound(w);
+    assert_saved_is_valid(w);
 }
 
 /* Without outbox_meta, the options get their defaults and the stream is new. */
@@ -135,13 +135,13 @@ CASE(test_salvage_succeeds_without_outbox_meta)
     (void)snprintf(before, sizeof(before), "%s", sql_text(w->t.app, stream));
     page = (uint32_t)sql_get(w->t.app,
         "SELECT rootpage FROM sqlite_schema WHERE name = 'outbox_meta'");
-    settle_file(w);
+    checkpoint_and_close(w);
     overwrite_page(w, page, 0);
     assert_ok(salvage(w));
     assert_int_equal(w->s.messages, 20);
-    assert_string_equal(w->told, "lost of outbox_meta: 0 to 0\n");
+    assert_string_equal(w->reports, "lost of outbox_meta: 0 to 0\n");
     assert_string_not_equal(sql_text(w->out, stream), before);
-    assert_saved_is_sound(w);
+    assert_saved_is_valid(w);
 }
 
 int main(void)

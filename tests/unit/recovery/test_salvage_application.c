@@ -37,7 +37,7 @@ CASE(test_misplaced_schema_page_is_reported_as_a_loss)
     last = sql_get(w->t.app, "SELECT count(*) FROM sqlite_schema");
     salvage_with_leaf(w, "sqlite_schema", last, last - 25);
     assert_true(count_many(w) < 60);
-    assert_has(w->told, "lost of sqlite_schema: 0 to 0\n");
+    assert_has(w->reports, "lost of sqlite_schema: 0 to 0\n");
     assert_true(w->s.holes > 0);
 }
 
@@ -47,10 +47,10 @@ CASE(test_unreadable_schema_page_loses_only_its_tables)
 
     make_many(w);
     last = sql_get(w->t.app, "SELECT count(*) FROM sqlite_schema");
-    spoil_leaf(w, "sqlite_schema", last);
+    zero_leaf_and_salvage(w, "sqlite_schema", last);
     assert_true(count_many(w) > 20);
     assert_true(count_many(w) < 60);
-    assert_has(w->told, "lost of sqlite_schema: ");
+    assert_has(w->reports, "lost of sqlite_schema: ");
 }
 
 /* The test inserts an invalid row into sqlite_schema. Real damage can do the same:
@@ -60,9 +60,9 @@ CASE(test_invalid_schema_row_is_left_out)
 {
     sql_run(w->t.app, "CREATE TABLE x(a); PRAGMA writable_schema=ON;"
                       "INSERT INTO sqlite_schema VALUES (1, 2, 3, 4, 5)");
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
-    assert_has(w->told, "left out: schema line ");
+    assert_has(w->reports, "left out: schema line ");
     assert_int_equal(w->s.left_out, 1);
 }
 
@@ -76,9 +76,9 @@ CASE(test_autoincrement_values_are_not_reused)
         "INSERT INTO y VALUES (7, 1); DELETE FROM y;"
         "INSERT INTO z VALUES (30, 1);"
         "UPDATE sqlite_sequence SET seq = 5 WHERE name = 'z'");
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
-    assert_string_equal(w->told, "");
+    assert_string_equal(w->reports, "");
     assert_string_equal(
         sql_text(w->out, "SELECT * FROM sqlite_sequence ORDER BY name"),
         "x|99 y|7 z|30");
@@ -88,8 +88,8 @@ CASE(test_salvage_reports_damage_to_the_sqlite_sequence_table)
 {
     sql_run(w->t.app, "CREATE TABLE x(n INTEGER PRIMARY KEY AUTOINCREMENT, v);"
                       "INSERT INTO x VALUES (10, 1)");
-    spoil_leaf(w, "sqlite_sequence", 1);
-    assert_has(w->told, "lost of sqlite_sequence: ");
+    zero_leaf_and_salvage(w, "sqlite_sequence", 1);
+    assert_has(w->reports, "lost of sqlite_sequence: ");
     assert_int_equal(sql_get(w->out, "SELECT seq FROM sqlite_sequence"), 10);
 }
 
@@ -112,9 +112,9 @@ CASE(test_table_names_do_not_clash_with_names_that_salvage_uses)
     put_messages(w, 30);
     sql_run(w->t.app, "DROP TRIGGER outbox_frozen;"
                       "UPDATE outbox SET id = x'01' WHERE seq = 20");
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
-    assert_null(strstr(w->told, "left out"));
+    assert_null(strstr(w->reports, "left out"));
     for (size_t i = 0; i < COUNT(names); i++) {
         assert_string_equal(
             sql_text(w->out, "SELECT * FROM main.%s", names[i]), "a|1 b|2");
@@ -124,7 +124,7 @@ CASE(test_table_names_do_not_clash_with_names_that_salvage_uses)
                              names[i]),
             3);
     }
-    assert_saved_is_sound(w);
+    assert_saved_is_valid(w);
 }
 
 /* ---- virtual tables ---- */
@@ -150,16 +150,16 @@ static const char red[] = "SELECT title FROM notes WHERE notes MATCH 'red'";
 CASE(test_salvaged_virtual_table_still_works)
 {
     make_index(w);
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
-    assert_string_equal(w->told, "");
+    assert_string_equal(w->reports, "");
     assert_string_equal(sql_text(w->out, red), "one");
     sql_run(w->out, "INSERT INTO notes VALUES ('three', 'red, too')");
     assert_string_equal(sql_text(w->out, red), "one three");
     assert_string_equal(
         sql_text(w->out, "SELECT * FROM titles"), "one two three");
     sql_run(w->out, "INSERT INTO notes(notes) VALUES ('integrity-check')");
-    assert_saved_is_sound(w);
+    assert_saved_is_valid(w);
 }
 
 /* The damaged FTS5 table is left out, but the readable rows of its shadow tables
@@ -168,14 +168,15 @@ CASE(test_damaged_virtual_table_is_kept_as_plain_tables)
 {
     make_index(w);
     sql_run(w->t.app, "CREATE TABLE not_spoilt(x)");
-    spoil_leaf(w, "notes_data", 1);
-    assert_has(w->told, "left out: table notes: rows of its tables are lost");
+    zero_leaf_and_salvage(w, "notes_data", 1);
+    assert_has(
+        w->reports, "left out: table notes: rows of its tables are lost");
     assert_int_equal(w->s.left_out, 1);
     assert_string_equal(
         sql_text(w->out, "SELECT c0 FROM notes_content"), "one two");
     sql_run(w->out, "CREATE VIRTUAL TABLE again USING fts5(title, body);"
                     "INSERT INTO again SELECT c0, c1 FROM notes_content");
-    assert_saved_is_sound(w);
+    assert_saved_is_valid(w);
 }
 
 /* The salvage copies the definition of a virtual table even if the table's SQLite
@@ -185,14 +186,14 @@ CASE(test_virtual_table_with_an_unknown_module_is_copied)
     sql_run(w->t.app,
         "PRAGMA writable_schema=ON; INSERT INTO sqlite_schema VALUES ('table',"
         " 'mine', 'mine', 0, 'CREATE VIRTUAL TABLE mine USING my_module(1)')");
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
-    assert_string_equal(w->told, "");
+    assert_string_equal(w->reports, "");
     assert_string_equal(
         sql_text(w->out, "SELECT sql FROM sqlite_schema WHERE name = "
                          "'mine'"),
         "CREATE VIRTUAL TABLE mine USING my_module(1)");
-    assert_saved_is_sound(w);
+    assert_saved_is_valid(w);
 }
 
 CASE(test_damaged_table_definition_is_left_out)
@@ -201,12 +202,12 @@ CASE(test_damaged_table_definition_is_left_out)
         "PRAGMA writable_schema=ON; INSERT INTO sqlite_schema VALUES ('table',"
         " 'mine', 'mine', 0, 'CREATE VIRTUAL TABLE mine USJNG my_module(1)'),"
         " ('table', 'other', 'other', 0, 'CREATE VIRTUAL TABLE q USING r(1)')");
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
-    assert_has(w->told, "left out: table mine: ");
-    assert_has(w->told, "left out: table other: ");
+    assert_has(w->reports, "left out: table mine: ");
+    assert_has(w->reports, "left out: table other: ");
     assert_int_equal(w->s.left_out, 2);
-    assert_saved_is_sound(w);
+    assert_saved_is_valid(w);
 }
 
 int main(void)

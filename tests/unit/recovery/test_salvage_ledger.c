@@ -6,16 +6,16 @@
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
 
-static void spoil(struct world *w, const char *sql)
+static void corrupt(struct world *w, const char *sql)
 {
     sql_run(w->t.app,
         "DROP TRIGGER outbox_frozen; DROP TRIGGER outbox_newest;"
         "DROP TRIGGER outbox_held_in; DROP TRIGGER outbox_held_out;"
         "DROP TRIGGER outbox_held_turn; PRAGMA ignore_check_constraints=ON");
     sql_run(w->t.app, "%s", sql);
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
-    assert_saved_is_sound(w);
+    assert_saved_is_valid(w);
 }
 
 static void settle_upto(struct world *w, int seq)
@@ -40,7 +40,7 @@ CASE(test_delivered_rows_are_not_sent_again)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
-    spoil(w, "SELECT 1");
+    corrupt(w, "SELECT 1");
     assert_int_equal(w->s.messages, 10);
     assert_int_equal(sql_get(w->out, "SELECT min(seq) FROM outbox"), 21);
     assert_string_equal(sql_text(w->out, counted), "20|0");
@@ -51,7 +51,7 @@ CASE(test_salvage_caps_the_delivered_count_at_the_number_of_settled_rows)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
-    spoil(w, "UPDATE outbox_cursor SET delivered = 25 + lane * 1000");
+    corrupt(w, "UPDATE outbox_cursor SET delivered = 25 + lane * 1000");
     assert_string_equal(sql_text(w->out, counted), "20|0");
 }
 
@@ -59,8 +59,8 @@ CASE(test_salvage_counts_rows_that_were_dropped_earlier_as_passed)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
-    spoil(w, "UPDATE outbox_cursor SET delivered = 15, dropped = 5"
-             " WHERE lane = 0");
+    corrupt(w, "UPDATE outbox_cursor SET delivered = 15, dropped = 5"
+               " WHERE lane = 0");
     assert_string_equal(sql_text(w->out, counted), "15|5");
 }
 
@@ -68,7 +68,7 @@ CASE(test_all_rows_are_sent_again_if_the_cursor_is_lost)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
-    spoil(w, "DELETE FROM outbox_cursor WHERE lane = 0");
+    corrupt(w, "DELETE FROM outbox_cursor WHERE lane = 0");
     assert_int_equal(w->s.messages, 30);
 }
 
@@ -76,7 +76,7 @@ CASE(test_new_put_is_pending_even_if_the_cursor_was_past_the_end)
 {
     put_messages(w, 30);
     settle_upto(w, 30);
-    spoil(w, "DELETE FROM outbox WHERE seq > 25");
+    corrupt(w, "DELETE FROM outbox WHERE seq > 25");
     sql_run(w->out, "INSERT INTO outbox(topic, payload) VALUES ('new', 'x')");
     assert_int_equal(
         sql_get(w->out, "SELECT seq > (SELECT acked FROM outbox_cursor"
@@ -88,8 +88,8 @@ CASE(test_held_and_dead_rows_are_kept)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
-    spoil(w, HOLD("main", "5", "retry", "'k'") HOLD("main", "6", "behind",
-                 "'k'") HOLD("main", "7", "dead", "'z'"));
+    corrupt(w, HOLD("main", "5", "retry", "'k'") HOLD("main", "6", "behind",
+                   "'k'") HOLD("main", "7", "dead", "'z'"));
     assert_int_equal(w->s.held, 3);
     assert_string_equal(sql_text(w->out, "SELECT seq, state FROM outbox_held"),
         "5|retry 6|behind 7|dead");
@@ -99,7 +99,7 @@ CASE(test_row_that_waited_behind_a_lost_row_is_retried)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
-    spoil(w,
+    corrupt(w,
         HOLD("main", "6", "behind", "'k'") HOLD("main", "8", "retry", "'k'"));
     assert_string_equal(sql_text(w->out, "SELECT seq, state FROM outbox_held"),
         "6|retry 8|behind");
@@ -111,8 +111,8 @@ CASE(test_held_row_above_the_cursor_is_restored_to_the_log)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
-    spoil(w, HOLD("main", "25", "retry", "'k1'") HOLD("main", "30", "retry",
-                 "'k0'") "DELETE FROM outbox WHERE seq IN (25, 30)");
+    corrupt(w, HOLD("main", "25", "retry", "'k1'") HOLD("main", "30", "retry",
+                   "'k0'") "DELETE FROM outbox WHERE seq IN (25, 30)");
     assert_int_equal(
         sql_get(w->out, "SELECT count(*) FROM outbox WHERE seq IN (25, 30)"),
         2);
@@ -121,9 +121,9 @@ CASE(test_held_row_above_the_cursor_is_restored_to_the_log)
 CASE(test_invalid_rows_are_recorded_as_lost)
 {
     put_messages(w, 30);
-    spoil(w, "UPDATE outbox SET id = x'01' WHERE seq = 7;"
-             "UPDATE outbox SET headers = '{' WHERE seq = 8;"
-             "UPDATE outbox SET topic = '#' WHERE seq = 20");
+    corrupt(w, "UPDATE outbox SET id = x'01' WHERE seq = 7;"
+               "UPDATE outbox SET headers = '{' WHERE seq = 8;"
+               "UPDATE outbox SET topic = '#' WHERE seq = 20");
     assert_int_equal(w->s.messages, 27);
     assert_int_equal(w->s.damaged, 3);
     assert_string_equal(
@@ -134,8 +134,8 @@ CASE(test_invalid_rows_are_recorded_as_lost)
 CASE(test_unreadable_rows_are_recorded_as_lost)
 {
     put_messages(w, 200);
-    spoil_leaf(w, "outbox", 100);
-    assert_saved_is_sound(w);
+    zero_leaf_and_salvage(w, "outbox", 100);
+    assert_saved_is_valid(w);
     assert_int_equal(
         w->s.messages, 200 - sql_get(w->out, "SELECT n FROM outbox_lost"));
     assert_int_equal(
@@ -149,9 +149,9 @@ CASE(test_missing_rows_are_recorded_as_lost)
 {
     put_messages(w, 30);
     settle_upto(w, 3);
-    spoil(w, "UPDATE outbox SET id = x'01' WHERE seq = 20;"
-             "UPDATE outbox SET priority = 9 WHERE seq = 5;"
-             "DELETE FROM outbox WHERE seq IN (2, 10, 11, 21)");
+    corrupt(w, "UPDATE outbox SET id = x'01' WHERE seq = 20;"
+               "UPDATE outbox SET priority = 9 WHERE seq = 5;"
+               "DELETE FROM outbox WHERE seq IN (2, 10, 11, 21)");
     assert_string_equal(sql_text(w->out, lost), "5|5|1|1 10|11|2|1 20|21|2|1");
     assert_string_equal(sql_text(w->out, counted), "3|0");
 }
@@ -161,10 +161,10 @@ CASE(test_missing_rows_are_recorded_as_lost)
 CASE(test_rows_dropped_earlier_are_not_counted_as_damaged)
 {
     put_messages(w, 30);
-    spoil(w, "UPDATE outbox SET id = x'01' WHERE seq = 20;"
-             "DELETE FROM outbox WHERE seq IN (10, 11);"
-             "INSERT INTO outbox_lost VALUES"
-             " ('main', 10, 11, 2, 9, 'ttl', 1, 1)");
+    corrupt(w, "UPDATE outbox SET id = x'01' WHERE seq = 20;"
+               "DELETE FROM outbox WHERE seq IN (10, 11);"
+               "INSERT INTO outbox_lost VALUES"
+               " ('main', 10, 11, 2, 9, 'ttl', 1, 1)");
     assert_string_equal(sql_text(w->out, lost), "20|20|1|1");
 }
 
@@ -174,8 +174,8 @@ CASE(test_salvage_records_held_rows_on_a_damaged_page_as_lost)
     settle_upto(w, 20);
     sql_run(w->t.app,
         HOLD("main", "5", "dead", "'k'") HOLD("main", "6", "dead", "'k'"));
-    spoil_leaf(w, "outbox_held", 1);
-    assert_saved_is_sound(w);
+    zero_leaf_and_salvage(w, "outbox_held", 1);
+    assert_saved_is_valid(w);
     assert_string_equal(sql_text(w->out, lost), "1|20|2|0");
     assert_string_equal(sql_text(w->out, counted), "18|0");
 }
@@ -188,10 +188,10 @@ CASE(test_lost_destination_is_restored_from_its_cursors)
     settle_upto(w, 20);
     page = (uint32_t)sql_get(w->t.app,
         "SELECT rootpage FROM sqlite_schema WHERE name = 'outbox_dest'");
-    settle_file(w);
+    checkpoint_and_close(w);
     overwrite_page(w, page, 0);
     assert_ok(salvage(w));
-    assert_saved_is_sound(w);
+    assert_saved_is_valid(w);
     assert_int_equal(w->s.messages, 10);
 }
 
@@ -201,7 +201,7 @@ CASE(test_salvage_keeps_command_ids_and_corrects_the_inbox_counters)
         "INSERT INTO inbox(consumer, id, content_hash, state, received_ms,"
         " processed_ms) VALUES ('c', 'a', zeroblob(32), 'done', 1, 2),"
         " ('c', 'b', zeroblob(32), 'due', 1, NULL)");
-    spoil(w, "UPDATE inbox_sum SET open_rows = 9, max_rows = 77");
+    corrupt(w, "UPDATE inbox_sum SET open_rows = 9, max_rows = 77");
     assert_string_equal(
         sql_text(w->out, "SELECT id, state FROM inbox"), "a|done b|due");
     assert_string_equal(sql_text(w->out, "SELECT open_rows, done_rows, max_rows"
@@ -227,10 +227,10 @@ static void await_receipts(struct world *w)
 CASE(test_unconfirmed_rows_are_sent_again)
 {
     await_receipts(w);
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
-    assert_saved_is_sound(w);
-    assert_string_equal(w->told, "");
+    assert_saved_is_valid(w);
+    assert_string_equal(w->reports, "");
     assert_string_equal(
         sql_text(w->out, "SELECT state, min(seq), count(*) FROM outbox_status"
                          " GROUP BY state IN ('pending', 'sending')"),
@@ -243,8 +243,8 @@ CASE(test_unconfirmed_rows_are_sent_again)
 CASE(test_all_rows_are_sent_again_if_the_receipt_table_is_lost)
 {
     await_receipts(w);
-    spoil_leaf(w, "outbox_receipt", 1);
-    assert_saved_is_sound(w);
+    zero_leaf_and_salvage(w, "outbox_receipt", 1);
+    assert_saved_is_valid(w);
     assert_int_equal(sql_get(w->out, "SELECT count(*) FROM outbox"), 100);
     assert_int_equal(
         sql_get(w->out, "SELECT max(acked) FROM outbox_cursor"), 0);

@@ -38,9 +38,9 @@ CASE(test_undamaged_table_is_copied_completely)
     sql_run(w->t.app, "CREATE TABLE y(a TEXT, b, PRIMARY KEY(a, b))"
                       " WITHOUT ROWID");
     sql_run(w->t.app, "INSERT INTO y SELECT v, n FROM x");
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
-    assert_string_equal(w->told, "");
+    assert_string_equal(w->reports, "");
     assert_int_equal(
         sql_get(w->out, "SELECT count(*) FROM x WHERE CAST(v AS INT) = n"),
         500);
@@ -53,8 +53,8 @@ CASE(test_only_the_rows_of_a_damaged_page_are_lost)
 
     put_rows(w, 500);
     (void)snprintf(lost, sizeof(lost), "%s", rows_of(w, leaf_of(w, "x", 250)));
-    spoil_leaf(w, "x", 250);
-    assert_string_equal(w->told, lost);
+    zero_leaf_and_salvage(w, "x", 250);
+    assert_string_equal(w->reports, lost);
     assert_true(sql_get(w->out, "SELECT count(*) FROM x") > 450);
 }
 
@@ -65,9 +65,9 @@ CASE(test_row_that_violates_not_null_is_reported_as_lost)
         "INSERT INTO y VALUES (1, 1), (2, NULL), (3, 3);"
         "PRAGMA writable_schema=ON; UPDATE sqlite_schema"
         " SET sql = replace(sql, 'v)', 'v NOT NULL)') WHERE name = 'y'");
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
-    assert_string_equal(w->told, "lost of y: 2 to 2\n");
+    assert_string_equal(w->reports, "lost of y: 2 to 2\n");
     assert_int_equal(w->s.damaged, 1);
     assert_int_equal(w->s.holes, 0);
 }
@@ -91,7 +91,7 @@ CASE(test_page_between_two_damaged_pages_is_recovered)
     put_rows(w, 500);
     before = neighbour(w, -1);
     behind = neighbour(w, 1);
-    settle_file(w);
+    checkpoint_and_close(w);
     overwrite_page(w, before, 0);
     overwrite_page(w, behind, 0);
     assert_ok(salvage(w));
@@ -103,7 +103,7 @@ CASE(test_page_between_two_damaged_pages_is_recovered)
 CASE(test_rows_before_a_damaged_last_page_are_recovered)
 {
     put_rows(w, 500);
-    spoil_leaf(w, "x", 500);
+    zero_leaf_and_salvage(w, "x", 500);
     assert_int_equal(w->s.holes, 1);
     assert_true(sql_get(w->out, "SELECT max(n) FROM x") >= 450);
     assert_int_equal(sql_get(w->out, "SELECT max(n) - count(*) FROM x"), 0);
@@ -112,7 +112,7 @@ CASE(test_rows_before_a_damaged_last_page_are_recovered)
 CASE(test_rows_after_a_damaged_first_page_are_recovered)
 {
     put_rows(w, 500);
-    spoil_leaf(w, "x", 1);
+    zero_leaf_and_salvage(w, "x", 1);
     assert_int_equal(w->s.holes, 1);
     assert_int_equal(
         sql_get(w->out, "SELECT 501 - min(n) - count(*) FROM x"), 0);
@@ -128,7 +128,7 @@ static void salvage_and_expect_doubt(struct world *w, int64_t n, int64_t as)
     assert_true(sql_get(w->out, "SELECT count(*) FROM x") > 450);
     assert_int_equal(
         sql_get(w->out, "SELECT count(*) FROM x WHERE CAST(v AS INT) <> n"), 0);
-    assert_string_equal(w->told, "lost of x: 0 to 0\n");
+    assert_string_equal(w->reports, "lost of x: 0 to 0\n");
     assert_int_equal(w->s.holes, 1);
 }
 
@@ -158,7 +158,7 @@ CASE(test_keys_out_of_order_are_reported_as_a_loss)
                       " PRIMARY KEY(n DESC, v COLLATE NOCASE)) WITHOUT ROWID;"
                       "INSERT INTO y SELECT v, n FROM x");
     salvage_with_leaf(w, "y", 100, 300);
-    assert_has(w->told, "lost of y: 0 to 0\n");
+    assert_has(w->reports, "lost of y: 0 to 0\n");
     assert_true(sql_get(w->out, "SELECT count(*) FROM y") > 450);
 }
 
@@ -170,8 +170,8 @@ CASE(test_rows_past_a_damaged_page_are_recovered_in_a_table_without_rowid)
     sql_run(w->t.app, "CREATE TABLE y(v TEXT, n INT, PRIMARY KEY("
                       "v COLLATE NOCASE DESC, n)) WITHOUT ROWID;"
                       "INSERT INTO y SELECT v, n FROM x");
-    spoil_leaf(w, "y", 250);
-    assert_string_equal(w->told, "lost of y: 0 to 0\n");
+    zero_leaf_and_salvage(w, "y", 250);
+    assert_string_equal(w->reports, "lost of y: 0 to 0\n");
     assert_true(sql_get(w->out, "SELECT count(*) FROM y") > 450);
 }
 
@@ -204,12 +204,12 @@ CASE(test_row_with_a_damaged_rowid_replaces_no_other_row)
                       "INSERT INTO x VALUES (1, 'one'), (2, 'two'),"
                       " (3, 'three'), (4, 'four'), (5, 'five')");
     page = leaf_of(w, "x", 1);
-    settle_file(w);
+    checkpoint_and_close(w);
     change_key_of_one(w, page, 4);
     assert_ok(salvage(w));
     assert_string_equal(
         sql_text(w->out, "SELECT * FROM x"), "2|two 3|three 4|four 5|five");
-    assert_string_equal(w->told, "lost of x: 0 to 0\n");
+    assert_string_equal(w->reports, "lost of x: 0 to 0\n");
 }
 
 CASE(test_row_with_a_value_of_the_wrong_type_is_left_out)
@@ -222,7 +222,7 @@ CASE(test_row_with_a_value_of_the_wrong_type_is_left_out)
         "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET rootpage ="
         " (SELECT rootpage FROM sqlite_schema WHERE name = 'y')"
         " WHERE name = 'x'");
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
     assert_int_equal(w->s.damaged, 1);
     assert_string_equal(sql_text(w->out, "SELECT * FROM x"), "2|2");

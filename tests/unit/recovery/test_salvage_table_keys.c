@@ -12,10 +12,10 @@ static void salvage_same(struct world *w, const char *sql, const char *query)
     sql_run(w->t.app, "%s", sql);
     (void)snprintf(
         before, sizeof(before), "%s", sql_text(w->t.app, "%s", query));
-    settle_file(w);
+    checkpoint_and_close(w);
     assert_ok(salvage(w));
     assert_string_equal(sql_text(w->out, "%s", query), before);
-    assert_string_equal(w->told, "");
+    assert_string_equal(w->reports, "");
 }
 
 CASE(test_salvage_keeps_rowids_if_a_column_hides_one_name_of_the_rowid)
@@ -77,10 +77,10 @@ CASE_OF(set_up, tear_down, struct world *w,
     int64_t count;
 
     put_hidden(w);
-    spoil_leaf(w, "x", 250);
+    zero_leaf_and_salvage(w, "x", 250);
     count = sql_get(w->out, "SELECT count(*) FROM x");
     assert_true(count > 200 && count < 250);
-    assert_string_equal(w->told, "lost of x: 0 to 0\n");
+    assert_string_equal(w->reports, "lost of x: 0 to 0\n");
 }
 
 CASE_OF(set_up, tear_down, struct world *w,
@@ -88,7 +88,7 @@ CASE_OF(set_up, tear_down, struct world *w,
 {
     put_hidden(w);
     salvage_with_leaf(w, "x", 250, 400);
-    assert_string_equal(w->told, "lost of x: 0 to 0\n");
+    assert_string_equal(w->reports, "lost of x: 0 to 0\n");
 }
 
 int main(void)

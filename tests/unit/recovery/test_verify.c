@@ -15,14 +15,14 @@ CASE_OF(set_up, tear_down, struct world *w, test_verify_accepts_a_new_database)
     tempdb_make_outbox(&empty);
     postbag__db_close(&w->db);
     assert_ok(postbag__db_borrow(&w->db, empty.app));
-    assert_sound(w);
+    assert_no_findings(w);
     postbag__db_give_back(&w->db);
     tempdb_remove(&empty);
 }
 
 CASE(test_verify_accepts_a_used_database)
 {
-    assert_sound(*state);
+    assert_no_findings(*state);
 }
 
 /* This state is valid: a crash can come after a row is held, and before the cursor
@@ -31,21 +31,21 @@ CASE_OF(set_up, tear_down, struct world *w,
     test_verify_accepts_a_held_row_above_the_cursor)
 {
     run(w, HOLD("350"));
-    assert_sound(w);
+    assert_no_findings(w);
 }
 
 CASE_OF(set_up, tear_down, struct world *w,
     test_verify_accepts_a_newly_added_destination)
 {
     assert_ok(postbag__schema_add_dest(&w->db, "late"));
-    assert_sound(w);
+    assert_no_findings(w);
 }
 
 /* ---- invalid states ---- */
 
 CASE(test_verify_reports_inconsistent_cursors)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {"DELETE FROM outbox_cursor WHERE dest = 'cloud' AND lane = 3",
             "cursor cloud: has 3 cursors, not 4\n", 1},
         {"INSERT INTO outbox_cursor(dest, lane) VALUES ('main', 4)",
@@ -75,7 +75,7 @@ CASE(test_verify_reports_inconsistent_cursors)
 
 CASE(test_verify_reports_a_missing_destination_or_an_unsettled_archived_row)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {"DELETE FROM outbox_dest", "dest: there is none\n", 13},
         {"UPDATE outbox_dest SET archived = 301 WHERE name = 'main'",
             "dest main: row 301 of lane 0 is in an archive, but not settled\n",
@@ -90,7 +90,7 @@ CASE(test_verify_reports_a_missing_destination_or_an_unsettled_archived_row)
 
 CASE(test_verify_finds_rows_of_an_unknown_dest_or_lane)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {"UPDATE outbox_acks SET dest = 'moon'",
             "acks moon: 1 rows are of lane 0, which has no cursor\n", 1},
         {"UPDATE outbox_acks SET lane = 4",
@@ -116,7 +116,7 @@ CASE_OF(set_up, tear_down, struct world *w,
     char finding[100];
 
     for (size_t i = 0; i < COUNT(keys); i++) {
-        const struct spoiling s = {sql, finding, 1};
+        const struct damage_case s = {sql, finding, 1};
 
         (void)snprintf(sql, sizeof(sql),
             "DELETE FROM outbox_meta WHERE key = '%s'", keys[i]);
@@ -128,7 +128,7 @@ CASE_OF(set_up, tear_down, struct world *w,
 
 CASE(test_verify_reports_a_ledger_that_does_not_balance)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {"UPDATE outbox_cursor SET delivered = delivered - 1"
          " WHERE dest = 'main' AND lane = 0",
             "ledger main: 302 rows are settled and 0 replayed, but 292"
@@ -166,7 +166,7 @@ CASE(test_verify_reports_a_ledger_that_does_not_balance)
 
 CASE(test_verify_reports_impossible_records_of_dropped_messages)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {"UPDATE outbox_lost SET hi = 9 WHERE lo = 10",
             "lost main: rows 10 to 9, reason ttl: 3 messages and 12 bytes"
             " cannot be\n",
@@ -192,7 +192,7 @@ CASE(test_verify_reports_impossible_records_of_dropped_messages)
 
 CASE(test_verify_reports_wrong_or_missing_byte_totals)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {"UPDATE outbox_sum SET bytes = bytes - 8 WHERE seq >= 512",
             "total: rows 257 to 512 have 1020 bytes, the totals differ by"
             " 1016\n",
@@ -213,7 +213,7 @@ CASE(test_verify_reports_wrong_or_missing_byte_totals)
 
 CASE(test_verify_reports_inconsistent_held_rows)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {"UPDATE outbox_held SET priority = 5 WHERE seq = 22",
             "held main: row 22 of lane 5 has no cursor\n", 4},
         {"UPDATE outbox_cursor SET held_bytes = 13 WHERE held_rows > 0",
@@ -250,7 +250,7 @@ CASE(test_verify_reports_inconsistent_held_rows)
 CASE_OF(set_up, tear_down, struct world *w,
     test_verify_reports_inconsistent_replayed_rows)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {HOLD("200") "; UPDATE outbox_cursor SET replayed = 2"
                      " WHERE dest = 'main' AND lane = 0",
             "ledger main: 302 rows are settled and 2 replayed, but 293"
@@ -264,12 +264,12 @@ CASE_OF(set_up, tear_down, struct world *w,
     run(w, HOLD("200") "; UPDATE outbox_held SET replay = 1 WHERE seq = 200;"
                        "UPDATE outbox_cursor SET replayed = 1"
                        " WHERE dest = 'main' AND lane = 0");
-    assert_sound(w);
+    assert_no_findings(w);
 }
 
 CASE(test_verify_reports_inconsistent_acks_and_inbox_rows)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {"UPDATE outbox_acks SET upto = 301",
             "acks main: row 301 of lane 0 was acknowledged, but the cursor is"
             " at 300\n",
@@ -310,7 +310,7 @@ CASE(test_verify_reports_inconsistent_acks_and_inbox_rows)
 
 CASE(test_verify_reports_a_wrong_latest_version_of_a_command_key)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {KEYED("UPDATE inbox_key SET last_version = 6"),
             NOT_LAST("6", "k", "c", "1"), 1},
         {KEYED("UPDATE inbox_key SET key = 'l'"), NOT_LAST("5", "l", "c", "1"),
@@ -325,17 +325,17 @@ CASE(test_verify_reports_a_wrong_latest_version_of_a_command_key)
 
     CHECK_ALL(*state, all);
     run(*state, KEYED(""));
-    assert_sound(*state);
+    assert_no_findings(*state);
     /* This state is valid too: inbox_key names a command that was purged, and
      * another command of the key is deferred. */
     run(*state, "UPDATE inbox SET state = 'deferred' WHERE arrival = 1;"
                 "UPDATE inbox_key SET arrival = 9");
-    assert_sound(*state);
+    assert_no_findings(*state);
 }
 
 CASE(test_verify_reports_a_violated_check_constraint)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {"PRAGMA ignore_check_constraints = 1;"
          "UPDATE inbox SET state = 'odd' WHERE id = '3';"
          "PRAGMA ignore_check_constraints = 0",
@@ -358,7 +358,7 @@ CASE(test_verify_reports_a_violated_check_constraint)
 CASE_OF(set_up, tear_down, struct world *w,
     test_verify_reports_rows_that_are_missing_from_an_index)
 {
-    struct spoiling s = {.finding = " missing from index outbox_coalesce\n"};
+    struct damage_case s = {.finding = " missing from index outbox_coalesce\n"};
     int64_t reported = 0;
 
     run(w, "BEGIN");
@@ -373,7 +373,7 @@ CASE_OF(set_up, tear_down, struct world *w,
     s.count = (int)reported;
     assert_found(w, &s);
     run(w, "ROLLBACK");
-    assert_sound(w);
+    assert_no_findings(w);
 }
 
 /* A copy of the database that no engine has opened may be in journal mode
@@ -384,7 +384,7 @@ CASE_OF(set_up, tear_down, struct world *w,
     postbag__db_close(&w->db);
     run(w, "PRAGMA journal_mode = DELETE");
     assert_ok(postbag__db_open(&w->db, w->t.path, DB_READ, DB_NORMAL, 0));
-    assert_sound(w);
+    assert_no_findings(w);
 }
 
 /* ---- reporting ---- */

@@ -7,7 +7,7 @@
 
 CASE(test_verify_reports_missing_or_changed_schema_objects)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {"DROP TRIGGER outbox_newest",
             "schema: trigger outbox_newest is missing\n", 1},
         {"DROP INDEX outbox_held_due",
@@ -42,7 +42,7 @@ CASE(test_verify_ignores_the_applications_triggers_and_indexes)
 {
     run(w, "CREATE TRIGGER mine AFTER INSERT ON outbox BEGIN SELECT 1; END;"
            "CREATE INDEX my_index ON outbox(topic)");
-    assert_sound(w);
+    assert_no_findings(w);
 }
 
 int main(void)

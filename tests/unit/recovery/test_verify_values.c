@@ -18,7 +18,7 @@
 
 CASE(test_invalid_values_in_destinations_and_cursors_are_reported)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {"UPDATE outbox_dest SET name = 'a/b' WHERE name = 'cloud'",
             "dest a/b: name cannot be 'a/b'\n", 7},
         {"UPDATE outbox_dest SET name = '' WHERE name = 'cloud'",
@@ -48,7 +48,7 @@ CASE(test_invalid_values_in_destinations_and_cursors_are_reported)
 
 CASE(test_invalid_values_in_the_log_are_reported)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {LOG("seq = 0"), "log: row 0: seq cannot be 0\n", 6},
         {LOG("id = x'01'"), "log: row 450: id cannot be X'01'\n", 2},
         {LOG("topic = ''"), "log: row 450: topic cannot be ''\n", 4},
@@ -73,7 +73,7 @@ CASE(test_invalid_values_in_the_log_are_reported)
 
 CASE(test_invalid_values_in_held_rows_are_reported)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {HELD("attempts = -1"), "held main: row 20: attempts cannot be -1\n",
             1},
         {HELD("due_boot = x'00'"),
@@ -108,7 +108,7 @@ CASE(test_invalid_values_in_held_rows_are_reported)
 
 CASE(test_invalid_value_in_a_held_row_without_a_seq_is_reported)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {REDEFINE_HELD("seq INTEGER NOT NULL", "seq)) STRICT", "seq INTEGER",
              "seq))") "UPDATE outbox_held SET seq = NULL, deaths = -1 WHERE "
                       "seq = 20;" REDEFINE_HELD("seq INTEGER", "seq))",
@@ -121,7 +121,7 @@ CASE(test_invalid_value_in_a_held_row_without_a_seq_is_reported)
 
 CASE(test_invalid_values_in_the_bookkeeping_tables_are_reported)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {"UPDATE outbox_acks SET upto = 0",
             "acks main: row 0: upto cannot be 0\n", 1},
         {"UPDATE outbox_acks SET boot = x'00', mono_ms = 1",
@@ -153,7 +153,7 @@ CASE(test_invalid_values_in_the_bookkeeping_tables_are_reported)
 
 CASE(test_invalid_values_of_stored_options_are_reported)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {META("stream", "zeroblob(15)"), "meta: stream cannot be X'00", 1},
         {META("stream", "NULL"), "meta: there is no stream\n", 1},
         {META("stream", "hex(zeroblob(8))"), "meta: stream cannot be '00", 1},
@@ -177,7 +177,7 @@ CASE(test_invalid_values_of_stored_options_are_reported)
 
 CASE(test_invalid_values_in_commands_are_reported)
 {
-    static const struct spoiling all[] = {
+    static const struct damage_case all[] = {
         {INBOX("arrival = 0"), "inbox: command 0: arrival cannot be 0\n", 1},
         {INBOX("id = 7"), "inbox: command 1: id cannot be 7\n", 1},
         {INBOX("content_hash = x'01'"),

@@ -2,11 +2,11 @@
 /* Tests the triggers and indexes of outbox_held. */
 #include "schema/ddl.h"
 
-#include "held_shelf.h"
+#include "held_fixture.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct held_fixture *s, name)
 
-static const char *counted(struct shelf *s)
+static const char *counted(struct held_fixture *s)
 {
     return sql_text(s->t.app,
         "SELECT held_rows, held_bytes, dead_rows, dead_bytes FROM outbox_cursor"

@@ -344,7 +344,7 @@ static unsigned pick(struct play *p, unsigned n)
 
 /* Puts a message and returns 1.  Returns 0 if the outbox is full, which happens
  * when all its rows are reserved and cannot be dropped. */
-static int take(
+static int try_put(
     struct play *p, const char *topic, const char *coalesce, const char *key)
 {
     char *sql =
@@ -368,11 +368,11 @@ static void put_some(struct play *p)
 
         (void)snprintf(topic, sizeof(topic), "v%u", value);
         (void)snprintf(name, sizeof(name), "c%u", value);
-        if (take(p, topic, name, value % 2 ? name : ""))
+        if (try_put(p, topic, name, value % 2 ? name : ""))
             p->last_put[value] =
                 sql_get(p->b->w.t.app, "SELECT max(seq) FROM outbox");
         if (pick(p, 3) == 0)
-            (void)take(p, "other", "", pick(p, 2) ? name : "");
+            (void)try_put(p, "other", "", pick(p, 2) ? name : "");
     }
 }
 

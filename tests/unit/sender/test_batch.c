@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests which messages share a batch, and which messages of a pipelined key are in
  * flight together.  The rules are in docs/wire-format.md and docs/concepts.md. */
+#include "db_invariants.h"
 #include "relay.h"
-#include "sound.h"
 #include "unit.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
@@ -77,7 +77,7 @@ static const char *send_all(struct bench *b)
 {
     b->r.out->auto_settle = 1;
     relay_run_ms(start(b), 2000);
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
     return packets;
 }
 

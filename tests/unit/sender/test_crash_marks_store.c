@@ -9,9 +9,9 @@
 #include "tempdb.h"
 #include "unit.h"
 
-#define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *s, name)
 
-struct shelf {
+struct fixture {
     struct tempdb t;
     struct db db;
     struct dest s;
@@ -24,7 +24,7 @@ static const struct due later = {.boot = boot, .ms = 77};
 
 static int set_up(void **state)
 {
-    struct shelf *s = calloc(1, sizeof(*s));
+    struct fixture *s = calloc(1, sizeof(*s));
 
     assert_non_null(s);
     tempdb_make_outbox(&s->t);
@@ -42,7 +42,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct shelf *s = *state;
+    struct fixture *s = *state;
 
     postbag__db_close(&s->db);
     tempdb_remove(&s->t);
@@ -50,13 +50,13 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void load(struct shelf *s)
+static void load(struct fixture *s)
 {
     memset(&s->trial, 0, sizeof(s->trial));
     assert_ok(postbag__marks_load(&s->trial, &s->s, s->lanes));
 }
 
-static void save(struct shelf *s, int which, int64_t seq, int deaths)
+static void save(struct fixture *s, int which, int64_t seq, int deaths)
 {
     memset(&s->trial, 0, sizeof(s->trial));
     s->trial.marks[which] = (struct crash_mark){
@@ -64,7 +64,7 @@ static void save(struct shelf *s, int which, int64_t seq, int deaths)
     assert_ok(postbag__marks_write(&s->trial, &s->s, &later));
 }
 
-static const char *held(struct shelf *s, int64_t seq)
+static const char *held(struct fixture *s, int64_t seq)
 {
     return sql_text(s->t.app,
         "SELECT deaths, due_ms, hex(due_boot), error FROM outbox_held"

@@ -149,7 +149,7 @@ static struct relay *overtaken(struct bench *b)
  * Starts a new relay whose broker acknowledges everything.  Returns the topics
  * sent.
  */
-static const char *next_life(struct bench *b)
+static const char *run_new_relay(struct bench *b)
 {
     struct relay *r = &b->r;
 
@@ -170,7 +170,7 @@ CASE(test_no_acknowledged_message_is_resent_after_a_clean_stop)
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT acked FROM outbox_cursor WHERE lane = 0"),
         5);
-    assert_string_equal(next_life(b), "a2 a3 a4");
+    assert_string_equal(run_new_relay(b), "a2 a3 a4");
     assert_string_equal(held(b), "");
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT sum(delivered) FROM outbox_cursor"), 6);
@@ -180,7 +180,7 @@ CASE(test_clean_stop_saves_unacknowledged_messages_as_held_rows_in_order)
 {
     relay_close(overtaken(b));
     assert_string_equal(held(b), "a1 retry 0, a2 behind 0, a3 behind 0");
-    assert_string_equal(next_life(b), "a1 a2 a3 a4");
+    assert_string_equal(run_new_relay(b), "a1 a2 a3 a4");
 }
 
 CASE(test_clean_stop_respects_held_max_per_key)
@@ -188,7 +188,7 @@ CASE(test_clean_stop_respects_held_max_per_key)
     b->r.options.held_max_per_key = 2;
     relay_close(overtaken(b));
     assert_string_equal(held(b), "a1 retry 0, a2 behind 0");
-    assert_string_equal(next_life(b), "a1 b2 a2 a3 a4");
+    assert_string_equal(run_new_relay(b), "a1 b2 a2 a3 a4");
     assert_string_equal(held(b), "");
 }
 

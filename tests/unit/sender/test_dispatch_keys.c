@@ -302,7 +302,7 @@ static unsigned draw(unsigned *random, unsigned below)
 
 /* Answers a random half of the messages in flight with random PUBACK reason codes,
  * and sometimes drops the link. */
-static void fate(struct relay *r, unsigned *random)
+static void answer_at_random(struct relay *r, unsigned *random)
 {
     static const int reasons[] = {0, 0, 0, 0, REFUSED, TOO_LARGE, 0x97, 0x10};
 
@@ -313,7 +313,7 @@ static void fate(struct relay *r, unsigned *random)
         fake_lose(r->out, POSTBAG_ELINK, 0);
 }
 
-static void check_books(struct bench *b)
+static void check_ledger(struct bench *b)
 {
     struct postbag_admin *a = open_admin(b);
     struct postbag_status s = {.struct_size = sizeof(s)};
@@ -338,14 +338,14 @@ CASE(test_ledger_balances_after_random_broker_answers)
         (void)snprintf(topic, sizeof(topic), "t%d", i);
         relay_put_key(r, topic, (const char *[]){"a", "b", "c"}[i % 3]);
         relay_run_ms(r, 1 + draw(&random, 50));
-        fate(r, &random);
+        answer_at_random(r, &random);
         if (i % 10 == 0)
-            check_books(b);
+            check_ledger(b);
     }
     r->out->auto_settle = 1;
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 600 * 1000);
-    check_books(b);
+    check_ledger(b);
     assert_int_equal(r->errors, 0);
     assert_int_equal(
         sql_get(b->w.t.app,

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the MQTT 5 properties of a message, and rows that cannot be sent. */
-#include "press.h"
+#include "envelope_fixture.h"
 
-#define CASE(name) CASE_OF(press_set_up, press_tear_down, struct press *p, name)
+#define CASE(name) \
+    CASE_OF( \
+        envelope_set_up, envelope_tear_down, struct envelope_fixture *p, name)
 
 /* Returns the frame's user properties as "name=value name=value". */
-static const char *properties(const struct press *p)
+static const char *properties(const struct envelope_fixture *p)
 {
     static char out[2000];
     size_t used = 0;
@@ -25,7 +27,7 @@ static const char *properties(const struct press *p)
 
 CASE(test_mqtt5_sends_the_attributes_as_user_properties)
 {
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 5,
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5,
         "topic, payload, key, key_version, type, content_type, headers,"
         " retain",
         "'a/b', x'0001', '0012', 3, 'com.example.r', 'text/x',"
@@ -46,7 +48,7 @@ CASE(test_mqtt5_sends_the_attributes_as_user_properties)
 
 CASE(test_row_with_only_topic_and_payload_gets_required_attributes_on_mqtt5)
 {
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', 'text'");
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', 'text'");
     assert_string_equal(properties(p),
         ATTRIBUTES "type=postbag.message time=2027-01-15T08:00:00.125Z"
                    " sequence=000102030405060708090a0b0c0d0e0f-"
@@ -59,14 +61,14 @@ CASE(test_row_with_only_topic_and_payload_gets_required_attributes_on_mqtt5)
 
 CASE(test_replayed_message_has_the_replay_property_on_mqtt5)
 {
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
     assert_null(strstr(properties(p), "replay="));
     p->row.is_replay = 1;
     assert_ok(postbag__envelope_build(&p->e, &p->row, 5, &p->now, &p->f));
     assert_int_equal(strncmp(properties(p), "replay=true " ATTRIBUTES,
                          sizeof("replay=true " ATTRIBUTES) - 1),
         0);
-    press_ok(p, ENVELOPE_MINIMAL, 5, "topic, payload", "'t', ''");
+    build_frame_ok(p, ENVELOPE_MINIMAL, 5, "topic, payload", "'t', ''");
     p->row.is_replay = 1;
     assert_ok(postbag__envelope_build(&p->e, &p->row, 5, &p->now, &p->f));
     assert_string_equal(
@@ -77,14 +79,14 @@ CASE(test_time_header_overrides_the_put_time_on_mqtt5)
 {
     const char *time;
 
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, headers",
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, headers",
         "'t', '', '{\"time\":\"2026-01-01T00:00:00Z\"}'");
     time = strstr(properties(p), "time=");
     assert_non_null(time);
     assert_int_equal(strncmp(time, "time=2026-01-01T00:00:00Z ", 26), 0);
     assert_null(strstr(time + 1, "time="));
     /* The next row has no time header, so it gets the time of its put. */
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
     assert_has(properties(p), " time=2027-01-15T08:00:00.125Z ");
 }
 
@@ -92,12 +94,13 @@ CASE(test_time_header_overrides_the_put_time_on_mqtt5)
  * `boot` and wall_ms describe the present.  Returns the first property whose name
  * starts with "time". */
 static const char *time_of_old_row(
-    struct press *p, int boot, int64_t wall_ms, const char *headers)
+    struct envelope_fixture *p, int boot, int64_t wall_ms, const char *headers)
 {
     static char out[100];
     const char *at;
 
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, headers", headers);
+    build_frame_ok(
+        p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, headers", headers);
     p->row.created_ms = 5000;
     p->row.mono_ms = 5000;
     memset(p->row.boot, 7, sizeof(p->row.boot));
@@ -134,25 +137,27 @@ CASE(test_time_is_corrected_or_omitted_if_the_clock_was_unset_at_the_put)
 
 CASE(test_time_from_an_unsynchronized_clock_is_marked_unsynced)
 {
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, created_ms, boot",
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5,
+        "topic, payload, created_ms, boot",
         "'t', '', 1800000000125, zeroblob(9)");
     assert_non_null(strstr(
         properties(p), "time=2027-01-15T08:00:00.125Z timequality=unsynced"));
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, created_ms, boot",
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5,
+        "topic, payload, created_ms, boot",
         "'t', '', 1800000000125, zeroblob(16)");
     assert_null(strstr(properties(p), "timequality"));
 }
 
 CASE(test_response_topic_and_correlation_data_use_mqtt5_fields)
 {
-    press_ok(p, ENVELOPE_RAW, 5, "topic, payload, headers",
+    build_frame_ok(p, ENVELOPE_RAW, 5, "topic, payload, headers",
         "'t', '', '{\"response_topic\":\"re/1\","
         " \"correlation_data\":\"abc\"}'");
     assert_string_equal(p->f.response_topic, "re/1");
     assert_int_equal(p->f.correlation_len, 3);
     assert_memory_equal(p->f.correlation, "abc", 3);
     assert_int_equal(p->f.property_count, 0);
-    press_ok(p, ENVELOPE_RAW, 5, "topic, payload, headers",
+    build_frame_ok(p, ENVELOPE_RAW, 5, "topic, payload, headers",
         "'t', '', '{\"correlation_data_hex\":\"00ff7a\"}'");
     assert_int_equal(p->f.correlation_len, 3);
     assert_memory_equal(p->f.correlation, "\0\xff\x7a", 3);
@@ -161,18 +166,18 @@ CASE(test_response_topic_and_correlation_data_use_mqtt5_fields)
 
 CASE(test_baggage_header_is_not_sent_on_mqtt5)
 {
-    press_ok(p, ENVELOPE_RAW, 5, "topic, payload, headers",
+    build_frame_ok(p, ENVELOPE_RAW, 5, "topic, payload, headers",
         "'t', '', '{\"baggage\":\"user=1\",\"subject\":\"s\"}'");
     assert_string_equal(properties(p), "subject=s");
 }
 
 CASE(test_minimal_envelope_adds_only_the_id)
 {
-    press_ok(p, ENVELOPE_MINIMAL, 5, "topic, payload, key, type",
+    build_frame_ok(p, ENVELOPE_MINIMAL, 5, "topic, payload, key, type",
         "'t', 'p', 'k', 'y'");
     assert_string_equal(
         properties(p), "id=00112233-4455-4677-8899-aabbccddeeff");
-    press_ok(p, ENVELOPE_MINIMAL, 4, "topic, payload", "'t', 'plain'");
+    build_frame_ok(p, ENVELOPE_MINIMAL, 4, "topic, payload", "'t', 'plain'");
     assert_int_equal(p->f.property_count, 0);
     assert_memory_equal(p->f.payload, "plain", 5);
 }
@@ -180,7 +185,7 @@ CASE(test_minimal_envelope_adds_only_the_id)
 CASE(test_raw_envelope_adds_nothing_to_the_message)
 {
     for (unsigned version = 4; version <= 5; version++) {
-        press_ok(p, ENVELOPE_RAW, version, "topic, payload, key, type",
+        build_frame_ok(p, ENVELOPE_RAW, version, "topic, payload, key, type",
             "'t', 'plain', 'k', 'y'");
         assert_int_equal(p->f.property_count, 0);
         assert_int_equal(p->f.payload_len, 5);
@@ -194,7 +199,7 @@ CASE(test_same_row_gives_the_same_bytes_at_a_later_time)
         char first[2000];
         size_t len;
 
-        press_ok(p, ENVELOPE_CLOUDEVENTS, version,
+        build_frame_ok(p, ENVELOPE_CLOUDEVENTS, version,
             "topic, payload, key, ttl_ms, headers",
             "'t', 'p', 'k', 60000, '{\"a\":\"1\",\"response_topic\":\"r\"}'");
         len = p->f.payload_len;
@@ -214,7 +219,7 @@ CASE(test_same_row_gives_the_same_bytes_at_a_later_time)
 
 /* ---- the remaining TTL ---- */
 
-static uint32_t expiry_at(struct press *p, int64_t wall_ms)
+static uint32_t expiry_at(struct envelope_fixture *p, int64_t wall_ms)
 {
     p->now.wall_ms = wall_ms;
     assert_ok(postbag__envelope_build(&p->e, &p->row, 5, &p->now, &p->f));
@@ -226,7 +231,7 @@ CASE(test_message_expiry_interval_is_the_remaining_ttl)
     const int64_t put = INT64_C(1800000000125);
 
     for (enum envelope_kind kind = 0; kind <= ENVELOPE_RAW; kind++) {
-        press_ok(p, kind, 5, "topic, payload, ttl_ms", "'t', '', 60000");
+        build_frame_ok(p, kind, 5, "topic, payload, ttl_ms", "'t', '', 60000");
         assert_int_equal(expiry_at(p, put), 60);
         assert_int_equal(expiry_at(p, put + 1), 60);
         assert_int_equal(expiry_at(p, put + 1000), 59);
@@ -239,19 +244,19 @@ CASE(test_message_expiry_interval_is_the_remaining_ttl)
 
 CASE(test_message_expiry_interval_is_capped_at_32_bits)
 {
-    press_ok(p, ENVELOPE_RAW, 5, "topic, payload, ttl_ms",
+    build_frame_ok(p, ENVELOPE_RAW, 5, "topic, payload, ttl_ms",
         "'t', '', 9223372036854775807");
     assert_int_equal(expiry_at(p, 0), 0);
-    press_ok(p, ENVELOPE_RAW, 5, "topic, payload, ttl_ms",
+    build_frame_ok(p, ENVELOPE_RAW, 5, "topic, payload, ttl_ms",
         "'t', '', 9223372036854775806");
     assert_int_equal(expiry_at(p, 0), UINT32_MAX);
-    press_ok(p, ENVELOPE_RAW, 5, "topic, payload, ttl_ms", "'t', '', 1");
+    build_frame_ok(p, ENVELOPE_RAW, 5, "topic, payload, ttl_ms", "'t', '', 1");
     assert_int_equal(expiry_at(p, 0), 1);
 }
 
 CASE(test_message_without_a_ttl_has_no_expiry_interval)
 {
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
     assert_int_equal(expiry_at(p, INT64_C(1900000000000)), 0);
 }
 
@@ -283,7 +288,7 @@ CASE(test_headers_that_mqtt5_cannot_carry_are_refused)
         char values[300];
 
         (void)snprintf(values, sizeof(values), "'t', '', %s", all[i].headers);
-        assert_int_equal(press_build(p, ENVELOPE_CLOUDEVENTS, 5,
+        assert_int_equal(build_frame(p, ENVELOPE_CLOUDEVENTS, 5,
                              "topic, payload, headers", values),
             POSTBAG_EINVAL);
         assert_has(p->db.fault.text, all[i].part);
@@ -295,7 +300,7 @@ CASE(test_empty_or_wildcard_topic_is_refused)
 {
     static const char *const topics[] = {"", "t+u", "t/#"};
 
-    press_ok(p, ENVELOPE_RAW, 5, "topic, payload", "'t', ''");
+    build_frame_ok(p, ENVELOPE_RAW, 5, "topic, payload", "'t', ''");
     for (size_t i = 0; i < COUNT(topics); i++) {
         p->row.topic = topics[i];
         p->row.topic_len = strlen(topics[i]);
@@ -308,7 +313,7 @@ CASE(test_empty_or_wildcard_topic_is_refused)
 
 CASE(test_header_with_a_reserved_name_is_refused)
 {
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
     p->row.headers = "{\"a\":\"b\",\"id\":\"another\"}";
     assert_int_equal(postbag__envelope_build(&p->e, &p->row, 5, &p->now, &p->f),
         POSTBAG_EINVAL);
@@ -325,7 +330,7 @@ CASE(test_headers_that_are_not_a_json_object_are_refused)
 
     for (size_t i = 0; i < COUNT(all); i++) {
         for (unsigned version = 4; version <= 5; version++) {
-            press_ok(p, ENVELOPE_CLOUDEVENTS, version,
+            build_frame_ok(p, ENVELOPE_CLOUDEVENTS, version,
                 "topic, payload, headers", "'t', '', ' {\"a\":\"b\"}'");
             p->row.headers = all[i];
             assert_int_equal(postbag__envelope_build(
@@ -349,23 +354,23 @@ CASE(test_cloudevents_payload_is_refused_in_a_cloudevents_envelope)
             char values[100];
 
             (void)snprintf(values, sizeof(values), "'t', '{}', '%s'", types[i]);
-            assert_int_equal(press_build(p, ENVELOPE_CLOUDEVENTS, version,
+            assert_int_equal(build_frame(p, ENVELOPE_CLOUDEVENTS, version,
                                  "topic, payload, content_type", values),
                 POSTBAG_EINVAL);
             assert_has(p->db.fault.text, "envelope raw");
-            press_ok(p, ENVELOPE_RAW, version, "topic, payload, content_type",
-                values);
+            build_frame_ok(p, ENVELOPE_RAW, version,
+                "topic, payload, content_type", values);
             assert_string_equal(p->f.content_type, types[i]);
         }
     }
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, content_type",
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, content_type",
         "'t', '', 'application/cloud'");
 }
 
 CASE(test_content_type_that_mqtt_cannot_carry_is_refused)
 {
     assert_int_equal(
-        press_build(p, ENVELOPE_RAW, 5, "topic, payload, content_type",
+        build_frame(p, ENVELOPE_RAW, 5, "topic, payload, content_type",
             "'t', '', printf('%.*c', 65536, 'x')"),
         POSTBAG_EINVAL);
     assert_has(p->db.fault.text, "content_type");
@@ -375,7 +380,8 @@ CASE(test_content_type_that_mqtt_cannot_carry_is_refused)
 
 CASE(test_text_that_is_not_utf8_is_not_marked_as_text)
 {
-    press_ok(p, ENVELOPE_RAW, 5, "topic, payload", "'t', CAST(x'ff' AS TEXT)");
+    build_frame_ok(
+        p, ENVELOPE_RAW, 5, "topic, payload", "'t', CAST(x'ff' AS TEXT)");
     assert_int_equal(p->f.is_text, 0);
     assert_int_equal(p->f.payload_len, 1);
 }

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the envelope for MQTT 3.1.1, where the whole event is one JSON object. */
-#include "press.h"
+#include "envelope_fixture.h"
 
-#define CASE(name) CASE_OF(press_set_up, press_tear_down, struct press *p, name)
+#define CASE(name) \
+    CASE_OF( \
+        envelope_set_up, envelope_tear_down, struct envelope_fixture *p, name)
 
 /* Returns the type and value at this path of the JSON payload, or "none". */
-static const char *json(struct press *p, const char *path)
+static const char *json(struct envelope_fixture *p, const char *path)
 {
     static char out[300];
     sqlite3_stmt *s = NULL;
@@ -48,7 +50,7 @@ CASE(test_mqtt311_message_is_a_structured_cloud_event)
         {"$.n", "integer 7"},
     };
 
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 4,
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 4,
         "topic, payload, key, type, content_type, headers",
         "'t', '{\"on\":true}', '0012', 'com.example.r', 'application/json',"
         " '{\"subject\":\"s\\\"q\",\"baggage\":\"b\",\"no\":null,\"n\":7}'");
@@ -60,16 +62,17 @@ CASE(test_mqtt311_message_is_a_structured_cloud_event)
 
 CASE(test_event_includes_the_key_version)
 {
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, key, key_version",
-        "'t', '', 'k', 7");
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 4,
+        "topic, payload, key, key_version", "'t', '', 'k', 7");
     assert_string_equal(json(p, "$.keyversion"), "text 7");
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, key", "'t', '', 'k'");
+    build_frame_ok(
+        p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, key", "'t', '', 'k'");
     assert_string_equal(json(p, "$.keyversion"), "none");
 }
 
 CASE(test_replayed_event_has_the_replay_attribute)
 {
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload", "'t', ''");
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload", "'t', ''");
     assert_string_equal(json(p, "$.replay"), "none");
     p->row.is_replay = 1;
     assert_ok(postbag__envelope_build(&p->e, &p->row, 4, &p->now, &p->f));
@@ -78,10 +81,10 @@ CASE(test_replayed_event_has_the_replay_attribute)
 
 CASE(test_time_header_overrides_the_put_time)
 {
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
         "'t', '', '{\"time\":\"2026-01-01T00:00:00Z\"}'");
     assert_string_equal(json(p, "$.time"), "text 2026-01-01T00:00:00Z");
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
         "'t', '', '{\"time\":null}'");
     assert_string_equal(json(p, "$.time"), "text 2027-01-15T08:00:00.125Z");
 }
@@ -90,7 +93,7 @@ CASE(test_time_header_overrides_the_put_time)
  * response_topic and correlation_data lose their underscores. */
 CASE(test_response_topic_and_correlation_data_become_attributes)
 {
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
         "'t', '', '{\"response_topic\":\"re/1\","
         " \"correlation_data\":\"abc\"}'");
     assert_string_equal(json(p, "$.responsetopic"), "text re/1");
@@ -98,7 +101,7 @@ CASE(test_response_topic_and_correlation_data_become_attributes)
     assert_string_equal(json(p, "$.correlationdatahex"), "none");
     assert_string_equal(json(p, "$.response_topic"), "none");
     assert_string_equal(json(p, "$.correlation_data"), "none");
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
         "'t', '', '{\"correlation_data_hex\":\"00ff\"}'");
     assert_string_equal(json(p, "$.correlationdatahex"), "text 00ff");
     assert_string_equal(json(p, "$.correlationdata"), "none");
@@ -123,11 +126,12 @@ CASE(test_ttl_becomes_the_expirytime_attribute)
     };
 
     for (size_t i = 0; i < COUNT(all); i++) {
-        press_ok(p, ENVELOPE_CLOUDEVENTS, 4, all[i].columns, all[i].values);
+        build_frame_ok(
+            p, ENVELOPE_CLOUDEVENTS, 4, all[i].columns, all[i].values);
         assert_string_equal(json(p, "$.expirytime"), all[i].expiry);
     }
     /* A row that was put before the clock was set has no expiry time. */
-    press_ok(
+    build_frame_ok(
         p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, ttl_ms", "'t', '', 5");
     p->row.created_ms = 60000;
     assert_ok(postbag__envelope_build(&p->e, &p->row, 4, &p->now, &p->f));
@@ -136,9 +140,9 @@ CASE(test_ttl_becomes_the_expirytime_attribute)
 
 /* Builds the event of a row that was put a minute ago, before the clock was set.
  * The row's boot id consists of bytes with the value 7. */
-static void press_old_row(struct press *p, const char *headers)
+static void build_old_row(struct envelope_fixture *p, const char *headers)
 {
-    press_ok(
+    build_frame_ok(
         p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, ttl_ms, headers", headers);
     p->row.created_ms = 5000;
     p->row.mono_ms = 5000;
@@ -151,20 +155,20 @@ CASE(test_event_time_is_corrected_or_omitted_if_the_clock_was_not_set)
 {
     memset(p->now.boot, 7, sizeof(p->now.boot));
     p->now.wall_ms = INT64_C(1800000060125);
-    press_old_row(p, "'t', '', 30000, NULL");
+    build_old_row(p, "'t', '', 30000, NULL");
     assert_string_equal(json(p, "$.time"), "text 2027-01-15T08:00:00.125Z");
     assert_string_equal(
         json(p, "$.expirytime"), "text 2027-01-15T08:00:30.125Z");
     assert_string_equal(json(p, "$.timequality"), "none");
     p->now.wall_ms = 65000;
-    press_old_row(p, "'t', '', 30000, NULL");
+    build_old_row(p, "'t', '', 30000, NULL");
     assert_string_equal(json(p, "$.time"), "none");
     assert_string_equal(json(p, "$.expirytime"), "none");
     assert_string_equal(json(p, "$.timequality"), "text unset");
-    press_old_row(p, "'t', '', 30000, '{\"time\":\"2026-01-01T00:00:00Z\"}'");
+    build_old_row(p, "'t', '', 30000, '{\"time\":\"2026-01-01T00:00:00Z\"}'");
     assert_string_equal(json(p, "$.time"), "text 2026-01-01T00:00:00Z");
     assert_string_equal(json(p, "$.timequality"), "none");
-    press_old_row(p, "'t', '', 30000, '{\"timequality\":\"bad\"}'");
+    build_old_row(p, "'t', '', 30000, '{\"timequality\":\"bad\"}'");
     assert_string_equal(json(p, "$.timequality"), "text bad");
 }
 
@@ -227,7 +231,7 @@ CASE(test_payload_can_be_recovered_from_the_event)
 
         (void)snprintf(
             values, sizeof(values), "'t', %s, %s", all[i].payload, all[i].type);
-        press_ok(
+        build_frame_ok(
             p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, content_type", values);
         assert_string_equal(json(p, all[i].path), all[i].value);
         assert_string_equal(json(p, "$.datacontenttype"), all[i].said);
@@ -241,7 +245,7 @@ CASE(test_json_payload_is_embedded_with_its_tokens_unchanged)
     static const char data[] = "\"data\":{\"b\":1.50e+07,\"a\":\"\\u00e9/\","
                                "\"b\":12345678901234567890}}";
 
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload",
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload",
         "'t', ' {\"b\" : 1.50e+07, \"a\":\"\\u00e9/\",\n"
         "\"b\":12345678901234567890 } '");
     assert_non_null(
@@ -250,7 +254,7 @@ CASE(test_json_payload_is_embedded_with_its_tokens_unchanged)
 
 CASE(test_large_binary_payload_is_encoded_completely)
 {
-    press_ok(
+    build_frame_ok(
         p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload", "'t', zeroblob(65536)");
     assert_in_range(p->f.payload_len, 87384 + 100, 87384 + 500);
     assert_non_null(
@@ -265,7 +269,7 @@ CASE(test_key_or_type_that_is_not_utf8_is_refused)
         char names[40];
 
         (void)snprintf(names, sizeof(names), "topic, payload, %s", columns[i]);
-        assert_int_equal(press_build(p, ENVELOPE_CLOUDEVENTS, 4, names,
+        assert_int_equal(build_frame(p, ENVELOPE_CLOUDEVENTS, 4, names,
                              "'t', '', CAST(x'ff' AS TEXT)"),
             POSTBAG_EINVAL);
         assert_has(p->db.fault.text, "not UTF-8");
@@ -289,7 +293,7 @@ CASE(test_numeric_headers_become_string_attributes)
         {"$.word", "text true"},
     };
 
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
         "'t', '', '{\"time\":1e400,\"expirytime\":true,\"response_topic\":1.5,"
         "\"correlation_data\":-2,\"correlation_data_hex\":12,\"most\":1e400,"
         "\"least\":-1e400,\"on\":true,\"off\":false,\"word\":\"true\"}'");
@@ -301,7 +305,7 @@ CASE(test_numeric_headers_become_string_attributes)
 CASE(test_baggage_header_is_not_sent)
 {
     sql_run(p->t.app, "DROP TRIGGER outbox_check");
-    press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
         "'t', '', '{\"baggage\":\"secret\",\"a\":1,\"baggage\":\"secret\","
         "\"\\u0062aggage\":\"secret\"}'");
     assert_string_equal(json(p, "$.a"), "integer 1");
@@ -327,7 +331,7 @@ CASE(test_headers_with_malformed_json_or_invalid_utf8_are_refused)
 
         (void)snprintf(
             values, sizeof(values), "'t', '', %s", all[i / 2].headers);
-        assert_int_equal(press_build(p, ENVELOPE_CLOUDEVENTS, 4 + i % 2,
+        assert_int_equal(build_frame(p, ENVELOPE_CLOUDEVENTS, 4 + i % 2,
                              "topic, payload, headers", values),
             POSTBAG_EINVAL);
         assert_has(p->db.fault.text, all[i / 2].part);
@@ -343,8 +347,8 @@ static int stop(void *arg)
 CASE(test_sqlite_interrupt_gives_eagain_instead_of_refusing_the_row)
 {
     for (unsigned version = 4; version <= 5; version++) {
-        press_ok(p, ENVELOPE_CLOUDEVENTS, version, "topic, payload, headers",
-            "'t', '', '{\"a\":\"1\"}'");
+        build_frame_ok(p, ENVELOPE_CLOUDEVENTS, version,
+            "topic, payload, headers", "'t', '', '{\"a\":\"1\"}'");
         sqlite3_progress_handler(p->db.handle, 1, stop, NULL);
         assert_int_equal(
             postbag__envelope_build(&p->e, &p->row, version, &p->now, &p->f),
@@ -368,7 +372,8 @@ CASE(test_attributes_with_invalid_values_get_an_x_prefix)
     for (size_t i = 0; i < COUNT(all); i++) {
         (void)snprintf(text, sizeof(text), "'t', '', '{\"%s\":\"%s\"}'",
             all[i][0], all[i][1]);
-        press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers", text);
+        build_frame_ok(
+            p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers", text);
         (void)snprintf(text, sizeof(text), "text %s", all[i][1]);
         assert_string_equal(json(p, all[i][2]), text);
     }

@@ -201,7 +201,7 @@ CASE(test_expired_rows_are_counted_once_after_the_relay_is_killed)
 
 /* ---- while the link is down ---- */
 
-static struct relay *up_in_the_dark(struct bench *b)
+static struct relay *start_offline(struct bench *b)
 {
     b->r.out->auto_up = 0;
     relay_open(&b->r);
@@ -214,7 +214,7 @@ CASE(test_expired_rows_free_their_space_while_offline)
     struct relay *r;
 
     b->r.options.max_rows = 11; /* bulk may use 10 of these rows */
-    r = up_in_the_dark(b);
+    r = start_offline(b);
     for (int i = 0; i < 10; i++)
         put(b, "a", i % 2 ? "k" : "", 1000);
     sql_fails(b->w.t.app, "outbox is full",
@@ -239,7 +239,7 @@ CASE(test_many_expired_rows_are_dropped_offline_in_few_commits)
     for (int i = 0; i < 1000; i++)
         put(b, "a", "", 1000);
     sql_run(b->w.t.app, "COMMIT");
-    r = up_in_the_dark(b);
+    r = start_offline(b);
     commits = r->e.db.commits;
     relay_run_ms(r, 4000);
     assert_string_equal(lost(b), "1|1000|1000|3000|ttl");
@@ -251,7 +251,7 @@ CASE(test_many_expired_rows_are_dropped_offline_in_few_commits)
  * has expired.  Meanwhile, the relay must neither commit nor loop busily. */
 CASE(test_offline_relay_keeps_an_expired_row_that_follows_an_unexpired_row)
 {
-    struct relay *r = up_in_the_dark(b);
+    struct relay *r = start_offline(b);
     uint32_t commits;
     unsigned steps;
 
@@ -273,7 +273,7 @@ CASE(test_offline_relay_keeps_an_expired_row_that_follows_an_unexpired_row)
 
 CASE(test_offline_relay_keeps_a_row_until_its_ttl_has_passed)
 {
-    struct relay *r = up_in_the_dark(b);
+    struct relay *r = start_offline(b);
 
     put(b, "a", "", 200000);
     relay_idle_ms(r, 199000);
@@ -289,7 +289,7 @@ CASE(test_expired_row_that_is_not_yet_read_causes_no_busy_loop)
     struct relay *r;
 
     b->r.options.poll_ms = 30000;
-    r = up_in_the_dark(b);
+    r = start_offline(b);
     put(b, "a", "", 500);
     put(b, "b", "", 3000);
     relay_run_ms(r, 2000);
@@ -301,7 +301,7 @@ CASE(test_expired_row_that_is_not_yet_read_causes_no_busy_loop)
 
 CASE(test_offline_relay_drops_expired_rows_behind_rows_of_other_destinations)
 {
-    struct relay *r = up_in_the_dark(b);
+    struct relay *r = start_offline(b);
 
     assert_ok(postbag__schema_add_dest(&r->e.db, "cloud"));
     sql_run(b->w.t.app, "BEGIN");
@@ -322,7 +322,7 @@ CASE(test_offline_relay_drops_expired_rows_behind_rows_of_other_destinations)
 
 CASE(test_expired_urgent_row_is_dropped_offline_while_bulk_waits)
 {
-    struct relay *r = up_in_the_dark(b);
+    struct relay *r = start_offline(b);
 
     put(b, "a", "", 0);
     put_in(b, 2, "u", "", "", 1000);
@@ -338,7 +338,7 @@ CASE(test_expired_urgent_row_is_dropped_offline_while_bulk_waits)
  * relay marks the row as reserved. */
 CASE(test_row_dropped_as_expired_is_not_dropped_again_by_coalescing)
 {
-    struct relay *r = up_in_the_dark(b);
+    struct relay *r = start_offline(b);
 
     put_in(b, 0, "old", "", "c", 500);
     relay_run_ms(r, 1500);

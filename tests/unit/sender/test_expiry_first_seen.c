@@ -21,7 +21,7 @@ static void put(struct bench *b, const char *topic, int ttl_ms)
         topic, ttl_ms, (long long)b->w.sim.wall_ms);
 }
 
-static struct relay *up_in_the_dark(struct bench *b)
+static struct relay *start_offline(struct bench *b)
 {
     b->r.out->auto_up = 0;
     relay_open(&b->r);
@@ -30,11 +30,11 @@ static struct relay *up_in_the_dark(struct bench *b)
 }
 
 /* Kills the relay and starts a new one with the link down. */
-static struct relay *again_in_the_dark(struct bench *b)
+static struct relay *restart_offline(struct bench *b)
 {
     relay_kill(&b->r);
     relay_init(&b->r, &b->w);
-    return up_in_the_dark(b);
+    return start_offline(b);
 }
 
 static const char *lost(struct bench *b)
@@ -49,7 +49,7 @@ static int64_t marks(struct bench *b)
 
 CASE(test_row_without_a_timestamp_expires_while_the_link_is_down)
 {
-    struct relay *r = up_in_the_dark(b);
+    struct relay *r = start_offline(b);
 
     put(b, "a", 10 * SECOND);
     relay_run_ms(r, 9 * SECOND);
@@ -72,7 +72,7 @@ CASE(test_row_age_excludes_the_time_before_the_relay_first_saw_the_row)
 /* Within one boot, a row's age ignores the wall clock, which may jump by years. */
 CASE(test_wall_clock_jump_within_a_boot_does_not_expire_a_row)
 {
-    struct relay *r = up_in_the_dark(b);
+    struct relay *r = start_offline(b);
 
     put(b, "a", 100 * SECOND);
     relay_run_ms(r, 10 * SECOND);
@@ -83,13 +83,13 @@ CASE(test_wall_clock_jump_within_a_boot_does_not_expire_a_row)
 
 CASE(test_row_keeps_its_age_when_the_relay_restarts)
 {
-    struct relay *r = up_in_the_dark(b);
+    struct relay *r = start_offline(b);
 
     put(b, "a", 60 * SECOND);
     relay_run_ms(r, 20 * SECOND);
-    r = again_in_the_dark(b);
+    r = restart_offline(b);
     relay_run_ms(r, 20 * SECOND);
-    r = again_in_the_dark(b);
+    r = restart_offline(b);
     relay_run_ms(r, 15 * SECOND);
     assert_string_equal(lost(b), "");
     relay_run_ms(r, 10 * SECOND);
@@ -103,12 +103,12 @@ static struct relay *in_another_boot(struct bench *b, int64_t off_ms)
     b->w.sim.mono_us = 1000;
     b->w.sim.wall_ms += off_ms;
     relay_init(&b->r, &b->w);
-    return up_in_the_dark(b);
+    return start_offline(b);
 }
 
 CASE(test_time_while_powered_off_counts_towards_the_ttl)
 {
-    struct relay *r = up_in_the_dark(b);
+    struct relay *r = start_offline(b);
 
     put(b, "a", DAY / 24);
     put(b, "b", 2 * DAY);
@@ -131,7 +131,7 @@ CASE(test_row_age_restarts_if_the_clock_was_unset_before_the_reboot)
     struct relay *r;
 
     b->w.sim.wall_ms = 5000;
-    r = up_in_the_dark(b);
+    r = start_offline(b);
     put(b, "a", 60 * SECOND);
     relay_run_ms(r, 30 * SECOND);
     check_begins_anew(b, in_another_boot(b, 20000LL * DAY));
@@ -139,7 +139,7 @@ CASE(test_row_age_restarts_if_the_clock_was_unset_before_the_reboot)
 
 CASE(test_row_age_restarts_if_the_clock_is_unset_after_the_reboot)
 {
-    struct relay *r = up_in_the_dark(b);
+    struct relay *r = start_offline(b);
 
     put(b, "a", 60 * SECOND);
     relay_run_ms(r, 30 * SECOND);
@@ -155,7 +155,7 @@ CASE(test_row_age_survives_a_reboot_if_the_clock_was_set_after_the_put)
     int64_t today = b->w.sim.wall_ms;
 
     b->w.sim.wall_ms = 5000;
-    r = up_in_the_dark(b);
+    r = start_offline(b);
     put(b, "a", 60 * SECOND);
     relay_run_ms(r, 10 * SECOND);
     b->w.sim.wall_ms = today;
@@ -175,7 +175,7 @@ CASE(test_row_put_with_an_unset_clock_in_an_earlier_boot_expires)
     sql_run(b->w.t.app,
         "INSERT INTO outbox(topic, payload, ttl_ms, created_ms, boot, mono_ms)"
         " VALUES ('a', 'xy', 60000, 5000, zeroblob(16), 4000)");
-    r = up_in_the_dark(b);
+    r = start_offline(b);
     check_begins_anew(b, r);
 }
 
@@ -196,7 +196,7 @@ CASE(test_no_first_seen_time_is_stored_for_rows_sent_at_once)
 
 CASE(test_no_first_seen_time_is_stored_for_rows_without_a_ttl)
 {
-    struct relay *r = up_in_the_dark(b);
+    struct relay *r = start_offline(b);
 
     for (int i = 0; i < 20; i++) {
         put(b, "a", 0);
@@ -207,7 +207,7 @@ CASE(test_no_first_seen_time_is_stored_for_rows_without_a_ttl)
 
 CASE(test_first_seen_times_are_stored_only_every_few_seconds)
 {
-    struct relay *r = up_in_the_dark(b);
+    struct relay *r = start_offline(b);
     uint32_t commits = r->e.db.commits;
 
     put(b, "first", 0);
@@ -291,7 +291,7 @@ CASE(test_dead_row_keeps_its_age_when_the_relay_restarts)
     struct relay *r;
 
     (void)dead_at_once(b, 30 * SECOND);
-    r = again_in_the_dark(b);
+    r = restart_offline(b);
     relay_run_ms(r, 15 * SECOND);
     requeue(b);
     relay_run_ms(r, 5 * SECOND);

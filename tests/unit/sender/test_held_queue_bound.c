@@ -15,7 +15,7 @@
 
 enum { REFUSED = 0x80, TOO_LARGE = 0x95 };
 
-static int64_t live(struct bench *b)
+static int64_t count_held_not_dead(struct bench *b)
 {
     return sql_get(
         b->w.t.app, "SELECT count(*) FROM outbox_held WHERE state <> 'dead'");
@@ -37,7 +37,7 @@ static void put_keyed(struct relay *r, const char *key, int count)
     }
 }
 
-static unsigned told(const struct relay *r, const char *what)
+static unsigned times_logged(const struct relay *r, const char *what)
 {
     unsigned n = 0;
 
@@ -63,7 +63,7 @@ CASE(test_new_rows_stay_in_the_log_at_the_held_limit)
 
     relay_put(r, "t", 100);
     relay_run_ms(r, 10000);
-    assert_int_equal(live(b), 14);
+    assert_int_equal(count_held_not_dead(b), 14);
     assert_int_equal(cursor(b), 14);
     for (int i = 15; i <= 100; i++) {
         char topic[20];
@@ -72,13 +72,13 @@ CASE(test_new_rows_stay_in_the_log_at_the_held_limit)
         assert_int_equal(fake_count(r->out, topic), 0);
     }
     assert_true(r->out->count > 14 + 14); /* held messages are retried */
-    assert_int_equal(told(r, "new ones wait until there are fewer"), 1);
+    assert_int_equal(times_logged(r, "new ones wait until there are fewer"), 1);
     r->out->reason = 0;
     relay_run_ms(r, 600000);
-    assert_int_equal(live(b), 0);
+    assert_int_equal(count_held_not_dead(b), 0);
     assert_int_equal(cursor(b), 100);
-    assert_int_equal(told(r, "new ones are sent again"), 1);
-    assert_int_equal(told(r, "new ones wait until there are fewer"), 1);
+    assert_int_equal(times_logged(r, "new ones are sent again"), 1);
+    assert_int_equal(times_logged(r, "new ones wait until there are fewer"), 1);
 }
 
 CASE(test_held_limit_leaves_room_for_urgent_messages)
@@ -93,7 +93,7 @@ CASE(test_held_limit_leaves_room_for_urgent_messages)
             " VALUES ('alarm%d', '', 2)",
             i);
     relay_run_ms(r, 2000);
-    assert_int_equal(live(b), 16);
+    assert_int_equal(count_held_not_dead(b), 16);
     assert_int_equal(fake_count(r->out, "alarm0"), 2);
     assert_int_equal(fake_count(r->out, "alarm2"), 0);
 }
@@ -112,7 +112,7 @@ CASE(test_held_max_bytes_is_exceeded_by_at_most_one_row)
     relay_run_ms(r, 10000);
     /* The held limit for bulk messages is 875 bytes.  Two held rows of 300 bytes
      * stay below it, so the relay sends a third. */
-    assert_int_equal(live(b), 3);
+    assert_int_equal(count_held_not_dead(b), 3);
     assert_int_equal(cursor(b), 3);
 }
 
@@ -128,7 +128,7 @@ CASE(test_messages_in_flight_count_against_the_held_limit)
     assert_int_equal(r->out->in_flight, 14);
     (void)fake_settle_all(r->out, REFUSED);
     relay_run_ms(r, 10);
-    assert_int_equal(live(b), 14);
+    assert_int_equal(count_held_not_dead(b), 14);
 }
 
 /* The broker refuses everything for two days, as after an ACL was revoked.  The
@@ -146,10 +146,10 @@ CASE(test_sending_resumes_without_an_operator_after_days_of_refusals)
     put_keyed(r, "k", 20);
     for (int hour = 0; hour < 48; hour++) {
         relay_run_ms(r, 3600 * 1000);
-        most = live(b) > most ? live(b) : most;
+        most = count_held_not_dead(b) > most ? count_held_not_dead(b) : most;
     }
     assert_true(most <= 16);
-    assert_int_equal(live(b), 0);
+    assert_int_equal(count_held_not_dead(b), 0);
     assert_int_equal(cursor(b), 140);
     assert_int_equal(sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"
                                          " WHERE state = 'dead'"
@@ -182,12 +182,12 @@ CASE(test_held_max_per_key_stops_only_the_key_that_reached_it)
 
     put_keyed(r, "b", 20);
     relay_run_ms(r, 1500);
-    assert_int_equal(live(b), 3);
+    assert_int_equal(count_held_not_dead(b), 3);
     assert_int_equal(cursor(b), 3);
     assert_int_equal(fake_count(r->out, "b20"), 1);
     r->out->refuse_topic = NULL;
     relay_run_ms(r, 10000);
-    assert_int_equal(live(b), 0);
+    assert_int_equal(count_held_not_dead(b), 0);
     assert_int_equal(cursor(b), 28);
     assert_has(fake_topics(r->out, 0), "a1 a2 a3 a4 a5 a6 a7 a8");
 }
@@ -215,7 +215,7 @@ CASE(test_key_is_sent_even_if_it_shares_a_hash_bucket_with_a_blocked_key)
     while (bucket_of(key) != bucket_of("a"));
     r = key_a_refused(b);
     relay_run_ms(r, 10);
-    assert_int_equal(live(b), 3);
+    assert_int_equal(count_held_not_dead(b), 3);
     r->out->auto_settle = 0;
     put_keyed(r, key, 3);
     for (size_t i = 0; i < 3; i++) {
@@ -241,13 +241,13 @@ CASE(test_oldest_row_is_sent_even_if_the_held_limit_is_exceeded)
     for (size_t i = 1; i < r->out->count; i++)
         fake_settle(r->out, i, REFUSED);
     relay_run_ms(r, 10);
-    assert_int_equal(live(b), 29);
+    assert_int_equal(count_held_not_dead(b), 29);
     relay_kill(r);
     relay_init(r, &b->w);
     r = revoked(b);
     r->out->reason = 0;
     relay_run_ms(r, 600000);
-    assert_int_equal(live(b), 0);
+    assert_int_equal(count_held_not_dead(b), 0);
     assert_int_equal(cursor(b), 30);
 }
 
@@ -275,7 +275,7 @@ CASE(test_only_the_oldest_row_is_exempt_from_the_held_limit)
     assert_int_equal(fake_count(r->out, "t1"), r->out->count);
     r->out->reason = 0;
     relay_run_ms(r, 600000);
-    assert_int_equal(live(b), 0);
+    assert_int_equal(count_held_not_dead(b), 0);
     assert_int_equal(cursor(b), 50);
 }
 
@@ -293,7 +293,7 @@ CASE(test_relay_does_not_deadlock_when_suspects_fill_the_held_limit)
     r->out->reason = 0;
     fake_lose(r->out, POSTBAG_ELINK, 0);
     relay_run_ms(r, 600000);
-    assert_int_equal(live(b), 0);
+    assert_int_equal(count_held_not_dead(b), 0);
     assert_int_equal(cursor(b), 44);
 }
 
@@ -314,7 +314,7 @@ CASE(test_suspect_is_retried_at_once_if_suspects_fill_the_held_limit)
     while (r->out->connects < 2 || !r->out->is_up)
         relay_run_ms(r, 100);
     relay_run_ms(r, 2000);
-    assert_true(live(b) < 14);
+    assert_true(count_held_not_dead(b) < 14);
 }
 
 CASE(test_sending_resumes_when_an_operator_deletes_held_rows)
@@ -357,7 +357,7 @@ CASE(test_dead_max_rows_drops_the_oldest_dead_rows)
                                          " WHERE lane = 0"),
         90);
     assert_int_equal(cursor(b), 100);
-    assert_true(told(r, "dead messages dropped to make room") > 0);
+    assert_true(times_logged(r, "dead messages dropped to make room") > 0);
     assert_int_equal(r->errors, 0);
 }
 
@@ -387,7 +387,7 @@ CASE(test_dead_max_rows_is_enforced_even_if_no_further_row_dies)
     relay_run_ms(r, 12000);
     assert_int_equal(dead(b), 10);
     assert_int_equal(overflowed(b), 90);
-    assert_true(told(r, "dead messages dropped to make room: ") > 0);
+    assert_true(times_logged(r, "dead messages dropped to make room: ") > 0);
     assert_int_equal(r->errors, 0);
 }
 
@@ -438,9 +438,9 @@ CASE(test_held_limit_still_applies_after_a_restart)
     relay_init(r, &b->w);
     r = revoked(b);
     relay_run_ms(r, 2000);
-    assert_int_equal(live(b), 14);
+    assert_int_equal(count_held_not_dead(b), 14);
     assert_int_equal(fake_count(r->out, "t15"), 0);
-    assert_int_equal(told(r, "new ones wait until there are fewer"), 1);
+    assert_int_equal(times_logged(r, "new ones wait until there are fewer"), 1);
 }
 
 int main(void)

@@ -18,7 +18,7 @@ static struct relay *slowest(struct bench *b)
 
 /* Runs a broker that disconnects on each "bad" message, until `good` messages are
  * delivered and `bad` messages are dead.  Returns the seconds that this took. */
-static int64_t take_s(struct bench *b, int good, int bad)
+static int64_t seconds_to_finish(struct bench *b, int good, int bad)
 {
     struct sqlite3 *db = b->w.t.app;
     int64_t from_us = b->w.sim.mono_us;
@@ -35,7 +35,7 @@ static void check_head(struct bench *b, int bad, int most_s)
 
     relay_put(r, "bad", bad);
     relay_put(r, "good", 100);
-    assert_true(take_s(b, 100, bad) < most_s);
+    assert_true(seconds_to_finish(b, 100, bad) < most_s);
     /* The limit is the first connection, plus two that end with a full window in
      * flight, plus four per bad message. A bad message ends three connections while
      * it is sent alone, and a fourth when it is retried as a suspect. */
@@ -67,7 +67,7 @@ CASE(test_scattered_poison_messages_take_under_20_seconds_each)
         relay_put(r, "bad", 1);
         relay_put(r, "good", 10);
     }
-    assert_true(take_s(b, 100, 10) < 10 * 20);
+    assert_true(seconds_to_finish(b, 100, 10) < 10 * 20);
 }
 
 /* The broker refuses "bad" and disconnects before it reads the next message. */
@@ -75,7 +75,7 @@ static void refuse_and_hang_up(struct relay *r)
 {
     relay_run_ms(r, 100);
     for (size_t i = 0; i < r->out->count; i++) {
-        int is_bad = is_of(&r->out->sent[i], "bad");
+        int is_bad = is_unacked_on(&r->out->sent[i], "bad");
 
         if (r->out->sent[i].is_settled)
             continue;

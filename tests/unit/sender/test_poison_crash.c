@@ -8,8 +8,8 @@
 
 #include <string.h>
 
-#include "lives.h"
-#include "sound.h"
+#include "db_invariants.h"
+#include "relay_crashes.h"
 #include "wal_syncs.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
@@ -34,7 +34,7 @@ CASE(test_clean_stop_counts_no_crash_against_a_row_in_flight)
     relay_init(r, &b->w);
     (void)bench_up(b);
     assert_int_equal(r->out->in_flight, 4);
-    assert_string_equal(mark(b, 0), "0|0");
+    assert_string_equal(stored_crash_mark(b, 0), "0|0");
 }
 
 /*
@@ -59,20 +59,20 @@ CASE(test_clean_stop_keeps_held_rows_reserved)
         sql_text(b->w.t.app, "SELECT acked, sent_hi FROM outbox_cursor"
                              " WHERE lane = 0"),
         "0|3");
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
     relay_init(r, &b->w);
 }
 
 CASE(test_clean_stop_resets_the_crash_count)
 {
     relay_put(&b->r, "t", 3);
-    die_unanswered(b, 3);
-    assert_string_equal(mark(b, 0), "1|2");
+    crash_in_flight(b, 3);
+    assert_string_equal(stored_crash_mark(b, 0), "1|2");
     (void)bench_up(b);
     relay_close(&b->r);
     relay_init(&b->r, &b->w);
-    die_unanswered(b, 2);
-    assert_string_equal(mark(b, 0), "1|1");
+    crash_in_flight(b, 2);
+    assert_string_equal(stored_crash_mark(b, 0), "1|1");
 }
 
 CASE(test_standby_takes_over_at_once_after_a_clean_stop)
@@ -116,14 +116,14 @@ static unsigned count_syncs(struct bench *b, int was_orderly)
 
     relay_put(r, "t", 100);
     relay_run_ms(r, 10);
-    die(b);
+    crash_relay(b);
     if (was_orderly)
         sql_run(b->w.t.app, "UPDATE outbox_dest SET owner = NULL");
     wal_syncs = 0;
     (void)bench_up(b);
     /* The window has 64 slots, and one of them is kept free for urgent rows. */
     assert_int_equal(r->out->in_flight, 63);
-    assert_string_equal(mark(b, 0), was_orderly ? "0|0" : "101|1");
+    assert_string_equal(stored_crash_mark(b, 0), was_orderly ? "0|0" : "101|1");
     r->out->auto_settle = 1;
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 3000);
@@ -138,7 +138,7 @@ CASE(test_first_crash_is_recorded_without_an_extra_sync)
     unsigned syncs = count_syncs(b, 1);
 
     assert_int_equal(count_syncs(b, 0), syncs);
-    expect_no_trace(b, 200);
+    expect_delivered_none_held(b, 200);
 }
 
 CASE(test_crash_is_not_counted_against_rows_put_after_the_restart)
@@ -148,12 +148,12 @@ CASE(test_crash_is_not_counted_against_rows_put_after_the_restart)
     r->out->auto_settle = 1;
     relay_put(r, "t", 5);
     relay_run_ms(r, 3000);
-    die(b);
+    crash_relay(b);
     (void)bench_up(b);
     relay_put(r, "u", 5);
     relay_run_ms(r, 10);
     assert_int_equal(r->out->in_flight, 5);
-    assert_string_equal(mark(b, 0), "0|0");
+    assert_string_equal(stored_crash_mark(b, 0), "0|0");
 }
 
 CASE(test_power_cuts_while_offline_are_not_counted_as_crashes)
@@ -162,15 +162,15 @@ CASE(test_power_cuts_while_offline_are_not_counted_as_crashes)
 
     relay_put(r, "t", 5);
     relay_run_ms(r, 10);
-    die(b);
+    crash_relay(b);
     for (int i = 0; i < 50; i++) {
         b->w.sim.boot++;
         r->out->connect_err = POSTBAG_ELINK;
         relay_open(r);
         relay_run_ms(r, 100 * 1000);
-        die(b);
+        crash_relay(b);
     }
-    assert_string_equal(mark(b, 0), "0|0");
+    assert_string_equal(stored_crash_mark(b, 0), "0|0");
     (void)bench_up(b);
     assert_int_equal(r->out->in_flight, 5);
 }
@@ -188,14 +188,14 @@ CASE(test_power_cut_after_a_disconnect_is_not_counted_as_a_crash)
         (void)bench_up(b);
         assert_int_equal(r->out->in_flight, 5);
         if (i > 0)
-            assert_string_equal(mark(b, 0), "1|1");
+            assert_string_equal(stored_crash_mark(b, 0), "1|1");
         r->out->connect_err = POSTBAG_ELINK;
         fake_lose(r->out, POSTBAG_ELINK, 0);
         wal_syncs = 0;
         relay_step(r);
-        assert_string_equal(mark(b, 0), i > 0 ? "1|0" : "0|0");
+        assert_string_equal(stored_crash_mark(b, 0), i > 0 ? "1|0" : "0|0");
         assert_int_equal(wal_syncs, i > 0);
-        die(b);
+        crash_relay(b);
     }
 }
 
@@ -204,16 +204,16 @@ CASE(test_crash_count_is_lowered_after_a_disconnect_despite_a_locked_database)
     struct relay *r = &b->r;
 
     relay_put(r, "t", 5);
-    die_unanswered(b, 2);
+    crash_in_flight(b, 2);
     (void)bench_up(b);
-    assert_string_equal(mark(b, 0), "1|2");
+    assert_string_equal(stored_crash_mark(b, 0), "1|2");
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");
     r->out->connect_err = POSTBAG_ELINK;
     fake_lose(r->out, POSTBAG_ELINK, 0);
     relay_run_ms(r, 50);
     sql_run(b->w.t.app, "COMMIT");
     relay_idle_ms(r, 200);
-    assert_string_equal(mark(b, 0), "1|1");
+    assert_string_equal(stored_crash_mark(b, 0), "1|1");
 }
 
 /* ---- one row at a time ---- */
@@ -223,8 +223,8 @@ CASE(test_rows_are_sent_one_at_a_time_after_three_crashes)
     struct relay *r = &b->r;
 
     relay_put(r, "t", 5);
-    die_unanswered(b, 3);
-    assert_string_equal(mark(b, 0), "1|2");
+    crash_in_flight(b, 3);
+    assert_string_equal(stored_crash_mark(b, 0), "1|2");
     (void)bench_up(b);
     assert_has(r->log, "one message at a time");
     for (int i = 1; i <= 5; i++) {
@@ -232,7 +232,7 @@ CASE(test_rows_are_sent_one_at_a_time_after_three_crashes)
 
         (void)snprintf(expected, sizeof(expected), "%d|3", i);
         assert_int_equal(r->out->in_flight, 1);
-        assert_string_equal(mark(b, 0), expected);
+        assert_string_equal(stored_crash_mark(b, 0), expected);
         assert_int_equal(sql_get(b->w.t.app, "SELECT acked FROM outbox_cursor"
                                              " WHERE lane = 0"),
             i - 1);
@@ -242,13 +242,13 @@ CASE(test_rows_are_sent_one_at_a_time_after_three_crashes)
         assert_int_equal(wal_syncs, 1);
     }
     assert_has(r->log, "back to the window");
-    expect_no_trace(b, 5);
+    expect_delivered_none_held(b, 5);
     wal_syncs = 0;
     r->out->auto_settle = 1;
     relay_put(r, "u", 100);
     relay_run_ms(r, 3000);
     assert_in_range(wal_syncs, 1, 2);
-    expect_no_trace(b, 105);
+    expect_delivered_none_held(b, 105);
 }
 
 /* While the database is locked, the relay tries to send a row from each of the four
@@ -263,7 +263,7 @@ CASE(test_crash_does_not_count_against_an_unsent_row)
             "INSERT INTO outbox(topic, payload, priority)"
             " VALUES ('t', '', %d)",
             lane);
-    die_unanswered(b, 3);
+    crash_in_flight(b, 3);
     (void)bench_up(b);
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");
     fake_lose(r->out, POSTBAG_ELINK, 0);
@@ -272,7 +272,7 @@ CASE(test_crash_does_not_count_against_an_unsent_row)
     sql_run(b->w.t.app, "COMMIT");
     relay_idle_ms(r, 300);
     assert_int_equal(r->out->in_flight, 1);
-    die(b);
+    crash_relay(b);
     assert_string_equal(
         sql_text(b->w.t.app, "SELECT max(deaths), sum(deaths) - max(deaths)"
                              " FROM outbox_cursor"),
@@ -284,16 +284,16 @@ CASE(test_rows_are_still_sent_one_at_a_time_after_another_crash)
     struct relay *r = &b->r;
 
     relay_put(r, "t", 5);
-    die_unanswered(b, 3);
+    crash_in_flight(b, 3);
     (void)bench_up(b);
     for (int i = 0; i < 3; i++) {
         (void)fake_settle_all(r->out, 0);
         relay_step(r);
     }
-    die(b);
+    crash_relay(b);
     (void)bench_up(b);
     assert_string_equal(fake_topics(r->out, 0), "t4");
-    assert_string_equal(mark(b, 0), "4|4");
+    assert_string_equal(stored_crash_mark(b, 0), "4|4");
 }
 
 CASE(test_sending_one_row_at_a_time_ends_after_one_window_of_pubacks)
@@ -304,7 +304,7 @@ CASE(test_sending_one_row_at_a_time_ends_after_one_window_of_pubacks)
     relay_put(r, "t", 30);
     for (int i = 0; i < 3; i++) {
         (void)bench_up(b);
-        die(b);
+        crash_relay(b);
         r->window = 4;
     }
     (void)bench_up(b);
@@ -320,8 +320,8 @@ CASE(test_sending_one_row_at_a_time_ends_after_one_window_of_pubacks)
     assert_true(r->out->in_flight > 1);
     /* The database still records 3 crashes for row 4. That row is settled, so the
      * next relay must not go back to sending one row at a time. */
-    assert_string_equal(mark(b, 0), "4|3");
-    die(b);
+    assert_string_equal(stored_crash_mark(b, 0), "4|3");
+    crash_relay(b);
     (void)bench_up(b);
     assert_true(r->out->in_flight > 1);
 }
@@ -331,14 +331,14 @@ CASE(test_crashes_are_counted_separately_for_each_lane)
     relay_put(&b->r, "t", 2);
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, priority)"
                         " VALUES ('alarm', '', 2)");
-    die_unanswered(b, 2);
-    assert_string_equal(mark(b, 0), "1|1");
-    assert_string_equal(mark(b, 2), "3|1");
-    die_unanswered(b, 1);
+    crash_in_flight(b, 2);
+    assert_string_equal(stored_crash_mark(b, 0), "1|1");
+    assert_string_equal(stored_crash_mark(b, 2), "3|1");
+    crash_in_flight(b, 1);
     (void)bench_up(b);
     assert_string_equal(fake_topics(b->r.out, 0), "alarm");
-    assert_string_equal(mark(b, 0), "1|2");
-    assert_string_equal(mark(b, 2), "3|3");
+    assert_string_equal(stored_crash_mark(b, 0), "1|2");
+    assert_string_equal(stored_crash_mark(b, 2), "3|3");
 }
 
 CASE(test_puback_resets_the_crash_count)
@@ -347,13 +347,13 @@ CASE(test_puback_resets_the_crash_count)
 
     relay_put(r, "t", 1);
     for (int i = 0; i < 20; i++) {
-        die_unanswered(b, 2);
+        crash_in_flight(b, 2);
         (void)bench_up(b);
         fake_settle(r->out, 0, 0);
         relay_run_ms(r, 2000);
         relay_put(r, "t", 1);
         relay_run_ms(r, 10);
-        die(b);
+        crash_relay(b);
     }
     assert_string_equal(held(b), "");
     assert_int_equal(delivered(b), 20);

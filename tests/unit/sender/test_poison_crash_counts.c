@@ -83,7 +83,7 @@ static void on_send(void *ctx, const struct fake_sent *s)
         (void)raise(SIGKILL);
 }
 
-static void live(struct scene *sc, int64_t ms)
+static void run_relay_and_exit(struct scene *sc, int64_t ms)
 {
     static struct relay r;
 
@@ -101,7 +101,7 @@ static void live(struct scene *sc, int64_t ms)
 /* Runs a relay in a child process, and returns 1 if the child was killed.  The test
  * closes its own database connection first, because an SQLite connection must not
  * stay open across a fork. */
-static int run_life(struct scene *sc, int64_t ms)
+static int run_in_child(struct scene *sc, int64_t ms)
 {
     pid_t child;
     int status;
@@ -110,7 +110,7 @@ static int run_life(struct scene *sc, int64_t ms)
     child = fork();
     assert_true(child >= 0);
     if (child == 0)
-        live(sc, ms);
+        run_relay_and_exit(sc, ms);
     assert_int_equal(waitpid(child, &status, 0), child);
     sc->w.t.app = tempdb_connect(&sc->w.t);
     sc->w.sim.open_gates = 0;
@@ -184,7 +184,7 @@ static int die_of(struct scene *sc, const char *poison, int reboots)
     for (int life = 0; life < 60; life++) {
         sc->w.sim.boot = (uint8_t)(sc->w.sim.boot + reboots);
         put(sc, "n", "");
-        if (run_life(sc, LIFE_MS))
+        if (run_in_child(sc, LIFE_MS))
             deaths++;
         else if (life > deaths + 2)
             return deaths;
@@ -285,7 +285,7 @@ static void expect_recovery(struct scene *sc)
     sc->sends_left = 0;
     sc->is_silent = 0;
     put(sc, "last", "");
-    assert_int_equal(run_life(sc, 3600 * 1000), 0);
+    assert_int_equal(run_in_child(sc, 3600 * 1000), 0);
     assert_string_equal(held(sc), "");
     expect_all_delivered_but(sc, 0);
 }
@@ -300,7 +300,7 @@ CASE(test_random_crashes_make_no_message_dead)
         sc->sends_left = (int)draw(&random, 12);
         sc->is_silent = draw(&random, 3) == 0;
         sc->w.sim.boot = (uint8_t)(sc->w.sim.boot + draw(&random, 2));
-        (void)run_life(sc, draw(&random, 3) ? 2000 : 100 * 1000);
+        (void)run_in_child(sc, draw(&random, 3) ? 2000 : 100 * 1000);
         assert_int_equal(sql_get(sc->w.t.app, "SELECT count(*) FROM outbox_held"
                                               " WHERE state = 'dead'"),
             0);
@@ -317,7 +317,7 @@ CASE(test_crash_at_the_first_send_of_every_run_makes_no_message_dead)
     for (int life = 0; life < 60; life++) {
         sc->sends_left = 1;
         sc->w.sim.boot++;
-        assert_int_equal(run_life(sc, LIFE_MS), 1);
+        assert_int_equal(run_in_child(sc, LIFE_MS), 1);
     }
     assert_int_equal(sql_get(sc->w.t.app, "SELECT count(*) FROM outbox_held"
                                           " WHERE state = 'dead'"),
@@ -334,7 +334,7 @@ CASE(test_unrelated_crash_loop_makes_no_message_dead)
         put(sc, "t", "");
     for (int life = 0; life < 8; life++) {
         sc->sends_left = 1;
-        assert_int_equal(run_life(sc, LIFE_MS), 1);
+        assert_int_equal(run_in_child(sc, LIFE_MS), 1);
     }
     assert_int_not_equal(
         sql_get(sc->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
@@ -342,7 +342,7 @@ CASE(test_unrelated_crash_loop_makes_no_message_dead)
         put(sc, "t", "");
         put(sc, "t", "");
         sc->sends_left = 2;
-        (void)run_life(sc, 20 * 1000);
+        (void)run_in_child(sc, 20 * 1000);
     }
     assert_int_equal(sql_get(sc->w.t.app, "SELECT count(*) FROM outbox_held"
                                           " WHERE state = 'dead'"),

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "lives.h"
+#include "relay_crashes.h"
 #include "wal_syncs.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
@@ -24,7 +24,7 @@ static void hold(struct bench *b, int rows)
     relay_run_ms(r, 10);
     (void)fake_settle_all(r->out, 0x87);
     relay_run_ms(r, 3000);
-    die(b);
+    crash_relay(b);
 }
 
 CASE(test_held_row_becomes_a_suspect_after_five_crashes)
@@ -32,7 +32,7 @@ CASE(test_held_row_becomes_a_suspect_after_five_crashes)
     hold(b, 1);
     for (int i = 1; i <= 5; i++) {
         b->w.sim.boot++;
-        die_unanswered(b, 1);
+        crash_in_flight(b, 1);
         assert_int_equal(
             sql_get(b->w.t.app, "SELECT deaths FROM outbox_held"), i);
     }
@@ -50,7 +50,7 @@ CASE(test_refusal_resets_the_crash_count_of_a_held_row)
     hold(b, 1);
     for (int i = 0; i < 3; i++) {
         b->w.sim.boot++;
-        die_unanswered(b, 1);
+        crash_in_flight(b, 1);
     }
     b->w.sim.boot++;
     (void)bench_up(b);
@@ -65,7 +65,7 @@ CASE(test_held_rows_are_sent_one_at_a_time_after_two_crashes)
     hold(b, 2);
     for (int i = 0; i < 2; i++) {
         b->w.sim.boot++;
-        die_unanswered(b, 1);
+        crash_in_flight(b, 1);
     }
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT max(deaths) FROM outbox_held"), 2);
@@ -103,8 +103,8 @@ static struct relay *with_suspect(struct bench *b)
 
     relay_put_key(r, "t1", "k");
     relay_put_key(r, "next", "k");
-    die_unanswered(b, 6);
-    assert_string_equal(mark(b, 0), "1|5");
+    crash_in_flight(b, 6);
+    assert_string_equal(stored_crash_mark(b, 0), "1|5");
     relay_open(r);
     return r;
 }
@@ -139,7 +139,7 @@ CASE(test_suspect_waits_for_a_stable_link)
     relay_run_ms(r, 40 * 1000);
     assert_int_equal(fake_count(r->out, "t1"), 1);
     assert_int_equal(fake_count(r->out, "next"), 1);
-    expect_no_trace(b, 5);
+    expect_delivered_none_held(b, 5);
 }
 
 CASE(test_crash_count_is_raised_before_a_suspect_is_sent)
@@ -235,7 +235,7 @@ CASE(test_postponed_send_of_a_held_row_is_not_counted_as_a_crash)
     hold(b, 1);
     for (int i = 0; i < 4; i++) {
         b->w.sim.boot++;
-        die_unanswered(b, 1);
+        crash_in_flight(b, 1);
     }
     b->w.sim.boot++;
     r->out->send_err = POSTBAG_EAGAIN;
@@ -247,7 +247,7 @@ CASE(test_postponed_send_of_a_held_row_is_not_counted_as_a_crash)
     assert_int_equal(r->out->in_flight, 1);
     fake_settle(r->out, 0, 0);
     relay_step(r);
-    expect_no_trace(b, 1);
+    expect_delivered_none_held(b, 1);
 }
 
 CASE(test_postponed_send_of_a_pending_row_is_not_counted_as_a_crash)
@@ -255,11 +255,11 @@ CASE(test_postponed_send_of_a_pending_row_is_not_counted_as_a_crash)
     struct relay *r = &b->r;
 
     relay_put(r, "t", 1);
-    die_unanswered(b, 5);
+    crash_in_flight(b, 5);
     r->out->send_err = POSTBAG_EAGAIN;
     (void)bench_up(b);
     relay_run_ms(r, 1000);
-    assert_string_equal(mark(b, 0), "1|5");
+    assert_string_equal(stored_crash_mark(b, 0), "1|5");
     assert_string_equal(held(b), "");
 }
 

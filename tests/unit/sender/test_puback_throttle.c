@@ -20,7 +20,7 @@ static void answer(struct relay *r, int tenths, int how)
     for (int i = 0; i < tenths; i++) {
         relay_run_ms(r, 100);
         for (size_t k = 0; k < r->out->count && r->out->in_flight > 0; k++) {
-            int is_bad = is_of(&r->out->sent[k], "bad");
+            int is_bad = is_unacked_on(&r->out->sent[k], "bad");
 
             if (!r->out->sent[k].is_settled)
                 fake_settle(r->out, k, is_bad ? how & 0xff : 0);
@@ -35,7 +35,7 @@ static void answer(struct relay *r, int tenths, int how)
 }
 
 /* Runs a broker that refuses every message with this reason. */
-static void turn_down(struct relay *r, int seconds, int reason)
+static void refuse_all(struct relay *r, int seconds, int reason)
 {
     for (int i = 0; i < seconds; i++) {
         relay_run_ms(r, 1000);
@@ -167,7 +167,7 @@ CASE(test_no_attempt_is_counted_while_the_broker_throttles_all_rows)
     relay_put(r, "t", 5);
     answer(r, 5, DENIED);
     relay_put(r, "u", 10);
-    turn_down(r, SIZED(7200, 86400), SLOW);
+    refuse_all(r, SIZED(7200, 86400), SLOW);
     assert_string_equal(held_now(b), "bad1 retry 1");
     answer(r, 10 * 10, 0);
     assert_int_equal(delivered(b), 15);

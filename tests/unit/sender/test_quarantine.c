@@ -168,7 +168,7 @@ CASE(test_suspect_is_sent_alone_on_a_busy_link)
         if (r->sender->flow.is_alone) {
             (void)fake_settle_all(r->out, 0);
             relay_step(r);
-            assert_int_equal(flies(r, "bad1"), 1);
+            assert_int_equal(is_topic_in_flight(r, "bad1"), 1);
             assert_int_equal(r->out->in_flight, 1);
             return;
         }

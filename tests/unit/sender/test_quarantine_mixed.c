@@ -24,16 +24,16 @@ static int answer(struct relay *r, size_t i)
 {
     const struct fake_sent *sent = &r->out->sent[i];
 
-    if (is_of(sent, "close")) {
+    if (is_unacked_on(sent, "close")) {
         fake_lose(r->out, POSTBAG_ELINK, 0);
         return 0;
     }
-    if (is_of(sent, "quota")) {
+    if (is_unacked_on(sent, "quota")) {
         fake_lose(r->out, POSTBAG_EREFUSED, 0x97);
         return 0;
     }
-    if (!is_of(sent, "silent"))
-        fake_settle(r->out, i, is_of(sent, "bad") ? 0x80 : 0);
+    if (!is_unacked_on(sent, "silent"))
+        fake_settle(r->out, i, is_unacked_on(sent, "bad") ? 0x80 : 0);
     return 1;
 }
 

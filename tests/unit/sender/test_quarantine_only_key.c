@@ -29,8 +29,8 @@ CASE(test_unanswered_first_message_is_held_and_can_be_discarded)
     relay_put_key(r, "next", "k");
     relay_put_key(r, "last", "k");
     for (int i = 0; i < 150 && held_now(b)[0] == 0; i++)
-        pass_over(r, 10);
-    pass_over(r, 300 * 10);
+        ack_all_but_bad(r, 10);
+    ack_all_but_bad(r, 300 * 10);
     assert_string_equal(
         held_now(b), "bad retry 0, next behind 0, last behind 0");
     assert_int_equal(
@@ -39,7 +39,7 @@ CASE(test_unanswered_first_message_is_held_and_can_be_discarded)
         1);
     assert_int_equal(delivered(b), 0);
     discard(b, 1);
-    pass_over(r, 300 * 10);
+    ack_all_but_bad(r, 300 * 10);
     assert_string_equal(held_now(b), "");
     assert_int_equal(delivered(b), 2);
 }
@@ -55,7 +55,7 @@ CASE(test_suspect_is_retried_even_if_its_key_has_reached_the_limit_of_held_rows)
     r = bench_up(b);
     for (int i = 0; i < 5; i++)
         relay_put_key(r, "bad", "k");
-    pass_over(r, 300 * 10);
+    ack_all_but_bad(r, 300 * 10);
     assert_string_equal(held_now(b), "bad retry 0");
     r->out->auto_settle = 1;
     relay_run_ms(r, 300 * 1000);
@@ -75,7 +75,7 @@ CASE(test_keyless_messages_are_sent_while_a_suspect_waits_for_its_retry)
     relay_put_key(r, "bad", "k");
     relay_put_key(r, "next", "k");
     for (int i = 0; i < 1500 && held_now(b)[0] == 0; i++)
-        pass_over(r, 1);
+        ack_all_but_bad(r, 1);
     relay_put(r, "t", 1);
     while (r->out->in_flight == 0)
         relay_run_ms(r, 100);

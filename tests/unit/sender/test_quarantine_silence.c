@@ -29,11 +29,11 @@ CASE(test_unanswered_message_is_held_and_the_others_arrive)
     relay_put_key(r, "next", "k");
     relay_put(r, "t", 400);
     for (int i = 0; i < 150 && held_now(b)[0] == 0; i++)
-        pass_over(r, 10);
-    pass_over(r, 5 * 10);
+        ack_all_but_bad(r, 10);
+    ack_all_but_bad(r, 5 * 10);
     assert_string_equal(held_now(b), "bad retry 0, next behind 0");
     assert_int_equal(has_error(b, "suspect: the link was up%PUBACK%"), 1);
-    pass_over(r, 60 * 10);
+    ack_all_but_bad(r, 60 * 10);
     assert_string_equal(held_now(b), "bad dead 1");
     assert_int_equal(has_error(b, "no PUBACK came for it%again%"), 1);
     assert_int_equal(delivered(b), 401);
@@ -49,11 +49,11 @@ CASE(test_unanswered_message_dies_while_other_pubacks_keep_arriving)
     relay_put(r, "bad", 1);
     for (int i = 0; i < 300; i++) {
         relay_put(r, "t", 1);
-        pass_over(r, 10);
+        ack_all_but_bad(r, 10);
     }
     assert_string_equal(held_now(b), "bad1 dead 1");
     assert_int_equal(r->out->connects, 1 + 3 + 1);
-    pass_over(r, 300);
+    ack_all_but_bad(r, 300);
     assert_int_equal(delivered(b), 300);
 }
 
@@ -66,11 +66,11 @@ CASE(test_unanswered_suspect_dies_only_after_another_message_is_accepted)
 
     relay_put(r, "bad", 1);
     relay_put(r, "t", 10);
-    pass_over(r, 3600 * 10);
+    ack_all_but_bad(r, 3600 * 10);
     assert_string_equal(held_now(b), "bad1 retry 0");
     assert_int_equal(has_error(b, "suspect: the link was up%"), 1);
     relay_put(r, "u", 1);
-    pass_over(r, 900 * 10);
+    ack_all_but_bad(r, 900 * 10);
     assert_string_equal(held_now(b), "bad1 dead 1");
     assert_int_equal(delivered(b), 11);
 }
@@ -87,7 +87,7 @@ CASE(test_unanswered_row_that_is_sent_alone_does_not_block_others)
         assert_int_equal(r->out->in_flight, 11);
         fake_lose(r->out, POSTBAG_ELINK, 0);
     }
-    pass_over(r, 300 * 10);
+    ack_all_but_bad(r, 300 * 10);
     assert_string_equal(held_now(b), "bad1 dead 1");
     assert_int_equal(delivered(b), 10);
 }
@@ -107,10 +107,10 @@ static void never_answered_in_the_way(struct bench *b, const char *payload)
         sql_run(b->w.t.app,
             "INSERT INTO outbox(topic, payload) VALUES ('t', %s)", payload);
     for (int i = 0; i < 150 && held_now(b)[0] == 0; i++)
-        pass_over(r, 10);
+        ack_all_but_bad(r, 10);
     assert_int_equal(has_error(b, "suspect: the link was up%PUBACK%"), 1);
     assert_int_equal(delivered(b), 0);
-    pass_over(r, 60 * 10);
+    ack_all_but_bad(r, 60 * 10);
     assert_string_equal(held_now(b), "bad dead 1");
     assert_int_equal(delivered(b), 11);
     assert_int_equal(fake_count(r->out, "bad"), 3 + 1);
@@ -140,7 +140,7 @@ CASE(test_other_rows_arrive_although_unanswered_rows_fill_the_window)
     r = bench_up(b);
     relay_put(r, "bad", 2);
     relay_put(r, "t", 10);
-    pass_over(r, 600 * 10);
+    ack_all_but_bad(r, 600 * 10);
     assert_string_equal(held_now(b), "bad1 dead 1, bad2 dead 1");
     assert_int_equal(delivered(b), 10);
 }
@@ -154,7 +154,7 @@ CASE(test_other_rows_arrive_although_an_unanswered_row_fills_the_transport)
     relay_put(r, "t", 10);
     for (int i = 0; i < 600 * 10; i++) {
         r->out->send_accepts = r->out->in_flight == 0;
-        pass_over(r, 1);
+        ack_all_but_bad(r, 1);
     }
     assert_string_equal(held_now(b), "bad1 dead 1");
     assert_int_equal(delivered(b), 10);
@@ -170,7 +170,7 @@ CASE(test_unanswered_first_messages_of_two_keys_are_both_held)
     relay_put_key(r, "bad", "l");
     relay_put_key(r, "t", "k");
     relay_put_key(r, "t", "l");
-    pass_over(r, 900 * 10);
+    ack_all_but_bad(r, 900 * 10);
     assert_string_equal(
         held_now(b), "bad retry 0, bad retry 0, t behind 0, t behind 0");
 }
@@ -297,7 +297,8 @@ CASE(test_unanswered_row_is_not_suspected_if_all_others_exceed_the_quota)
     for (int i = 0; i < 36000; i++) {
         relay_run_ms(r, 100);
         for (size_t k = 0; k < r->out->count; k++)
-            if (!r->out->sent[k].is_settled && !is_of(&r->out->sent[k], "bad"))
+            if (!r->out->sent[k].is_settled &&
+                !is_unacked_on(&r->out->sent[k], "bad"))
                 fake_settle(r->out, k, 0x97);
     }
     assert_true(r->out->connects > 10);
@@ -324,7 +325,7 @@ static void meter(struct relay *r, int tenths, const char *poison, int quota)
         for (size_t k = 0; k < r->out->count && r->out->in_flight > 0; k++) {
             if (r->out->sent[k].is_settled)
                 continue;
-            if (taken++ == quota || is_of(&r->out->sent[k], poison)) {
+            if (taken++ == quota || is_unacked_on(&r->out->sent[k], poison)) {
                 fake_lose(r->out, POSTBAG_EREFUSED, 0x97);
                 break;
             }

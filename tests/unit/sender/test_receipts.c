@@ -624,7 +624,7 @@ CASE(test_damaged_unconfirmed_row_is_recorded_as_lost_instead_of_resent)
     relay_put(r, "t", 2);
     relay_run_ms(r, 1);
     answer_next(r, "[]");
-    spoil_row(*state, "outbox", "topic = x'74' WHERE seq = 1");
+    corrupt_row(*state, "outbox", "topic = x'74' WHERE seq = 1");
     answer_next(r, "[]");
     answer_next(r, "[[2,2]]");
     relay_idle_ms(r, 10000);

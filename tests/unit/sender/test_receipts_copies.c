@@ -117,7 +117,7 @@ CASE(test_rows_sent_by_an_older_release_after_a_restore_need_new_receipts)
 
 static void run_without_answers(struct bench *b, int runs)
 {
-    consumer.is_away = 1;
+    consumer.is_unresponsive = 1;
     for (int i = 0; i < runs; i++) {
         char prefix[16];
 
@@ -128,7 +128,7 @@ static void run_without_answers(struct bench *b, int runs)
             relay_kill(&b->r);
         next_relay(b);
     }
-    consumer.is_away = 0;
+    consumer.is_unresponsive = 0;
 }
 
 static int64_t confirmed(struct bench *b)

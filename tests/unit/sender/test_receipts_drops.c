@@ -39,7 +39,7 @@ static struct relay *lose_open(struct bench *b)
 
     r->options.receipt_topics = "valve";
     consumer.loses = "valve";
-    consumer.is_away = 1;
+    consumer.is_unresponsive = 1;
     put_value(b, "valve", "open");
     put_other_rows(bench_up(b));
     assert_int_equal(
@@ -53,7 +53,7 @@ CASE(test_lost_value_is_not_resent_once_a_newer_value_has_replaced_it)
     struct relay *r = lose_open(*state);
 
     put_value(*state, "valve", "closed");
-    consumer.is_away = 0;
+    consumer.is_unresponsive = 0;
     serve_s(r, 60);
     assert_string_equal(payloads_on("valve"), "closed");
     assert_string_equal(losses(*state), "coalesced|1|9");
@@ -66,7 +66,7 @@ CASE(test_lost_value_stays_replaced_even_after_the_newer_value_is_purged)
     put_value(*state, "elsewhere", "closed");
     put_other_rows(r);
     next_relay(*state)->options.receipt_topics = "valve";
-    consumer.is_away = 0;
+    consumer.is_unresponsive = 0;
     serve_s(bench_up(*state), 60);
     assert_string_equal(payloads_on("valve"), "");
     assert_string_equal(losses(*state), "coalesced|1|9");
@@ -80,7 +80,7 @@ CASE_OF(set_up, tear_down, struct bench *b,
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, coalesce, key)"
                         " VALUES ('elsewhere', 'closed', 'state', 'k')");
     put_other_rows(r);
-    consumer.is_away = 0;
+    consumer.is_unresponsive = 0;
     serve_s(r, 60);
     assert_string_equal(payloads_on("valve"), "open");
     assert_string_equal(losses(b), "");
@@ -123,13 +123,13 @@ CASE_OF(set_up, tear_down, struct bench *b,
     struct relay *r = bench_up(b);
 
     consumer.loses = "*";
-    consumer.is_away = 1;
+    consumer.is_unresponsive = 1;
     relay_put(r, "lasting", 1);
     for (int i = 0; i < 10; i++)
         sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, ttl_ms)"
                             " VALUES ('t', 'x', 20000)");
     serve_s(r, 40);
-    consumer.is_away = 0;
+    consumer.is_unresponsive = 0;
     serve_s(r, 10);
     assert_string_equal(losses(b), "ttl|10|20");
     assert_int_equal(r->e.shared.meter.receipts_expired.count, 10);
@@ -204,7 +204,7 @@ CASE(test_expired_rows_are_purged_after_receipt_window_is_lowered)
 {
     struct relay *r = bench_up(*state);
 
-    consumer.is_away = 1;
+    consumer.is_unresponsive = 1;
     relay_put(r, "t", 50);
     relay_run_ms(r, 10);
     next_relay(*state)->options.receipt_window = 8;

@@ -16,7 +16,7 @@ static void put_rows(struct bench *b, const char *topic, int lane, int count)
 
 static void assert_alarms_leave_without_a_consumer(struct bench *b)
 {
-    consumer.is_away = 1;
+    consumer.is_unresponsive = 1;
     put_rows(b, "'alarm'", 3, 100);
     serve_s(&b->r, 1);
     assert_int_equal(count_of("wire WHERE topic = 'alarm'"), 100);

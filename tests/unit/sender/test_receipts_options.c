@@ -220,12 +220,12 @@ static const char *sources_on_wire(void)
 
 CASE(test_unconfirmed_messages_keep_their_source)
 {
-    consumer.is_away = 1;
+    consumer.is_unresponsive = 1;
     consumer.loses = "b1";
     send_as(b, "/A", "a");
     send_as(b, "/B", "b");
     send_as(b, "/B", "c");
-    consumer.is_away = 0;
+    consumer.is_unresponsive = 0;
     consumer.loses = NULL;
     send_as(b, "/C", "d");
     assert_string_equal(sources_on_wire(), "a1/A b1/B c1/B d1/C");
@@ -276,13 +276,13 @@ static void send_after_rollback(
 CASE(test_a_message_of_an_older_release_keeps_its_source)
 {
     send_as(b, "/new", "a");
-    consumer.is_away = 1;
+    consumer.is_unresponsive = 1;
     send_after_rollback(b, "/old", "b");
-    consumer.is_away = 0;
+    consumer.is_unresponsive = 0;
     send_as(b, "/new", "c");
-    consumer.is_away = 1;
+    consumer.is_unresponsive = 1;
     send_after_rollback(b, "/old", "d");
-    consumer.is_away = 0;
+    consumer.is_unresponsive = 0;
     send_as(b, "/old", "e");
     assert_string_equal(
         sources_on_wire(), "a1/new b1/old c1/new d1/old e1/old");

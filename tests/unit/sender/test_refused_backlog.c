@@ -3,9 +3,9 @@
  * The tests use default options, a mock broker with an ACL, and simulated time. */
 #include <fnmatch.h>
 
+#include "db_invariants.h"
 #include "hooked_vfs.h"
 #include "relay.h"
-#include "sound.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
 
@@ -37,7 +37,7 @@ static int write_wal(
     return hooked_wal.real.xWrite(f, from, len, at);
 }
 
-static void judge(void *transport, const struct fake_sent *s)
+static void accept_or_refuse(void *transport, const struct fake_sent *s)
 {
     int is_refused =
         (broker.denied != NULL && fnmatch(broker.denied, s->topic, 0) == 0) ||
@@ -71,7 +71,7 @@ static int forget_sends(void *transport, enum fake_call call)
 static void connect_broker(struct relay *r)
 {
     r->out->auto_settle = 1;
-    r->out->on_send = judge;
+    r->out->on_send = accept_or_refuse;
     r->out->decide = forget_sends;
     r->out->on_send_ctx = r->out->decide_ctx = r->out;
     relay_open(r);
@@ -89,7 +89,7 @@ static int tear_down(void **state)
     struct bench *b = *state;
 
     assert_int_equal(b->r.err, POSTBAG_OK);
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
     return bench_tear_down(state);
 }
 
@@ -254,7 +254,7 @@ CASE(test_refused_backlog_survives_relay_kills_and_outages)
                 fake_lose(b->r.out, POSTBAG_ELINK, 0);
         }
         (i % 2 ? relay_kill : relay_close)(&b->r);
-        assert_sound(&b->w.t);
+        assert_db_valid(&b->w.t);
         relay_init(&b->r, &b->w);
     }
     connect_broker(&b->r);

@@ -4,9 +4,9 @@
  * time. */
 #include <fnmatch.h>
 
+#include "db_invariants.h"
 #include "limited_disk.h"
 #include "relay.h"
-#include "sound.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
 
@@ -131,7 +131,7 @@ static int tear_down(void **state)
 
     assert_int_equal(b->r.err, POSTBAG_OK);
     disk.path = NULL;
-    assert_sound(&b->w.t);
+    assert_db_valid(&b->w.t);
     return bench_tear_down(state);
 }
 

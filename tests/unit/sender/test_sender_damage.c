@@ -3,8 +3,8 @@
 #include <sqlite3.h>
 
 #include "damaged_rows.h"
+#include "db_invariants.h"
 #include "relay.h"
-#include "sound.h"
 #include "unit.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
@@ -21,7 +21,7 @@ CASE(test_damaged_row_is_dropped_and_recorded)
 
     r->out->auto_settle = 1;
     relay_put(r, "t", 5);
-    spoil_row(b, "outbox", "topic = x'74' WHERE seq = 3");
+    corrupt_row(b, "outbox", "topic = x'74' WHERE seq = 3");
     relay_run_ms(r, 3000);
     assert_string_equal(fake_topics(r->out, 0), "t1 t2 t4 t5");
     assert_string_equal(lost(b), "3|3|1|damaged|1");
@@ -36,7 +36,7 @@ CASE(test_damaged_row_is_dropped_only_after_older_rows_are_settled)
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 3);
-    spoil_row(b, "outbox", "id = 'a text of 16 letters' WHERE seq = 2");
+    corrupt_row(b, "outbox", "id = 'a text of 16 letters' WHERE seq = 2");
     relay_run_ms(r, 1000);
     assert_string_equal(fake_topics(r->out, 0), "t1 t3");
     assert_string_equal(lost(b), "");
@@ -56,7 +56,7 @@ CASE(test_damage_and_expiry_are_recorded_separately)
         "INSERT INTO outbox(topic, payload, ttl_ms, boot, mono_ms) VALUES"
         " ('a', 'x', 1, CAST(replace(hex(zeroblob(8)), '00', char(1, 1))"
         "  AS BLOB), 1), ('b', 'x', NULL, NULL, NULL)");
-    spoil_row(b, "outbox", "topic = x'74' WHERE seq = 2");
+    corrupt_row(b, "outbox", "topic = x'74' WHERE seq = 2");
     relay_put(&b->r, "t", 1);
     b->w.sim.boot = 1;
     r = bench_up(b);
@@ -77,7 +77,7 @@ CASE(test_damaged_held_row_is_dropped_and_recorded)
     relay_run_ms(r, 200);
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 1);
-    spoil_row(b, "outbox_held", "payload = 7.5 WHERE seq = 2");
+    corrupt_row(b, "outbox_held", "payload = 7.5 WHERE seq = 2");
     relay_run_ms(r, 60 * 1000);
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
@@ -180,7 +180,7 @@ CASE(test_damaged_row_behind_a_held_row_is_dropped_and_recorded)
     relay_run_ms(r, 10);
     relay_put_key(r, "damaged", "k");
     relay_put_key(r, "behind", "k");
-    spoil_row(b, "outbox", "topic = x'74' WHERE seq = 2");
+    corrupt_row(b, "outbox", "topic = x'74' WHERE seq = 2");
     relay_run_ms(r, 3000);
     assert_string_equal(lost(b), "2|2|1|damaged|1");
     assert_string_equal(

@@ -4,16 +4,16 @@
 
 #include <string.h>
 
-#include "ends.h"
+#include "disconnects.h"
 #include "unit.h"
 
 PLAIN_CASE(test_rows_are_sent_singly_after_two_connections_end_without_a_puback)
 {
     struct suspicion s = {0};
 
-    assert_int_equal(die(&s, 0, "abc", 0), SUSPICION_NONE);
+    assert_int_equal(simulate_hang_up(&s, 0, "abc", 0), SUSPICION_NONE);
     assert_int_equal(suspicion_isolates(&s), 0);
-    assert_int_equal(die(&s, 0, "abc", 0), SUSPICION_NONE);
+    assert_int_equal(simulate_hang_up(&s, 0, "abc", 0), SUSPICION_NONE);
     assert_int_equal(suspicion_isolates(&s), 1);
 }
 
@@ -43,8 +43,8 @@ PLAIN_CASE(test_puback_resets_the_count_of_consecutive_disconnects)
     struct suspicion s = {0};
 
     for (int i = 0; i < 10; i++) {
-        (void)die(&s, 0, "abc", 0);
-        (void)die(&s, 1, "abc", 0);
+        (void)simulate_hang_up(&s, 0, "abc", 0);
+        (void)simulate_hang_up(&s, 1, "abc", 0);
         assert_int_equal(suspicion_isolates(&s), 0);
         postbag__suspicion_forget(&s, 'a');
     }
@@ -55,7 +55,7 @@ PLAIN_CASE(test_disconnect_with_nothing_in_flight_is_not_counted)
     struct suspicion s = {0};
 
     for (int i = 0; i < 10; i++)
-        assert_int_equal(die(&s, 0, "", 0), SUSPICION_NONE);
+        assert_int_equal(simulate_hang_up(&s, 0, "", 0), SUSPICION_NONE);
     assert_int_equal(s.disconnects, 0);
     assert_int_equal(suspicion_isolates(&s), 0);
 }
@@ -65,7 +65,7 @@ PLAIN_CASE(test_failed_connects_are_not_counted_against_a_row)
 {
     struct suspicion s = {0};
 
-    assert_int_equal(die(&s, 1, "a", 0), SUSPICION_NONE);
+    assert_int_equal(simulate_hang_up(&s, 1, "a", 0), SUSPICION_NONE);
     for (int i = 0; i < 10; i++) {
         const struct disconnect lone = {.is_suspect = i % 2};
 
@@ -81,7 +81,8 @@ PLAIN_CASE(test_rows_are_sent_singly_after_one_disconnect_that_blames_a_row)
 {
     struct suspicion s = {0};
 
-    assert_int_equal(end_with(&s, 0, "ab", SUSPICION_BLAME, 0), SUSPICION_NONE);
+    assert_int_equal(
+        simulate_disconnect(&s, 0, "ab", SUSPICION_BLAME, 0), SUSPICION_NONE);
     assert_int_equal(suspicion_isolates(&s), 1);
 }
 
@@ -89,8 +90,8 @@ PLAIN_CASE(test_sending_singly_ends_when_all_interrupted_rows_are_settled)
 {
     struct suspicion s = {0};
 
-    (void)die(&s, 0, "abc", 0);
-    (void)die(&s, 0, "abc", 0);
+    (void)simulate_hang_up(&s, 0, "abc", 0);
+    (void)simulate_hang_up(&s, 0, "abc", 0);
     for (int i = 0; i < 3; i++) {
         assert_int_equal(suspicion_isolates(&s), 1);
         postbag__suspicion_answered(&s, 1, 1);
@@ -102,35 +103,35 @@ PLAIN_CASE(test_row_is_set_aside_if_it_was_alone_in_flight_at_three_disconnects)
 {
     struct suspicion s = {0};
 
-    assert_int_equal(die(&s, 0, "a", 0), SUSPICION_NONE);
+    assert_int_equal(simulate_hang_up(&s, 0, "a", 0), SUSPICION_NONE);
     /* Two other messages are answered.  That does not reset the count of row
      * "a". */
-    assert_int_equal(die(&s, 2, "a", 0), SUSPICION_NONE);
-    assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
+    assert_int_equal(simulate_hang_up(&s, 2, "a", 0), SUSPICION_NONE);
+    assert_int_equal(simulate_hang_up(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
     /* If the relay could not store that the row is set aside, the next disconnect
      * gives the same verdict again. */
-    assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
+    assert_int_equal(simulate_hang_up(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
 }
 
 PLAIN_CASE(test_disconnect_counts_against_a_row_only_if_it_was_sent_alone)
 {
     struct suspicion s = {0};
 
-    (void)die(&s, 0, "a", 0);
-    (void)die(&s, 0, "a", 0);
-    assert_int_equal(die(&s, 0, "ab", 0), SUSPICION_NONE);
-    assert_int_equal(die(&s, 0, "b", 0), SUSPICION_NONE);
-    assert_int_equal(die(&s, 0, "b", 0), SUSPICION_NONE);
+    (void)simulate_hang_up(&s, 0, "a", 0);
+    (void)simulate_hang_up(&s, 0, "a", 0);
+    assert_int_equal(simulate_hang_up(&s, 0, "ab", 0), SUSPICION_NONE);
+    assert_int_equal(simulate_hang_up(&s, 0, "b", 0), SUSPICION_NONE);
+    assert_int_equal(simulate_hang_up(&s, 0, "b", 0), SUSPICION_NONE);
 }
 
 PLAIN_CASE(test_sending_singly_ends_when_each_row_is_answered_or_set_aside)
 {
     struct suspicion s = {0};
 
-    (void)die(&s, 0, "a", 0);
-    (void)die(&s, 0, "ab", 0);
-    (void)die(&s, 0, "a", 0);
-    assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
+    (void)simulate_hang_up(&s, 0, "a", 0);
+    (void)simulate_hang_up(&s, 0, "ab", 0);
+    (void)simulate_hang_up(&s, 0, "a", 0);
+    assert_int_equal(simulate_hang_up(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
     assert_int_equal(suspicion_isolates(&s), 1);
     postbag__suspicion_answered(&s, 1, 1);
     assert_int_equal(suspicion_isolates(&s), 0);
@@ -141,8 +142,8 @@ PLAIN_CASE(test_suspect_dies_only_if_other_rows_were_answered)
     struct suspicion s = {0};
 
     for (int i = 0; i < 100; i++)
-        assert_int_equal(die(&s, 0, "a", 1), SUSPICION_RETRY);
-    assert_int_equal(die(&s, 1, "a", 1), SUSPICION_DEAD);
+        assert_int_equal(simulate_hang_up(&s, 0, "a", 1), SUSPICION_RETRY);
+    assert_int_equal(simulate_hang_up(&s, 1, "a", 1), SUSPICION_DEAD);
 }
 
 /* ---- a broker that hangs up after a refusal ---- */
@@ -189,7 +190,7 @@ static enum suspicion_verdict pass_over(struct suspicion *s, int64_t row)
 static enum suspicion_verdict fall_silent(
     struct suspicion *s, int answers, const char *rows)
 {
-    return end_with(s, answers, rows, SUSPICION_SILENCE, 0);
+    return simulate_disconnect(s, answers, rows, SUSPICION_SILENCE, 0);
 }
 
 PLAIN_CASE(test_row_skipped_three_times_is_set_aside)
@@ -263,8 +264,8 @@ PLAIN_CASE(test_unanswered_row_is_set_aside_while_rows_are_sent_singly)
 {
     struct suspicion s = {0};
 
-    (void)die(&s, 0, "abc", 0);
-    (void)die(&s, 0, "abc", 0);
+    (void)simulate_hang_up(&s, 0, "abc", 0);
+    (void)simulate_hang_up(&s, 0, "abc", 0);
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_NONE);
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_NONE);
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_SET_ASIDE);
@@ -275,9 +276,9 @@ PLAIN_CASE(test_unanswered_suspect_dies_only_if_other_rows_are_answered)
     struct suspicion s = {0};
 
     assert_int_equal(
-        end_with(&s, 0, "a", SUSPICION_SILENCE, 1), SUSPICION_RETRY);
+        simulate_disconnect(&s, 0, "a", SUSPICION_SILENCE, 1), SUSPICION_RETRY);
     assert_int_equal(
-        end_with(&s, 1, "a", SUSPICION_SILENCE, 1), SUSPICION_DEAD);
+        simulate_disconnect(&s, 1, "a", SUSPICION_SILENCE, 1), SUSPICION_DEAD);
 }
 
 /* ---- quota exceeded ---- */
@@ -286,12 +287,15 @@ PLAIN_CASE(test_row_that_exceeds_the_quota_on_its_own_is_set_aside)
 {
     struct suspicion s = {0};
 
-    assert_int_equal(end_with(&s, 0, "ab", SUSPICION_QUOTA, 0), SUSPICION_NONE);
-    assert_int_equal(suspicion_isolates(&s), 1);
-    assert_int_equal(end_with(&s, 0, "a", SUSPICION_QUOTA, 0), SUSPICION_NONE);
-    assert_int_equal(end_with(&s, 0, "a", SUSPICION_QUOTA, 0), SUSPICION_NONE);
     assert_int_equal(
-        end_with(&s, 0, "a", SUSPICION_QUOTA, 0), SUSPICION_SET_ASIDE);
+        simulate_disconnect(&s, 0, "ab", SUSPICION_QUOTA, 0), SUSPICION_NONE);
+    assert_int_equal(suspicion_isolates(&s), 1);
+    assert_int_equal(
+        simulate_disconnect(&s, 0, "a", SUSPICION_QUOTA, 0), SUSPICION_NONE);
+    assert_int_equal(
+        simulate_disconnect(&s, 0, "a", SUSPICION_QUOTA, 0), SUSPICION_NONE);
+    assert_int_equal(simulate_disconnect(&s, 0, "a", SUSPICION_QUOTA, 0),
+        SUSPICION_SET_ASIDE);
 }
 
 PLAIN_CASE(test_row_is_not_set_aside_if_other_rows_used_up_the_quota)
@@ -299,11 +303,13 @@ PLAIN_CASE(test_row_is_not_set_aside_if_other_rows_used_up_the_quota)
     struct suspicion s = {0};
 
     for (int i = 0; i < 10; i++)
-        assert_int_equal(
-            end_with(&s, 1, "a", SUSPICION_QUOTA, 0), SUSPICION_NONE);
+        assert_int_equal(simulate_disconnect(&s, 1, "a", SUSPICION_QUOTA, 0),
+            SUSPICION_NONE);
     assert_int_equal(s.records[0].failures, 0);
-    assert_int_equal(end_with(&s, 1, "a", SUSPICION_QUOTA, 1), SUSPICION_COUNT);
-    assert_int_equal(end_with(&s, 0, "a", SUSPICION_QUOTA, 1), SUSPICION_RETRY);
+    assert_int_equal(
+        simulate_disconnect(&s, 1, "a", SUSPICION_QUOTA, 1), SUSPICION_COUNT);
+    assert_int_equal(
+        simulate_disconnect(&s, 0, "a", SUSPICION_QUOTA, 1), SUSPICION_RETRY);
 }
 
 /* ---- other cases ---- */
@@ -313,10 +319,10 @@ PLAIN_CASE(test_disconnects_unrelated_to_rows_are_ignored)
     struct suspicion s = {0};
 
     for (int i = 0; i < 10; i++) {
-        assert_int_equal(
-            end_with(&s, 0, "a", SUSPICION_NO_ROWS, 0), SUSPICION_NONE);
-        assert_int_equal(
-            end_with(&s, 1, "a", SUSPICION_NO_ROWS, 1), SUSPICION_NONE);
+        assert_int_equal(simulate_disconnect(&s, 0, "a", SUSPICION_NO_ROWS, 0),
+            SUSPICION_NONE);
+        assert_int_equal(simulate_disconnect(&s, 1, "a", SUSPICION_NO_ROWS, 1),
+            SUSPICION_NONE);
     }
     assert_int_equal(s.records[0].failures, 0);
     assert_int_equal(suspicion_isolates(&s), 0);
@@ -327,7 +333,7 @@ PLAIN_CASE(test_accepted_message_resets_the_counter_of_set_aside_rows)
     struct suspicion s = {0};
 
     for (int i = 0; i < 9; i++)
-        (void)die(&s, 0, i < 3 ? "a" : i < 6 ? "b" : "c", 0);
+        (void)simulate_hang_up(&s, 0, i < 3 ? "a" : i < 6 ? "b" : "c", 0);
     assert_int_equal(s.set_aside, 3);
     postbag__suspicion_link_up(&s);
     assert_int_equal(s.set_aside, 3);
@@ -348,7 +354,7 @@ PLAIN_CASE(test_no_row_dies_on_connections_without_any_answer)
 
         for (int i = 0; i < 8; i++) {
             const char *rows = flights[history >> (2 * i) & 3];
-            enum suspicion_verdict v = die(&s, 0, rows, 0);
+            enum suspicion_verdict v = simulate_hang_up(&s, 0, rows, 0);
 
             assert_int_not_equal(v, SUSPICION_DEAD);
             if (strlen(rows) == 1)

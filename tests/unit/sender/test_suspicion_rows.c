@@ -5,7 +5,7 @@
  */
 #include "sender/retry/suspicion.h"
 
-#include "ends.h"
+#include "disconnects.h"
 #include "unit.h"
 
 /* The loop causes disconnects with the rows "xz" and "abc" in flight in turn.  The
@@ -18,9 +18,9 @@ PLAIN_CASE(
 
     for (int i = 0; i < 3; i++) {
         assert_int_equal(suspicion_isolates(&s), 0);
-        assert_int_equal(die(&s, 1, "xz", 0), SUSPICION_NONE);
+        assert_int_equal(simulate_hang_up(&s, 1, "xz", 0), SUSPICION_NONE);
         postbag__suspicion_forget(&s, 'x');
-        assert_int_equal(die(&s, 1, "abc", 0), SUSPICION_NONE);
+        assert_int_equal(simulate_hang_up(&s, 1, "abc", 0), SUSPICION_NONE);
     }
     assert_int_equal(suspicion_isolates(&s), 1);
 }
@@ -30,12 +30,12 @@ PLAIN_CASE(test_rows_that_fail_in_turn_are_each_set_aside)
 {
     struct suspicion s = {0};
 
-    (void)die(&s, 0, "abcdefgh", 0);
-    (void)die(&s, 0, "abcdefgh", 0);
+    (void)simulate_hang_up(&s, 0, "abcdefgh", 0);
+    (void)simulate_hang_up(&s, 0, "abcdefgh", 0);
     for (int i = 0; i < 3 * 8; i++) {
         const char row[] = {(char)('a' + i % 8), 0};
 
-        assert_int_equal(end_with(&s, 0, row,
+        assert_int_equal(simulate_disconnect(&s, 0, row,
                              i % 2 ? SUSPICION_SILENCE : SUSPICION_HANG_UP, 0),
             i < 2 * 8 ? SUSPICION_NONE : SUSPICION_SET_ASIDE);
     }
@@ -45,14 +45,14 @@ PLAIN_CASE(test_puback_for_one_row_leaves_the_failure_counts_of_other_rows)
 {
     struct suspicion s = {0};
 
-    (void)die(&s, 0, "a", 0);
-    (void)die(&s, 0, "b", 0);
-    (void)die(&s, 0, "a", 0);
-    (void)die(&s, 0, "b", 0);
+    (void)simulate_hang_up(&s, 0, "a", 0);
+    (void)simulate_hang_up(&s, 0, "b", 0);
+    (void)simulate_hang_up(&s, 0, "a", 0);
+    (void)simulate_hang_up(&s, 0, "b", 0);
     postbag__suspicion_forget(&s, 'b');
     postbag__suspicion_forget(&s, 'c');
-    assert_int_equal(die(&s, 0, "b", 0), SUSPICION_NONE);
-    assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
+    assert_int_equal(simulate_hang_up(&s, 0, "b", 0), SUSPICION_NONE);
+    assert_int_equal(simulate_hang_up(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
 }
 
 /* The dead row is sent again, as after a requeue by an operator. */
@@ -61,11 +61,11 @@ PLAIN_CASE(test_failure_count_restarts_after_a_row_has_died)
     struct suspicion s = {0};
 
     for (int i = 0; i < 3; i++)
-        (void)die(&s, 0, "a", 0);
-    assert_int_equal(die(&s, 1, "a", 1), SUSPICION_DEAD);
-    assert_int_equal(die(&s, 0, "a", 0), SUSPICION_NONE);
-    assert_int_equal(die(&s, 0, "a", 0), SUSPICION_NONE);
-    assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
+        (void)simulate_hang_up(&s, 0, "a", 0);
+    assert_int_equal(simulate_hang_up(&s, 1, "a", 1), SUSPICION_DEAD);
+    assert_int_equal(simulate_hang_up(&s, 0, "a", 0), SUSPICION_NONE);
+    assert_int_equal(simulate_hang_up(&s, 0, "a", 0), SUSPICION_NONE);
+    assert_int_equal(simulate_hang_up(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
 }
 
 int main(void)

@@ -29,7 +29,7 @@ static int tear_down(void **state)
 }
 
 /* Takes a slot of the window and adds its bytes, as the sender does. */
-static struct slot *take(struct window *w, uint32_t bytes, uint32_t *token)
+static struct slot *take_slot(struct window *w, uint32_t bytes, uint32_t *token)
 {
     struct slot *s = postbag__window_take(w, token);
 
@@ -47,7 +47,7 @@ CASE(test_each_token_identifies_its_slot)
     uint32_t tokens[SIZE];
 
     for (int i = 0; i < SIZE; i++)
-        slots[i] = take(w, 1, &tokens[i]);
+        slots[i] = take_slot(w, 1, &tokens[i]);
     for (int i = 0; i < SIZE; i++)
         assert_ptr_equal(postbag__window_of(w, tokens[i]), slots[i]);
 }
@@ -57,7 +57,7 @@ CASE(test_window_that_is_full_returns_no_slot)
     uint32_t token;
 
     for (int i = 0; i < SIZE; i++)
-        (void)take(w, 1, &token);
+        (void)take_slot(w, 1, &token);
     assert_null(postbag__window_take(w, &token));
     assert_int_equal(w->used, SIZE);
 }
@@ -68,8 +68,8 @@ CASE(test_released_slot_is_free_again)
     uint32_t token;
     uint32_t other;
 
-    first = take(w, 100, &token);
-    (void)take(w, 20, &other);
+    first = take_slot(w, 100, &token);
+    (void)take_slot(w, 20, &other);
     postbag__window_give_back(w, first);
     assert_int_equal(w->used, 1);
     assert_int_equal(w->bytes, 20);
@@ -83,10 +83,10 @@ CASE(test_token_of_an_older_connection_is_invalid)
     uint32_t token;
 
     for (int i = 0; i < SIZE; i++)
-        (void)take(w, 1, &old[i]);
+        (void)take_slot(w, 1, &old[i]);
     postbag__window_restart(w, 2);
     for (int i = 0; i < SIZE; i++)
-        (void)take(w, 1, &token);
+        (void)take_slot(w, 1, &token);
     for (int i = 0; i < SIZE; i++)
         assert_null(postbag__window_of(w, old[i]));
 }
@@ -95,7 +95,7 @@ CASE(test_window_restart_leaves_nothing_in_flight)
 {
     uint32_t token;
 
-    (void)take(w, 100, &token);
+    (void)take_slot(w, 100, &token);
     postbag__window_restart(w, 2);
     assert_int_equal(w->used, 0);
     assert_int_equal(w->bytes, 0);
@@ -111,7 +111,7 @@ CASE(test_token_is_valid_with_a_connection_number_above_16_bits)
         uint32_t token;
 
         postbag__window_restart(w, generations[i]);
-        slot = take(w, 1, &token);
+        slot = take_slot(w, 1, &token);
         assert_ptr_equal(postbag__window_of(w, token), slot);
     }
 }
@@ -129,9 +129,9 @@ CASE(test_window_distinguishes_held_rows_from_log_rows)
     struct slot *held;
     uint32_t token;
 
-    take(w, 1, &token)->seq = 7;
+    take_slot(w, 1, &token)->seq = 7;
     assert_false(postbag__window_has_held(w, 7));
-    held = take(w, 1, &token);
+    held = take_slot(w, 1, &token);
     held->seq = 7;
     held->is_held = 1;
     assert_true(postbag__window_has_held(w, 7));
@@ -147,17 +147,17 @@ CASE(test_window_reports_the_oldest_send_still_in_flight)
 
     assert_int_equal(postbag__window_oldest(w), 0);
     for (int i = 0; i < SIZE; i++)
-        slots[i] = take(w, 1, &token);
+        slots[i] = take_slot(w, 1, &token);
     assert_int_equal(postbag__window_oldest(w), 1);
     postbag__window_give_back(w, slots[1]);
     assert_int_equal(postbag__window_oldest(w), 1);
     postbag__window_give_back(w, slots[0]);
     assert_int_equal(postbag__window_oldest(w), 3);
     /* The newest send reuses slot 0, which must not make it the oldest. */
-    assert_int_equal(take(w, 1, &token)->nth, SIZE + 1);
+    assert_int_equal(take_slot(w, 1, &token)->nth, SIZE + 1);
     assert_int_equal(postbag__window_oldest(w), 3);
     postbag__window_restart(w, 2);
-    assert_int_equal(take(w, 1, &token)->nth, 1);
+    assert_int_equal(take_slot(w, 1, &token)->nth, 1);
 }
 
 CASE_WITH(set_up, tear_down, test_window_init_reports_out_of_memory)
