@@ -6,8 +6,8 @@ if(POSTBAG_SANITIZE STREQUAL "thread")
 endif()
 file(GLOB memdisk CONFIGURE_DEPENDS ../../support/memdisk*.c)
 add_library(postbag_sim STATIC
-  acl.c backend.c book.c broker.c episode.c firmware.c invariants.c
-  invariants_acl.c invariants_rows.c look.c marks.c operator.c port.c process.c
+  acl.c backend.c model.c broker.c episode.c firmware.c invariants.c
+  invariants_acl.c invariants_rows.c observer.c marks.c operator.c port.c process.c
   stranger.c trials.c wire.c world.c ${memdisk})
 target_include_directories(postbag_sim PUBLIC
   ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests/support)

@@ -9,7 +9,7 @@
 #ifndef POSTBAG_SIM_BACKEND_H
 #define POSTBAG_SIM_BACKEND_H
 
-#include "book.h"
+#include "model.h"
 #include "postbag/transport.h"
 
 #define BACKEND_TOPIC "receipts"

@@ -10,8 +10,8 @@
 #ifndef POSTBAG_SIM_RADIO_H
 #define POSTBAG_SIM_RADIO_H
 
-#include "luck.h"
 #include "relay.h"
+#include "rng.h"
 
 /* What an outage does to the connection. */
 enum outage {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The whole state of an episode: the clock, the disk, the broker, the processes
- * with their firmware and relays, the reference model (book.h), and the last
- * snapshot of the database (look.h). There is one thread, and time passes only
+ * with their firmware and relays, the reference model (model.h), and the last
+ * snapshot of the database (observer.h). There is one thread, and time passes only
  * when the simulation advances it.
  */
 #ifndef POSTBAG_SIM_WORLD_H
@@ -12,12 +12,12 @@
 
 #include "acl.h"
 #include "backend.h"
-#include "book.h"
 #include "broker.h"
-#include "look.h"
-#include "luck.h"
 #include "marks.h"
+#include "model.h"
+#include "observer.h"
 #include "process.h"
+#include "rng.h"
 
 enum { PROCESSES = 3, LOCKS = 16, CONSUMERS = 3 };
 

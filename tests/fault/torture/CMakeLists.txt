@@ -4,10 +4,11 @@
 if(POSTBAG_SANITIZE STREQUAL "thread")
   return()
 endif()
-add_library(postbag_torture STATIC contract.c ending.c furnish.c fuse.c lives.c
-  lives_admin.c lives_engine.c lives_inbox.c lives_receipts.c lives_repair.c
-  lives_requests.c lives_salvage.c lives_texts.c lives_upkeep.c lives_writer.c
-  main.c scene.c stage.c torture.c)
+add_library(postbag_torture STATIC contract.c ending.c furnish.c injector.c
+  scenarios.c scenarios_admin.c scenarios_engine.c scenarios_inbox.c
+  scenarios_receipts.c scenarios_repair.c scenarios_requests.c scenarios_salvage.c
+  scenarios_texts.c scenarios_upkeep.c scenarios_writer.c main.c fixture.c testdb.c
+  torture.c)
 target_compile_definitions(postbag_torture PRIVATE
   POSTBAG_INCLUDE_DIR="${PROJECT_SOURCE_DIR}/include/postbag")
 target_include_directories(postbag_torture PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
@@ -32,7 +33,7 @@ target_link_options(torture_own_memory PRIVATE LINKER:--wrap=malloc
 postbag_add_torture(disk)
 postbag_add_torture(statements)
 postbag_wrap_sql(torture_statements)
-# All lives take a quarter of an hour, so the gate has those of the main paths.
+# All scenarios take a quarter of an hour, so the gate has those of the main paths.
 add_test(NAME torture_statements_share COMMAND torture_statements
   put own_transaction claim pull inbox_add open relay commands)
 set_tests_properties(torture_statements_share PROPERTIES PROCESSORS 3 COST 1000)

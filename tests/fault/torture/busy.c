@@ -4,7 +4,7 @@
  * the scenario makes its k-th call to the public API. In a second variant, it holds
  * the lock during all later calls too.
  */
-#include "scene.h"
+#include "fixture.h"
 
 enum lock_kind { LOCK_WRITE, LOCK_READ };
 

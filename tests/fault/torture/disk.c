@@ -3,8 +3,8 @@
  * call can return. */
 #include <sqlite3.h>
 
+#include "fixture.h"
 #include "memdisk.h"
-#include "scene.h"
 
 static uint64_t calls_before;
 static const struct fault_spec *fault_spec;

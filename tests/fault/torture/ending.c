@@ -4,8 +4,8 @@
 
 #include <string.h>
 
+#include "fixture.h"
 #include "postbag/care.h"
-#include "scene.h"
 
 enum { LONG_ENOUGH_MS = 60000 };
 

@@ -10,7 +10,7 @@
 #include "postbag/admin.h"
 #include "postbag/postbag.h"
 #include "sim_port.h"
-#include "stage.h"
+#include "testdb.h"
 
 static void require(int err, const char *what, const char *why)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Makes the functions of the port and of the transport fail, one at a time. */
-#include "scene.h"
+#include "fixture.h"
 
 #define PORT(call_, code_) \
     { \

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "cases.h"
+#include "fixture.h"
 #include "proof.h"
-#include "scene.h"
 
 static const struct postbag_message message = {
     .struct_size = sizeof(message), .topic = "put", .payload = NULL};

@@ -9,7 +9,7 @@
 
 #include "contract.h"
 #include "ending.h"
-#include "scene.h"
+#include "fixture.h"
 
 enum { CALLED = 128, PRINTS = 4096 };
 

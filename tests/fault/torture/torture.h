@@ -4,7 +4,7 @@
  *
  * In a scenario, firmware or a tool uses some public functions. It has a setup,
  * an action (the "act") and a check. A "trial" is one run of the act in which
- * the k-th call of a kind fails, either once or from then on (fuse.h).
+ * the k-th call of a kind fails, either once or from then on (injector.h).
  *
  * After the act, faults are switched off. Every error must be one that the
  * function documents. No lock may be held, and no change may be half done. A
@@ -21,11 +21,11 @@
 #include <stdint.h>
 
 #include "fake_transport.h"
-#include "fuse.h"
+#include "injector.h"
 #include "postbag/admin.h"
 #include "postbag/postbag.h"
 #include "sim_port.h"
-#include "stage.h"
+#include "testdb.h"
 
 #define UNKNOWN_COMMIT "the outcome is unknown"
 

@@ -4,13 +4,13 @@
  * too often, or are kept for another destination. Commands arrive out of version
  * order, and are purged after a short time.
  */
-#include "lives.h"
+#include "scenarios.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "fixture.h"
 #include "postbag/versions.h"
-#include "scene.h"
 
 /* ---- messages ----------------------------------------------------------- */
 

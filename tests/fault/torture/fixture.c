@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See scene.h. */
-#include "scene.h"
+/* See fixture.h. */
+#include "fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See book.h. */
+/* See model.h. */
 #include <stdlib.h>
 #include <string.h>
 

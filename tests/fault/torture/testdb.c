@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See stage.h. */
-#include "stage.h"
+/* See testdb.h. */
+#include "testdb.h"
 
 #include <dirent.h>
 #include <sqlite3.h>

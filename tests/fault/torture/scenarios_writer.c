@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* Scenarios of firmware that puts messages in its own transactions. */
-#include "lives.h"
+#include "scenarios.h"
 
 #include <string.h>
 
+#include "fixture.h"
 #include "postbag/pressure.h"
-#include "scene.h"
 
 /* ---- open and close ----------------------------------------------------- */
 

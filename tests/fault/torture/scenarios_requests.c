@@ -5,14 +5,14 @@
  * each command that should run must have one effect and at most one reply. The
  * other commands must have no effect and no reply.
  */
-#include "lives.h"
+#include "scenarios.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "fixture.h"
 #include "postbag/inbox.h"
 #include "postbag/stats.h"
-#include "scene.h"
 
 enum { ROUND_MS = 1500, RECOVERY_MS = 20000, RECOVERY_ROUNDS = 6 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The table of all scenarios. */
-#include "lives.h"
+#include "scenarios.h"
 
 const struct scenario *const torture_scenarios[] = {&scenario_texts,
     &scenario_ids,

@@ -4,10 +4,10 @@
  * report whatever it leaves out, and must not mistake a lack of memory for
  * damage.
  */
-#include "lives.h"
+#include "scenarios.h"
 
+#include "fixture.h"
 #include "postbag/care.h"
-#include "scene.h"
 
 enum { APPLICATION_ID = 7, MAX_ROWS = 1000 };
 

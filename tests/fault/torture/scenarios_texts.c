@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /* Scenarios for functions that need no database: texts, ids, and the creation
  * of the Paho transport. */
-#include "lives.h"
+#include "scenarios.h"
 
 #include <string.h>
 
+#include "fixture.h"
 #include "postbag/admin.h"
 #include "postbag/care.h"
 #include "postbag/linux.h"
 #include "postbag/profile.h"
 #include "postbag/transport.h"
-#include "scene.h"
 #ifdef TORTURE_PAHO
 #include "postbag/paho.h"
 #endif

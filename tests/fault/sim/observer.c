@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See look.h. */
-#include "look.h"
+/* See observer.h. */
+#include "observer.h"
 
 #include <sqlite3.h>
 #include <string.h>

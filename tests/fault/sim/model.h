@@ -5,8 +5,8 @@
  * received and its answers, and the commands and their effects. The invariants
  * compare the database with it.
  */
-#ifndef POSTBAG_SIM_BOOK_H
-#define POSTBAG_SIM_BOOK_H
+#ifndef POSTBAG_SIM_MODEL_H
+#define POSTBAG_SIM_MODEL_H
 
 #include <stdint.h>
 

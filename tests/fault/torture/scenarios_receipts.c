@@ -5,13 +5,13 @@
  * back end. So the final check (ending.h) fails for any message that counts as
  * delivered although the back end never got it.
  */
-#include "lives.h"
+#include "scenarios.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "scene.h"
+#include "fixture.h"
 
 enum { ROUND_MS = 500, SEQS = 32, TEXT = 16384, STREAM_AND_NONCE = 70 };
 

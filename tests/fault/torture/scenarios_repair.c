@@ -3,14 +3,14 @@
  * Scenarios of tools that change a database. Each change must be atomic, and a
  * query measures how much of it was applied.
  */
-#include "lives.h"
+#include "scenarios.h"
 
 #include <stdlib.h>
 
+#include "fixture.h"
 #include "postbag/care.h"
 #include "postbag/prepare.h"
 #include "postbag/upgrade.h"
-#include "scene.h"
 
 struct change {
     int (*make)(struct torture *t);

@@ -3,8 +3,8 @@
  * The test database: one file in a temporary folder, which is restored to a
  * known state before each trial. Any error here aborts the program.
  */
-#ifndef POSTBAG_TORTURE_STAGE_H
-#define POSTBAG_TORTURE_STAGE_H
+#ifndef POSTBAG_TORTURE_TESTDB_H
+#define POSTBAG_TORTURE_TESTDB_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /* Scenarios of firmware that runs a relay: opening, steps, commands,
  * threads. */
-#include "lives.h"
+#include "scenarios.h"
 
 #include <string.h>
 
+#include "fixture.h"
 #include "postbag/bulk.h"
 #include "postbag/slow.h"
 #include "postbag/stats.h"
 #include "postbag/versions.h"
 #include "postbag/watchdog.h"
-#include "scene.h"
 
 enum { LONG_MS = 2500, BACKOFF_MS = 120000 };
 

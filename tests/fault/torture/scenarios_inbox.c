@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* Scenarios of firmware that claims requests and pulls commands. */
-#include "lives.h"
+#include "scenarios.h"
 
 #include <string.h>
 
+#include "fixture.h"
 #include "postbag/claim.h"
 #include "postbag/pull.h"
-#include "scene.h"
 
 static const char answer[] = "valve is open";
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* The handles and transports that the scenarios use. They are opened before fault
  * injection begins. Afterwards, each call to the port or to a transport asks the
- * fault injector (fuse.h) whether it should fail. */
-#ifndef POSTBAG_TORTURE_SCENE_H
-#define POSTBAG_TORTURE_SCENE_H
+ * fault injector (injector.h) whether it should fail. */
+#ifndef POSTBAG_TORTURE_FIXTURE_H
+#define POSTBAG_TORTURE_FIXTURE_H
 
 #include "torture.h"
 

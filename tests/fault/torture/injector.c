@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See fuse.h. */
-#include "fuse.h"
+/* See injector.h. */
+#include "injector.h"
 
 #include <stddef.h>
 #include <string.h>

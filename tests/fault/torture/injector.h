@@ -5,8 +5,8 @@
  * too. The wrappers for memory, the port, the transport and locks consult it at
  * each call. It is not thread-safe.
  */
-#ifndef POSTBAG_TORTURE_FUSE_H
-#define POSTBAG_TORTURE_FUSE_H
+#ifndef POSTBAG_TORTURE_INJECTOR_H
+#define POSTBAG_TORTURE_INJECTOR_H
 
 #include <stdint.h>
 

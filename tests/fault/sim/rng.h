@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The seeded random number generator (SplitMix64). All randomness in an episode
  * derives from one seed, so that the episode can be replayed. */
-#ifndef POSTBAG_SIM_LUCK_H
-#define POSTBAG_SIM_LUCK_H
+#ifndef POSTBAG_SIM_RNG_H
+#define POSTBAG_SIM_RNG_H
 
 #include <stddef.h>
 #include <stdint.h>

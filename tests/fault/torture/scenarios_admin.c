@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /* Scenarios of tools that create, open or inspect a database. */
-#include "lives.h"
+#include "scenarios.h"
 
 #include <string.h>
 
+#include "fixture.h"
 #include "postbag/care.h"
 #include "postbag/inspect.h"
 #include "postbag/prepare.h"
 #include "postbag/stats.h"
 #include "postbag/upgrade.h"
-#include "scene.h"
 
 /* ---- creating and opening ----------------------------------------------- */
 

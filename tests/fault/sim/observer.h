@@ -3,8 +3,8 @@
  * The observer reads the database after each step. It has its own connection
  * and never writes.
  */
-#ifndef POSTBAG_SIM_LOOK_H
-#define POSTBAG_SIM_LOOK_H
+#ifndef POSTBAG_SIM_OBSERVER_H
+#define POSTBAG_SIM_OBSERVER_H
 
 #include <stddef.h>
 #include <stdint.h>
