@@ -5,15 +5,16 @@
  * firmware and its relay run.  The `postbag` command is built on it.
  *
  * An *admin* is a struct postbag_admin, and owns one SQLite connection.  It
- * never waits for the network, reads in short transactions, and the relay sees
- * each of its changes atomically.
+ * reads in short transactions, and never waits for the network.  The relay sees
+ * each of the admin's changes atomically.
  *
  * Rules for this header, in addition to those of postbag.h:
  * - Use an admin on one thread at a time.  Functions without an admin may be
- *   called on any thread.  Calls block on SQLite and in their callbacks.
+ *   called on any thread.  A call can block while SQLite or your callback
+ *   runs.
  * - Besides the errors listed, a call can return EBUSY (the database stayed
  *   locked for busy_ms), EIO, ENOSPC, ENOMEM and ECORRUPT.
- * - A callback must not use the admin.  Its arguments are valid during the
+ * - A callback must not use the admin.  Its arguments are valid only during the
  *   call.  A nonzero result stops the iteration and is returned to you.
  * - A destination `dest` of NULL means "main".
  */
@@ -97,8 +98,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_init(
 /**
  * List the SQL statements that create an outbox, for your own migration or a
  * database in memory.  Run them in order, preferably in one transaction, and
- * stop at an error.  They leave an existing outbox unchanged.  The first one
- * fails if the outbox is incomplete, or one of its names is taken.
+ * stop at an error.  They leave an existing outbox unchanged.  The first
+ * statement fails if an existing outbox is incomplete, or if the application
+ * already uses one of Postbag's names.
  * @param max_payload  payload limit in bytes; 0: 65536
  * @param each         gets each statement: one line that ends with a semicolon
  * @return POSTBAG_OK, EINVAL, ESQLITE
@@ -114,10 +116,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_init_sql(uint32_t max_payload,
  * that overwrite in place (ext4, xfs, tmpfs).  On copy-on-write ones (UBIFS,
  * F2FS, btrfs) it guarantees nothing: use option min_free_bytes.
  *
- * The call first checks the free space with the port's `room` function.  If
- * space still runs out, it releases the free pages as postbag_admin_vacuum()
- * does.  It skips that if the relay has repaired damage since the last vacuum.
- * A table outbox_filler may then remain; the next call removes it.
+ * The call first checks the free space with the port's `room` function.  If the
+ * disk fills all the same, the call gives the free pages back to the file
+ * system, as postbag_admin_vacuum() does.  It skips that cleanup if the relay has
+ * repaired damage since the last vacuum.  A table outbox_filler may then remain,
+ * which the next call removes.
  *
  * The file stays within db_bytes if that is enough for your own tables and for a
  * backlog of max_bytes.
@@ -314,9 +317,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_status(
     struct postbag_admin *a, const char *dest, struct postbag_status *out);
 
 /**
- * Get the path of the file in which a relay reports its live state.  The file
- * has key=value lines, and the relay replaces it atomically.  The file exists
- * once a relay has run since boot.
+ * Get the path of the file in which a relay reports its live state.  The file has
+ * key=value lines, and the relay replaces it atomically.  It exists only if a relay
+ * has run since boot.
  * @param run_dir  the relay's option run_dir
  * @param out      buffer of `size` bytes; NUL-terminated
  * @return POSTBAG_OK, ETOOBIG (the buffer is too small)
@@ -352,8 +355,9 @@ enum postbag_from {
 };
 
 /**
- * Add a destination, with an fsync; an existing one is not changed.  Messages
- * for all destinations now wait for it too, so it needs a relay (option dest).
+ * Add a destination, with an fsync; an existing one is not changed.  A message
+ * that is for all destinations then stays until the new one has it too.  So run
+ * a relay for the new destination, with option dest.
  * @param name  1 to 64 letters, digits, `_`, `-` and `.`
  * @param from  POSTBAG_FROM_OLDEST scans the log while holding the write lock
  * @return POSTBAG_OK, EINVAL (name or from), ESTATE (read-only)
@@ -364,7 +368,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_dest_add(
 /**
  * Delete a destination with its cursors, counters, profile, held and dead
  * messages and outbox_lost rows, with an fsync.  Messages that waited only for
- * it are never sent and get purged; check postbag_admin_status() first.
+ * this destination are purged without being sent, so check
+ * postbag_admin_status() first.
  * @return POSTBAG_OK, EINVAL (name is NULL), ENOTFOUND, ESTATE (a relay owns it
  *         and must be stopped, it is the last destination, or read-only)
  */
@@ -629,8 +634,8 @@ struct postbag_archive {
  * at the oldest and stops before the first unsettled message.  Its position is
  * recorded after every 256 rows.  Dropped messages are skipped; held and dead
  * ones appear once, in that state.  After a crash the last rows may be exported
- * again.  Purging does not wait for the archive, so keep_s or keep_rows must
- * cover the time between two runs.
+ * again.  The purge also deletes messages that are not archived yet.  So set
+ * keep_s or keep_rows high enough to keep them until the next export.
  * @param count_out  optional; rows exported and recorded
  * @param gone_out   optional; rows purged before they could be exported
  * @return POSTBAG_OK, ENOTFOUND (unknown destination), ESTATE (read-only),

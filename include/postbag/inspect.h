@@ -1,3 +1,3 @@
 /* SPDX-License-Identifier: MIT */
-/* Kept for compatibility. */
+/* Kept so that older programs still compile.  Use postbag/admin.h instead. */
 #include "postbag/admin.h"

@@ -47,11 +47,14 @@ static int child_survives(void)
     return ended > 0 && status == 0;
 }
 
-/* Returns 1 if BusyBox's ntpd seems to be synchronizing the clock.  With that
- * daemon, STA_UNSYNC is misleading: it gives the kernel no error estimate, so the
- * kernel sets the flag again a second after each update.  We recognise the daemon
- * by STA_PLL without STA_NANO and without an estimate.  Other daemons that set
- * STA_PLL also set one of those two. */
+/* Returns 1 if BusyBox's ntpd seems to be synchronizing the clock.
+ *
+ * With that daemon, the kernel's flag STA_UNSYNC is misleading.  The daemon gives
+ * the kernel no error estimate, so the kernel sets the flag again a second after
+ * each update.
+ *
+ * We recognise the daemon because it sets STA_PLL, but neither STA_NANO nor an
+ * error estimate.  Other daemons that set STA_PLL also set one of those two. */
 static int is_kept_by_busybox(const struct timex *state)
 {
     return (state->status & (STA_PLL | STA_NANO)) == STA_PLL &&

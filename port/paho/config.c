@@ -253,9 +253,9 @@ static int check(const struct postbag_paho_config *c, struct servers *servers,
         err = postbag__paho_proxy_check(servers->is_tls, why);
     if (err != POSTBAG_OK)
         return err;
-    /* Without client_id, the broker would have to assign an ID.  MQTT 3.1.1
-     * (3.1.3.1) allows that only with a clean session, so require client_id for
-     * that version. */
+    /* MQTT 3.1.1 (mqtt_version 4) needs a client_id.  Without one, the broker would
+     * have to assign an ID, and section 3.1.3.1 allows that only for a clean
+     * session. */
     if (c->client_id == NULL && c->mqtt_version == 4)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
             "client_id: is required when mqtt_version is 4");

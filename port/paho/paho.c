@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The transport over Paho's MQTTAsync: create, connect, disconnect, destroy.
+ * Creates, connects, disconnects and destroys the transport that uses Paho's
+ * MQTTAsync API.
  *
- * Each connection attempt has its own Paho handle.  For an IP address, connect
- * creates it; for a host name, the resolver's thread does after the lookup.
+ * Each connection attempt has its own Paho handle.  If the broker is given as an IP
+ * address, the transport's `connect` function creates the handle.  If it is a host
+ * name, the resolver's thread creates the handle after the lookup.
  *
- * No callback runs once MQTTAsync_destroy has returned: it unregisters the
- * handle under the mutex that Paho holds around callbacks.  It fails every
- * queued or unacknowledged message on the calling thread.  It also sends
- * DISCONNECT, so MQTTAsync_disconnect, which can wait 3 s, is not needed.
+ * We end a connection with MQTTAsync_destroy, and rely on three of its effects:
+ * - No callback runs after it has returned, because it unregisters the handle under
+ *   the mutex that Paho holds around callbacks.
+ * - It reports every queued or unacknowledged message as failed, on the calling
+ *   thread.
+ * - It sends DISCONNECT.  So we do not need MQTTAsync_disconnect, which can wait
+ *   for 3 s.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -198,9 +203,10 @@ static void end_connection(struct paho *t)
     t->up = NULL;
 }
 
-/* Runs at process exit.  It ends the connection, which could otherwise use OpenSSL
- * after OpenSSL has been cleaned up.  An established connection is left alone until
- * that cleanup begins.  The engine sees an ordinary loss of the connection. */
+/* Runs at process exit, and ends the connection so that it cannot use OpenSSL after
+ * OpenSSL's cleanup.  An attempt to connect is ended at once.  An established
+ * connection is ended only when the cleanup begins.  The engine sees an ordinary
+ * loss of the connection. */
 static void *leave_openssl(void *transport)
 {
     struct paho *t = transport;

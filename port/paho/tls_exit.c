@@ -3,18 +3,20 @@
  * Keeps connections from using OpenSSL after its cleanup at process exit.
  *
  * OpenSSL 3 frees its state in an exit handler.  Our threads may still be using
- * OpenSSL then, for example if a C++ global stops the engine only later, in its
- * destructor.  Only the first user of OpenSSL in a process can turn that
- * handler off.  If we are the first, we turn it off.
+ * OpenSSL then.  For example, the destructor of a C++ global may stop the engine
+ * only after that handler has run.
  *
- * If the application used OpenSSL first, we stop using it in two steps:
- * - Our own exit handler, which runs earlier, ends TLS attempts and allows no more.
- *   Paho crashes if it starts a handshake once the cleanup has begun.
- * - When the cleanup begins, established connections end.  Until then, another exit
- *   handler can still deliver messages and disconnect in order.
+ * If we are the first in the process to use OpenSSL, we turn its exit handler off.
+ * Otherwise we cannot, so we end our connections in two steps:
+ * - Our own exit handler runs before OpenSSL's.  It ends all attempts to connect
+ *   with TLS, and forbids new ones.  Paho would crash if it started a handshake
+ *   during or after the cleanup.
+ * - Established connections end only when OpenSSL's cleanup begins.  Until then,
+ *   another exit handler can still deliver messages and disconnect cleanly.
  *
- * exit() may be called from a callback that holds our locks or Paho's.  So each
- * connection is ended by a new thread, for which we wait a limited time.
+ * exit() may be called from a callback that holds our locks or Paho's.  Ending a
+ * connection on that thread could deadlock.  So a new thread ends each connection,
+ * and we wait for it only for a limited time.
  */
 #include <openssl/crypto.h>
 #include <stdatomic.h>
@@ -32,7 +34,9 @@ static _Atomic enum exit_phase phase;
 static _Atomic pid_t process;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct paho *transports; /* linked by at_exit.next */
+/* All transports, so that they can be ended at exit.  They are linked by
+ * at_exit.next. */
+static struct paho *transports;
 
 enum exit_phase postbag__paho_exit_phase(void)
 {
@@ -48,8 +52,8 @@ void postbag__paho_exit_note_attempt(struct paho *t)
 static void enter(enum exit_phase next)
 {
     struct timespec deadline;
-    /* The phase is already reached if the application itself called
-     * OPENSSL_cleanup. */
+    /* This phase, or a later one, may have been reached before the exit.  That
+     * happens if the application itself has called OPENSSL_cleanup. */
     if (phase >= next)
         return;
     phase = next;

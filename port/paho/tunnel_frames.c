@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * WebSocket frames (RFC 6455, 5).  MQTT treats them as a byte stream, so frames
- * are not buffered whole, and their size does not matter.
+ * Writes and reads WebSocket frames (RFC 6455, section 5).  For MQTT, the frames'
+ * payloads are just one stream of bytes.  So an incoming frame need not be buffered
+ * whole, and may have any size.
  */
 #include <stdio.h>
 #include <sys/random.h>
@@ -25,7 +26,8 @@ unsigned postbag__paho_ws_wrap(struct buffer *b, unsigned opcode)
     size_t len = b->end - b->at;
     unsigned char *payload = b->bytes + b->at;
     unsigned char *mask = payload - 4;
-    /* Avoid RAND_bytes, which may query a TPM on each call. */
+    /* Get the random mask from the kernel.  OpenSSL's RAND_bytes may query a TPM on
+     * each call. */
     if (getrandom(mask, 4, 0) != 4)
         return 0;
     for (size_t i = 0; i < len; i++)

@@ -15,14 +15,15 @@ struct entry {
     const char *text;
     size_t len;
     size_t number; /* its position in the list, from 1 */
-    /* The first '?' in the whole option, or the option's end if it has none. */
+    /* The first '?' in the whole option, or the option's end if it has none.  Error
+     * messages show nothing from here on (see bad_uri). */
     const char *query;
 };
 
 /* Reports an invalid URI.  The message shows nothing after the first '?' in the
- * option, because a query may hold a secret token.  That also hides all later URIs
- * in the list.  If the token contains a comma, what looks like a later URI is
- * really the rest of the token. */
+ * option, because a query may contain a secret token.  Later URIs in the list are
+ * hidden too, on purpose: if the token contains a comma, the rest of the token
+ * looks like another URI. */
 static int bad_uri(
     const struct entry *entry, const char *what, struct postbag_fault *why)
 {

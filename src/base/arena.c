@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The buffer grows by doubling.  If that fails, the contents stay valid and the
- * error is kept. */
+/* Implements arena.h.  The buffer grows by doubling.  If there is no memory for
+ * that, the contents stay valid, and the error is stored in the field `err`. */
 #include "base/arena.h"
 
 #include <string.h>

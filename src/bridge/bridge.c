@@ -27,11 +27,13 @@ struct bridge {
     struct postbag *engine;
     struct uplink uplink;
     struct running sections[SLOTS];
-    /* Stores the messages from the remote broker, and deletes obsolete records of
-     * retained values. */
+    /* The thread that stores the messages from the remote broker.  It also deletes
+     * obsolete records of retained values. */
     struct postbag_thread *thread;
     atomic_int must_stop;
-    int64_t sweep_us, sweep_pause_us; /* guarded by the store's lock */
+    /* When obsolete records are next deleted, and the pause between such sweeps.
+     * The store's lock guards both. */
+    int64_t sweep_us, sweep_pause_us;
 };
 
 static int peer_open(struct peer *p, const struct postbag_port *port)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Publishes forwarded messages from the inbox at a local broker. */
+/* Takes the messages that came from the remote broker out of the inbox, and
+ * publishes them to a local broker. */
 #include "bridge/delivery.h"
 
 #include <stdio.h>
@@ -153,9 +154,10 @@ static int count_attempt(
 
     how.for_good = !describe(slot, why, sizeof(why));
     how.why = why;
-    /* The broker refuses the row's whole topic.  Give the row the shortest
-     * delay, because a waiting row holds up other topics.  The probes of the
-     * refused topic have their own backoff. */
+    /* If the broker refuses the row's whole topic, give the row the shortest retry
+     * delay.  The scan of the inbox waits for a delayed row, so a long delay would
+     * hold up other topics.  The refused topic is still not retried too often,
+     * because its probes have their own backoff. */
     if (is_blocked) {
         how.for_good = 0;
         how.retry_base_ms = how.retry_cap_ms = LEAST_RETRY_MS;
@@ -174,9 +176,9 @@ static int count_attempt(
     return POSTBAG_OK;
 }
 
-/* Stores the broker's refusal as the row's error, unless the row has one
- * already.  It is called only for a topic's oldest row.  That row keeps its
- * first error, so later probes of the topic cause no write. */
+/* Stores the broker's refusal in the row's column `error`.  This is called only for
+ * the oldest row of a refused topic.  An existing error is kept, so that repeated
+ * probes of the topic cause no more writes. */
 static int store_refusal(struct delivery *d, const struct delivery_slot *slot)
 {
     struct store *s = &d->ctx->store;
@@ -224,8 +226,9 @@ static int block_topic(struct delivery *d, const struct delivery_slot *slot)
         log_refusal(d, slot->arrival);
     if (s->options.is_max_attempts_set)
         return count_attempt(d, slot, 1);
-    /* Ignore a failure to store the error: it must not stop other topics, and the
-     * next probe tries again. */
+    /* Store the refusal in the topic's oldest row.  If that write fails, go on, so
+     * that other topics are still delivered.  The next refused probe repeats the
+     * write. */
     if (blocked_is_oldest(&d->blocked, slot->topic, slot->arrival))
         (void)store_refusal(d, slot);
     return POSTBAG_OK;
@@ -323,8 +326,8 @@ static int64_t send_one(struct delivery *d, const struct incoming *m)
                  : m->frame.topic == NULL     ? POSTBAG_EINVAL
                                               : POSTBAG_OK;
 
-    /* The row's topic is refused.  The row was loaded to be sent as a probe,
-     * but the time allowed for that probe has just ended. */
+    /* The row was loaded as a probe for a refused topic, but the time allowed for
+     * that probe has run out since.  Do not send it. */
     if (action == BLOCKED_WAIT)
         return 0;
     if (m->wait_ms > 0)
@@ -391,10 +394,11 @@ static int64_t backoff_ms(struct delivery *d, int is_longest)
         d->blocked.rounds + 1, o.retry_base_ms, o.retry_cap_ms, bits);
 }
 
-/* Restarts the scan of the inbox when probes for refused topics are due, or
- * when the inbox has become full.  A round of probes waits until no row is in
- * flight, because the broker could still refuse such a row and so block another
- * topic. */
+/* Restarts the scan of the inbox when probes for refused topics are due, or when
+ * the inbox has become full.
+ *
+ * A round of probes begins only when no row is in flight.  The broker could still
+ * refuse a row in flight, which would add another refused topic. */
 static void step_blocked(struct delivery *d)
 {
     int64_t now_ms = host_ms(&d->ctx->host);
@@ -445,8 +449,8 @@ int64_t delivery_step(struct delivery *d, int has_new_rows)
         if (wait_ms > 0)
             d->next_check_ms = host_ms(&d->ctx->host) + wait_ms;
     }
-    /* Check the refused topics again, because the loop above may have just
-     * ended a round of probes. */
+    /* The loop above may have ended a round of probes.  If so, this call schedules
+     * the next round. */
     step_blocked(d);
     if (d->count > 0 && count_settled(d) == d->count)
         return 0;
@@ -483,9 +487,11 @@ static void note_break(struct delivery *d)
     }
 }
 
-/* Returns 1 if the broker disconnected because it refused a message.  A DISCONNECT
- * does not say which message.  So if several rows were unanswered, none is blamed,
- * and they are resent one at a time. */
+/* Returns 1 if the broker disconnected because it refused a message.
+ *
+ * A DISCONNECT does not say which message was refused.  If just one row was
+ * unanswered, that row is blamed.  If several were, they are resent one at a time
+ * to find the refused one. */
 static int note_hang_up(struct delivery *d, int reason)
 {
     int has_puback = host_ms(&d->ctx->host) < d->hang_up_until_ms;

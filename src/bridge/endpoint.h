@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An endpoint is the bridge's use of one broker connection, local or remote.  It
- * keeps track of the MQTT session, subscribes so that the broker repeats its
- * retained values, and sends the messages that bypass the database (direct.h).  It
- * runs on the connection's thread.
+ * An endpoint is the bridge's state for one broker connection, local or remote.
+ * Its code runs on the connection's thread, and has three tasks:
+ * - It keeps track of the MQTT session.
+ * - It subscribes, which also makes the broker send its retained values.
+ * - It sends the messages that bypass the database (direct.h).
  */
 #ifndef POSTBAG_SRC_BRIDGE_ENDPOINT_H
 #define POSTBAG_SRC_BRIDGE_ENDPOINT_H
@@ -11,17 +12,19 @@
 #include "bridge/reader.h"
 
 struct endpoint {
-    /* The endpoint also takes its context, broker and link from this struct. */
+    /* The subscriptions on this connection.  This field also has the pointers to
+     * the endpoint's context, broker and link. */
     struct subscriptions subscriptions;
     struct reader reader;
-    /* The name under which the session's filters are stored.  For the remote
-     * broker, the server's number is appended to it. */
+    /* The name under which the database stores this session's topic filters.  The
+     * remote broker can be a list of servers, so there the number of the connected
+     * server is appended. */
     char session[256];
     /* The limit on messages in flight, for the messages that bypass the
      * database.  The endpoint's owner sets it. */
     unsigned window;
     /* The generation number of the last connection whose session was recorded in
-     * the database. */
+     * the database.  It ensures that this is done only once per connection. */
     uint32_t prepared;
     int64_t opened_us;
     int64_t subscribe_us; /* earliest time for the next SUBSCRIBE */
@@ -40,9 +43,9 @@ void endpoint_close(struct endpoint *e);
 /* Call this whenever the link enters a new phase.  With may_defer, PUBACKs may be
  * delayed so that several messages are stored in one transaction. */
 void endpoint_observe(struct endpoint *e, enum link_phase phase, int may_defer);
-/* Call this after each step of the link.  It subscribes if needed, and sends
- * queued messages.  With is_down, forwarding is reported as blocked.  Returns when
- * to call again. */
+/* Call this after each step of the link.  It subscribes if needed, and sends queued
+ * messages.  Returns the time of the next call.  Set is_down if this broker cannot
+ * take messages: forwarding is then reported as blocked. */
 int64_t endpoint_step(struct endpoint *e, int64_t now_us, int is_down);
 /* Queues a retained "1" or "0" on `topic`, to report whether the link is up.
  * Returns OK or an error. */

@@ -30,7 +30,9 @@ struct store {
     struct postbag_writer *writer;
     struct postbag_wake *nap; /* never signalled; waiting on it is a sleep */
     struct store_options options;
-    uint64_t remote_broker;         /* a hash of the remote broker's URI */
+    /* A hash of the remote broker's URI.  It goes into the records of forwarded
+     * retained values, so that they no longer match if the URI changes. */
+    uint64_t remote_broker;
     char stream[STREAM_DIGITS + 1]; /* the outbox's stream id, in hex */
 };
 
@@ -40,8 +42,8 @@ struct store {
 /* Opens the database if necessary, and copies the engine's options.  Later
  * transactions share that engine's write mutex. */
 int store_attach(struct store *s, struct postbag *engine);
-/* Reopens the writer without the engine, so that storing goes on after the engine
- * is closed. */
+/* Reopens the writer so that it no longer depends on the engine.  The bridge can
+ * then still store messages after the engine is closed. */
 void store_detach(struct store *s);
 void store_close(struct store *s);
 /* Reads the stream id into s->stream again, since a restore of the database
@@ -54,8 +56,8 @@ int store_is_relay_topic(const struct store *s, const char *topic);
 int store_begin(struct store *s);
 /* Commits with a sync if `err` is POSTBAG_OK, and otherwise rolls back. */
 int store_end(struct store *s, int err);
-/* Returns err, the result of a call on the writer.  After an error, it copies
- * the writer's fault to db.fault. */
+/* Pass the result of a call on s->writer as `err`.  If it is an error, this copies
+ * the writer's fault to s->db.fault.  Returns `err`. */
 int store_explain(struct store *s, int err);
 int store_no_memory(struct store *s);
 

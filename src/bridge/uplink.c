@@ -8,9 +8,9 @@
 
 _Static_assert((int)DIRECT_TOKEN == (int)SUBSCRIBER_TOKEN, "tokens");
 
-/* Returns what the current forwarding rules require of the remote connection.  If
- * state_topic is not NULL, the remote state topic is copied to it.  It must be as
- * large as u->state_topic. */
+/* Returns what the current forwarding rules require of the remote connection.  Also
+ * copies the remote state topic to `state_topic`, unless that is NULL.  That buffer
+ * must be as large as u->state_topic. */
 static struct uplink_needs read_needs(const struct uplink *u, char *state_topic)
 {
     struct uplink_needs n = {0};
@@ -57,10 +57,9 @@ static void set_options(struct uplink *u, struct link_options *o)
         o->will_topic = u->state_topic;
         o->will_payload = "0";
     }
-    /* The SUBACKs for forwarding can arrive late, because the broker first sends
-     * the session's backlog and the retained messages.  Waiting for them would
-     * delay urgent messages.  So send at once if the link has only forwarding
-     * subscriptions. */
+    /* If all subscriptions of the link are for forwarding, start sending without
+     * waiting for their SUBACKs.  Waiting would delay urgent messages, because the
+     * broker may first send the session's backlog and the retained messages. */
     u->engine->out.link.sends_early = u->engine->out.receive == NULL &&
                                       u->engine->out.listener.deliver == NULL;
     /* If this connection also receives commands, keep the session options that
@@ -80,9 +79,10 @@ static void observe(void *arg, enum link_phase phase)
 
     if (phase == LINK_OPENING)
         set_options(u, &c->link.options);
-    /* A reload after this connection was opened has added rules that need a broker
-     * session.  This connection may have none.  Mark it as already prepared, which
-     * skips the step that records its session in the database. */
+    /* The rules need a broker session now, but did not when this connection was
+     * opened: a reload has changed them.  So this connection may have no session,
+     * and none must be recorded for it in the database.  Setting `prepared` makes
+     * the endpoint skip that recording. */
     else if (!u->current.has_session && read_needs(u, NULL).has_session)
         u->endpoint.prepared = c->link.generation;
     /* Defer PUBACKs only if the connection receives no commands, because a command
@@ -137,9 +137,9 @@ static int64_t step(void *arg, int64_t now_us)
     const struct reader *r = &u->endpoint.reader;
     int is_up = l->state == LINK_UP && !l->is_leaving;
 
-    /* We may have reconnected on purpose, so that the broker resends messages that
-     * we could not store.  If a connection or attempt has failed since then, treat
-     * that as an ordinary outage. */
+    /* is_refetching means that we are reconnecting on purpose, so that the broker
+     * resends messages that we could not store.  If the link has failed since that
+     * began, this is now an ordinary outage, so clear the flag. */
     if (l->ends != u->refetch_ends)
         u->ctx->remote.is_refetching = 0;
     if ((atomic_exchange(&u->may_differ, 0) ||

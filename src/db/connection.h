@@ -33,24 +33,26 @@ POSTBAG_CHECK int postbag__db_demand_traits(struct db *db, unsigned traits);
 POSTBAG_CHECK int postbag__db_open(struct db *db, const char *path,
     unsigned how, enum db_sync sync, uint32_t busy_ms);
 /* Like postbag__db_open, but for a process's first connection.  It also allocates
- * disk blocks for the -shm file.  A connection that writes also gets a guard, which
- * detects that the database files were replaced (guard.h). */
+ * disk blocks for the -shm file.  If the connection can write, it gets a guard
+ * (guard.h), which detects when the database files have been replaced. */
 POSTBAG_CHECK int postbag__db_open_backed(struct db *db,
     const struct postbag_port *port, const char *path, unsigned how,
     enum db_sync sync, uint32_t busy_ms);
 /*
  * Opens a possibly corrupt database read-only, without checks and without a
- * checkpoint at close. With is_frozen, it takes no lock and ignores the WAL.
- * Use that if the WAL or its index prevents reading.
+ * checkpoint at close.  Set is_frozen if the WAL or its index prevents reading.
+ * The connection then takes no lock and ignores the WAL.
  */
 POSTBAG_CHECK int postbag__db_open_damaged(
     struct db *db, const char *path, unsigned traits, int is_frozen);
-/* Opens a copy of a database that is on read-only media.  Call it if a normal open
- * has failed with EIO.  The normal open is postbag__db_open with DB_READ, or
- * postbag__db_open_damaged; set is_damaged for the latter.
- * A database that lacks its -shm or -wal file cannot be in use.  So this function
- * reads it without locks, including its WAL if there is one.  For any other
- * database it returns EIO again. */
+/* A fallback that opens a database on read-only media.  Call it after one of these
+ * calls has failed with EIO:
+ * - postbag__db_open with DB_READ.  Pass 0 as is_damaged.
+ * - postbag__db_open_damaged.  Pass 1 as is_damaged.
+ *
+ * It works only if the -shm or -wal file is missing.  Nobody can be using such a
+ * database, so it is read without locks, including its WAL if there is one.  For
+ * any other database, the result is EIO. */
 POSTBAG_CHECK int postbag__db_open_copy(
     struct db *db, const char *path, int is_damaged);
 void postbag__db_close(struct db *db);
@@ -76,14 +78,15 @@ POSTBAG_CHECK int postbag__db_check_writable(struct db *db);
  * memory. */
 POSTBAG_CHECK int postbag__db_borrow(struct db *db, struct sqlite3 *handle);
 /* Frees what Postbag has attached to the application's connection, and leaves the
- * connection open.  A program that calls this instead of postbag__db_close does not
- * link the code that closes files.  Do not call it after a fork. */
+ * connection open.  Do not call it after a fork.  It is separate from
+ * postbag__db_close so that a program that only borrows connections does not link
+ * the code that closes files. */
 void postbag__db_give_back(struct db *db);
 
 /* Checks that SQLite is new enough and was built with threads and JSON. */
 POSTBAG_CHECK int postbag__db_library_check(struct postbag_fault *why);
-/* Is this SQLite free of the WAL-reset bug (fixed in 3.51.3, 3.50.7,
- * 3.44.6)? */
+/* Returns 1 if this SQLite version is free of the WAL-reset bug, which was fixed in
+ * 3.51.3, 3.50.7 and 3.44.6. */
 int postbag__db_checkpoint_is_sound(int version);
 int postbag__db_library_version(void);
 const char *postbag__db_library_name(void); /* such as "3.40.1" */

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The WAL may be invalidated only when the last connection closes and every frame
- * is checkpointed.  Only SQLite can detect that case without a race.  If
- * journal_size_limit is set, SQLite then truncates a persistent WAL while it
- * holds its exclusive lock.  This file intercepts that truncation, and erases the
- * WAL's header instead.
+ * Invalidates the WAL's frames at close, without shrinking the WAL file.
+ *
+ * That is safe only if the connection is the last one, and every frame is
+ * checkpointed.  Only SQLite can check this without a race.  So we set
+ * journal_size_limit, which makes SQLite truncate a persistent WAL in exactly that
+ * case, under its exclusive lock.  We intercept the truncation, and erase the WAL's
+ * header instead.
  */
 #include "db/last_close.h"
 
@@ -57,8 +59,8 @@ static int erase_header(const struct closing *c, sqlite3_file *wal)
     rc = c->database->pMethods->xSync(c->database, SQLITE_SYNC_NORMAL);
     if (rc != SQLITE_OK)
         return rc;
-    /* Overwriting fails on a full copy-on-write file system.  Truncating still
-     * works there. */
+    /* Erase the header by overwriting it.  On a full copy-on-write file system that
+     * write fails, so fall back to truncating the WAL, which still works. */
     if (c->real->xWrite(wal, zeros, sizeof(zeros), 0) != SQLITE_OK)
         rc = c->real->xTruncate(wal, 0);
     return rc == SQLITE_OK ? c->real->xSync(wal, SQLITE_SYNC_NORMAL) : rc;
@@ -145,9 +147,10 @@ void postbag__close_and_clear_wal(struct db *db)
         wal->pMethods = &c.methods;
         if (sqlite3_close(db->handle) == SQLITE_OK)
             return;
-        /* A command handler has left a statement unfinalized, so SQLite will close
-         * the connection only later.  Remove the wrappers, which live on this
-         * stack. */
+        /* The close failed because a command handler has left a statement
+         * unfinalized.  SQLite will close the connection later, after this function
+         * has returned.  Remove the wrappers now, because they are in the local
+         * variable `c`. */
         wal->pMethods = c.real;
     }
     (void)sqlite3_close_v2(db->handle);

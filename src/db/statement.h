@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A running statement, and the connection's cache of compiled ones.  query.h
- * starts statements.
+ * Runs SQL statements, and caches the compiled ones for each connection.  The
+ * functions that start a statement are in query.h.
  *
- * The cache holds only idle statements, reset and without bindings, and looks them
- * up by their SQL text and that text's address.  A running statement is taken out
- * of the cache, so two statements with the same text can run at once.  When the
- * cache is full, the statement that was used longest ago is freed.
+ * The cache finds a statement by its SQL text, which must also be at the same
+ * address as before.  When the cache is full, the least recently used statement is
+ * freed.
+ *
+ * The cache has only idle statements, which are reset and have no bindings.  A
+ * statement is taken out while it runs, so two statements with the same text can
+ * run at once.
  */
 #ifndef POSTBAG_SRC_DB_STATEMENT_H
 #define POSTBAG_SRC_DB_STATEMENT_H
@@ -21,7 +24,7 @@ struct stmt {
     int has_bindings;
 };
 
-/* Steps to the next row: 1, 0 at the end, or an error. */
+/* Steps to the next row.  Returns 1 for a row, 0 at the end, or an error. */
 POSTBAG_CHECK int postbag__row(struct stmt *s);
 /* Ends the statement and returns it to the cache.  Harmless if it is not
  * running. */
@@ -54,9 +57,9 @@ POSTBAG_CHECK int postbag__exec_all(
     postbag__exec_all(db, list, sizeof(list) / sizeof((list)[0]))
 /* Puts a statement into the cache before its first use. */
 POSTBAG_CHECK int postbag__precompile(struct db *db, const char *sql);
-/* Compiles a statement anew, without running it.  Success shows that the SQL and
- * the schema are sound.  A caller can then blame the statement's errors on a
- * damaged row. */
+/* Checks that `sql` compiles, without running it and without using the cache.
+ * Success shows that the SQL and the schema are sound.  If running the statement
+ * fails, the caller can therefore blame a damaged row. */
 POSTBAG_CHECK int postbag__check_compiles(struct db *db, const char *sql);
 /* Returns 1 if the table in "main" has this column, according to the schema that
  * the connection last loaded. */
@@ -64,8 +67,9 @@ int postbag__has_column(struct db *db, const char *table, const char *column);
 int64_t postbag__changes(struct db *db);
 int64_t postbag__last_rowid(struct db *db);
 
-/* Resets all active statements and returns their number.  A statement that a
- * handler left active would hold the connection on an old snapshot. */
+/* Resets all active statements and returns their number.  This cleans up after a
+ * command handler: a statement that it left active would keep the connection
+ * reading an old snapshot. */
 int postbag__reset_all(struct db *db);
 
 /* ---- for src/db ---- */

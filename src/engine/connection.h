@@ -21,7 +21,8 @@ typedef int connection_receiver(
  * thread, and must not block or use the database. */
 typedef void connection_listener(void *arg, const struct postbag_frame *f);
 
-/* A subscription whose messages are not commands and are not stored. */
+/* An extra subscription, which the relay uses to get receipts from the back end.
+ * Its messages are not commands and are not stored. */
 struct listener {
     /* NULL if the connection has no listener */
     connection_listener *deliver;
@@ -34,18 +35,18 @@ struct listener {
 };
 
 /* The callbacks of the bridge, which forwards messages between two brokers.  The
- * bridge is outside the engine, but shares the engine's outbound connection.  It
- * makes its own subscriptions on that connection, and is registered as
- * link.observer. */
+ * bridge is outside the engine, but makes its own subscriptions on the engine's
+ * outbound connection.  Each callback gets link.observer as its `arg`. */
 struct subscriber {
-    /* `claims` returns 1 if an incoming message is for the subscriber.  The
-     * engine then ignores that message.  `receive` gets every message, claimed or
-     * not.  The subscriber must know of them all, because PUBACKs must be sent in
-     * the order of arrival.  Both run on the transport's thread. */
+    /* Both run on the transport's thread.  `claims` returns 1 if an incoming
+     * message is for the bridge, and the engine then ignores that message.
+     * `receive` gets every message, claimed or not.  The bridge needs to see them
+     * all, because it must keep the PUBACKs in the order of arrival. */
     int (*claims)(void *arg, const struct postbag_frame *f);
     int (*receive)(void *arg, const struct postbag_frame *f, int is_claimed);
-    /* Gets the results of the subscriber's own sends.  Their tokens are at
-       least SUBSCRIBER_TOKEN, and less than twice that. */
+    /* Gets the result of each message that the bridge has sent.  Such a send is
+     * recognized by its token, which lies from SUBSCRIBER_TOKEN to 2 *
+     * SUBSCRIBER_TOKEN - 1. */
     void (*settled)(void *arg, uint32_t token, int err, int reason);
     /* Runs after each step of the link.  Returns the time of the next call. */
     int64_t (*step)(void *arg, int64_t now_us);
@@ -69,14 +70,15 @@ struct connection {
     connection_receiver *receive;
     void *receive_arg;
     struct listener listener;
-    /* NULL if no bridge shares the connection.  Set it before the link starts.  Its
-     * callbacks get link.observer as their `arg`. */
+    /* The bridge's callbacks, or NULL if no bridge shares the connection.  Set this
+     * before the link starts. */
     const struct subscriber *subscriber;
     int64_t subscriber_us; /* when subscriber->step is next due */
     /* Whether the link came up or went down in this step. */
     enum link_change change;
     /* The number of the last connection that we closed in order to refuse a
-     * command. */
+     * command.  It keeps that disconnect from being blamed on the broker or on an
+     * outgoing message. */
     atomic_uint refused_generation;
 };
 
@@ -85,20 +87,21 @@ struct connection {
 void postbag__connection_init(struct connection *c,
     const struct engine_context *ctx, const char *name,
     struct postbag_transport *transport, uint32_t max_payload);
-/* Makes the connection publish: the result of each send is queued in `results`.
- * will_topic may be NULL. */
+/* Makes this the connection that publishes.  The result of each send is queued in
+ * `results`.  will_topic may be NULL. */
 void postbag__connection_attach_outbound(struct connection *c,
     struct result_queue *results, const char *will_topic,
     const char *will_payload);
 /* Ask for a persistent session, and pass incoming messages to `receive`. */
 void postbag__connection_attach_inbound(
     struct connection *c, connection_receiver *receive, void *arg);
-/* Subscribe to `filter`, which is borrowed, on every connection, and pass its
- * messages to `deliver`.  Call before the link starts. */
+/* Sets up the listener.  After each connect, it subscribes to `filter`, and passes
+ * the matching messages to `deliver`.  `filter` is borrowed.  Call this before the
+ * link starts. */
 void postbag__connection_listen(struct connection *c, const char *filter,
     connection_listener *deliver, void *arg);
-/* Steps the subscriber, and sends the listener's SUBSCRIBE if that is due.  Call it
- * after postbag__outbound_poll and postbag__inbound_poll. */
+/* Calls subscriber->step, and sends the listener's SUBSCRIBE if that is due.  Call
+ * this after postbag__outbound_poll and postbag__inbound_poll. */
 void postbag__connection_subscribe(struct connection *c, int64_t now_us);
 /* If the broker has refused the listener's topic filter, this makes the next step
  * subscribe again. */

@@ -1,24 +1,26 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The engine owns the relay's parts and runs them, one step at a time.  It has
- * no thread, clock, randomness or socket of its own: those come from the port
- * and the transports.
+ * The engine owns the relay's parts and runs them, one step at a time.  It has no
+ * thread, clock, randomness or socket of its own: those come from the port and the
+ * transports.
  *
- * A commit, a transport's event or a deadline wakes it.  A step then reads what
- * has changed, checks the lease, takes the transports' results, sends, saves,
- * does housekeeping and reports.
+ * A commit, a transport's event or a deadline wakes the engine.  A step then reads
+ * what has changed, checks the lease, takes the transports' results, sends, saves,
+ * does housekeeping and reports.  If one of these tasks fails, the others still
+ * run.
  *
- * An error in one part of a step does not keep the others from running.  No
- * transaction is open while a transport is called: its callbacks write to the
- * same database while they hold the transport's lock.
+ * The engine never calls a transport while a transaction is open.  That could
+ * deadlock, because the transport's callbacks write to the same database while they
+ * hold the transport's lock.
  *
- * Above 1000 puts per second the engine pauses between steps, which saves CPU
- * time per message.
+ * Above 1000 puts per second, the engine pauses between steps.  Each step then
+ * handles more messages, which saves CPU time.
  *
- * The linker includes a whole file as soon as one of its functions is used.  To
- * keep unused code out of a program, the engine calls the inbox only through
- * struct inbound_ops, and the writer calls nothing in the engine.  The test
- * package_linked checks both rules.
+ * Two rules keep unused code out of a program, and the test package_linked checks
+ * them.  They are needed because the linker includes a whole file as soon as one of
+ * its functions is used:
+ * - The engine calls the inbox only through struct inbound_ops.
+ * - The writer calls nothing in the engine.
  */
 #ifndef POSTBAG_SRC_ENGINE_H
 #define POSTBAG_SRC_ENGINE_H
@@ -55,7 +57,9 @@ struct engine {
     struct file_witness witness;
     struct alarm alarm;
 
-    uint32_t commits;   /* db.commits at the last step */
+    /* The value of db.commits at the last step.  A different value shows that the
+     * engine's own connection has committed since. */
+    uint32_t commits;
     int was_locked_out; /* the last step could not get the write lock */
     int is_draining;    /* set by postbag_stop: send nothing new */
     atomic_int

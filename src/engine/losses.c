@@ -13,9 +13,9 @@ static const struct meter_problem *meter_of(const struct losses *l, int kind)
         (enum postbag_problem_id)postbag__loss_ids[kind]);
 }
 
-/* Sets *total to the stored total of this kind of loss, plus the losses that
- * are not saved yet.  Returns the count of such losses that the meter has
- * now. */
+/* Sets *total to the stored total for this kind of loss, plus the losses that are
+ * not saved yet.  Returns the meter's current count for this kind, which the caller
+ * puts in l->saved after a save. */
 static uint32_t add_unsaved(
     const struct losses *l, int kind, struct postbag_problem *total)
 {
@@ -37,10 +37,12 @@ void postbag__losses_stats(const struct losses *l, struct postbag_stats *out)
         (void)add_unsaved(l, i, stats_problem(out, postbag__loss_ids[i]));
 }
 
-/* Reads the stored loss totals.  Each has a count and the time of its last
- * loss.  If a count is the same as at the previous read, the time in memory is
- * kept, because a jump of the wall clock may have shifted the time that was
- * read. */
+/* Reads the loss totals from the database.  Each total has a count and the time of
+ * its last loss.
+ *
+ * If a count is unchanged since the previous read, the time that is already in
+ * memory is kept.  The newly read time is less reliable, because the wall clock may
+ * have jumped. */
 static int load(struct losses *l, const struct moment *now, uint32_t now_s)
 {
     struct meter_problem *meter = &l->ctx->shared->meter.limit_drops;
@@ -91,17 +93,19 @@ static void save(struct losses *l, const struct moment *now, uint32_t now_s)
         return;
     memcpy(l->stored, totals, sizeof(totals));
     memcpy(l->saved, counts, sizeof(counts));
-    /* Each total is saved with the age of its last loss.  Save the ages again
-     * when the uptime has doubled, or after MAX_AGE_S if that is sooner.  After
-     * a power cut, the saved ages are then too low by at most half of the
-     * uptime. */
+    /* Each total is saved with the age of its last loss, and that saved age becomes
+     * outdated.  So schedule another save for when the uptime has doubled, but at
+     * most MAX_AGE_S from now.  After a power cut, a saved age is then too low by
+     * at most half of the uptime. */
     l->age_s = now_s + (now_s < MAX_AGE_S ? now_s : MAX_AGE_S);
 }
 
-/* Returns whether a save is due, for a new loss or to update the saved age of a
- * recent loss.  A loss raises an alarm until it reaches a certain age.  The
- * updates go on for a while beyond that age.  Otherwise a reboot could load an
- * age that is too low, and bring the alarm back. */
+/* Returns 1 if a save is due.  A save is needed after a new loss, and from time to
+ * time to update the stored age of a recent loss.
+ *
+ * A loss raises an alarm until it is POSTBAG_LOSS_RECENT_S old.  Its stored age
+ * lags behind, so the updates continue for a while after the alarm has ended.
+ * Otherwise a reboot could load too low an age, and bring the alarm back. */
 static int must_save(const struct losses *l, uint32_t now_s, int is_last)
 {
     int is_age_due = l->ctx->lease->is_owner &&

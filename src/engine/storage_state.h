@@ -10,7 +10,7 @@
 
 enum { STORAGE_RETRY_US = 500 * 1000 }; /* the pause after a failed step */
 
-/* Set ctx and zero the rest. */
+/* To initialise this struct, set `ctx` and zero the other fields. */
 struct storage_state {
     const struct engine_context *ctx;
     struct write_stall stall;
@@ -26,9 +26,9 @@ struct storage_state {
     int64_t write_test_us; /* when to test next whether writes work */
     int64_t commit_test_us, commit_pause_us;
     /* An uncommitted WAL frame usually means that a commit has failed, so the
-     * engine then makes a test commit.  But a successful test commit can leave
-     * such a frame too.  That frame is noted here, so that it causes no new
-     * test. */
+     * engine reacts to it with a test commit.  But even a successful test commit
+     * can leave an uncommitted frame.  This field remembers that frame, so that the
+     * engine does not test again because of it. */
     uint32_t harmless_frame;
 };
 
@@ -37,16 +37,17 @@ struct storage_state {
 int postbag__storage_check_file(struct storage_state *s, int64_t now_us);
 /* Tests whether the database can be written, if that test is due.  Set has_changed
  * if there was a commit since the last call.  Returns 1 if a test commit has
- * failed.  A checkpoint may then make writes work again. */
+ * failed.  The caller should then try a checkpoint, which may make writes work
+ * again. */
 int postbag__storage_test_writes(struct storage_state *s, int64_t now_us,
     const char *lock_path, int has_changed);
 /* Logs when writes begin to stall and when they recover.  Call it after each step,
  * with the step's result and whether the step committed anything. */
 void postbag__storage_note_writes(
     struct storage_state *s, int64_t now_us, int err, int has_written);
-/* Logs the text `what` followed by the error, and remembers if the error is
- * corruption.  Returns 1 if it is the first corruption since the start or the
- * last rebuild. */
+/* Logs the text `what`, followed by the error.  If the error is corruption, it also
+ * records the time.  Returns 1 for the first corruption since the start or the last
+ * rebuild. */
 int postbag__storage_note_error(
     struct storage_state *s, int64_t now_us, const char *what, int err);
 void postbag__storage_note_rebuild(struct storage_state *s);
@@ -56,8 +57,9 @@ int postbag__storage_is_damaged(const struct storage_state *s, int64_t now_us);
 const char *postbag__storage_stall_reason(
     const struct storage_state *s, int64_t now_us);
 /* Call this after a step that ran into corruption.  Returns the time of the next
- * step.  If the step still sent something, that time is next_us.  Otherwise it
- * comes after a pause, which grows with each such step. */
+ * step.  If the step sent something despite the corruption (has_sent), the result
+ * is simply next_us.  Otherwise the next step is delayed, and the delay grows each
+ * time. */
 int64_t postbag__storage_damage_backoff(
     struct storage_state *s, int64_t now_us, int64_t next_us, int has_sent);
 

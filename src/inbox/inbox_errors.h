@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The texts in the inbox's column `error` that have a meaning for the code.
+ * The texts in the inbox's column `error` that the code acts on.  Other releases
+ * read these rows too, so the texts are part of the database format.  In this
+ * table, "..." means that more text may follow.
  *
- *   The command                        state  error
- *   had an impossible value            dead   INBOX_DAMAGED...
- *   waited beyond its Message Expiry   dead   INBOX_EXPIRED...
- *   arrived without a usable id        dead   INBOX_NO_ID...
- *   was discarded by an operator       done   INBOX_DISCARDED
- *   was one dead command too many      done   INBOX_DROPPED and its old error
- *   lost its reply to a full disk      done   INBOX_REPLY_DELETED
- *
- * Other releases read these rows, so the texts are part of the database format.
+ *   What happened to the command        state  error
+ *   a column had an impossible value    dead   INBOX_DAMAGED...
+ *   its Message Expiry passed           dead   INBOX_EXPIRED...
+ *   it arrived without a usable id      dead   INBOX_NO_ID...
+ *   an operator discarded it            done   INBOX_DISCARDED
+ *   dropped, as too many were dead      done   INBOX_DROPPED + its old error
+ *   a full disk forced out its reply    done   INBOX_REPLY_DELETED
  */
 #ifndef POSTBAG_SRC_INBOX_INBOX_ERRORS_H
 #define POSTBAG_SRC_INBOX_INBOX_ERRORS_H
@@ -37,8 +37,8 @@ static inline int inbox_error_is_no_id(const char *error)
 }
 
 #define INBOX_DISCARDED "discarded"
-/* The index inbox_discarded in existing databases has this same condition, so the
- * two must stay equal. */
+/* Do not change this condition.  The partial index inbox_discarded in existing
+ * databases has the same one, and SQLite uses that index only if they match. */
 #define INBOX_IS_DISCARDED "state = 'done' AND error = '" INBOX_DISCARDED "'"
 
 #define INBOX_DROPPED "dropped: "

@@ -43,14 +43,16 @@ static int is_header_text(const void *bytes, size_t len)
 }
 
 /*
- * Merges the reply's own headers with those that it inherits from the command.
- * If both have a header, the reply's value wins.  Headers with a null value are
- * dropped (RFC 7396).  The correlation data and the command's id are added too:
- * as text if they are valid header text, and otherwise as hex.
+ * Merges the reply's own headers with those that it inherits from the command.  If
+ * both have a header, the reply's value wins.  Headers with a null value are
+ * dropped (RFC 7396).
  *
- * On entry, *headers holds the reply's own headers.  On return it holds the
- * result, which is valid until `merge` is finished.  Column 1 of `merge` is the
- * header `status`.
+ * The correlation data and the command's id are added as headers too.  Each is
+ * written as text if it is valid in a header, and otherwise in hex.
+ *
+ * On entry, *headers points to the reply's own headers.  On return it points to the
+ * result, which is valid until the caller finishes the statement `merge`.  The
+ * caller can read the header `status` from column 1 of that statement.
  */
 static int merge_headers(struct db *db, struct stmt *merge,
     const struct postbag_command *cmd, const char *status, const char **headers)
@@ -171,8 +173,9 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
         adapt(&reply, postbag__col_string(&merge, 1), topic);
         err = check_topic(w, &how, reply.topic);
     }
-    /* Subtract the time that the reply has waited.  An expired reply gets 1 ms,
-       so that the outbox drops it and records the loss. */
+    /* Reduce the TTL by the time that the reply has already waited.  If none is
+     * left, use 1 ms.  The reply then expires in the outbox, which records the
+     * loss. */
     if (reply.ttl_ms > 0)
         reply.ttl_ms =
             reply.ttl_ms > how.waited_ms ? reply.ttl_ms - how.waited_ms : 1;
@@ -252,9 +255,9 @@ int postbag__reply_release(struct postbag_writer *w, const struct reply_row *r)
 
 /* ---- a handler's reply ------------------------------------------------- */
 
-/* Stores a reply in the command's row without sending it, because its topic is
- * not allowed.  If the command is repeated with an allowed topic, the handler
- * does not run again, so the stored reply is sent. */
+/* Stores a reply in the command's row without sending it, because its topic is not
+ * allowed.  The command may be repeated later with an allowed topic.  Its handler
+ * does not run again then, so this stored reply is needed as the answer. */
 static int store_refused(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m)
 {
@@ -339,10 +342,12 @@ static int is_half(int64_t value, int64_t limit)
     return limit > 0 && 2 * value >= limit;
 }
 
-/* Puts the reply to a repeated command.  If the outbox is full, the reply may
- * wait in table inbox_reply, but only while the inbox is less than half full.
- * A repeated command is accepted even when the inbox is full.  So without this
- * bound, replies to repeats could fill the inbox and shut out new commands. */
+/* Puts the reply to a repeated command.  If the outbox is full, the reply may wait
+ * in table inbox_reply, but only while the inbox is less than half full.
+ *
+ * That bound is needed because waiting replies take room in the inbox, and repeated
+ * commands are accepted even when the inbox is full.  Without it, replies to
+ * repeats could fill the inbox and shut out new commands. */
 static int answer_repeat(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m)
 {
@@ -377,9 +382,9 @@ int postbag__reply_again(
     return err;
 }
 
-/* The reply never includes the error text in inbox.error.  That text may come
- * from the handler's SQL and name tables, which anyone who can send commands
- * would then learn. */
+/* The reply never includes the error text in inbox.error.  That text may come from
+ * the handler's SQL, and so could reveal table names to anyone who can send
+ * commands. */
 int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
     const char *status, const char *reason)
 {

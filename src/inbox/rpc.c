@@ -14,7 +14,8 @@ static int ends_in(const char *topic, size_t len, const char *levels)
            (len == n || topic[len - n - 1] == '/');
 }
 
-/* Length of the topic without its request number; 0 if it has none. */
+/* Returns the length of the part of the topic before its request number, such as
+ * "rpc/request/" in "rpc/request/42".  Returns 0 if there is no request number. */
 static size_t stem(const char *topic)
 {
     static const char rid[] = "?$rid=";
@@ -50,8 +51,9 @@ const char *postbag__rpc_response_topic(struct arena *out, const char *topic)
     postbag__arena_reset(out);
     if (!ends_in(topic, len, "rpc/request/"))
         return NULL;
-    /* "response/" is one character longer than "request/".  `size` counts the
-     * topic's NUL as well, so the copy has room for that extra character. */
+    /* Copy the topic, and replace "request/" with "response/", which is one
+     * character longer.  The copy has room for that: `size` includes the topic's
+     * NUL, and the arena adds another one. */
     text = postbag__arena_at(out, postbag__arena_add(out, topic, size));
     if (text == NULL)
         return NULL;

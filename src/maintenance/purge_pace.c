@@ -10,9 +10,9 @@ enum {
     LONG_WAL_FRAMES = 500
 };
 
-/* Each new row gives the purge a credit to delete two rows at full speed.  So the
- * purge is faster than any writer.  The credit is capped while there is nothing
- * to purge, as during an outage. */
+/* For each new row, the purge earns the credit to delete two rows at full speed.
+ * So it keeps up with any writer.  While there is nothing to purge, as during an
+ * outage, the credit is capped so that it does not pile up. */
 void postbag__purge_pace_note_commit(
     struct purge_pace *p, int64_t now_us, int64_t newest)
 {
@@ -54,11 +54,13 @@ void postbag__purge_pace_note_step(
         p->next_us = now_us + STEP_US;
 }
 
-/* A checkpoint delays one commit.  The more distinct pages the WAL has, the
- * longer the delay is.  Most distinct pages come from the purge, because other
- * writers mostly rewrite the same few pages.  So while the purge is slowed, a
- * checkpoint is due when the purge itself has written CHECKPOINT_FRAMES frames.
- * The usual limit, `frames`, is doubled during that time. */
+/* While the purge is slowed, checkpoints are timed so that they stay short.
+ *
+ * A checkpoint delays a commit, and takes longer the more distinct pages the WAL
+ * has.  Most distinct pages come from the purge, because other writers mostly
+ * rewrite the same few pages.  So a checkpoint is due as soon as the purge has
+ * written CHECKPOINT_FRAMES frames.  Meanwhile the usual limit for the whole WAL,
+ * `frames`, is doubled unless it is already large. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames)
 {

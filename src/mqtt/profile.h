@@ -21,7 +21,9 @@ struct topic_rule {
      * safe for topics that only one service uses. */
     const char *profile;
     const char *filter;
-    unsigned is_fixed_format; /* the payload must not be wrapped */
+    /* The service expects its own payload format, so the payload must not be
+     * wrapped in an envelope or a batch. */
+    unsigned is_fixed_format;
     unsigned no_retain;
     /* If id_parameter is set, the topic ends in a URL query, which starts after
      * `query_level` slashes.  The message id is added to the query under this

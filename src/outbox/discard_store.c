@@ -13,10 +13,11 @@
 /* SQL condition: a discard request covers the held row h. */
 #define IS_REQUESTED \
     "EXISTS (SELECT 1" REQUESTS " AND r.topic = h.topic AND upto >= h.seq)"
-/* Selects the topics, at or below the topic ?2, that have a refused or suspect held
- * row.  Dead rows are ignored.  So are refused rows that were requeued.  Those keep
- * their error text, so they are recognized by having no attempts and no due
- * time. */
+/* Selects the refused topics among topic ?2 and the topics below it.  A topic
+ * counts if it has a held row that was refused or is a suspect.
+ *
+ * Dead rows do not count, and neither do refused rows that were requeued.  A
+ * requeued row still has its error text, but it has no attempts and no due time. */
 #define REFUSED_TOPICS \
     "SELECT DISTINCT topic FROM outbox_held WHERE dest = ?1" \
     " AND state <> 'dead' AND " TOPIC_IS_WITHIN( \
@@ -106,10 +107,12 @@ int postbag__discard_next_held(
         SQL_TO(lane));
 }
 
-/* Comparing the cursors with `upto` would not work, because a lane that has no rows
- * does not save its cursor.  So the query looks for rows above each cursor.  It
- * contains the literal "priority > 0", which SQLite needs in order to use the
- * partial index of urgent rows. */
+/* A lane without rows does not save its cursor, so that cursor could stay below
+ * `upto` for ever.  The query therefore does not compare the cursors with `upto`.
+ * It looks for rows between each cursor and `upto` instead.
+ *
+ * SQLite needs the literal "priority > 0" in order to use the partial index of
+ * urgent rows. */
 int postbag__discard_is_passed(const struct dest *d, int64_t upto)
 {
     return SQL_FIND(d->db,

@@ -203,7 +203,7 @@ void postbag__lane_reconsider(struct lane *l)
         if (e->state != ENTRY_REFUSED)
             continue;
         e->state = ENTRY_READY;
-        e->topic = 0; /* clears e->reason, which shares a union with it */
+        e->topic = 0; /* also clears e->reason: both are in one union */
     }
 }
 

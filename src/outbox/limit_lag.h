@@ -18,7 +18,8 @@ struct limit_lag {
      * overflow is drop_oldest, and another destination exists. */
     int can_occur;
     char dest[65];
-    int64_t rows, bytes; /* the minimum to drop for that destination */
+    /* How many rows and bytes of the backlog of `dest` must at least be dropped. */
+    int64_t rows, bytes;
 };
 
 /* Looks for a destination that has bulk rows to drop and lags far behind the

@@ -1,20 +1,25 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SQL of outbox_lost, which records which rows were dropped, and why.  An exact
- * entry (exact = 1) lists a range of dropped seqs.  A destination has at most
- * POSTBAG__LOST_MOST exact entries.  Beyond that, a trigger merges the oldest into
- * the summary: one entry per reason, which only counts the drops.
+ * The SQL for the table outbox_lost, which records which rows were dropped, and
+ * why.  The table has three kinds of entry.
  *
- * Some drops go straight into the summary: rows that the coalescing trigger
- * deletes, rows that gave way to make room, coalesced ranges beyond 15 per lane
- * between two cursor saves, and messages that had been delivered before.
+ * An *exact entry* (exact = 1) lists a range of dropped seqs.  A destination has at
+ * most POSTBAG__LOST_MOST of them.  Beyond that, a trigger merges the oldest into a
+ * summary.
  *
- * The view outbox_status shows a settled row as published unless an exact entry
- * spans it.  That would be wrong for dropped rows that are still stored, but whose
- * seqs are unknown.  Such rows are recorded in a "cover": an exact entry whose
- * range is wide enough to include them, and so has more rows than the entry
- * counts.  All listings show every row of that range as dropped.  Resending,
- * receipts and the archive ignore the range, as they do for a summary.
+ * A *summary* only counts the drops for one reason.  These drops go straight into a
+ * summary:
+ * - rows that the coalescing trigger deletes;
+ * - rows that gave way to make room;
+ * - coalesced ranges, once a lane has had 15 since its cursor was last saved;
+ * - messages that had been delivered before.
+ *
+ * A *cover* is for dropped rows that are still in the log, but whose seqs are
+ * unknown.  A summary is not enough for them, because the view outbox_status would
+ * show them as published.  A cover is stored like an exact entry, with a range that
+ * is wide enough to include those rows.  So it spans more rows than it counts.
+ * Listings show every row in the range as dropped.  Resending, receipts and the
+ * archive ignore the range.
  */
 #ifndef POSTBAG_SRC_LOST_STORE_H
 #define POSTBAG_SRC_LOST_STORE_H
@@ -57,11 +62,11 @@ POSTBAG_CHECK int postbag__lost_note(const struct dest *d,
  * were not dropped. */
 POSTBAG_CHECK int postbag__lost_note_range(const struct dest *d,
     const struct lost *lost, const char *reason, int64_t at_ms);
-/* Call this after the summary entry of `reason` has counted n dropped rows whose
- * seqs are unknown.  Those rows may still be in the log, where they would be shown
- * as delivered.  To prevent that, this moves their count from the summary to a new
- * entry.  The new entry's range spans all stored rows that are now shown as
- * delivered. */
+/* Records n dropped rows with unknown seqs in a cover.  Call it after the summary
+ * of `reason` has counted them; their count then moves to the cover.
+ *
+ * Without a cover, those rows would be shown as delivered if they are still in the
+ * log.  So the cover spans all stored rows that are now shown as delivered. */
 POSTBAG_CHECK int postbag__lost_cover(
     const struct dest *d, const char *reason, int64_t n);
 

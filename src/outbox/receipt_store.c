@@ -207,8 +207,9 @@ int postbag__receipt_owe(const struct dest *d, int64_t seq)
         " + ifnull(length(CAST(headers AS BLOB)), 0)",
         SQL_TEXT(d->name), SQL_INT(seq), SQL_TO(&bytes));
 
-    /* Add a fixed cost per row, so that a transaction reaches RECEIPT_COPY_BYTES
-     * after at most BATCH_ROWS rows, however small they are. */
+    /* The caller adds up these sizes, and ends its transaction at
+     * RECEIPT_COPY_BYTES.  Add a fixed cost per row, so that a transaction copies
+     * at most BATCH_ROWS rows, however small they are. */
     return err == 1 ? (int)bytes + RECEIPT_COPY_BYTES / BATCH_ROWS : err;
 }
 
@@ -228,10 +229,12 @@ int postbag__receipt_fetch(
     return err == POSTBAG_OK ? found : err;
 }
 
-/* The query looks for a newer row that replaces this one, in three steps.  First
- * it checks the flag RECEIPT_IS_REPLACED, which records such a row even after the
- * log has deleted it.  Then it searches the log.  Last it searches outbox_owed,
- * because release 0.2.0 did not set the flag. */
+/* Returns 1 if a newer row replaces this message by coalescing.  The query looks in
+ * three places:
+ * - the message's flag RECEIPT_IS_REPLACED, which stays set even after the newer
+ *   row is deleted from the log;
+ * - the log;
+ * - outbox_owed, because release 0.2.0 did not set the flag. */
 int postbag__receipt_is_replaced(const struct dest *d, int64_t seq)
 {
     /* clang-format off */
@@ -252,9 +255,10 @@ int postbag__receipt_forget(const struct dest *d, int64_t seq)
         SQL_INT(seq));
 }
 
-/* The ledger has already counted the message as delivered.  To keep the ledger
- * balanced, the drop adds 1 to both `replayed` and `dropped`.  The entry in
- * outbox_lost keeps the relay from asking the back end about this row again. */
+/* Drops an unconfirmed message.  The ledger has already counted it as delivered, so
+ * adding 1 only to `dropped` would unbalance the ledger.  Therefore `replayed`
+ * grows by 1 too.  The entry in outbox_lost keeps the relay from asking the back
+ * end about this message again. */
 int postbag__receipt_drop(
     const struct dest *d, int64_t seq, const char *reason, int64_t wall_ms)
 {
@@ -320,12 +324,12 @@ int postbag__receipt_load(
 }
 
 /*
- * Once the cursor is saved, rows may be deleted from the log.  Such a row may be
- * one that replaces a row of outbox_owed by coalescing.  So this function first
- * flags the replaced rows, and then saves the cursor.
- *
- * An earlier cleanup may have skipped unconfirmed rows up to purge_upto.  As its
- * last step, this function deletes those of them that are now confirmed.
+ * Saves the lane's cursor `confirmed`, in three steps:
+ * - Flag each row of outbox_owed that a newer log row replaces by coalescing.  This
+ *   comes first, because saving the cursor allows that log row to be deleted.
+ * - Save the cursor.
+ * - Delete the log rows that an earlier purge had to skip, if they are now
+ *   confirmed.  purge_upto is the highest seq that was skipped.
  */
 int postbag__receipt_save(const struct dest *d, int lane, int64_t confirmed)
 {
@@ -434,8 +438,9 @@ int postbag__receipt_on(const struct dest *d, int64_t confirmed[POSTBAG__LANES])
     if (err == POSTBAG_OK)
         err = postbag__has_receipts(d->db) ? resume(d)
                                            : postbag__receipt_schema_add(d->db);
-    /* An existing `confirmed` is capped at `acked`, because a repair may have
-     * moved `acked` back. */
+    /* Create each lane's row, or update it if it exists.  `confirmed` must never be
+     * above `acked`, and a repair may have moved `acked` back.  So an existing
+     * `confirmed` is lowered to `acked` if necessary. */
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         err = SQL_GET(d->db,
             "INSERT INTO outbox_receipt(dest, lane, confirmed, epoch)"
@@ -455,9 +460,11 @@ int postbag__receipt_is_used(const struct dest *d)
         SQL_TEXT(d->name));
 }
 
-/* Returns 1 if this destination has rows in outbox_receipt, and also if that
- * table is empty.  It is empty after the last destination with receipts was
- * removed.  postbag__receipt_off must then still drop the receipt tables. */
+/* Returns 1 if this destination has rows in outbox_receipt.
+ *
+ * Also returns 1 if that table exists but is empty, as it is after the last
+ * destination with receipts was removed.  That result lets the caller go on to
+ * postbag__receipt_off, which drops the unused receipt tables. */
 int postbag__receipt_is_on(const struct dest *d)
 {
     if (!postbag__has_receipts(d->db))
@@ -507,9 +514,9 @@ static int change_rows(
     return err;
 }
 
-/* Applies the new rules to one batch of rows.  The rows of outbox_owed are
- * handled before those of the lanes, because handling a lane copies more rows to
- * outbox_owed. */
+/* Applies changed receipt rules (c->to) to one batch of unconfirmed rows.  The rows
+ * of outbox_owed go first, and then those of the lanes.  Handling a lane copies
+ * rows to outbox_owed, so in the other order they would be handled twice. */
 static int change_batch(const struct dest *d, const struct wire_rules *from,
     struct receipt_change *c)
 {

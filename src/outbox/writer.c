@@ -146,16 +146,17 @@ int postbag_begin(struct postbag_writer *w)
     }
     leave_gate(w);
     /* BEGIN may have failed because the database's file descriptors were closed.
-     * SQLite's error would not say so, so prefer the guard's error if there is
-     * one. */
+     * SQLite's error does not reveal that cause, but postbag__guard_check detects
+     * it.  So if that check fails, return its error instead. */
     return postbag__guard_check(&w->db) == POSTBAG_OK ? err : w->db.fault.code;
 }
 
 int postbag__writer_check_transaction(
     struct postbag_writer *w, const char *call)
 {
-    /* Check fully that a commit would not be lost.  If a put has already
-     * followed postbag_begin, that check was done, so check only for a fork. */
+    /* Ask the guard (db/guard.h) whether a commit would be lost.  The full check is
+     * needed only until the first put after postbag_begin.  After that put, it is
+     * enough to check that the process has not forked. */
     int err = w->holds_gate && w->newest != 0
                   ? postbag__guard_check_process(&w->db)
                   : postbag__guard_check(&w->db);
@@ -186,11 +187,13 @@ void postbag__writer_committed(struct postbag_writer *w, int is_full)
     w->newest = 0;
 }
 
-/* Returns 1 if PRAGMA synchronous is at least FULL, so that this commit will be
- * on disk.  The application may change the setting at any time, so a result of 1
- * is never cached.  Reading is slow, because SQLite compiles the PRAGMA each
- * time.  So after many reads below FULL, the result 0 is cached briefly.  An
- * outdated 0 is harmless: it only causes an extra sync in the relay. */
+/* Returns 1 if PRAGMA synchronous is at least FULL, so that this commit will be on
+ * disk.
+ *
+ * Reading the PRAGMA is slow, because SQLite compiles it each time.  So after many
+ * results of 0 in a row, the 0 is cached briefly.  An outdated 0 only causes an
+ * extra sync in the relay.  A result of 1 is never cached, because the application
+ * may lower the setting at any time. */
 static int commits_full(struct postbag_writer *w)
 {
     enum { STEADY_READS = 16, REFRESH_US = 10 * 1000 };
@@ -250,9 +253,9 @@ static int find_cause(struct postbag_writer *w, int failed)
     struct postbag_fault *fault = &w->db.fault;
     int is_new = postbag__fault_is_new(fault);
 
-    /* Blame the latest new fault, unless it is ENOTFOUND.  Callers often ignore
-     * that error and go on, for example when they reply to a command that wants
-     * no reply. */
+    /* If a Postbag call has failed in this transaction, its error is the cause.
+     * ENOTFOUND is an exception, because callers often ignore it and go on.  For
+     * example, they get it when they reply to a command that wants no reply. */
     if (is_new && fault->code != POSTBAG_ENOTFOUND)
         return fault->code;
     /* Any mistake in the application's own SQL is mapped to ESCHEMA.  That code
@@ -286,8 +289,9 @@ int postbag_end(struct postbag_writer *w, int failed)
         err = find_cause(w, failed);
         postbag_rollback(w);
     }
-    /* Mark the fault as old, so that it is not blamed for the next transaction.
-     * postbag_begin does that too, but the next BEGIN may be plain SQL. */
+    /* Mark the fault as old, so that find_cause does not report it for the next
+     * transaction.  postbag_begin marks it too, but the application may begin that
+     * transaction with plain SQL. */
     postbag__fault_set_old(&w->db.fault);
     return err;
 }

@@ -1,19 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Replaces a damaged table and its indexes by a copy of the readable rows.
+ * Replaces a damaged table and its indexes by a copy of the readable rows.  This is
+ * needed because SQLite can neither delete nor step over a damaged page.  One such
+ * page would stop the relay, the purge and in the end the writers.
  *
- * SQLite can neither delete nor step over a damaged page, so one such page
- * would stop the relay, the purge and in the end the writers.  The table and its
- * indexes get empty root pages in sqlite_schema, and the rows are inserted
- * again.  No definition is parsed or changed, so the application's indexes are
- * filled like ours.  The old pages are not freed, since a damaged tree may
- * point to pages of other tables: they stay unused until a VACUUM.
+ * The table and its indexes get new, empty root pages in sqlite_schema.  Then the
+ * rows are inserted again, without firing triggers.  The SQL definitions stay as
+ * they are, so SQLite also refills any index that the application has added.
  *
- * A damaged interior page hides all rows below it, and they count as lost.  No
- * trigger fires during the copy.
+ * The old pages are not freed, because a damaged tree may point to pages of other
+ * tables.  They stay unused until a VACUUM.
  *
- * The damaged table is read through a second connection, because SQLite lets
- * no transaction commit that has met a damaged page.
+ * If an interior page of the tree is damaged, all rows below it count as lost.
+ *
+ * The old rows are read through a second connection, because SQLite refuses to
+ * commit a transaction that has read a damaged page.
  */
 #ifndef POSTBAG_SRC_REBUILD_H
 #define POSTBAG_SRC_REBUILD_H
@@ -31,7 +32,7 @@ POSTBAG_CHECK int postbag__freelist_is_damaged(struct db *reader);
 
 struct rebuilt {
     struct gaps gaps; /* lost ranges of rowids below `last` */
-    /* The ranges of rowids that were lost, up to the field `last`. */
+    /* The highest rowid that was copied. */
     int64_t last;
     int is_end_lost; /* rows after `last` were lost */
 };

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Copies a table or index without evaluating its definition, which may need a
- * collation or function that only the application has.
+ * Copies a table or index without evaluating its SQL definition.  Evaluating it may
+ * need a collation or function that only the application has.
  *
- * The stored values go into a plain table with the same record layout, in the
- * order of the old B-tree.  Its entry in sqlite_schema then gets the real
- * definition.
+ * First the stored values are copied into a plain table with the same record
+ * layout, in the order of the old B-tree.  Then the definition of that plain table
+ * in sqlite_schema is replaced with the original definition.
  */
 #ifndef POSTBAG_SRC_SALVAGE_OPAQUE_H
 #define POSTBAG_SRC_SALVAGE_OPAQUE_H
@@ -13,8 +13,9 @@
 #include "recovery/salvage_copy.h"
 
 /* Returns 1 if the table or index `name` must be copied without evaluating its
- * definition, because our SQLite might compute other values than the application's
- * did.  Otherwise returns 0, or ENOMEM. */
+ * definition.  That is the case if our SQLite could compute different values from
+ * the definition than the application's SQLite did.  Otherwise returns 0, or
+ * ENOMEM. */
 POSTBAG_CHECK int postbag__salvage_is_opaque(
     struct salvage *s, const char *name);
 

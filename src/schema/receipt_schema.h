@@ -1,20 +1,26 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Schema 2 is schema 1 plus the tables and triggers for receipts.  A database
- * has it only while a destination uses receipts.  Programs that know only
- * schema 1 may go on using it: the triggers protect the rows from them.
+ * The tables and triggers for receipts.  Adding them turns schema 1 into schema 2.
+ * A database has them only while a destination uses receipts.  Programs that know
+ * only schema 1 may go on using it, because the triggers keep them from deleting
+ * unconfirmed rows.
  *
- * The table outbox_receipt has the progress of the receipts.  `confirmed` is
- * the seq up to which no message waits for a receipt.  `epoch` is the epoch of
- * the last relay that used receipts.  extra_rows and extra_bytes count what
- * later relays have settled without receipts.  The table outbox_owed keeps each
- * message that was held and then delivered, until the back end confirms it.
+ * The table outbox_receipt has a row for each destination and lane:
+ * - `confirmed` is the seq up to which no message waits for a receipt.
+ * - `epoch` is the epoch of the last relay that used receipts.
+ * - extra_rows and extra_bytes count the messages that were settled since then by
+ *   relays that do not use receipts.
  *
- *   outbox_receipt_keep   makes a DELETE skip rows between confirmed and acked
- *   outbox_receipt_owe    copies a delivered held row to outbox_owed
- *   outbox_receipt_extra  counts the rows that a relay without receipts settles
- *   outbox_receipt_pause  pauses the destination when those reach a limit
- *   outbox_receipt_gone   deletes the rows of a removed destination
+ * The table outbox_owed keeps each message that was held and then delivered, until
+ * the back end confirms it.
+ *
+ * The triggers:
+ * - outbox_receipt_keep makes a DELETE on the log skip unconfirmed rows.
+ * - outbox_receipt_owe copies a held row to outbox_owed when it is delivered.
+ * - outbox_receipt_extra updates extra_rows and extra_bytes.
+ * - outbox_receipt_pause pauses the destination when those two counters reach
+ *   max_rows or max_bytes.
+ * - outbox_receipt_gone deletes a removed destination's rows from both tables.
  */
 #ifndef POSTBAG_SRC_RECEIPT_SCHEMA_H
 #define POSTBAG_SRC_RECEIPT_SCHEMA_H
@@ -23,10 +29,10 @@
 #include "schema/meta_keys.h"
 
 /*
- * An SQL condition for a row of outbox_owed (an unconfirmed message) that a
- * newer message has replaced.  Such a row has -1 in the column `retain`.  That
- * value is harmless to release 0.2.0, which resends these rows without RETAIN
- * and so ignores the column.
+ * SQL condition: a newer message has replaced this row of outbox_owed by
+ * coalescing.  That fact is stored as -1 in the column `retain`.  Release 0.2.0
+ * does not know this value, but it ignores the column: it always resends these rows
+ * without RETAIN.
  */
 #define RECEIPT_IS_REPLACED "retain = -1"
 /* Deletes the keys that destination ?1 has in outbox_meta for its receipts. */
@@ -37,8 +43,8 @@
 enum { POSTBAG__SCHEMA_RECEIPTS = 2 };
 
 /*
- * Does the database have the receipt tables? This runs no SQL, so it sees the
- * schema as of the connection's last query.
+ * Returns 1 if the database has the receipt tables.  This runs no SQL, so it sees
+ * the schema as it was at the connection's last query.
  */
 int postbag__has_receipts(struct db *db);
 

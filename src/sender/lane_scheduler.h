@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Chooses the lane that sends next.  Normally that is the highest waiting lane.
- * But a lower lane that waits is guaranteed one in every `share` sends, counting
- * its own sends and those of higher lanes.  With a share of 8, bulk gets 1 send
- * in 8, lane 1 gets 1 in 8 of the remaining sends, and so on upwards.  This
- * module does no I/O.
+ * Chooses the lane that sends next.  This module does no I/O.
+ *
+ * Normally the highest waiting lane sends.  But a lower lane must not starve, so it
+ * gets a turn after higher lanes have sent `share` - 1 times while it waited.  For
+ * example, if `share` is 8 and all lanes wait, bulk gets 1 send in 8.  Lane 1 gets
+ * 1 in 8 of the remaining sends, and so on upwards.
  */
 #ifndef POSTBAG_SRC_LANE_SCHEDULER_H
 #define POSTBAG_SRC_LANE_SCHEDULER_H
@@ -15,13 +16,13 @@
 
 struct lane_scheduler {
     uint32_t share;
-    /* How often higher lanes have sent while this one waited, since its last
-       send. */
+    /* For each lane, how often higher lanes have overtaken it since its last
+     * send.  When the count reaches `share` - 1, the lane is owed a turn. */
     uint32_t overtaken[POSTBAG__LANES];
 };
 
-/* Bit i of `waiting` is set if lane i has a row to send.  At least one must be
- * set. */
+/* Returns the lane that sends next.  Bit i of `waiting` is set if lane i has a row
+ * to send.  At least one bit must be set. */
 int postbag__lane_scheduler_pick(
     const struct lane_scheduler *c, unsigned waiting);
 /* Records that `lane` has sent.  `waiting` is the same as for the pick. */

@@ -32,9 +32,11 @@ struct sender {
 
     /* The state of dispatch.c. */
     struct lane_scheduler scheduler;
-    /* Bit i is set if the last row that lane i sent was a held row. */
+    /* Bit i is set if the last row that lane i sent was a held row.  This lets held
+     * rows and log rows take turns. */
     unsigned held_last;
-    /* A held row was due but found no room, so the next step tries it again. */
+    /* Set if a held row was due but could not be sent yet.  The next step then
+     * tries the held rows again. */
     int is_held_back;
 };
 

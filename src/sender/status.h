@@ -5,13 +5,19 @@
 
 #include <stdint.h>
 
-/* How a connection ended. */
+/* Why a connection ended.  This decides how strongly the messages in flight are
+ * suspected of being the cause. */
 enum suspicion_end {
-    SUSPICION_HANG_UP, /* it broke; a message may be the cause */
-    SUSPICION_BLAME,   /* the broker named a message as the reason */
-    SUSPICION_QUOTA,   /* the broker named a quota */
-    SUSPICION_SILENCE, /* a PUBACK did not come in time */
-    SUSPICION_NO_ROWS  /* the cause is not an outbox message */
+    /* The connection broke, perhaps because of a message. */
+    SUSPICION_HANG_UP,
+    /* The broker's reason code says that a message was at fault. */
+    SUSPICION_BLAME,
+    /* The broker's reason code says that a quota was exceeded. */
+    SUSPICION_QUOTA,
+    /* A PUBACK did not come in time. */
+    SUSPICION_SILENCE,
+    /* The cause is not an outbox message. */
+    SUSPICION_NO_ROWS
 };
 
 /* A snapshot of the sender's state. */
@@ -23,7 +29,8 @@ struct sender_status {
     uint32_t questions;
     int64_t newest;         /* highest seq of the log at the last refresh */
     int64_t last_puback_ms; /* wall-clock time of the last PUBACK */
-    int64_t held, dead;     /* rows of outbox_held */
+    /* The numbers of held and dead messages. */
+    int64_t held, dead;
     /* The held queue is full, so new bulk messages wait in the log. */
     int is_held_full;
     int is_paused;   /* an operator has paused sending */
@@ -39,7 +46,9 @@ struct sender_status {
 struct sender_waits {
     const char *refusal; /* topic and reason of the latest refusal; borrowed */
     int64_t refusal_us;
-    int has_refused; /* some refused rows still count as pending */
+    /* Some messages that the broker refused still count as pending in the
+     * database. */
+    int has_refused;
     /* If a request for receipts is being repeated, the time when it was first
      * sent. */
     int64_t unanswered_us;

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Extracts an option's value from a configuration line.  For most options, comments
- * and quotes are removed, and "none" means unset.  Identities, secrets and existing
- * paths stay as written. */
+/*
+ * Extracts an option's value from a configuration line.  For most options, comments
+ * and quotes are removed, and "none" means unset.  Some values are taken exactly as
+ * written instead: identities such as client_id, secrets, and paths of files that
+ * exist.
+ */
 #ifndef POSTBAG_INI_CONFIG_VALUE_H
 #define POSTBAG_INI_CONFIG_VALUE_H
 

@@ -207,8 +207,9 @@ static const char *forbidden_in(const char *key)
     return strcmp(key, "db") == 0 ? "*" : "";
 }
 
-/* Consumes one ${NAME}, one $${ or one character from the front of `rest`.  Sets
- * *piece to the text that it expands to. */
+/* Removes the next piece from the front of `rest`, and sets *piece to the text that
+ * it expands to.  A piece is a variable "${NAME}", the escape "$${" for a literal
+ * "${", or a single character. */
 static int take_piece(
     struct variables *v, const char *key, struct span *rest, struct span *piece)
 {

@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.12 to 1.3.16.  They report the reason code of a PUBACK
- * only if it is an error.  So "no matching subscribers" would go unnoticed.
+ * Workaround for Paho 1.3.12 to 1.3.16, which report the reason code of a PUBACK
+ * only if it is an error.  The code "no matching subscribers" is not an error, so
+ * it would go unnoticed.
  *
- * Paho reads a packet's body with one call, and then runs the callback on the same
- * thread.  So that thread's last read starts with the packet id and the reason
- * code.  We see that read only if the program passes it to postbag_paho_note_read.
- * A PUBACK that arrives in pieces counts as a plain success.
+ * We take the code from the bytes that Paho has read.  This works only if the
+ * program passes Paho's reads to postbag_paho_note_read.  Paho reads a packet's
+ * body with one call, and then runs our callback on the same thread.  So in the
+ * callback, the thread's last read starts with the PUBACK's packet id and reason
+ * code.
+ *
+ * If a PUBACK arrives in pieces, its code is missed, and it counts as a plain
+ * success.
  */
 #include <string.h>
 

@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.12 to 1.3.16: it hides its SSL object.  We need that
+ * Workaround for Paho 1.3.12 to 1.3.16, which hide their SSL object.  We need that
  * object to check a server name of our choice, and to say why a handshake failed.
  *
- * OpenSSL calls the constructor of an ex_data index within every SSL_new.  While
- * one of our transports is connecting, our constructor sets an info callback on
- * each new object, on whichever thread creates it.
+ * We get the object through OpenSSL.  We register an ex_data index, whose
+ * constructor OpenSSL calls for every new SSL object in the process.  While one of
+ * our transports is connecting, that constructor sets our info callback on each new
+ * object.
  *
- * To tell our handshakes from others, each attempt gives Paho an alias: its IP
- * address in a spelling that encodes the attempt's number.  Paho puts that into
- * SNI, where the callback finds it.  Aliases repeat after a million attempts.
+ * The callback must then tell our handshakes from those of other code.  So each
+ * connection attempt gives Paho an *alias* as the host: the broker's IP address,
+ * spelled in a way that encodes the attempt's number.  Paho sets the alias as the
+ * TLS server name (SNI), where the callback finds it.  Aliases repeat after a
+ * million attempts.
  *
- * The hook does not run if Paho uses a second copy of OpenSSL; see tls.c.
+ * This workaround has no effect if Paho uses a second copy of OpenSSL; see tls.c.
  */
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -27,14 +30,17 @@ static int slot_index = -1;
 /* Guards the three variables below. */
 static pthread_mutex_t hook_lock = PTHREAD_MUTEX_INITIALIZER;
 static const struct tls_hook *hook; /* set once, before the first attempt */
-static struct paho *connecting;     /* linked by next_tls */
+/* The transports that are now connecting with TLS, linked by next_tls. */
+static struct paho *connecting;
 static uint32_t attempts;
 
 /* Sets t->tls_alias to a spelling of the broker's IP address that encodes the
- * attempt's `number`.  For IPv4, each octet gets as many leading zeros as one
- * base-32 digit of `number` says.  The zeros do not change the address: glibc and
- * musl read "0x7f.0x00.0x0000.0x01" as 127.0.0.1.  For IPv6, `number` becomes the
- * zone ID, which is ignored except in link-local addresses. */
+ * attempt's `number`:
+ * - IPv4: `number` is split into four base-32 digits.  Each digit gives the number
+ *   of extra leading zeros for one octet.  The zeros do not change the address:
+ *   glibc and musl read "0x7f.0x00.0x0000.0x01" as 127.0.0.1.
+ * - IPv6: `number` becomes the zone ID, which is ignored except in link-local
+ *   addresses. */
 static void set_alias(struct paho *t, uint32_t number)
 {
     unsigned char octets[sizeof(struct in_addr)];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* See stderr_queue.h.  Callers fill one buffer while the writer thread empties
- * the other.  Unless lines pile up, only the first page of each buffer is
- * touched, so the large buffers use little memory. */
+/* Implements stderr_queue.h with two buffers.  Callers fill one while the writer
+ * thread empties the other.  The buffers are large, but normally use little RAM:
+ * unless lines pile up, only the first memory page of each is touched. */
 #include "common/stderr_queue.h"
 
 #include <assert.h>
@@ -26,7 +26,8 @@ static bool must_end;
 static struct postbag_thread *writer;
 static struct postbag_wake *progress;
 static atomic_uint unwritten; /* bytes in both buffers */
-/* Set when stderr_queue_sync times out, and cleared once the queue is empty. */
+/* While this is set, stderr_queue_sync does not wait.  It is set when that function
+ * times out, and cleared once the queue is empty. */
 static atomic_bool is_behind;
 
 /* If the write fails, the line is silently dropped.  With stderr broken, there is

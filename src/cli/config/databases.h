@@ -15,7 +15,8 @@ enum { DATABASES_MOST = 32, DATABASE_NAME = 65 };
  * matched.  The names are sorted, and all unused bytes are zero.  If `db` has no
  * *, there is a single name, "". */
 struct databases {
-    /* For each database, how many of the others are on the same disk. */
+    /* For each database, how many of the others are on the same disk.  Its engine
+     * needs that number because they share the free space. */
     unsigned neighbors[DATABASES_MOST];
     int count;
     char names[DATABASES_MOST][DATABASE_NAME];

@@ -25,8 +25,8 @@ struct probe {
     struct steps *steps;
     const struct config *config;
     struct client client;
-    /* Identifies the answer to our receipt request.  It is also the request's
-     * stream id, so the request matches no real message. */
+    /* A random text that identifies the answer to our receipt request.  The request
+     * also uses it as the stream id, so that it asks about no real message. */
     char nonce[33];
 };
 
@@ -53,8 +53,8 @@ static struct postbag_connect outbound_options(const struct config *c)
 }
 
 /* Tests the login, including whether the broker accepts the relay's last will.
- * The later test connections set no will.  The broker may close one of them to
- * refuse a request, and would then publish its will. */
+ * Only this connection sets a will.  The later test connections do not, because the
+ * broker may close them to refuse a request, and would then publish the will. */
 void probe_login(const struct config *c, struct login *out)
 {
     struct postbag_connect options = outbound_options(c);
@@ -126,10 +126,12 @@ static int publish_question(struct probe *p, const char *topic)
     return publish_text(p, topic, text);
 }
 
-/* Whether the broker's ACL forbids reading the topic for receipt answers.
- * mosquitto grants every subscription, and then silently withholds forbidden
- * messages.  So publish an answer ourselves, and see whether it comes back.
- * Back ends ignore answers. */
+/* Returns 1 if the broker's ACL forbids reading the topic for receipt answers.
+ *
+ * The SUBACK does not show that: mosquitto grants every subscription, and then
+ * silently withholds forbidden messages.  So we publish an answer ourselves, and
+ * see whether it comes back.  That is harmless, because back ends ignore
+ * answers. */
 static int is_reading_denied(struct probe *p, const char *topic)
 {
     char text[128];

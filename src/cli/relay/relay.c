@@ -44,7 +44,8 @@ struct relay {
     const struct args *args;
     struct plan plans[2]; /* the current plan, and a spare for a reload */
     struct plan *plan;
-    /* A running engine points to its slot, so the slots are never moved. */
+    /* One slot for each database that is served.  A running engine points to its
+     * slot, so the slots are never moved. */
     struct served slots[DATABASES_MOST];
     /* The slots in use, in the order of plan->databases. */
     struct served *served[DATABASES_MOST];

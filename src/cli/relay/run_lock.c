@@ -65,9 +65,11 @@ static int write_run(int fd, const struct run *run)
     return len == sizeof(*run) ? 0 : ENOSPC;
 }
 
-/* Reads the record of the program's last run from the lock file.  If the file is
- * new, an empty record is written at once.  On a full disk, that write fails before
- * the program starts, so the command does not lose one of its attempts. */
+/* Reads the record of the program's last run from the lock file.
+ *
+ * If the file is new, this writes an empty record, to claim the disk space early.
+ * A full disk is then noticed before the program starts, and so does not cost the
+ * command one of its attempts. */
 static int read_run(int fd, struct run *out)
 {
     if (pread(fd, out, sizeof(*out), 0) == sizeof(*out))
@@ -78,11 +80,13 @@ static int read_run(int fd, struct run *out)
 
 /* ---- finding survivors in /proc ---------------------------------------- */
 
-/* Survivors are the processes that remain after a run of a consumer's program
- * was interrupted.  The program was a session leader, so every member of its
- * session is a survivor.  A survivor that has started its own session is
- * recognized by POSTBAG_RUN in its environment.  Such a process may be a daemon
- * that is meant to keep running. */
+/* Survivors are the processes that remain after a run of a consumer's program was
+ * interrupted.  There are two kinds:
+ * - Members of the program's session.  The program was the session's leader, so
+ *   they all descend from it.
+ * - Detached processes, which have started their own session.  They are recognized
+ *   by POSTBAG_RUN in their environment.  Such a process may be a daemon that is
+ *   meant to keep running. */
 
 /* Field numbers in /proc/PID/stat.  TICK_MS is the tolerance for a start time,
  * which is counted in clock ticks. */
@@ -169,10 +173,13 @@ static int has_variable(int pid, const struct run *run)
     return found;
 }
 
-/* Record in `s` whether process `p` remains from the run.  A matching session id is
- * no proof, since the id can be reused after the whole session has ended.  There
- * are two proofs that the session belongs to the run: one of its processes has the
- * run's RUN_VARIABLE, or one started before the run's timeout ended. */
+/* Records in `s` whether process `p` remains from the run.
+ *
+ * A matching session id is not enough, because the id can be reused after the run's
+ * session has ended.  The session counts as the run's only if one of its processes
+ * passes one of these tests:
+ * - It has the run's RUN_VARIABLE in its environment.
+ * - It started before the run's timeout expired. */
 static void examine(struct search *s, const struct process *p)
 {
     const struct run *run = s->run;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See envelope.h.  Engine thread. */
+/* Implements envelope.h.  Only the engine's thread uses this code. */
 #include "sender/envelope/envelope.h"
 
 #include <stdio.h>
@@ -46,9 +46,9 @@ static void set_time(
     postbag__rfc3339(put_ms, out->when);
     out->time = put_ms == 0 ? NULL : out->when;
     out->time_quality = put_ms == 0 ? "unset" : NULL;
-    /* Flag the time as "unsynced" only if it was read from an unsynchronized clock
-     * at the put.  If the clock was not set at all then, the time was computed
-     * later, and does not get this flag. */
+    /* The flag "unsynced" is for a time that was read at the put from a clock that
+     * was set but not synchronized.  If the clock was not even set at the put, the
+     * time was computed later, so the flag does not apply. */
     if (row->is_unsynced && row->created_ms >= POSTBAG_CLOCK_IS_SET_MS)
         out->time_quality = "unsynced";
 }
@@ -460,9 +460,9 @@ int postbag__envelope_build(struct envelope *e, const struct row *row,
 
     if (err != POSTBAG_ESCHEMA && err != POSTBAG_ETOOBIG)
         return err;
-    /* The SQL in build() reads only the row's own texts, so ESCHEMA and ETOOBIG
-     * mean that the row is malformed.  Report it as malformed, so that it does not
-     * block other rows. */
+    /* The SQL in build() reads only the row's own texts.  So ESCHEMA or ETOOBIG can
+     * only mean that this row is malformed.  Report exactly that, so that the row
+     * becomes dead instead of blocking other rows. */
     (void)snprintf(text, sizeof(text), "%s", e->db->fault.text);
     return refuse(e, text);
 }
@@ -474,8 +474,9 @@ static size_t text_size(const char *text)
 
 size_t postbag__frame_size(const struct postbag_frame *f)
 {
-    /* The 18 bytes are the fixed header (5), the packet id (2), the length of
-     * the properties (4) and the fixed-size properties (7). */
+    /* The 18 bytes are the fixed header (5), the packet id (2), the length of the
+     * properties (4) and the fixed-size properties (7).  The 2 bytes after them are
+     * the topic's length. */
     size_t size = 18 + 2 + strlen(f->topic) + f->payload_len;
 
     size += text_size(f->content_type) + text_size(f->response_topic);

@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Keeps the messages of refused topics from being sent, and probes those topics.
+ * Holds back the messages of topics that the broker refuses, and finds out when the
+ * broker accepts those topics again.
  *
  * A topic is *blocked* when the broker has refused three of its messages in a row,
- * and the fault seems to lie with the topic.  A small table holds the topics'
- * hashes.  If a topic drops out of the table, its next message is simply sent.
+ * and the fault seems to lie with the topic.  A small table remembers such topics
+ * by their hashes.  A topic that is evicted from the table is no longer blocked.
  *
- * A message of a blocked topic waits in the log, as ENTRY_REFUSED, or in the
- * held queue.  There it is *parked*, which means that it has no retry time of
- * its own.  After each backoff a lane has a *round*, in which it sends one
- * waiting message per topic as a probe.  A probe uses no attempt.  Once the
- * broker accepts a probe, a *sweep* sends all parked rows.
+ * A message of a blocked topic waits in one of two places:
+ * - in the log, marked as ENTRY_REFUSED;
+ * - in the held queue, where it is *parked*: it has no retry time of its own.
+ *
+ * After each backoff, a lane starts a *round*: it sends one waiting message per
+ * topic as a probe.  A probe does not count towards max_attempts.  Once the broker
+ * accepts a probe, a *sweep* sends all parked rows.
  */
 #include "sender/retry/retry.h"
 
@@ -28,7 +31,8 @@ enum {
     /* The most waiting rows that a lane sends as probes after one backoff.  This
      * bounds the traffic if many topics are refused. */
     ROUND_PROBES = 12,
-    /* The most held rows that one search for probes may skip. */
+    /* These limit the search for probes among the held rows.  The search may skip
+     * ROUND_SKIPS rows in one round, and pauses after every STEP_SKIPS. */
     ROUND_SKIPS = 16384,
     STEP_SKIPS = 1024,
     /* After the broker has hung up because it refuses a topic, probes back off as
@@ -38,9 +42,11 @@ enum {
     POLL_US = 200 * 1000
 };
 
-/* Counts the refused rows that wait for a retry or became dead in the last day.
- * Returns that count or an error.  If any row waits for a probe, the result is
- * FIRST_REFUSALS + 1, which means that the broker is taken to be at fault. */
+/* Returns the number of refused rows, or an error.  A row counts if it waits for a
+ * retry, or if it became dead in the last day.
+ *
+ * If any row is parked, the result is FIRST_REFUSALS + 1.  That value makes the
+ * relay blame the broker rather than single messages. */
 static int count_refused(const struct sender_context *ctx)
 {
     int64_t count = 0;
@@ -74,10 +80,12 @@ int postbag__probe_load(struct retry *r)
     return POSTBAG_OK;
 }
 
-/* Returns 1 if refused rows may "park": wait for a probe without using attempts.
- * Parking is off if the held queue has a fixed limit that is reached or is very
- * low.  Parked rows never die, so they would keep that queue full and block all
- * other rows for ever. */
+/* Returns 1 if refused rows may be parked, so that they wait for a probe without
+ * using up attempts.
+ *
+ * Parking is not allowed if the held queue has a fixed limit, and that limit is
+ * either reached or very low.  Parked rows never die, so they would keep such a
+ * queue full, and block all other rows for ever. */
 static int may_park(const struct retry *r)
 {
     const struct held_limit *limit = &r->held->limit;
@@ -176,14 +184,17 @@ int postbag__probe_is_denial(const struct retry *r, int reason)
     return reason == REASON_NOT_AUTHORIZED && r->ctx->config->max_attempts == 0;
 }
 
-/* Returns 1 if the topic is blamed for the refusal, or 0 if the message is.  Only
- * a blamed message uses an attempt.  This function may also block the topic.
+/* Decides what caused a refusal.  Returns 1 to blame the topic, or 0 to blame the
+ * message, which then uses up an attempt.  It may also block the topic.
  *
- * "Not authorized" (is_denial) is blamed on the topic, with two exceptions.  One
- * is that the broker has accepted a later message of the topic.  The other is that
- * this is the message's first refusal, and the broker has accepted the topic
- * before.  Other refusals are blamed on the topic only after more than
- * FIRST_REFUSALS messages were refused.  A blocked topic is always blamed. */
+ * The rules, in order:
+ * - A blocked topic is always blamed.
+ * - "Not authorized" (is_denial) is normally blamed on the topic.  But the message
+ *   is blamed if the broker has accepted a later message of that topic.  If the
+ *   broker has accepted only earlier ones, the message is blamed for its first
+ *   refusal (is_new).
+ * - Any other refusal is blamed on the message, unless it blocks the topic.  That
+ *   can happen only after more than FIRST_REFUSALS messages were refused. */
 static int is_topics_fault(
     struct retry *r, struct topic *topic, int is_denial, int is_new)
 {
@@ -235,11 +246,12 @@ void postbag__probe_note_hang_up(struct retry *r, const struct slot *slot)
     r->probe.has_hung_up = 1;
 }
 
-/* If the broker hung up because it refuses a topic, each refused probe would end
- * the connection again.  So the probes wait for a long backoff, and other topics
- * use the new connection meanwhile.  If there is no backlog, the first probe comes
- * sooner: a disconnect then does little harm, and the cause may only have been an
- * expired token. */
+/* Delays the probes on a new connection, if the broker closed the last one to
+ * refuse a topic.  Each refused probe would end the connection again, so the probes
+ * wait for a long backoff.  Other topics use the connection meanwhile.
+ *
+ * If there is no backlog, the first probe comes sooner.  Another disconnect then
+ * does little harm, and the cause may only have been an expired token. */
 void postbag__probe_link_up(struct retry *r)
 {
     for (int i = 0; r->probe.has_hung_up && i < POSTBAG__LANES; i++) {
@@ -330,11 +342,12 @@ int postbag__probe_is_waiting(struct retry *r, const struct slot *slot)
 
 /* Decides whether a row is sent normally, is sent as a probe, or waits.
  *
- * `known` is NULL if nothing is known about the row's topic.  Such a row is
- * usually sent normally.  In two cases (is_dear), sending all such rows would cost
- * too much, so the row may go only as a probe.  The first is a held row that waits
- * for a probe (is_parked).  The second is that more refused rows could fill the
- * disk. */
+ * `known` is NULL if the row's topic is not in the table.  Such a row is usually
+ * sent normally.  But it may go only as a probe in two cases (is_dear), in which
+ * more refusals would be costly:
+ * - The row is parked, and no sweep has begun.
+ * - Some topic is blocked, the broker has accepted nothing lately, and more
+ *   refused rows could fill the disk. */
 static enum admission admission_of(
     struct retry *r, int lane, const struct topic *known, int is_parked)
 {
@@ -380,9 +393,11 @@ int postbag__probe_take(struct retry *r, int lane)
 
 /* ---- rounds ---- */
 
-/* Allows the lane another probe of each topic.  Also unblocks a topic that has had
- * no refusal for many rounds.  That topic's messages may be too deep in the
- * backlog to be chosen as probes, and it would then stay blocked for ever. */
+/* Allows the lane to probe each topic once more.
+ *
+ * Also unblocks each topic that has had no refusal for many rounds.  The messages
+ * of such a topic may be too deep in the backlog to be chosen as probes, so it
+ * could otherwise stay blocked for ever. */
 static void renew_topics(struct probe *p, int lane)
 {
     int forgets = p->rounds[lane].number % IDLE_ROUNDS == 0;
@@ -503,8 +518,9 @@ void postbag__retry_note_tried(struct retry *r, int lane, int64_t seq)
     r->probe.rounds[lane].offered = 0;
 }
 
-/* A round of probes that has begun but not finished is waiting for room in the
- * send window.  It has no due time, so it is tried again every POLL_US. */
+/* Sets *send_us to the time when probes are next due.  A round that has begun but
+ * not finished has no due time, because it waits for room in the send window.  Such
+ * a round is tried again after POLL_US. */
 int64_t postbag__retry_deadline(
     const struct retry *r, int64_t now_us, int64_t *send_us)
 {
