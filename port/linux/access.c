@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Gives a file or a directory the owner and mode of another file.  Any thread may
- * call these functions.
+ * call these functions.  Failures are ignored, since some file systems have no
+ * owners.
  *
- * As in SQLite, only root tries to change an owner or a group, because under a
- * system call filter such as systemd's ~@privileged, even a failing fchown kills
- * the process.  Failures are ignored, since some file systems have no owners.
+ * As in SQLite, we call fchown only when running as root.  For other users the call
+ * could do worse than fail: under a system call filter such as systemd's
+ * ~@privileged, it kills the process.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -20,9 +21,8 @@
 #define WRITE_ALL (S_IWUSR | S_IWGRP | S_IWOTH)
 #define SEARCH_ALL (S_IXUSR | S_IXGRP | S_IXOTH)
 
-/* Tries to give the file the owner and group of `model`.  Returns true if the
- * mode of `model` would now give the same users access to this file as to
- * `model`. */
+/* Tries to give the file the owner and group of `model`.  Returns true if copying
+ * the mode of `model` is now enough to give both files the same readers. */
 static bool take_owner(int fd, const struct stat *now, const struct stat *model)
 {
     if (now->st_uid == model->st_uid && now->st_gid == model->st_gid)

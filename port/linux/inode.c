@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Reads a file's inode number and size, without asking for its timestamps.  Since
- * Linux 6.13, after a stat the file's next write always updates the timestamps in
- * the inode.  For the WAL, that can cost one more device write in each commit.
+ * Reads a file's inode number and size, without asking for its timestamps.  Any
+ * thread may call these functions.
+ *
+ * A plain stat would read the timestamps.  Since Linux 6.13, that makes the next
+ * write to the file update them in the inode.  For the WAL, this can cost one more
+ * device write in each commit.
  *
  * The file is not opened, because closing a descriptor would drop SQLite's locks.
- * Any thread may call these functions.
  */
 #include <fcntl.h>
 #include <sys/stat.h>

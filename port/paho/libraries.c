@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Checks that the Paho libraries in the process are usable, and keeps our own
- * library loaded.
+ * Checks that the Paho libraries in the process are usable.  Also keeps our own
+ * library loaded after dlclose.
  *
- * Paho's four libraries export the same names, and the first one loaded wins, even
- * for calls within another.  So libpaho-mqtt3a, which lacks TLS, can replace all of
- * libpaho-mqtt3as.  The synchronous libraries, 3c and 3cs, replace only the
- * MQTTProperties_* functions, which then allocate from the wrong library's heap.
+ * Paho comes as four libraries, which export the same function names.  If a process
+ * loads several, the first one's functions replace those of the others, even for
+ * their internal calls.  That causes two problems:
+ * - libpaho-mqtt3a, which lacks TLS, can replace all of libpaho-mqtt3as.
+ * - The synchronous libraries, 3c and 3cs, can replace the MQTTProperties_*
+ *   functions.  Those functions then allocate from the wrong library's heap.
  */
 #include <dlfcn.h>
 #include <link.h>
@@ -15,7 +17,8 @@
 
 #include "paho_transport.h"
 
-/* dlopen is weak, so that linking without -ldl still works before glibc 2.34. */
+/* dlopen is a weak symbol, so that a program links without -ldl even with a glibc
+ * older than 2.34. */
 #pragma weak dlopen
 
 struct search {

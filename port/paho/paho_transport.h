@@ -56,8 +56,10 @@ struct server {
     char host[HOST_BYTES]; /* a name or an IP address, without brackets */
     unsigned is_numeric;   /* host is an IP address */
     unsigned port;
-    char good[HOST_BYTES];       /* the IP address that worked last, or "" */
-    uint32_t tries;              /* attempts since an address last worked */
+    char good[HOST_BYTES]; /* the IP address that worked last, or "" */
+    /* The number of attempts since an address last worked.  It selects the next
+     * address to try. */
+    uint32_t tries;
     struct tls_session *session; /* the TLS session to resume, or NULL */
     /* The client ID that this broker assigned, or NULL.  It is reused to keep the
      * session. */
@@ -74,10 +76,12 @@ struct server {
      * tunnel. */
     unsigned is_tunneled;
     unsigned is_proxied;
-    /* How far the TCP segment size was reduced after stalls.  0 means full size. */
+    /* The number of steps by which stalls have reduced the TCP segment size
+     * (segments.c).  0 means full size. */
     unsigned segment_step;
-    /* segment_step was last raised after a stall that may have been just an
-     * outage. */
+    /* Set if the last connection stalled and so raised segment_step.  That stall
+     * may have been just an outage.  So the raise is undone if the next attempt
+     * cannot reach the server. */
     unsigned may_be_outage;
 };
 
@@ -119,7 +123,9 @@ struct cork {
 struct deferred_pubacks {
     struct paho *next; /* the next connection that holds PUBACKs back */
     unsigned is_listed;
-    unsigned char *bytes; /* PUBACKs that Paho believes it has written */
+    /* The PUBACKs that are held back.  Paho believes that it has already sent
+     * them. */
+    unsigned char *bytes;
     size_t start, end, capacity;
     /* How many bytes of PUBACKs the engine has released for sending.  The engine
      * may release a PUBACK before Paho has written it, so this number can exceed
@@ -144,12 +150,17 @@ struct at_exit {
 /* Tracks an incoming message that Paho has read only in part.  Paho does not report
  * such a message, so path.c infers its progress from TCP's byte counts. */
 struct download {
-    /* The socket's bytes received minus its bytes sent, when the message began. */
+    /* The socket's bytes received minus its bytes sent, at the start of the
+     * message.  The growth of that difference estimates how much of the message has
+     * arrived. */
     int64_t base;
-    uint32_t since_ms; /* the earliest possible start of the message */
-    /* An earlier message took longer to arrive than the keep alive allows. */
+    /* The earliest time at which the message may have begun to arrive. */
+    uint32_t since_ms;
+    /* Set if an earlier message took longer to arrive than the keep alive allows.
+     * That explains a disconnect that follows soon. */
     unsigned was_late;
-    uint32_t late_ms; /* when that late message had arrived */
+    /* When that late message had fully arrived. */
+    uint32_t late_ms;
 };
 
 /* How an attempt or a connection ended. */
@@ -210,18 +221,22 @@ struct paho {
     struct postbag_connect request;
     const struct postbag_transport_events *up;
     uint32_t generation;
-    /* The number of passes through all of the host's addresses that have failed. */
+    /* How many times all of the host's addresses have been tried without
+     * success. */
     uint32_t address_round;
     uint32_t keepalive_s; /* the keep alive that the CONNECT announced */
     /* The connection ended because its keep alive was too short for a transfer. */
     unsigned needs_keepalive;
-    /* TCP's round-trip time, measured when CONNECT is sent and again at the
-     * CONNACK. */
+    /* TCP's round-trip time at the start of the connection, which reveals a slow
+     * link.  It is measured when CONNECT is sent, and again at the CONNACK. */
     _Atomic uint32_t first_trip_ms;
-    /* When first_trip_ms was measured.  Before the first measurement, it is when
-     * the DNS lookup or the TCP connect began. */
+    /* The time from which the peer's silence is counted while the socket's
+     * statistics are unavailable.  It is set when the DNS lookup begins, when the
+     * TCP connect begins, and whenever first_trip_ms is measured. */
     _Atomic uint32_t answered_ms;
-    _Atomic int tls_fd; /* our copy of the socket in the TLS handshake */
+    /* Our duplicate of Paho's socket, for reading TCP's statistics during the TLS
+     * handshake; otherwise -1. */
+    _Atomic int tls_fd;
     uint32_t user_timeout_ms;
     /* The text by which we recognize this connection's CONNECT in Paho's trace. */
     char connect_line[272];
@@ -229,15 +244,17 @@ struct paho {
     struct paho *next_traced;
     uint32_t max_packet; /* the broker's Maximum Packet Size, or 0 */
     unsigned is_retain_refused;
-    /* Each call that subscribes to two-way filters starts a new round.  (Two-way
-     * filters match topics that are forwarded in both directions.)  `round` is the
-     * latest round's number, and round_state says whether the broker has answered
-     * it.  `lock` guards both fields. */
+    /* A round is one call that subscribes to two-way filters, whose topics are
+     * forwarded in both directions.  Its number goes into the Subscription
+     * Identifiers, so that we can recognize messages from earlier rounds.  `round`
+     * is the latest round's number, and round_state says whether the broker has
+     * answered that round.  `lock` guards both fields. */
     unsigned round;
     enum { ROUND_NONE, ROUND_SENT, ROUND_ANSWERED } round_state;
-    /* Usually 0.  If a broker's CONNACK said "no session", and we dropped the
-     * connection before the engine learned that, this is the broker's index plus
-     * 1. */
+    /* Remembers that a broker has lost our session, until the engine is told.  We
+     * may drop a connection right after its CONNACK, and the next CONNACK would
+     * hide the loss.  The value is the broker's index plus 1, or 0 if there is no
+     * loss to report. */
     unsigned sessionless_server;
     /* The broker supports Subscription Identifiers. */
     unsigned has_filter_ids;
@@ -257,11 +274,12 @@ struct paho {
      * login. */
     unsigned has_padded_password;
     struct tls *tls; /* this attempt's TLS state, or NULL */
-    /* The broker's IP address, spelled in a way that is unique to this attempt.
-     * Paho uses it as the TLS server name (SNI), which lets tls_hook.c recognize
-     * our handshake. */
+    /* The broker's IP address, in a spelling that encodes the number of this
+     * attempt.  Paho uses it as the TLS server name (SNI).  By that name,
+     * tls_hook.c tells our handshake from others in the process. */
     char tls_alias[ALIAS_BYTES];
-    /* The next transport that expects a TLS handshake. */
+    /* The next transport in tls_hook.c's list of those that await a TLS
+     * handshake. */
     struct paho *next_tls;
 
     pthread_mutex_t lock; /* guards the fields below */
@@ -307,8 +325,8 @@ int postbag__paho_libraries_check(
 const char *postbag__paho_mixture_warning(void);
 int postbag__paho_check_receiving(
     struct postbag_transport *base, struct postbag_fault *why);
-/* Keep this library loaded after dlclose, because threads and OpenSSL's
-   callbacks outlive a transport. */
+/* Keeps this library loaded after dlclose.  That is needed because threads and
+ * OpenSSL's callbacks can still run its code after a transport is destroyed. */
 void postbag__paho_stay_loaded(void);
 
 /* threads.c.  Starts a SCHED_OTHER thread that blocks all signals except faults
@@ -323,10 +341,15 @@ int postbag__paho_launch(MQTTAsync handle, const MQTTAsync_connectOptions *o);
  * process lacks Paho's threads. */
 int postbag__paho_is_forked(void);
 
-/* tls_exit.c, or tls_none.c.  Process exit has two phases.  In EXIT_BEGUN, the exit
- * has begun.  In EXIT_NO_OPENSSL, OpenSSL is being cleaned up.  At the start of
- * each phase, leave(t) runs on a new thread for each watched transport `t` that has
- * ever tried to connect. */
+/*
+ * tls_exit.c, or tls_none.c.  These functions stop connections from using OpenSSL
+ * after its cleanup at process exit.  The exit has two phases:
+ * - EXIT_BEGUN: the process is exiting, but OpenSSL still works.
+ * - EXIT_NO_OPENSSL: OpenSSL is being cleaned up.
+ *
+ * exit_watch registers the function `leave` for a transport.  If that transport has
+ * ever tried to connect, leave(t) runs on a new thread at the start of each phase.
+ */
 enum exit_phase { EXIT_NONE, EXIT_BEGUN, EXIT_NO_OPENSSL };
 enum exit_phase postbag__paho_exit_phase(void);
 void postbag__paho_exit_watch(struct paho *t, void *(*leave)(void *transport));
@@ -356,7 +379,8 @@ int postbag__paho_servers_parse(struct servers *out,
  * is left out. */
 void postbag__paho_host_and_port(
     const char *host, unsigned port, char *out, size_t size);
-/* Decodes in place.  Returns 0 for an invalid escape or for %00. */
+/* Decodes the %XX escapes of `text` in place.  Returns 0 for an invalid escape or
+ * for %00. */
 unsigned postbag__paho_percent_decode(char *text);
 
 /* target.c.  Selects broker number `n` for the next attempt.  Returns the server
@@ -477,9 +501,12 @@ void postbag__paho_inspect(
 int postbag__paho_is_stranded(struct postbag_transport *base);
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken);
 
-/* segments.c reduces the TCP segment size after a stall.  `plan` chooses the size
- * for the next connection, and `limit` sets it on a socket before connect().
- * `warning` returns a text while the size is reduced, else NULL. */
+/* segments.c reduces the TCP segment size after a stall, in case the network drops
+ * large packets.
+ * - segments_plan chooses the size for the next connection.
+ * - segments_limit sets that size on a socket.  Call it before connect().
+ * - segments_warning returns a warning while the size is reduced, and otherwise
+ *   NULL. */
 void postbag__paho_segments_plan(struct paho *t, enum ending ending);
 void postbag__paho_segments_limit(const struct paho *t, int fd);
 const char *postbag__paho_segments_warning(const struct paho *t);

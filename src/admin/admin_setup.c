@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Admin calls that take a configuration instead of an open handle: create the
- * database, preallocate its files, finish a schema upgrade.  They run on the
- * caller's thread.
+ * The admin calls that create the database, preallocate its files, and finish a
+ * schema upgrade.  They take a configuration instead of an open handle, and run on
+ * the caller's thread.
  *
- * Preallocation fills a scratch table in batches, so that the WAL grows to the
- * size of one batch, and empties it again.  The pages stay in the file as free
- * pages.
+ * To preallocate, we fill a scratch table and then empty it again.  The table's
+ * pages stay in the database file as free pages.  The table is filled in batches,
+ * so the WAL grows to the size of one batch.
  */
 #include <stdio.h>
 
@@ -140,8 +140,12 @@ struct layout {
     /* `missing` is the number of pages that the file still needs.  `spare` is the
      * number of free pages in the file. */
     int64_t missing, spare;
-    int64_t needed_mib; /* free space needed at the start */
-    int64_t repairs;    /* repairs of damage since the last vacuum */
+    /* The free disk space that the whole preallocation needs, for error
+     * messages. */
+    int64_t needed_mib;
+    /* How often damage was repaired since the last vacuum.  If it is above 0,
+     * undo_layout must not vacuum. */
+    int64_t repairs;
     int is_begun;
 };
 
@@ -206,10 +210,15 @@ static int pages_needed(struct layout *l, int64_t *out)
     return err;
 }
 
-/* Returns ENOSPC if the rest of the preallocation does not fit on the disk.  This
- * runs before each batch, because another program may use up space meanwhile.  On a
- * full disk, the WAL could not be checkpointed.  If the port cannot report free
- * space, this check passes, and a later write fails instead. */
+/*
+ * Returns ENOSPC if the rest of the preallocation does not fit on the disk.  We
+ * must stop before the disk is full, because the WAL could then not be
+ * checkpointed.  The check runs before each batch, because another program may use
+ * up space meanwhile.
+ *
+ * If the port cannot report the free space, this check passes.  A lack of space
+ * then shows as a failed write.
+ */
 static int check_free_space(
     struct layout *l, const struct postbag_admin_config *c)
 {
@@ -308,9 +317,10 @@ static int lay_out(struct layout *l, const struct postbag_admin_config *c,
 
 /*
  * Call this if the disk ran full during the preallocation.  It releases the
- * preallocated space with a vacuum, and returns ENOSPC.  The vacuum is skipped if
- * damage was repaired since the last one, because it could destroy rows that the
- * repair did not recover.
+ * preallocated space with a vacuum, and returns ENOSPC.
+ *
+ * It skips the vacuum if the database was repaired since the last vacuum.  A vacuum
+ * could then destroy rows that the repair did not recover.
  */
 static int undo_layout(const struct postbag_admin_config *c, struct layout *l)
 {

@@ -19,8 +19,9 @@ struct burst {
     int is_on;
 };
 
-/* `newest` is a rising count, such as the seq of the last row.  Returns 1 if it
- * rose by more than one per millisecond in the last complete interval. */
+/* Returns 1 during a burst.  `newest` is a running count of events, such as the seq
+ * of the last row.  A burst is on if that count rose by more than one per
+ * millisecond in the last complete measuring interval. */
 int postbag__burst_is_on(struct burst *b, int64_t now_us, int64_t newest);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The newest seq that is known to be on disk is kept as its low 32 bits.  It only
- * moves forward, and is compared modulo 2^32. */
+/* See shared.h.  s->durable has only the low 32 bits of the newest seq that is
+ * known to be on disk.  So seqs are compared with it modulo 2^32.  It only moves
+ * forward. */
 #include "base/shared.h"
 
 static int is_ahead(uint32_t a, uint32_t b)

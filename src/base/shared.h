@@ -23,15 +23,17 @@ struct shared {
     atomic_uint durable;
     atomic_uint
         is_full; /* a write found no space; the engine must checkpoint */
-    atomic_uint neighbors; /* other databases of this relay on the same disk */
+    /* The number of other databases that this relay serves on the same disk.  They
+     * share its free space. */
+    atomic_uint neighbors;
     struct meter meter;
     unsigned traits; /* enum db_trait bits that each connection needs */
 };
 
 /* Call this when the lease is acquired.  It sets s->durable to `seq`.  All rows up
- * to `seq` are on disk, because acquiring the lease was a synced commit that came
- * after them.  Starting from this value keeps s->durable close to later seqs, as
- * the comparison modulo 2^32 requires. */
+ * to `seq` are on disk, because the lease was acquired by a later, synced commit.
+ * s->durable needs this starting value because the comparison modulo 2^32 works
+ * only for seqs that are close to it. */
 void postbag__start_durable(struct shared *s, int64_t seq);
 /* Records that all rows up to `seq` are on disk.  Call it after a commit with
  * synchronous=FULL has returned. */

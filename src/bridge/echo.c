@@ -37,10 +37,10 @@ int echo_has_looped(
            starts_with(f->topic + strlen(prefix), prefix);
 }
 
-/* Compares topic and payload with the outbox row that the attribute `sequence`
- * names.  The attribute alone does not prove that the message is ours, since a
- * reply may copy it.  Returns 1 if they are equal, 0 if not, and -1 if the row is
- * gone. */
+/* Checks whether `f` has the same topic and payload as the outbox row that its
+ * attribute `sequence` names.  The attribute alone does not prove that the message
+ * is ours, since a reply may copy the attribute.  Returns 1 if both are the same, 0
+ * if not, and -1 if the row is gone. */
 static int equals_row(
     struct store *s, const struct postbag_frame *f, const char *sequence)
 {
@@ -66,9 +66,9 @@ int echo_returns(struct bridge_context *ctx, const struct postbag_frame *f,
         if (routes_map(&ctx->routes, r, LOCAL, local, &to) == MATCH_CROSSES &&
             mapping_equals(&to, f->topic))
             return 1;
-    /* The message equals our outbox row, but no rule may send to its remote
-     * topic any more.  It still counts as ours then, because the rule that sent
-     * it may have been removed since. */
+    /* No rule forwards `local` to this remote topic.  The message is still ours if
+     * it equals our outbox row and no rule at all forwards to its topic.  The rule
+     * that sent it may have been removed since. */
     return is_same == 1 &&
            routes_count(&ctx->routes, NULL, LOCAL, RULE_REACHES, f->topic) == 0;
 }

@@ -27,9 +27,10 @@ struct incoming {
 int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
     struct incoming **out);
 
-/* Removes a delivered row from the inbox, in the open transaction.  The inbox's
- * newest row cannot be deleted yet.  Its arrival number is saved in *kept, so that
- * a later call deletes it.  *kept must be 0 at first. */
+/* Removes a delivered row from the inbox, in the open transaction.  If it is the
+ * inbox's newest row, it is only marked as done, because deleting it would let its
+ * arrival number be reused.  That number is then saved in *kept, and a later call
+ * deletes the row.  *kept must be 0 for the first call. */
 int incoming_finish(struct bridge_context *ctx, const struct route *r,
     int64_t arrival, int64_t *kept);
 

@@ -11,9 +11,9 @@ enum {
      * passed, so the first message is stored at once. */
     GROUP_US = 15000,
     GAP_US = 3000,
-    /* After a large group, both waits are longer.  They last GROUP_US_EACH and
-     * GAP_US_EACH for each message of that group.  GAP_US_EACH is the smaller
-     * one, because a gap may mean that the broker is waiting for our
+    /* After a large group, both waits are longer: the number of messages in that
+     * group is multiplied by GROUP_US_EACH and by GAP_US_EACH.  The wait for a gap
+     * grows more slowly, because a gap may mean that the broker is waiting for our
      * PUBACKs. */
     GROUP_US_EACH = 2000,
     GAP_US_EACH = 250,
@@ -50,8 +50,9 @@ static int loop_watch_note(struct loop_watch *w, uint64_t hash, int64_t now_ms)
     struct loop_slot *s = &w->slots[(hash ^ hash >> 32) % LOOP_SLOTS];
     int64_t age_ms = now_ms - s->since_ms;
 
-    /* Another message has this slot and is repeating.  Leave the slot to that
-     * message, so that other traffic cannot hide a loop. */
+    /* This slot of the hash table is counting another message, which is repeating.
+     * Do not take the slot over, or other traffic could hide that message's
+     * loop. */
     if (s->hash != hash && (s->count > 1 || s->seconds > 0) &&
         age_ms < FORGET_MS)
         return 0;
@@ -256,10 +257,10 @@ static int store_together(
     return err;
 }
 
-/* Adapts the size of groups to the result of a commit, and returns 1 if the
- * commit should be retried.  On a small disk, ENOSPC often means only that the
- * WAL is full, and giving up would cost a reconnect.  So this waits for the
- * engine's checkpoint, and makes the group smaller for the retry. */
+/* Adapts the size of groups to the result of a commit.  Returns 1 if the commit
+ * should be retried, which happens only after ENOSPC.  On a small disk, that error
+ * often means only that the WAL is full, and giving up would cost a reconnect.  So
+ * this function halves the group, and waits for the engine's checkpoint. */
 static int may_retry(struct intake *in, int err, size_t count)
 {
     if (err == POSTBAG_OK) {
@@ -506,8 +507,8 @@ struct postbag_fault intake_refusal(struct intake *in)
     return refusal;
 }
 
-/* Tries to store the refused message, and then rolls back.  A real attempt
- * takes every limit and the option `overflow` into account. */
+/* Tests whether the refused message fits now, by storing it and rolling back.  Such
+ * a trial takes every limit and the option `overflow` into account. */
 int intake_has_room(struct intake *in)
 {
     struct store *store = &in->setup.ctx->store;

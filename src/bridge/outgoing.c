@@ -14,7 +14,8 @@
 enum { PAYLOAD_MAX = 16777216 };
 
 struct converted {
-    /* Its pointers point into the received frame, or to the fields below. */
+    /* The pointers in `message` point into the received frame, or to the fields
+     * below. */
     struct postbag_message message;
     struct postbag_id id;
     const char *topic;
@@ -31,8 +32,8 @@ static void adopt_id(struct converted *out, const char *id)
         out->message.id = &out->id;
 }
 
-/* Detects a CloudEvent in a JSON payload.  MQTT 3.1.1 has no content type that
- * would identify it. */
+/* Returns 1 if the payload is a CloudEvent in JSON, and passes its id to adopt_id.
+ * We must look into the payload because MQTT 3.1.1 has no content type. */
 static int has_id_in_payload(
     struct store *s, const struct postbag_frame *f, struct converted *out)
 {
@@ -130,9 +131,9 @@ static int convert(struct store *s, const struct route_options *r,
         .is_text = f->is_text,
     };
     m->headers = out->headers = make_headers(s, f, has_own_id(s, f, out));
-    /* Messages coalesce by topic, but a plain message must not replace a retained
-     * value.  So retained values get the prefix "#", which no topic can
-     * contain. */
+    /* With the option `coalesce`, the topic serves as the coalesce value.  But a
+     * message without RETAIN must not replace a retained one.  So a retained
+     * message's coalesce value gets the prefix "#", which no topic can contain. */
     if (r->coalesce)
         m->coalesce = out->coalesce =
             mapping_topic(&(struct mapping){m->retain ? "#" : "", out->topic});
@@ -157,16 +158,17 @@ static int is_stored(struct store *s, const struct postbag_message *m)
                SQL_BLOB(m->payload, m->payload_len)) == 1;
 }
 
-/* Puts the message into the outbox.  A suspected duplicate is put too, because
- * it may be a new reading with the same value.  The result is then
- * STORED_AGAIN. */
+/* Puts the message into the outbox.  A message that looks like a duplicate is put
+ * too, because it may be a new reading with the same value.  For such a message,
+ * the result is STORED_AGAIN. */
 static int put(
     struct store *s, const struct arrival *a, struct postbag_message *m)
 {
     int is_duplicate = a->may_repeat && is_stored(s, m);
 
-    /* The caller rolls a trial put back.  Omit the payload, because SQLite
-     * would write a large one to the WAL even before the rollback. */
+    /* A trial put only tests whether there is room, and the caller rolls it back.
+     * Omit the payload, because SQLite would write a large payload to the WAL even
+     * before the rollback. */
     if (a->is_trial)
         m->payload_len = 0;
     int err = postbag_put(s->writer, m, NULL);
@@ -196,10 +198,10 @@ static int queue(struct bridge_context *ctx, const struct crossing *c,
     return err == POSTBAG_OK ? result : store_end(&ctx->store, err);
 }
 
-/* Returns 1 if a retained value that came from the remote broker may be sent
- * back, to restore it there.  Normally it may not.  Two conditions must hold:
- * the local broker has repeated the value after a SUBSCRIBE, and the value
- * would return to the remote topic that it came from. */
+/* Returns 1 if a retained value that came from the remote broker may be sent back,
+ * to restore it there.  That is allowed only if both conditions hold:
+ * - The local broker has repeated the value after a SUBSCRIBE.
+ * - The value would return to the remote topic that it came from. */
 static int may_restore(struct bridge_context *ctx, const struct crossing *c,
     const struct retained_facts *facts)
 {
@@ -240,9 +242,10 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
 
     if (action < 0)
         return action;
-    /* We published this message at the local broker ourselves, so do not send
-     * it back.  If it is retained and another [forward] section brought it in,
-     * record for this section too that the broker has the value. */
+    /* We published this message at the local broker ourselves, so do not send it
+     * back to the remote broker.  If it is a retained value that another [forward]
+     * section published, this section has yet to learn of it.  So record that the
+     * local broker has the value. */
     if (facts.is_own && !may_restore(ctx, c, &facts))
         return f->retain && routes_count(&ctx->routes, c->route, REMOTE,
                                 RULE_REACHES, f->topic) == 0

@@ -50,13 +50,15 @@ int reader_open(
     return intake_init(&r->intake, &setup);
 }
 
-/* If a message could not be stored, this checks at intervals whether it fits
- * now.  Once it fits, this asks for a reconnect, so that the broker sends it
- * again.  Returns when to call again.
+/*
+ * Gets the broker to resend a message that we could not store.  This function
+ * checks at intervals whether the message fits now, and then asks for a reconnect.
+ * Returns when to call it again.
  *
- * A reconnect to the remote broker costs traffic.  So the interval grows each
- * time that such a reconnect stores no message.  Reconnects after an outage or
- * a reload do not lengthen it. */
+ * A reconnect to the remote broker costs traffic.  So the wait grows each time that
+ * a reconnect requested here leads to no stored message.  Other reconnects, as
+ * after an outage or a reload, do not lengthen the wait.
+ */
 static int64_t step_refusal(struct reader *r, int64_t now_us)
 {
     static const int64_t least_us[] = {[LOCAL] = 20000, [REMOTE] = 200000};
@@ -96,14 +98,18 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
     return r->room_check_us;
 }
 
-/* Records that we have stored the backlog and the retained values of `broker`,
- * which is NULL for the remote broker.  Another broker's retained values may
- * have been skipped because they could not be compared with these yet.  That
- * broker is now asked to resend them.
+/*
+ * Records that we have stored the backlog and the retained values of `broker`.
+ * `broker` is NULL for the remote broker.
+ *
+ * Until now, retained values from the other side could not be compared with those
+ * of `broker`, so some may have been skipped.  Each broker whose values were
+ * skipped is asked to resend them.
  *
  * If `broker` is the remote one, all local brokers are asked to resend their
  * retained values in two more cases: after a reconnect, and if the outbox has
- * dropped messages. */
+ * dropped messages.
+ */
 static void mark_read(struct bridge_context *ctx, struct route *broker)
 {
     struct peer *peer = peer_of(ctx, broker);
@@ -153,9 +159,10 @@ static int64_t step_replay(struct reader *r, int64_t now_us)
     peer->is_read &= !r->intake.is_refusing;
     if (r->intake.is_refusing || end_us == INT64_MAX)
         return INT64_MAX;
-    /* Some messages that arrived before end_us may not be stored yet.  Wait
-     * until end_us.  If that time has passed, set no timer, because storing the
-     * queued messages causes another call. */
+    /* The retained values are complete only once all messages that arrived before
+     * end_us are stored.  If end_us is in the future, ask to be called then.
+     * Otherwise no timer is needed, because storing the queued messages causes
+     * another call. */
     if (stored_us < end_us)
         return end_us > now_us ? end_us : INT64_MAX;
     if (!atomic_exchange(&r->is_replay_over, 1)) {

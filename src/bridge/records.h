@@ -1,50 +1,51 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Keeps records of retained values in outbox_meta.  retained.h uses them to decide
- * whether a value that a broker replays must be forwarded.  schema/meta_keys.h
- * lists their keys.
+ * Records in outbox_meta which retained values each broker has.  retained.h uses
+ * the records to decide whether a value that a broker replays must be forwarded.
+ * schema/meta_keys.h lists their keys.
  *
  * Terms in this file:
  * - A *replay* is the retained values that a broker sends after a SUBSCRIBE.
- * - A value *crosses* when it is forwarded to the other broker.
- * - The *way in* leads from the remote broker to a local one.
- * - A *clear* is an empty retained message.
- * - An *order record* has the position of a topic's newest forwarded row with
- *   RETAIN.
- * - A *section* is a [forward] section of the configuration.
+ * - A *carrier* is the outbox or inbox row that forwards a retained value.
+ * - A *clear* is an empty retained message, which deletes the topic's value.
+ * - A *value record* has a hash of one broker's retained value on one topic.
+ * - An *order record* has the position (seq or arrival number) of a topic's newest
+ *   forwarded row with RETAIN.
  *
  * These invariants hold:
  *
- * 1. A broker's record of a topic has a hash of the value that the broker is
- *    last known to have, or will have once the record's carrier (a row of the
- *    outbox or the inbox) is delivered.  It is written only if a rule takes the
- *    topic from that broker.  A clear deletes it, but not while that clear is
- *    on its way to the broker.
- * 2. A forwarded row with RETAIN commits together with its records, or not at
- *    all.  The exception is the remote broker's record on the way in: it stays
- *    unchanged if any section must wait or rejects the message for good.
+ * 1. A value record describes the last value that the broker is known to have.
+ *    While a carrier is on its way to the broker, the record describes the
+ *    carrier's value.  A record exists only if a rule forwards the topic from that
+ *    broker.  A clear deletes the record.  If we forward the clear, the record
+ *    stays until the clear has reached the broker.
+ * 2. A forwarded row with RETAIN commits together with its records, or not at all.
+ *    There is one exception, for a message from the remote broker.  If any
+ *    [forward] section must wait or rejects the message for good, the remote
+ *    broker's record stays unchanged.
  * 3. A replay is compared only with the values that were delivered before its
- *    SUBSCRIBE; records_prepare notes which those are.  If our own value for
- *    the topic was then still on its way, the replayed value does not cross.
+ *    SUBSCRIBE; records_prepare notes which those are.  If our own value for the
+ *    topic was then still on its way, the replayed value is not forwarded.
  *    Otherwise the two brokers would swap their values.
- * 4. For each forwarded row with RETAIN that may still be sent, its topic has
- *    an order record with position >= the row's seq or arrival.  A row below
- *    that position loses RETAIN if it could arrive after the newer value.
+ * 4. While a forwarded row with RETAIN may still be sent, its topic has an order
+ *    record.  The record's position is at least that of the row.  A row below that
+ *    position loses RETAIN if it could arrive after the newer value.
  *
- * If the record of a value is missing, the value is only sent again.  A wrong
- * record hides a change, or lets an old value replace a newer one.  A record
- * becomes wrong when a broker changes or loses a value without our seeing it.  It
- * stays wrong until a replay shows the change.  docs/forwarding.md lists the
- * changes that no replay shows.
+ * A missing value record is harmless: the value is just sent again.  A wrong one
+ * hides a change, or lets an old value replace a newer one.  A record becomes wrong
+ * when a broker changes or loses a value without our seeing it.  It stays wrong
+ * until a replay shows the change.  docs/forwarding.md lists the changes that no
+ * replay shows.
  *
- * A value that we restored at the local broker is treated as if it had come from
- * the remote broker.  So a new rule does not send it to another topic.  If no rule
- * retains a local value at the remote broker, as with retain = no, the local value
- * stays until the remote one changes.
+ * Two special cases:
+ * - A value that we restored at the local broker counts as coming from the remote
+ *   broker.  So a rule that is added later does not forward it to another topic.
+ * - A local value may be forwarded without RETAIN, as with retain = no.  The local
+ *   broker then keeps that value until the remote value changes.
  *
- * If one broker has more than 100,000 records, all of them are deleted.  The same
- * goes for the order records of one direction, and that breaks invariant 4 for the
- * rows that are waiting.
+ * If one broker has more than 100,000 value records, all of them are deleted.  The
+ * same limit applies to the order records of each direction.  Deleting those breaks
+ * invariant 4 for the rows that are waiting.
  *
  * All functions except records_exist need the store's lock.
  *
@@ -64,28 +65,29 @@ struct crossing {
     const struct postbag_frame *frame;
 };
 
-/* Decides what to do with a message that may be an old retained value which the
- * broker repeats.  The caller sets facts->origin and facts->is_own, and this
- * function sets the other fields.  If it drops a message on a guess, it counts that
- * in forward_guesses.  Returns an enum retained_action, or an error. */
+/* Decides what to do with a message that may be a replay of an old retained value.
+ * Returns an enum retained_action, or an error.  The caller sets facts->origin and
+ * facts->is_own, and this function sets the other fields.  If it drops a message
+ * without being sure that it is a replay, it adds 1 to the metric
+ * forward_guesses. */
 int records_decide(struct bridge_context *ctx, const struct crossing *c,
     struct retained_facts *facts);
 /* Returns 1 if a retained value that we forward to this broker is still waiting in
  * the outbox or the inbox, 0 if none is, or an error. */
 int records_are_awaited(struct bridge_context *ctx, const struct route *broker);
-/* Call this when a new session subscribes.  It finds the topics whose first
- * retained value is still on its way from us to this broker.  The broker has no
- * value yet that it could replay on those topics, so this function calls
- * replay_rule_out for each. */
+/* Call this when a new session subscribes.  It finds the topics on which this
+ * broker has no retained value yet, because our first value is still on its way.  A
+ * message on such a topic cannot be a replay, so this function calls
+ * replay_rule_out for the topic. */
 void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker);
 /* Records that a retained value is being forwarded.  Call it in the transaction
  * that stored the message, directly after the row was added.  For a message from
  * the remote broker, also call records_note_seen once all [forward] sections have
  * handled it. */
 int records_note_stored(struct bridge_context *ctx, const struct crossing *c);
-/* Records that the broker has this retained value.  The old record may name the
- * outbox or inbox row that forwarded the value.  The new record keeps that
- * reference only if keeps_row is set and the payload is unchanged. */
+/* Records that the broker has this retained value.  The topic's previous record may
+ * name a carrier.  That carrier stays in the record only if keeps_row is set and
+ * the payload is unchanged. */
 int records_note_seen(struct bridge_context *ctx, struct route *broker,
     const struct postbag_frame *f, int keeps_row);
 /* Returns 1 if the inbox row `arrival` must lose RETAIN, because a newer value of

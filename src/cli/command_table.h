@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The table of all commands. */
+/* The table of all subcommands of `postbag`. */
 #ifndef POSTBAG_CLI_COMMAND_TABLE_H
 #define POSTBAG_CLI_COMMAND_TABLE_H
 

@@ -424,8 +424,9 @@ static int take_words(
     struct args *out, const struct command *command, int argc, char **argv)
 {
     int count = argc - optind;
-    /* --config FILE takes the place of the DB argument, so FILE becomes words[0]
-     * for now.  Only doctor also accepts --config together with DB. */
+    /* --config FILE takes the place of the DB argument, and FILE is stored in
+     * words[0] until the database's path is known.  `postbag doctor` is the
+     * exception: it also accepts --config together with DB. */
     int first = out->config != NULL && strncmp(command->words, "DB", 2) == 0 &&
                 (count == 0 || strcmp(command->name, "doctor") != 0);
 

@@ -8,8 +8,9 @@
 enum { WAL_HEADER_BYTES = 32, FRAME_HEADER_BYTES = 24 };
 
 /*
- * Invalidates a frame by zeroing its page number. A full copy-on-write file
- * system refuses even that write, so the fallback is to truncate the WAL.
+ * Invalidates a frame by zeroing its page number.  On a full disk, a copy-on-write
+ * file system refuses even that write.  The WAL is then truncated at the frame
+ * instead.
  */
 static int erase_frame(sqlite3_file *wal, int64_t at)
 {
@@ -24,15 +25,19 @@ static int is_zero(const unsigned char field[4])
     return (field[0] | field[1] | field[2] | field[3]) == 0;
 }
 
-/* Returns 1 if WAL recovery would find no commit after the first `frames` frames.
+/*
+ * Returns 1 if WAL recovery would find no commit after the first `frames` frames.
  * Recovery stops at a frame that has no page number, or whose salts differ from the
  * header's.
  *
- * With may_erase, this erases the first commit frame that it finds, so that
- * recovery applies none of these frames.  Erasing a later commit frame would be
- * unsafe.  After a failed restart of the WAL, the frames are old ones that are
- * already checkpointed, and applying only some of them would bring back outdated
- * pages. */
+ * With may_erase, this function erases the first commit frame that it finds.
+ * Recovery then applies nothing after the first `frames` frames.
+ *
+ * It must be the first commit frame, because the frames may be old: a failed
+ * restart of the WAL leaves frames that are already checkpointed.  If a later
+ * commit frame were erased, recovery would apply only the older of these frames,
+ * and so bring back outdated pages.
+ */
 static int clear_tail(sqlite3_file *wal, int64_t frames, int may_erase)
 {
     unsigned char header[WAL_HEADER_BYTES];

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Keeps a commit that has failed on a full disk from reappearing after a crash.
- * SQLite may run out of space after it has written the commit frame, above all
- * while it pads the WAL to a full sector.  It then rolls back only in memory, and
- * WAL recovery would accept the frames.  So this module erases that commit
- * frame. */
+/*
+ * Keeps a commit that has failed on a full disk from reappearing after a crash.
+ *
+ * SQLite may run out of space after it has written the commit frame, most often
+ * while it pads the WAL to a full sector.  It then reports a failure, but rolls
+ * back only in memory.  After a crash, WAL recovery would find the commit frame and
+ * apply the transaction.  So this module erases that frame.
+ */
 #ifndef POSTBAG_SRC_DB_FAILED_COMMIT_H
 #define POSTBAG_SRC_DB_FAILED_COMMIT_H
 

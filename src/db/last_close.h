@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The WAL file is kept after our last connection closes, because allocating it
- * again wears the flash. Its frames must be invalidated, or SQLite would apply
- * them to a database file restored from a backup.
+ * Closes a connection without deleting the WAL file, because allocating that file
+ * again would wear the flash.
+ *
+ * When the last connection closes, the frames in the WAL are invalidated.
+ * Otherwise, if the database file were restored from a backup, SQLite would apply
+ * those frames to it.
  */
 #ifndef POSTBAG_SRC_DB_LAST_CLOSE_H
 #define POSTBAG_SRC_DB_LAST_CLOSE_H

@@ -18,11 +18,15 @@ struct scan {
     struct db reader;
     struct page_check *check;
     int64_t page_size, pages;
-    int64_t unseen; /* free pages that the freelist walk has not reached */
+    /* The number of free pages that SQLite's check has not yet reached in the
+     * freelist. */
+    int64_t unseen;
     uint32_t next_trunk;
     uint32_t used_free_page;
-    unsigned char *free_leaves; /* one bit per page */
-    int result;                 /* what the callback check->finding returned */
+    /* A bitmap of the pages that the freelist names as free, to detect one that is
+     * also in use. */
+    unsigned char *free_leaves;
+    int result; /* what the callback check->finding returned */
 };
 
 /* ---- observing reads ---- */
@@ -90,10 +94,14 @@ static void report(struct scan *s, const char *text, int is_about_freelist)
         s->result = s->check->finding(s->check->ctx, text);
 }
 
-/* Returns 1 if the output of quick_check means that the freelist may be damaged.
- * That includes output that was cut off at MAX_FINDINGS lines, because the missing
- * lines may be about the freelist.  But SQLite lists "never used" pages last.  So
- * if the output has such a line, the cut has hidden nothing about the freelist. */
+/*
+ * Returns 1 if the output of quick_check means that the freelist may be damaged.
+ *
+ * Output that was cut off at MAX_FINDINGS lines also counts, because the missing
+ * lines may be about the freelist.  The exception is output with a line about a
+ * "never used" page.  SQLite prints those lines last, so no line about the freelist
+ * can be missing.
+ */
 static int casts_doubt_on_freelist(const char *text)
 {
     int lines = 1;
@@ -116,7 +124,8 @@ static int quick_check(struct scan *s, const char *pragma)
 
     if (err != POSTBAG_OK)
         return err;
-    (void)sqlite3_db_release_memory(s->reader.handle); /* empties the cache */
+    /* Empty the page cache, so that the check reads each page from the file. */
+    (void)sqlite3_db_release_memory(s->reader.handle);
     err = postbag__row(&x);
     if (err == 1) {
         const char *text = postbag__col_string(&x, 0);

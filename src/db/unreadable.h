@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Recognises files that SQLite calls corrupt, although the application's own
- * SQLite may read them. */
+/* Recognises database files that our SQLite reports as corrupt, but that may be
+ * intact.  For example, the application's own SQLite may be newer, or may encrypt
+ * the file. */
 #ifndef POSTBAG_SRC_DB_UNREADABLE_H
 #define POSTBAG_SRC_DB_UNREADABLE_H
 

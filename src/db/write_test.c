@@ -11,9 +11,10 @@
 #include "db/write_turn.h"
 
 /*
- * Tests write access by actually opening a file.  After a disk error, ext4 still
- * passes an access check, but refuses to open a file for writing.  The test opens
- * the lock file, because closing one of SQLite's files would drop SQLite's locks.
+ * Tests write access by opening a file for writing.  A check of the permissions is
+ * not enough: after a disk error, ext4 still passes that check, but refuses the
+ * open.  The test opens the lock file, because closing one of SQLite's files would
+ * drop SQLite's locks.
  */
 int postbag__test_access(
     struct db *db, const struct postbag_port *port, const char *lock_path)

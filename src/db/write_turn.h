@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT */
-/* A write turn is a thread's exclusive time to write.  It starts in three steps:
- * enter the gate, wait for SQLite's write lock, and run BEGIN IMMEDIATE.  The gate
- * is a fair lock at which the threads of one process queue, because SQLite's lock
- * is unfair.
+/*
+ * Lets the threads of a process take turns at writing to the database.
  *
- * lock_ms is the longest wait for another process during the turn; 0 keeps the
- * connection's own timeout.  After an error, such as EBUSY, neither the gate nor
- * the lock is held.
+ * A thread starts its turn by entering the gate.  It then runs BEGIN IMMEDIATE,
+ * which waits for SQLite's write lock.  The gate is a fair lock within the process.
+ * It is needed because SQLite's own lock is unfair.  If a turn cannot start, as
+ * with EBUSY, the thread holds neither the gate nor SQLite's lock.
+ *
+ * The parameter lock_ms limits each wait for another process during the turn.  With
+ * 0, the connection's own timeout applies.
  *
  * If the engine finds the database locked, it tries again with backoff.  If other
  * connections have committed meanwhile, it polls the lock briefly, to get it
- * between two of their commits.  The engine could also need fewer turns by
- * reserving more rows in each, but that would cause more duplicates after a
- * crash. */
+ * between two of their commits.  (The engine would need the lock less often if it
+ * reserved more rows per turn.  But a crash would then cause more duplicates.)
+ */
 #ifndef POSTBAG_SRC_DB_WRITE_TURN_H
 #define POSTBAG_SRC_DB_WRITE_TURN_H
 
@@ -21,7 +23,8 @@
 
 enum {
     TURN_GATE_MS = 50, /* longest wait for other threads of this process */
-    /* Long enough to get the lock between two commits of a busy writer. */
+    /* A value for lock_ms.  It is long enough to get the lock between two commits
+     * of a busy writer. */
     TURN_POLL_MS = 20
 };
 

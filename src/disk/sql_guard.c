@@ -19,10 +19,11 @@ enum { SLACK_BYTES = 16 * 1024 };
 /* ---- the trigger; databases store its text, so it must not change ---- */
 
 /* clang-format off */
-/* Two upper bounds for the file space of all rows put so far, where n rows have b
- * bytes in total.  The bound `small` is valid because a row wastes at most its
- * own size.  The bound `large` is valid because a row wastes at most half a
- * page. */
+/* SQL: two upper bounds for the file space that all rows put so far can take.  n is
+ * the number of rows, and b is their total size in bytes.
+ * - `small` suits small rows.  It assumes that each row wastes as much space as it
+ *   uses.
+ * - `large` suits large rows.  It assumes that each row wastes half a page. */
 #define PAGE_BOUNDS \
     "(SELECT 2 * b + 128 * n AS small, b + 2176 * n AS large FROM" \
     " (SELECT " POSTBAG__BYTES_PUT("") " AS b," \
@@ -33,11 +34,10 @@ enum { SLACK_BYTES = 16 * 1024 };
     " FROM " PAGE_BOUNDS " CROSS JOIN outbox_meta" \
     " WHERE key IN ('" META_ROOM_SMALL "', '" META_ROOM_LARGE "'))"
 
-/* The size of a new row's text columns, other than topic and payload.  The
- * running total of bytes put leaves these columns out.  So the trigger subtracts
- * their size from the bytes that plain SQL may still insert.  The subtraction
- * costs a write, and is skipped for sizes up to 64 bytes.  PAGE_BOUNDS already
- * includes that much for each row. */
+/* SQL: the size of a new row's text columns, other than topic and payload.
+ * PAGE_BOUNDS allows only 64 bytes per row for these columns.  So if they are
+ * larger, the trigger subtracts their size from the allowance.  For smaller sizes
+ * it skips the subtraction, which would cost a write. */
 #define EXTRA_BYTES \
     "length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key, '')" \
     " || ifnull(NEW.type, '') || ifnull(NEW.content_type, '')" \
@@ -105,9 +105,9 @@ static int is_metered(enum guard_state state)
     return state == GUARD_METERED || state == GUARD_URGENT;
 }
 
-/* Returns the allowance: how many bytes plain SQL may insert.  As with
- * postbag_put, only the last bulk row may reach into the space that is reserved
- * for urgent messages. */
+/* Returns the allowance: how many bytes plain SQL may insert.  It can exceed the
+ * space for bulk rows by about one message of the maximum size.  So, as with
+ * postbag_put, the last bulk row may reach into the reserve for urgent messages. */
 static int64_t allowance(const struct disk_space *space)
 {
     return lesser(
@@ -116,13 +116,14 @@ static int64_t allowance(const struct disk_space *space)
 }
 
 /*
- * Returns 1 if the allowance (the bytes that plain SQL may insert) must be
- * renewed, 0 if not, or an error.  A renewal costs a write.  So it is put off
- * until half of the allowance is used, or until a large message would be refused.
+ * Returns 1 if the allowance must be computed and stored anew, 0 if not, or an
+ * error.  A renewal costs a write.  So it normally waits until half of the
+ * allowance is used, or until a large message would be refused.
  *
- * The allowance for small rows is checked separately, because large rows use it
- * up first.  Without that check, a batch of small rows could be refused again and
- * again, and never cause a renewal.
+ * The allowance is stored twice, once for each of the PAGE_BOUNDS.  Large rows use
+ * up the allowance for `small` much sooner than the other, so it has its own check.
+ * Without that check, a batch of small rows could be refused again and again, and
+ * never cause a renewal.
  */
 static int needs_renewal(const struct disk_space *space)
 {
@@ -162,9 +163,10 @@ static int write_state(
         err = postbag__exec(db, triggers[state]);
     if (err != POSTBAG_OK || !is_metered(state))
         return err;
-    /* The bound `large` assumes pages of the usual size.  With larger pages, only
-     * the bound `small` is valid, and it can be up to twice `large`.  To stay
-     * safe with such pages, `large` gets only half of the allowed bytes. */
+    /* Store the highest value that each of the PAGE_BOUNDS may reach.  The bound
+     * `large` assumes pages of the usual size.  With larger pages, rows can take up
+     * to twice as much space as `large` says.  So `large` may then grow by only
+     * half of allowed_bytes. */
     return SQL_RUN(db,
         "REPLACE INTO outbox_meta SELECT column1,"
         " iif(column1 = '" META_ROOM_SMALL "', ?1 + small, ?2 + large)"

@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* Keeps the all-time counts of lost messages and commands in the database, by
- * adding this run's metrics to the stored totals.  The first loss is saved at
- * once, and further losses in batches.  This code runs on the engine's thread.
+/*
+ * Keeps the all-time counts of lost messages and commands in the database, by
+ * adding this run's counts to the stored totals.  The first loss is saved at once,
+ * and further losses in batches.  This code runs on the engine's thread.
  *
- * An alarm is reported while a loss is recent, so the age of the loss must
- * survive a reboot.  If the wall clock is set when the engine starts, it gives
- * that age.  For a device without a clock, the age is also saved from time to
- * time, and the next boot counts on from it.  A power cut can make that age up to
- * an hour too low. */
+ * A loss raises an alarm for as long as it is recent.  So its age must be known
+ * after a reboot too:
+ * - If the wall clock is set when the engine starts, the age is computed from that
+ *   clock.
+ * - Otherwise the engine continues from the age that was last saved.  The age is
+ *   saved from time to time, so after a power cut it can be up to an hour too low.
+ */
 #ifndef POSTBAG_SRC_LOSSES_H
 #define POSTBAG_SRC_LOSSES_H
 
@@ -29,10 +32,14 @@ struct losses {
     uint32_t age_s;   /* when to save the age of recent losses again */
 };
 
-/* Reads or saves the loss totals if that is due.  The engine need not schedule a
- * wake-up for this.  After an error, a later call tries again.  Set has_changed
- * if the database has had a commit.  Set is_last at shutdown, to save at once.
- * No transaction may be open. */
+/*
+ * Reads or saves the loss totals if that is due.  Call it in each step of the
+ * engine; it needs no wake-up of its own.  After an error, a later call tries
+ * again.  No transaction may be open.
+ *
+ * Set has_changed if the database has had a commit since the last call.  Set
+ * is_last at shutdown, to save at once.
+ */
 void postbag__losses_step(
     struct losses *l, int64_t now_us, int has_changed, int is_last);
 /* Reads the metrics, with the all-time totals in place of this run's loss

@@ -119,8 +119,8 @@ int postbag__outbound_poll(struct outbound *o, int64_t now_us)
 
     /* Recording the results must leave no transaction open for the link's step. */
     assert(!postbag__in_transaction(o->ctx->db));
-    /* The first case: the link has already gone down since the last poll,
-     * because a SUBSCRIBE could not be sent. */
+    /* Since the last poll, the link may have gone down because a SUBSCRIBE could
+     * not be sent.  No message is to blame for that. */
     if (o->is_up && l->state != LINK_UP) {
         end = SUSPICION_NO_ROWS;
     } else if (why != NULL) {
@@ -184,9 +184,9 @@ int postbag__outbound_send(
     postbag__device_name_step(&o->name, o->ctx, &o->connection->link);
     postbag__health_step(&o->health, now_us, stall_reason);
     err = postbag__sender_step(o->sender, now_us);
-    /* The step has sent a request for receipts, and it was not the first one.
-     * Answers may be missing because the broker refused our subscription to
-     * them, so retry that subscription. */
+    /* Check whether this step has sent a request for receipts, other than the very
+     * first.  If so, retry our subscription to the answers, in case the broker has
+     * refused it. */
     if (questions > 0 &&
         postbag__sender_status(o->sender).questions > questions)
         postbag__connection_listen_again(o->connection);
@@ -208,11 +208,11 @@ int64_t postbag__outbound_deadline(
     return earlier(at, postbag__sender_deadline(o->sender, now_us));
 }
 
-/* Returns whether the broker refuses messages, the health message, a topic
- * filter or the login.  A refused login is included because some brokers refuse
- * the login if the will's topic is forbidden.  MQTT 3.1.1 cannot report a
- * refused message, so with that version a missing receipt counts as a
- * refusal. */
+/* Returns whether the broker refuses anything that involves a topic: a message, the
+ * health message, or a topic filter.  Two more signs count as such a refusal:
+ * - A refused login, because some brokers refuse it if the will's topic is
+ *   forbidden.
+ * - A missing receipt with MQTT 3.1.1, which cannot report a refused message. */
 static int is_refused(const struct outbound *o,
     const struct sender_status *sender, const struct live_facts *facts)
 {

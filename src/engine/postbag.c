@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The public handle: it owns the engine, its thread and the list of consumers.
- * postbag_start alternates step and wait; an application that calls
- * postbag_step does the same in its own loop.
+ * Implements the public handle, struct postbag.  It owns the engine, the engine's
+ * thread and the list of consumers.
+ *
+ * After postbag_start, that thread runs a loop: it steps the engine, and then waits
+ * for more work.  An application can instead call postbag_step from its own loop.
  */
 #include <stdatomic.h>
 #include <string.h>
@@ -91,9 +93,9 @@ static int prepare(struct postbag *p)
 
 /* ---- running ---- */
 
-/* Records the time of the next step in p->due_s, where UINT32_MAX means never.  The
- * unit is seconds, so that the time fits into 32 bits: not every CPU has 64-bit
- * atomic operations. */
+/* Records when the next step is due, so that postbag_late_s can detect a hung
+ * engine.  UINT32_MAX means that no step is due.  The time is in seconds so that it
+ * fits into 32 bits, because not every CPU has 64-bit atomic operations. */
 static void note_due(struct postbag *p, int64_t at_us)
 {
     int64_t at_s = at_us / 1000000;

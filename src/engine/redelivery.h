@@ -21,22 +21,28 @@ struct redelivery {
      * the other fields are valid once `generation` has changed. */
     atomic_int err;    /* why the first unacknowledged command was not stored */
     atomic_uint bytes; /* the payload size of that command */
-    /* How many connections have withheld a PUBACK since a command was last
-     * stored. */
+    /* How many connections have withheld a PUBACK since a command was last stored.
+     * The higher this count, the longer we wait before reconnecting. */
     atomic_uint failures;
     /* Identifies the last connection that withheld a PUBACK.  Each connection has a
      * number, called its generation. */
     atomic_uint generation;
     /* Cleared when we reconnect after a full disk, and set again when a command
-     * arrives. */
+     * arrives.  While it is clear, the WAL is kept empty to leave space for that
+     * command, but only until expected_us. */
     atomic_int has_arrived;
-    /* The generation of the last connection on which a command was stored. */
+    /* The generation of the last connection on which a command was stored.  It is
+     * used to set was_interrupted. */
     atomic_uint stored_generation;
-    /* Set if a connection stored a command, and then failed to store another
-     * because the database was locked. */
+    /* Set if a connection stored one command, but failed to store a later one
+     * because the database was locked.  The connection made progress, so the
+     * backoff before the reconnect is kept short. */
     atomic_int was_interrupted;
 
-    uint32_t planned; /* the connection that since_us and check_us are for */
+    /* The generation of the connection whose reconnect is planned.  since_us is
+     * when we began to wait for that reconnect.  check_us is when to check next
+     * whether a command could be stored. */
+    uint32_t planned;
     int64_t since_us, check_us;
     /* Until this time, we expect the redelivery of a command that did not fit on
      * the disk. */

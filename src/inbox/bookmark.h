@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * A bookmark is the position at which a worker continues its search for a
- * consumer's next command.  It saves rescanning the commands that wait for a
- * retry, and those that wait behind them.  A wrong bookmark can only delay a
- * command, because the search itself keeps the order within each key.
+ * consumer's next command.  With it, the worker need not rescan the commands that
+ * wait for a retry, or for an older command of their key.
  *
- * A skipped command becomes ready when its retry is due, when the previous
- * command of its key is finished, or after an operator's requeue or discard.
- * All three are noticed at once.  Changes by other SQL are noticed within a
- * minute.
+ * A wrong bookmark can delay a command.  It cannot reorder the commands of a key,
+ * because the search itself checks that order.
+ *
+ * The search goes back to a skipped command at once in three cases:
+ * - The command's retry is due.
+ * - The previous command of its key is finished.
+ * - An operator has requeued or discarded a command.
+ *
+ * If other SQL makes a command ready, the search finds it within a minute.
  */
 #ifndef POSTBAG_SRC_BOOKMARK_H
 #define POSTBAG_SRC_BOOKMARK_H
@@ -18,13 +22,13 @@
 /* Start with all zeros. */
 struct bookmark {
     int64_t after; /* no command up to this arrival number was ready to run */
-    /* The arrival number of the newest unfinished command when the search
-     * began. */
+    /* The arrival number of the newest unfinished command when the search began.
+     * If the search finds nothing, `after` moves to this number. */
     int64_t newest;
-    /* The arrival number of the command that the search last went back for: one
-     * that it had skipped, and that became ready later.  It is recorded if the
-     * command has a key.  Once the command is finished, the search restarts from
-     * here, because later commands of its key may then be ready. */
+    /* Set when the search goes back for a command that it had skipped, and that
+     * command has a key: this is its arrival number.  Once that command is
+     * finished, the search restarts from here, because later commands of its key
+     * may then be ready. */
     int64_t retried;
     int64_t repairs;
     int64_t until_ms;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Consumers are listed in the order of registration, except that those with a
- * `slow` function come after all others.  So a worker can be given its consumers
- * as a contiguous slice of the list. */
+/* Keeps the list of registered consumers.  They are in the order of registration,
+ * except that those with a `slow` function come last.  That grouping lets each
+ * worker take its consumers as one contiguous slice of the list. */
 #include "inbox/consumers.h"
 
 #include <string.h>

@@ -1,19 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A frame becomes one row for each consumer that it matches, all in one FULL
- * transaction.  Only then may it be acknowledged.  The steps:
+ * Stores incoming commands in the inbox.  The entry point is
+ * postbag__receiver_accept, near the end of this file.
  *
- *     BEGIN IMMEDIATE
- *     for each consumer: decode the frame (decoder.h), check the key's version,
- *                        insert the row unless it is a duplicate (duplicates.h)
- *     COMMIT, log any warnings, wake the workers
- *
- * postbag__receiver_accept, near the end, is the entry point.
+ * A frame becomes one row for each consumer that it matches.  All its rows are
+ * stored in one transaction with synchronous=FULL, and only then may the frame be
+ * acknowledged.  The steps are:
+ * 1. BEGIN IMMEDIATE.
+ * 2. For each consumer: decode the frame (decoder.h), check the key's version, and
+ *    insert the row unless it is a duplicate (duplicates.h).
+ * 3. COMMIT, log any warnings, and wake the workers.
  *
  * A command that can never be handled (no id, too large) is stored as dead and
  * acknowledged, because the broker would otherwise redeliver it for ever.
  *
- * Runs on the transport's callback thread.  The engine's thread reads the
+ * This code runs on the transport's callback thread.  The engine's thread reads the
  * counters, and stores queued QoS 0 commands under the lock of qos0_queue.c.
  */
 #include "inbox/receiver.h"
@@ -42,20 +43,24 @@
 struct tally {
     uint32_t accepted;
     uint32_t duplicates;
-    /* Duplicates whose id was found in the JSON payload. */
+    /* Duplicates that were recognized by an id in their JSON payload.  They may
+     * cause a warning. */
     uint32_t json_repeats;
     uint32_t conflicts;
     uint32_t dead;
     /* Accepted commands whose reply topic template could not be filled. */
     uint32_t unanswerable;
-    char forbidden[128];      /* a reply topic that is not allowed */
+    /* A reply topic that the option reply_topics forbids, saved for a warning.
+     * Empty if there is none. */
+    char forbidden[128];
     uint32_t withdrawn;       /* AWS jobs that the service no longer lists */
     struct inbox_fill before; /* the size of the inbox before this frame */
 };
 
-/* The oldest command that we did not acknowledge.  MQTT requires the broker to
- * resend it first on the next connection.  But some brokers resend it on a timer,
- * and deliver newer commands meanwhile. */
+/* The oldest command that we did not acknowledge, remembered to detect that a newer
+ * command overtakes it.  MQTT requires the broker to resend it first on the next
+ * connection.  But some brokers resend it on a timer, and deliver newer commands
+ * meanwhile. */
 struct refusal {
     int is_expected; /* 0 if no refused command is outstanding */
     uint8_t hash[SHA256_BYTES];
@@ -80,8 +85,8 @@ struct receiver {
     atomic_uint accepted;
     atomic_uint duplicates;
     atomic_uint conflicts;
-    /* Describes the last command that reused an id with different content: the
-     * place in the message where its id was found. */
+    /* For the log line about commands that reuse an id with different content: the
+     * part of the message in which the last such id was found. */
     _Atomic(const char *) conflict_place;
     atomic_uint dead;
     atomic_uint nacks;
@@ -264,9 +269,10 @@ static int store_for(
         if (found != 0)
             return found < 0 ? found : POSTBAG_OK;
     }
-    /* Check whether a retained command was received before, and record it.  A
-       dead one is not recorded, so that it can still be handled if it arrives
-       again after the options have changed. */
+    /* Check whether this retained command was received before, and record that it
+     * has been received now.  Skip this for a command that will be stored as dead.
+     * It can then still be handled if it arrives again after the options have
+     * changed. */
     if (a.is_retained && a.dead == NULL)
         err = postbag__retained_note(
             &r->db, r->config.port, who->name, d->frame, identity, &is_known);
@@ -389,8 +395,9 @@ static void log_warnings(
             " 2030-01-31T12:00:00Z",
             r->decoder.bad_expiry);
     /* Warn once if a command was treated as a duplicate because of an id in its
-     * payload.  If the DUP flag is clear, this is no redelivery by the broker.  The
-     * sender has then used the id twice, and may have meant a new command. */
+     * payload.  Without the DUP flag, the command is not a redelivery by the
+     * broker.  So its sender has used the id twice, and may have meant a new
+     * command. */
     if (t->json_repeats > 0 && !f->dup && !f->retain &&
         !r->has_warned_of_repeat &&
         postbag__identifier_is_default(r->decoder.identifier)) {

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Moves waiting replies to the outbox.  A nearly full outbox refuses bulk messages,
- * but still takes urgent ones.  So if the oldest waiting reply does not fit, this
- * code searches for urgent replies behind it.  That search reads each row only
- * once. */
+/*
+ * Moves the replies that wait in the table inbox_reply to the outbox.
+ *
+ * A nearly full outbox refuses bulk messages, but still takes urgent ones.  So if
+ * the oldest reply does not fit, this code searches the later replies for urgent
+ * ones.  It remembers how far it has searched, so that it reads each row only once.
+ */
 #include "inbox/reply_queue.h"
 
 #include "base/error.h"
@@ -21,17 +24,17 @@ enum {
 
 struct batch {
     int64_t after; /* continue with the reply after this number */
-    /* The new value of reply_queue.bulk_upto after the commit. */
+    /* How far the search for urgent replies has come.  It is copied to
+     * reply_queue.bulk_upto after the commit. */
     int64_t bulk_upto;
     int is_bulk_full;
     int is_over; /* no further reply can be moved to the outbox now */
     int deleted, put, invalid;
 };
 
-/* Puts a reply that has waited for room in the outbox.  The waiting replies may
- * themselves have filled the disk, and then only sending them frees space.  So if
- * the outbox is empty, one reply is put even if less than min_free_bytes is
- * free. */
+/* Puts a waiting reply into the outbox.  The waiting replies may themselves have
+ * filled the disk, and then only sending them frees space.  So if the outbox is
+ * empty, one reply is put even if less than min_free_bytes is free. */
 static int release(struct postbag_writer *w, const struct reply_row *r)
 {
     struct postbag_pressure backlog = {.struct_size = sizeof(backlog)};
@@ -88,8 +91,9 @@ static int visit(struct reply_queue *q, struct batch *b, struct reply_row *r)
     }
     result = offer(q, b, r);
     if (result == 1 && !b->is_bulk_full && r->n >= b->bulk_upto)
-        /* Reset the position, because this may have been the last row.  SQLite
-         * reuses the row numbers of an empty table. */
+        /* Restart the search for urgent replies, because deleting this reply may
+         * empty the table.  SQLite would then reuse the row numbers, and the search
+         * would skip new replies. */
         b->bulk_upto = 0;
     if (result != 0)
         return result;

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Topics that end in a request number, which the server chooses anew when it
- * sends the same request again: `.../request/7`, `.../req/7` and `.../rpc/7`
- * (ThingsBoard and the like), `.../?$rid=7` (Azure IoT Hub).  Any other number
- * in a topic may be an address, as in `valve/7`.
+ * Recognizes topics that end in a request number.  A server chooses a new number
+ * when it sends the same request again, so two such topics can belong to one
+ * request.  The forms are:
+ * - `.../request/7`, `.../req/7` and `.../rpc/7` (ThingsBoard and the like)
+ * - `.../?$rid=7` (Azure IoT Hub)
+ *
+ * No other number counts as a request number, because it may be an address, as in
+ * `valve/7`.
  */
 #ifndef POSTBAG_SRC_RPC_H
 #define POSTBAG_SRC_RPC_H

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Each cell of the ring has a counter `turn`, which says whether a write or a
- * read comes next.  The write at position p may proceed if turn is p, and sets
- * turn to p + 1.  The read at position p may proceed if turn is p + 1.  It sets
- * turn to p plus the queue's size, which is the position of the cell's next
- * write.  All counters wrap modulo 2^32.
+ * Implements the queue of result_queue.h as a ring of cells, without locks.
+ *
+ * Writes are numbered by a rising position p, and so are reads.  Each cell has a
+ * counter `turn`, which says which operation may use the cell next:
+ * - If turn is p, the write at position p may proceed.  It sets turn to p + 1.
+ * - If turn is p + 1, the read at position p may proceed.  It sets turn to p plus
+ *   the queue's size, which is the position of the cell's next write.
+ *
+ * All counters wrap modulo 2^32.
  */
 #include "mqtt/result_queue.h"
 

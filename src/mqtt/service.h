@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* How cloud services send commands and expect replies: two constant tables. */
+/* Rules that describe how each cloud service sends commands, and what replies it
+ * expects.  The rules are kept in two constant tables. */
 #ifndef POSTBAG_SRC_SERVICE_H
 #define POSTBAG_SRC_SERVICE_H
 
 #include "postbag/transport.h"
 
-/* A second command with a known id is a redelivery if it matches the first, and a
- * conflict if not.  This enum says which parts are compared. */
+/* When a command arrives with a known id, it is compared with the earlier command
+ * of that id.  If they match, it is a redelivery.  Otherwise it is a conflict.
+ * This enum says which parts are compared. */
 enum request_match { MATCH_ALL, MATCH_PAYLOAD, MATCH_ID };
 
 /* Describes the messages that a cloud service sends on the topics of `filter`. */
@@ -25,8 +27,8 @@ struct request_rule {
     uint8_t match; /* enum request_match */
     /* The service sends the command only once, with QoS 0, so it needs no id. */
     uint8_t is_sent_once;
-    /* Each message names the only command that may run now.  A message without
-     * an id means that no command may run. */
+    /* Set if each message on this topic names the only command that may run now.  A
+     * message without an id means that no command may run. */
     uint8_t names_next;
     /* `filter` ends in #, and the service refuses a subscription to a narrower
      * filter. */
@@ -37,13 +39,13 @@ struct request_rule {
     uint8_t is_rejection;
     /* Set together with is_rejection if the service rejected a poll. */
     uint8_t rejects_poll;
-    /* Set if the service announces only changes, so that we must poll for a
-     * command that is already waiting.  A poll fetches and starts that command.
-     * The poll's topic is the command's topic, with the last level replaced by
-     * this text (inbox/polling.h). */
+    /* Some services announce only changes, so we must poll for a command that was
+     * already waiting.  For those, this is the last level of the poll's topic.  The
+     * other levels are those of the command's topic.  A poll fetches and starts the
+     * waiting command (inbox/polling.h). */
     const char *poll;
-    /* Set if the message answers a poll for a waiting command.  It is then
-     * handled as if the last two levels of its topic were replaced by `alias`. */
+    /* Set for the topic on which the service answers a poll.  The answer is handled
+     * as a command, with the last two levels of its topic replaced by this text. */
     const char *alias;
 };
 
@@ -53,7 +55,8 @@ struct reply_rule {
     /* The reply expires after this time.  If it were sent later, the service might
      * mistake it for the answer to another request. */
     uint16_t ttl_s;
-    /* The topic level, from 1, that holds an HTTP status. */
+    /* The level of the reply's topic that gets an HTTP status, counted from 1; 0 if
+     * there is none. */
     uint8_t status_level;
     /* The topic level that holds a job's id (inbox/job_store.h). */
     uint8_t job_level;

@@ -6,9 +6,9 @@
 
 #include "postbag/transport.h"
 
-/* Returns how long a connection attempt may wait for a packet from the peer.
- * `other_ms` is the round-trip time of another connection over the same network, or
- * 0 if none is known. */
+/* Returns how many ms a connection attempt may wait for a packet from the peer.
+ * The limit grows with the round-trip time.  `other_ms` is the round-trip time of
+ * another connection over the same network, or 0 if none is known. */
 uint32_t postbag__quiet_limit_ms(
     const struct postbag_path *p, uint32_t other_ms);
 
@@ -19,7 +19,8 @@ uint32_t postbag__quiet_limit_ms(
 struct early_tries {
     unsigned left;
     int64_t next_us;
-    int64_t full_us; /* when the bucket is full again */
+    /* When the token bucket will be full again. */
+    int64_t full_us;
 };
 
 void postbag__early_tries_grant(struct early_tries *e, int64_t first_us);

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Detects that the database no longer matches what the relay keeps in memory: a
- * backup was restored, or the cursors were changed by SQL.
+ * Detects that the database no longer matches what the relay keeps in memory.  That
+ * happens if a backup is restored, or if SQL changes the cursors.  The state that
+ * the relay remembers for this comparison is called the anchor.
  *
- * The anchor is the remembered state: the stream id and the newest row.  The
- * newest row and the cursors are compared after every commit of another
- * connection.  The stream id and the lease's epoch matter only when the relay
- * sends or writes.  So if the other connection has only put a message, these two
- * are checked later, just before the relay's next send or write.  Only the
- * engine's thread uses an anchor.
+ * The comparison has two parts:
+ * - The newest row and the cursors are compared after every commit of another
+ *   connection.
+ * - The stream id and the lease's epoch matter only when the relay sends or writes.
+ *   So if the other connection has only put messages, their comparison is postponed
+ *   until the relay's next send or write.
+ *
+ * Only the engine's thread uses an anchor.
  */
 #ifndef POSTBAG_SRC_ANCHOR_H
 #define POSTBAG_SRC_ANCHOR_H
@@ -19,17 +22,21 @@
 /* How the database differs from what the relay remembers, least severe first. */
 enum anchor_change {
     ANCHOR_SAME,
-    /* The same log, but the cursors differ or the lease is older. */
+    /* The log is unchanged, but the cursors differ or the lease's epoch has gone
+     * back. */
     ANCHOR_CURSORS,
     /* Rows that we have seen are gone, so new rows reuse their seqs. */
     ANCHOR_LOG,
-    ANCHOR_STREAM /* another stream id */
+    /* The database has a different stream id. */
+    ANCHOR_STREAM
 };
 
 struct anchor {
     struct db *db;
-    const char *dest;         /* borrowed */
-    const struct lane *lanes; /* compared with the cursors; may be NULL */
+    const char *dest; /* borrowed */
+    /* The lanes in RAM, whose cursors are compared with those in the database; may
+     * be NULL. */
+    const struct lane *lanes;
     /* The change that a check has found.  It stays set until
      * postbag__anchor_reset. */
     enum anchor_change change;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Held rows are copies of log rows, so that a refused row never prevents the
- * deletion of old rows from the log.  The table outbox_held has only rows that
- * were refused, wait for a later attempt, or are dead. */
+/* The SQL for the table outbox_held, whose rows were refused, wait for a later
+ * attempt, or are dead.  They are copies of log rows, so that a refused message
+ * never prevents the deletion of old rows from the log. */
 #include "outbox/held_store.h"
 
 #include <string.h>
@@ -158,8 +158,9 @@ int postbag__held_reschedule(const struct dest *d, int64_t seq,
     " length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB)), replay"
 enum { KEY, LANE, BYTES, IS_REPLAY };
 
-/* `row` has just been removed or made dead.  If the oldest remaining held row of
- * its key is in the state 'behind', this makes that row due at once. */
+/* Call this after `row` was removed or made dead, to let the next row of its key
+ * go.  If the key's oldest remaining held row is in the state 'behind', it becomes
+ * due at once. */
 static int release_next(const struct dest *d, struct stmt *row)
 {
     const char *key = postbag__col_text(row, KEY);

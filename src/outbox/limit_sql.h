@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The triggers that enforce max_rows and max_bytes, as printf formats.  These
- * texts are stored in users' databases, so they must not change.
+ * The triggers that enforce max_rows and max_bytes, as printf formats.  These texts
+ * are stored in users' databases, so they must not change.
  *
- * The backlog is all that was put, minus what the slowest destination has settled.
- * Both numbers are known without a scan.  A refused put undoes only its own
- * statement, not the application's transaction.
+ * The triggers compute the backlog as everything that was put, minus what the
+ * slowest destination has settled.  Both numbers are known without a scan.  The
+ * limits are written into the triggers as literal numbers, because looking them up
+ * would cost more than the check itself.
  *
- * The limits are literals in the triggers, since looking them up would cost more
- * than the check.  With drop_oldest, a put frees only the room that it needs.  So
+ * When a trigger refuses a put, it undoes only that INSERT.  The application's
+ * transaction stays open.
+ *
+ * With drop_oldest, a put frees only the room that its own message needs.  So even
  * after a limit is lowered, no single transaction has to drop the whole excess.
  */
 #ifndef POSTBAG_SRC_OUTBOX_LIMIT_SQL_H
@@ -69,22 +72,24 @@
 /* The highest bulk seq that a relay has reserved for sending. */
 #define RESERVED "(SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0)"
 
-/* SQL: the bytes that a put must free, which is the size of the new message.
- * The result is capped at the limit, so that a message larger than the limit is
- * accepted when nothing else waits.  The expression "value - max(...)" computes
- * the limit for bulk, as postbag__bulk_part does. */
+/* SQL: the bytes that a put must free.  This is the size of the new message, but at
+ * most the limit.  Without that cap, a message larger than the limit could never
+ * free enough.  The expression "value - max(...)" computes the limit for bulk, as
+ * postbag__bulk_part does. */
 #define NEEDED_BYTES \
     "min(" POSTBAG__NEW_BYTES ", (SELECT iif(NEW.priority > 0, value," \
     "  value - max(value / 8, value > 1)) FROM outbox_meta" \
     " WHERE key = '" META_MAX_BYTES "'))"
 
-/* SQL that drops the log rows which match the condition `rows`, and records
- * them in outbox_lost.
+/*
+ * SQL that drops the log rows which match the condition `rows`, and records them in
+ * outbox_lost.
  *
- * The newest entry with the reason 'limit' is extended to cover these rows, if
- * no row newer than that entry was sent.  The extended range is still correct:
- * any other row in it was dropped too, or belongs to another lane or
- * destination.  If a newer row was sent, the dropped rows get a new entry. */
+ * It tries to extend the seq range of the newest entry with the reason 'limit',
+ * instead of adding an entry.  That is allowed only if no bulk row after that entry
+ * has been reserved for sending.  Every row in the extended range was then dropped,
+ * or belongs to another lane or destination.
+ */
 #define DROP_FOR_LIMIT(rows) \
     DROP_COUNT(rows, "0") \
     \
@@ -107,12 +112,14 @@
     DROP_DELETE(rows)
 
 /*
- * These triggers run after the insert, because the log's newest row must never
- * be dropped.  The parameters give the search for rows to drop, which differs
- * between releases:
- *   first     statements to run before the search
- *   may_drop  the condition that row o may be dropped
- *   cut       the last seq to drop; NULL if too few rows may be dropped
+ * The two triggers for drop_oldest.  They run after the insert, so that the new row
+ * is already the log's newest.  The newest row must never be dropped.
+ *
+ * Releases differ in how they search for the rows to drop.  So the search is passed
+ * in as three pieces of SQL:
+ * - first: statements to run before the search
+ * - may_drop: the condition under which row o may be dropped
+ * - cut: the last seq to drop; NULL if the droppable rows would free too little
  */
 #define DROP_BY_ROWS(first, may_drop, cut) \
     "CREATE TRIGGER outbox_limit_rows AFTER INSERT ON outbox" \
@@ -133,12 +140,16 @@
 /* ---- how this release finds the rows to drop ---- */
 
 /*
- * SEARCH_START is the seq above which the search for bulk rows to drop begins.
- * Urgent rows are never dropped, so they pile up at the old end of the log, and
- * no index lets the search skip them.  So SKIP_URGENT stores a range to skip,
- * as "HI LO" under the key no_bulk in outbox_meta.  No bulk row has LO < seq <=
- * HI.  That stays true, because later puts get higher seqs.  To save writes,
- * the range is updated only if that skips at least 32 more rows.
+ * The search for bulk rows to drop begins above the seq SEARCH_START.
+ *
+ * Urgent rows are never dropped, so they pile up at the old end of the log.  No
+ * index lets the search skip them.  So SKIP_URGENT stores a range of seqs that has
+ * no bulk rows, and SEARCH_START skips that range.  The range stays free of bulk
+ * rows, because later puts get higher seqs.
+ *
+ * The range LO < seq <= HI is stored as the text "HI LO", under the key no_bulk in
+ * outbox_meta.  To save writes, it is updated only if the search can then skip at
+ * least 32 more rows.
  */
 #define SEARCH_START \
     "(SELECT max(r, ifnull((SELECT CAST(value AS INTEGER) FROM outbox_meta" \
@@ -154,12 +165,14 @@
     " WHERE seq > " SEARCH_START " ORDER BY seq LIMIT 32)) = 32" \
     " ON CONFLICT DO UPDATE SET value = excluded.value; "
 
-/* SQL condition: row o may be dropped.  It must be a bulk row that no relay has
- * reserved.  Rows that the new row replaces by coalescing are excluded.
+/*
+ * SQL condition: row o may be dropped.  It must be a bulk row that no relay has
+ * reserved.  A row that the new row replaces by coalescing does not qualify.
  *
- * This condition gives o.seq a lower bound, and a query must not add a second
- * one.  With two lower or two upper bounds, SQLite may scan by the wider
- * one. */
+ * This condition sets a lower bound for o.seq, so a query that uses it must not add
+ * another.  Given two bounds on the same side, SQLite may use the looser one, and
+ * scan more rows than necessary.
+ */
 #define MAY_DROP \
     "o.priority = 0 AND o.seq > " SEARCH_START \
     " AND (o.coalesce = NEW.coalesce AND NEW.priority = 0" \

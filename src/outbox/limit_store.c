@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The size limits are written as literal numbers into triggers (limit_sql.h).
- * Triggers enforce them also for a put in plain SQL. */
+/* Stores the size limits, and installs the triggers that enforce them
+ * (limit_sql.h).  Triggers are used so that the limits also apply to a put in plain
+ * SQL. */
 #include "outbox/limit_store.h"
 
 #include <stdio.h>
@@ -39,10 +40,10 @@ static void current_drop_trigger(char sql[LIMIT_TRIGGER_SIZE],
         (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
             DROP_BY_BYTES(SKIP_URGENT, MAY_DROP, CUT_BY_BYTES),
             LIMIT_VALUES(l->max_bytes));
-    /* The triggers that drop rows search for bulk rows, and note in outbox_meta
-     * which urgent rows the next search may skip.  But if the put is refused,
-     * that note is rolled back with it.  So this separate trigger writes the
-     * note after each urgent put that succeeds. */
+    /* The two triggers above note in outbox_meta which urgent rows their next
+     * search for bulk rows may skip.  But if they refuse the put, that note is
+     * rolled back, and the next put would scan the same rows again.  So this third
+     * trigger also updates the note, after each successful urgent put. */
     if (which == LIMIT_SKIP && (l->max_rows != 0 || l->max_bytes != 0))
         (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
             "CREATE TRIGGER " POSTBAG__SKIP_TRIGGER " AFTER INSERT ON outbox"

@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SQL for receipts: which delivered messages the back end has yet to confirm.
+ * The SQL that tracks which delivered messages the back end has yet to confirm.
  *
- * Besides its cursor `acked`, each lane has a cursor `confirmed`, which is never
- * higher.  The log keeps the rows between the two.  Any other unconfirmed message
- * is kept as a copy in the table outbox_owed, and is called an owed row.  Of the
- * rows in both places, the stored options (receipt_options.h) select those that
- * need a receipt.
+ * An unconfirmed message is kept in one of two places:
+ * - In the log.  Each lane has a cursor `confirmed`, which is never higher than its
+ *   cursor `acked`.  The log keeps the rows between the two cursors.
+ * - As a copy in the table outbox_owed.  Such a copy is called an owed row.
  *
- * A trigger copies a held row to outbox_owed when it is delivered.  An unconfirmed
- * log row is also copied there once most later rows are settled, so that it does
- * not block the deletion of old log rows.  Coalescing can replace an owed row by a
- * newer row.  The owed row is then flagged as replaced, so that this fact is still
- * known after the newer row is deleted.
+ * These places can also have rows that need no receipt.  The stored options
+ * (receipt_options.h) say which rows need one.
+ *
+ * An owed row is created in these cases:
+ * - A held row is delivered.  A trigger then makes the copy.
+ * - A log row is still unconfirmed when most later rows are settled.  It is copied
+ *   so that old log rows can be deleted.
+ *
+ * If a newer row replaces an owed row by coalescing, the owed row is flagged as
+ * replaced.  The flag is needed because the newer row may be deleted first.
  *
  * Functions that write need a transaction from postbag__lease_begin.
  */
@@ -34,8 +38,9 @@ POSTBAG_CHECK int postbag__receipt_on(
     const struct dest *d, int64_t confirmed[POSTBAG__LANES]);
 /* Does the destination use receipts?  1, 0 or an error. */
 POSTBAG_CHECK int postbag__receipt_is_used(const struct dest *d);
-/* Returns 1 if postbag__receipt_off has something to turn off, 0 if not, or an
- * error. */
+/* Returns 1 if postbag__receipt_off has work to do, 0 if not, or an error.  It has
+ * work if this destination uses receipts, or if the receipt tables still exist
+ * although no destination uses them. */
 POSTBAG_CHECK int postbag__receipt_is_on(const struct dest *d);
 
 /* A transaction stops copying unconfirmed rows after this many bytes, so that it
@@ -70,9 +75,8 @@ POSTBAG_CHECK int postbag__receipt_off(const struct dest *d);
 
 POSTBAG_CHECK int postbag__receipt_load(
     const struct dest *d, int64_t confirmed[POSTBAG__LANES]);
-/* Saves the seq up to which the lane is confirmed, which writes one page.  The
- * value is capped at the lane's saved cursor `acked`, so save that cursor
- * first. */
+/* Saves the seq up to which the lane is confirmed.  The call writes one page.  It
+ * saves no value above the lane's saved cursor `acked`, so save `acked` first. */
 POSTBAG_CHECK int postbag__receipt_save(
     const struct dest *d, int lane, int64_t confirmed);
 /* Takes a batch of the lane's unconfirmed rows, and stops waiting for their
@@ -84,8 +88,8 @@ POSTBAG_CHECK int postbag__receipt_abandon(
 
 /* ---- unconfirmed messages ---- */
 
-/* A special lane number.  It selects the unconfirmed rows of all lanes that were
- * copied to the table outbox_owed. */
+/* A special value for lane_range.lane.  It selects the rows in the table
+ * outbox_owed, whatever their lane. */
 enum { RECEIPT_OWED = POSTBAG__LANES };
 
 struct lane_range {
@@ -98,9 +102,10 @@ struct lane_range {
  * the call.  A result other than 0 ends the listing, which returns that result. */
 typedef int unconfirmed_fn(void *ctx, const struct row *row);
 
-/* Calls `each`, in order, for the rows in the range that were delivered and need a
- * receipt.  If range.lane is not RECEIPT_OWED, the range must end at or before that
- * lane's saved cursor, and rows that were copied to outbox_owed are skipped. */
+/* Calls `each`, in order, for the delivered rows in `range` that need a receipt.
+ * Two rules apply if range.lane is a real lane rather than RECEIPT_OWED:
+ * - The range must end at or before the lane's saved cursor.
+ * - Rows that have a copy in outbox_owed are skipped. */
 POSTBAG_CHECK int postbag__receipt_list(const struct dest *d,
     struct lane_range range, unconfirmed_fn *each, void *ctx);
 /* Calls `each` for all unconfirmed rows with a seq in (after, upto], according to

@@ -12,8 +12,9 @@
     "id, topic, payload, key, key_version, type, content_type, headers," \
     " priority, retain, ttl_ms, created_ms, boot, mono_ms, coalesce"
 enum { ROW_COLUMN_COUNT = 15 };
-/* The column `boot` has the first 8 bytes of the boot id.  A ninth byte means that
- * the clock was not synchronized at the put. */
+/* The length of the column `boot` if the clock was not synchronized at the put.
+ * The column normally has the first 8 bytes of the boot id, and a ninth byte marks
+ * this case. */
 enum { UNSYNCED_BOOT_BYTES = BOOT_MARK + 1 };
 
 struct row {
@@ -60,10 +61,10 @@ int64_t postbag__row_waited_ms(const struct row *r, const struct moment *now);
 int64_t postbag__row_ttl_left_ms(const struct row *r, const struct moment *now);
 
 /*
- * Returns the milliseconds until the row may be dropped as expired.  The row's
- * timestamps are not trusted if it was put by plain SQL, or in an earlier boot
- * with an unset clock.  Its age is then taken to be seen_ms, the time since the
- * relay first saw the row.
+ * Returns the milliseconds until the row may be dropped as expired.  This is
+ * normally the rest of its TTL.  But a row's timestamps are not trusted if it was
+ * put by plain SQL, or in an earlier boot with an unset clock.  The age of such a
+ * row is taken to be seen_ms, the time since the relay first saw it.
  */
 int64_t postbag__row_over_in_ms(
     const struct row *r, const struct moment *now, int64_t seen_ms);

@@ -15,10 +15,14 @@ enum { POSTBAG_LOSS_MAP(LOSS_INDEX) LOSS_TOTALS };
 /* The enum postbag_problem_id of each total. */
 extern const uint8_t postbag__loss_ids[LOSS_TOTALS];
 
-/* Reads the stored loss counts, and converts their times to seconds since this
- * boot.  The count of messages that a size limit has dropped comes from outbox_lost
- * instead.  A trigger drops those in any writer's transaction, where the relay
- * cannot count them. */
+/*
+ * Reads the stored count of each kind of loss, and the time of its last loss in
+ * seconds since this boot.
+ *
+ * Drops by a size limit are counted from outbox_lost instead.  The relay cannot
+ * count them itself, because a trigger makes them in the transaction of whichever
+ * program puts.
+ */
 POSTBAG_CHECK int postbag__losses_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_problem out[LOSS_TOTALS]);
 POSTBAG_CHECK int postbag__losses_write(struct db *db, const char *dest,

@@ -275,10 +275,12 @@ int postbag__urgent_age_read(
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* The query counts done commands without reading their rows.  It takes each
- * consumer's total from the index of ids, and subtracts the commands in other
- * states.  Claimed commands have no index, but their total is known.  So the query
- * scans back from the newest row until it has found that many. */
+/* Counts each consumer's commands by state, while reading few rows:
+ * - Done commands are not read.  The query takes the consumer's total from the
+ *   index of ids, and subtracts the commands in other states.
+ * - Claimed commands have no index, but inbox_sum gives their number across all
+ *   consumers.  The query scans back from the newest row, and stops once it has
+ *   found that many. */
 int postbag__consumers_read(struct db *db, const struct moment *now,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx)
 {

@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* The status is read without scanning the backlog.  Seqs have no gaps, so the
- * number of messages ever put is the newest seq.  The bytes ever put are the last
- * stored running total, plus the few rows after it.  The settled counts are stored
- * with the cursors.  This code runs on any thread that has its own connection. */
+/*
+ * Reads a destination's status.  Any thread may do so, with its own connection.
+ *
+ * The totals are found without scanning the backlog:
+ * - The number of messages ever put is the newest seq, because seqs have no gaps.
+ * - The bytes ever put are the last stored running total, plus the bytes of the few
+ *   rows that were put after it.
+ * - The counts of settled messages are stored with the cursors.
+ */
 #include "query/status_store.h"
 
 #include <stdio.h>
@@ -118,8 +123,8 @@ static int read_lost(
     "(length(CAST(h.topic AS BLOB)) + length(CAST(h.payload AS BLOB)))"
 
 /* Reads the counts and bytes of held and dead messages, from the totals in
- * outbox_cursor.  A held row that is still ahead of its lane's cursor counts as
- * pending, so such rows are subtracted. */
+ * outbox_cursor.  A held row that its lane's cursor has not yet passed is already
+ * counted as pending.  The query subtracts such rows, so that none counts twice. */
 static int read_held(
     struct db *db, const char *dest, struct postbag_status *out)
 {
@@ -140,8 +145,10 @@ static int read_held(
 }
 
 /* Counts the messages that are suspected of crashing the relay (deaths > 0).  Such
- * a message is either held, or its seq is in the column `tried` of its lane's
- * cursor.  `tried` is ignored once the cursor has passed that seq. */
+ * a message is recorded in one of two places:
+ * - in outbox_held;
+ * - in the column `tried` of its lane's cursor, as a seq.  That seq counts only
+ *   until the cursor has passed it. */
 static int read_trial(
     struct db *db, const char *dest, struct postbag_status *out)
 {
@@ -235,11 +242,17 @@ static int64_t per_1000_s(int64_t rows, int64_t ms)
                                             : rows * MS_PER_1000_S / ms;
 }
 
-/* Estimates the rate of puts, per 1000 s.  Seqs have no gaps, so a row's seq and
- * age give the average rate since that row.  The loop steps back 1, 2, 4... rows
- * until it finds one that is at least RATE_WINDOW_MS old.  If a long silence
- * followed that row, the average would hide a recent burst.  So the result is at
- * least the rate of the rows that were seen within RATE_WINDOW_MS. */
+/*
+ * Estimates the rate of puts, per 1000 s.
+ *
+ * Seqs have no gaps, so any row's seq and age give the average rate since its put.
+ * The loop steps back 1, 2, 4... rows from the newest, until it finds a row that is
+ * at least RATE_WINDOW_MS old.
+ *
+ * If a long silence followed that row, the average would hide a recent burst.  So
+ * the function also computes a rate from the younger rows that the loop visited,
+ * and takes the higher of the two rates.
+ */
 static int read_rate(
     struct db *db, const struct moment *now, int64_t put, int64_t *rate)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Makes our salvaged tables consistent, in the transaction of the copy. */
+/* Makes Postbag's tables consistent after a salvage has copied them.  This runs in
+ * the same transaction as the copy. */
 #ifndef POSTBAG_SRC_SALVAGE_LEDGER_H
 #define POSTBAG_SRC_SALVAGE_LEDGER_H
 

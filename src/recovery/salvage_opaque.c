@@ -12,11 +12,12 @@
 #define STAGE "`postbag stage`"
 /* An empty table whose B-tree becomes the new index. */
 #define TREE "postbag tree"
-/* An "imposter table" in SQLite's terms: a second table definition for the
- * B-tree of TREE.  The index entries are inserted through this table, and may
+/* An "imposter table" in SQLite's terms: a second table definition for the B-tree
+ * of TREE.  We insert the index entries through this table.  The entries may
  * contain NULL. */
 #define ENTRIES "`postbag entries`"
-/* An imposter table that shows only the keys of the indexed table. */
+/* An imposter table on the B-tree of the indexed table.  It shows only the rows'
+ * keys, to check which index entries belong to an existing row. */
 #define KEYS "`postbag keys`"
 
 /* ---- the statements ---- */
@@ -42,9 +43,11 @@ enum {
 };
 
 /*
- * Two common table expressions about ?1, which is an index or a WITHOUT ROWID
- * table.  `x` has one row for each field of its records.  `f` has the number of
- * fields, and the statements that create and fill the staging table STAGE.
+ * SQL: two common table expressions that describe ?1, which is an index or a
+ * WITHOUT ROWID table.
+ * - `x` has one row for each field in the records of ?1.
+ * - `f` has a single row, with the number of fields and the statements that create
+ *   and fill the staging table STAGE.
  */
 #define FIELDS \
     "WITH x AS (SELECT *, 'c' || seqno AS c, iif(desc, ' DESC', '') AS up," \
@@ -182,12 +185,13 @@ static int find_line(struct job *j)
 }
 
 /*
- * Checks whether a table or index is "opaque": evaluating its definition here
- * could give another result than in the application.  There are two cases.
- * First, a generated column may fail for an old row, or give another value now.
- * Second, the application may have replaced NOCASE, RTRIM, lower, upper or LIKE,
- * as ICU does.  That shows when integrity_check reports rows as missing from an
- * index.
+ * Returns 1 if a table or index is "opaque": its definition might give other values
+ * here than it gave in the application.  That is so in two cases:
+ * - The table has a generated column.  Its expression may fail for an old row, or
+ *   give another value now.
+ * - The application has replaced NOCASE, RTRIM, lower, upper or LIKE, as ICU does.
+ *   We assume so if an index uses one of these, and integrity_check reports rows as
+ *   missing from an index.
  */
 int postbag__salvage_is_opaque(struct salvage *s, const char *name)
 {
@@ -209,10 +213,10 @@ int postbag__salvage_is_opaque(struct salvage *s, const char *name)
 
 /* ---- copying a B-tree in its order ---- */
 
-/* Reads the old B-tree upwards or downwards into the staging table, until a
- * page is unreadable.  The staged rowids preserve the B-tree's order: the
- * upward scan counts up from INT64_MIN, and the downward scan counts down from
- * just below 0. */
+/* Reads the old B-tree into the staging table, and stops at an unreadable page.
+ * `which` is READ_UP to start at the first entry, or READ_DOWN to start at the
+ * last.  The rowids in the staging table keep the B-tree's order: READ_UP counts up
+ * from INT64_MIN, and READ_DOWN counts down from just below 0. */
 static int scan(struct job *j, int which)
 {
     struct db *from = j->s->from;

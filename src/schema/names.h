@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Checks which of our tables, indexes and triggers exist.  It uses only their
- * names, and does not need their definitions. */
+/* Checks which of Postbag's tables, indexes and triggers exist in the database.  It
+ * compares only their names, and so does not need their definitions. */
 #ifndef POSTBAG_SRC_NAMES_H
 #define POSTBAG_SRC_NAMES_H
 

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The schema version is kept in outbox_meta, because user_version belongs to
- * the application.  A database without an outbox has version 0.
+ * Creates Postbag's tables, or checks the version of existing ones.
+ *
+ * The schema version is kept in outbox_meta, because SQLite's user_version belongs
+ * to the application.  A database without an outbox has version 0.
  */
 #include "schema/schema.h"
 

@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * How long to wait for a PUBACK.  The time counts from the last progress.
- * Progress is a PUBACK, a send while nothing else is in flight, or more bytes
- * received by the peer's kernel.  Received bytes are progress because a large
- * message on a slow link needs a long time.  The byte count is read halfway
- * through the timeout and at its end.  Only bytes that move in that second half
- * count as progress.  This module does no I/O.
+ * Decides when to stop waiting for a PUBACK, so that the relay reconnects.  This
+ * module does no I/O.  It has two checks.
  *
- * Brokers acknowledge in order.  If a later message was answered a whole timeout
- * ago, the broker has skipped the earlier one, and the relay reconnects.
+ * struct ack_timeout detects a connection that makes no progress.  Its timeout
+ * restarts at each of these events:
+ * - A PUBACK arrives.
+ * - A message is sent while nothing else is in flight.
+ * - The peer's kernel has received more bytes.  This gives a large message on a
+ *   slow link the time that it needs.  The byte count is read only twice, halfway
+ *   through the timeout and at its end, and the two counts are compared.
+ *
+ * struct overtaking detects a skipped message.  Brokers acknowledge in order.  So
+ * if a message is unanswered a whole timeout after a later one was answered, the
+ * broker has skipped it.
  */
 #ifndef POSTBAG_SRC_ACK_TIMEOUT_H
 #define POSTBAG_SRC_ACK_TIMEOUT_H
@@ -17,11 +22,14 @@
 
 struct ack_timeout {
     int64_t since_us; /* time of the last progress */
-    /* Set once the byte count was read halfway through the timeout. */
+    /* Set once the check halfway through the timeout has run.  That check fills the
+     * two fields below. */
     int is_half_seen;
-    /* Set if bytes still waited to be sent halfway through the timeout. */
+    /* Set if a transfer was still under way at the halfway check.  Only then can
+     * received bytes restart the timeout. */
     int was_moving;
-    /* The bytes that the peer had received halfway through the timeout. */
+    /* How many bytes the peer had received at the halfway check.  A higher count at
+     * the end of the timeout means progress. */
     uint64_t taken;
 };
 
@@ -50,15 +58,15 @@ int postbag__overtaking_is_due(const struct overtaking *o, int64_t now_us);
 int postbag__overtaking_check(struct overtaking *o, int64_t now_us,
     int64_t wait_us, uint64_t oldest, uint64_t answered);
 
-/* Call after any progress. */
+/* Restarts the timeout.  Call it whenever the connection makes progress. */
 void postbag__ack_timeout_restart(struct ack_timeout *p, int64_t now_us);
-/* When to check again. */
+/* Returns when postbag__ack_timeout_is_over must be called next. */
 int64_t postbag__ack_timeout_deadline(
     const struct ack_timeout *p, int64_t wait_us);
-/* Returns 1 if the wait for a PUBACK has timed out.  *taken is the number of
- * bytes that the peer's kernel has received; pass NULL if no more bytes wait to
- * be sent.  Getting that number costs the caller a system call, so call this
- * function only once the deadline is reached. */
+/* Returns 1 if the wait for a PUBACK has timed out.  *taken is the number of bytes
+ * that the peer's kernel has received.  Pass NULL instead if no bytes are waiting
+ * to be sent.  Call this function only once the deadline is reached, because
+ * reading *taken costs the caller a system call. */
 int postbag__ack_timeout_is_over(struct ack_timeout *p, int64_t now_us,
     int64_t wait_us, const uint64_t *taken);
 

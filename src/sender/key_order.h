@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Decides which rows of a key may be in flight together.  This module does no
- * I/O.
+ * Decides which rows of a key may be in flight together.  This module does no I/O.
  *
- * Such rows must have the same topic, because MQTT keeps the order only within
- * a topic.  Retained and coalescing rows are sent one at a time, because
- * otherwise an old value could arrive last.  A row is also sent alone if the
- * broker has refused it because of the rate or the connection.  Otherwise more
- * and more rows would overtake it.  The `topic` of a struct entry is a hash,
- * which is known once the row has been fetched.
+ * Such rows must have the same topic, because MQTT keeps the order only within a
+ * topic.  Topics are compared by a hash, which is known once the row has been
+ * fetched.
+ *
+ * Some rows must be the only row of their key in flight:
+ * - A retained or coalescing row.  Otherwise an old value could arrive last.
+ * - A row that the broker has refused for a reason that concerns the send rate or
+ *   the connection.  Otherwise more and more rows would overtake it.
  */
 #ifndef POSTBAG_SRC_SENDER_KEY_ORDER_H
 #define POSTBAG_SRC_SENDER_KEY_ORDER_H
@@ -23,10 +24,10 @@ void postbag__key_note_topic(struct entry *e, const struct row *row);
  * fetched.  Returns TOPIC_ALONE if no other row of its key may be in flight with
  * it. */
 uint32_t postbag__key_topic(const struct entry *e);
-/* Returns 1 if the row may be sent although older rows of its key are
- * unsettled.  Those rows must be in the same batch, or in flight with
- * is_pipelined set.  If the row's topic is not known yet, call this again after
- * fetching the row. */
+/* Returns 1 if the older rows of this row's key allow it to be sent now.  Each
+ * older row must be settled or in the same batch.  With is_pipelined, it may also
+ * be in flight on the same topic.  If the row's topic is not known yet, call this
+ * again after fetching the row. */
 int postbag__key_may_follow(
     struct lane *l, const struct entry *e, int is_pipelined);
 

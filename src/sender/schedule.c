@@ -11,8 +11,9 @@ enum { DAY = 24 * 60, YEAR_S = 365 * 86400 };
 /* We assume that a time server, if there is one, sets the clock within this many
  * minutes after boot. */
 enum { CLOCK_WAIT = 5 };
-/* schedule.word has these flags in its low WORD_BITS, and the duration in seconds
- * above them. */
+/* schedule.word passes the application's decision about bulk to the engine in one
+ * atomic value.  Its low WORD_BITS bits are these flags.  The higher bits say for
+ * how many seconds the decision applies. */
 enum { WORD_IS_SET = 1, WORD_ALLOWS = 2, WORD_BITS = 2 };
 
 /* ---- the option ---- */
@@ -80,9 +81,13 @@ void postbag__schedule_overrule(
     atomic_store(&s->word, is_allowed ? word | WORD_ALLOWS : word);
 }
 
-/* Is the time within bulk_hours?  A wall clock that is never set must neither
- * block bulk for ever nor allow it all day.  So without the clock, the first
- * span of bulk_hours is taken to begin CLOCK_WAIT minutes after boot. */
+/*
+ * Returns 1 if the time is within bulk_hours.
+ *
+ * If the wall clock is not set, bulk should still be sent for part of each day.  So
+ * we then pretend that the first span of bulk_hours began CLOCK_WAIT minutes after
+ * boot.
+ */
 static int is_in_hours(
     const struct schedule *s, int64_t now_us, int64_t wall_ms)
 {

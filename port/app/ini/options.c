@@ -96,9 +96,9 @@ const struct option_row *option_nearest_among(
         const char *known = rows[i].name;
         size_t d = distance(name, known);
 
-        /* If one name begins with the other, as with "user" for username or
-         * "db_path" for db, the distance is at most 2.  If only a unit such as
-         * _ms is missing, it is at most 1. */
+        /* Count related names as close.  If one name begins with the other, as with
+         * "user" for username or "db_path" for db, cap the distance at 2.  If the
+         * user has only left out a unit such as _ms, cap it at 1. */
         if (len > 2 && strncasecmp(name, known, least(len, strlen(known))) == 0)
             d = least(d, strlen(known) > len && known[len] == '_' &&
                                  strlen(known) - len <= strlen("_ms")

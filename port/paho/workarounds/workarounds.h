@@ -57,9 +57,9 @@ void postbag__paho_deferral_end(struct paho *t);
 void postbag__paho_handles_lock(struct sigpipe *s);
 void postbag__paho_handles_unlock(const struct sigpipe *s);
 
-/* idle_handle.c keeps Paho running with a handle that never connects.  These take
- * and drop the transport's reference to it.  Repeating either call has no
- * effect. */
+/* idle_handle.c keeps Paho running with a handle that never connects.  These two
+ * functions take and drop the transport's reference to that handle.  Repeating
+ * either call has no effect. */
 int postbag__paho_idle_handle_acquire(struct paho *t);
 void postbag__paho_idle_handle_release(struct paho *t);
 
@@ -109,37 +109,41 @@ int postbag__paho_resolver_ask(
     struct resolver *r, const char *host, resolver_answer *answer, void *ctx);
 void postbag__paho_resolver_forget(struct resolver *r);
 
-/* socket_trace.c finds Paho's socket in Paho's trace, which is on between
- * trace_begin and trace_end.  In the callback for a CONNACK, trace_socket returns
- * the descriptor, or -1. */
+/* socket_trace.c reads the descriptor of Paho's socket from Paho's trace output,
+ * because no call of Paho returns it.  trace_begin turns the trace on, and
+ * trace_end turns it off.  Call trace_socket in the callback for a CONNACK.  It
+ * returns the descriptor, or -1. */
 void postbag__paho_trace_begin(struct paho *t);
 int postbag__paho_trace_socket(void);
 void postbag__paho_trace_end(struct paho *t);
 /* Call on_line for each line that Paho traces on this thread. */
 void postbag__paho_trace_listen(void (*on_line)(void));
 
-/* Defined in tls_hook.c, or in tls_none.c for a build without TLS.  tls_expect
- * sets t->tls_alias, a name that identifies the coming handshake with
- * t->target_host as ours.  Call tls_forget once the attempt has succeeded or
- * failed. */
+/* Defined in tls_hook.c, or in tls_none.c for a build without TLS.  Call tls_expect
+ * before a TLS handshake with t->target_host.  It sets t->tls_alias, the server
+ * name by which tls_hook.c recognizes that handshake.  Call tls_forget once the
+ * attempt has succeeded or failed. */
 void postbag__paho_tls_expect(struct paho *t);
 void postbag__paho_tls_forget(struct paho *t);
 
-/* withhold.c suppresses the PUBACK for the message that is arriving.  With TLS it
- * uses tls_replace_write, which substitutes `bytes` for the data of Paho's next
- * write.  That write must be `len` bytes long.  tls_replace_write returns 1 if it
- * could set up the substitution. */
+/*
+ * withhold.c.  withhold_puback suppresses the PUBACK for the message that is
+ * arriving.
+ *
+ * With TLS, it does so by calling tls_replace_write.  That function makes Paho's
+ * next write send `bytes` instead of Paho's own data, which must also be `len`
+ * bytes long.  It returns 1 if it could arrange the replacement.
+ */
 int postbag__paho_withhold_puback(struct postbag_transport *base);
 int postbag__paho_tls_replace_write(
     struct paho *t, const void *bytes, size_t len);
 
-/* write_guard.c.  Marks the socket as ours.  postbag_paho_writev then hides the
- * socket's failed writes from Paho, which would free memory twice after a failed
- * write. */
+/* write_guard.c.  Paho frees memory twice after a failed write.  So
+ * postbag_paho_writev, our replacement for writev, hides failed writes on our
+ * sockets from Paho.  This function marks `fd` as one of our sockets. */
 void postbag__paho_write_guard_mark(int fd);
-/* write_guard_divert makes postbag_paho_writev pass the socket's writes to the
- * function `to`, which must be the same for all sockets.  It returns OK or
- * ELINK. */
+/* write_guard_divert makes postbag_paho_writev pass all writes on `fd` to the
+ * function `to`.  All calls must pass the same function.  Returns OK or ELINK. */
 typedef ssize_t writev_function(int fd, const struct iovec *parts, int count);
 int postbag__paho_write_guard_divert(int fd, writev_function *to);
 /* Returns 1 if calls to writev in this program are routed to

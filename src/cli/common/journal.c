@@ -19,7 +19,8 @@ static int64_t until_ms;
 /* The lines in this minute that count against the rate limit, including
  * suppressed lines. */
 static long lines;
-/* The lines lost to a full stderr queue, which the log has not mentioned yet. */
+/* The number of lines that were lost because stderr's queue was full, and whose
+ * loss has not been logged yet. */
 static long dropped;
 
 static const char *prefix_of(int level)

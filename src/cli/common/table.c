@@ -68,8 +68,8 @@ static int least_width(const struct table *t, int i)
 
 /* Return the rank of column i.  On a narrow terminal, the columns with the highest
  * ranks are omitted first.  A column whose cells are all empty or zero gets
- * LAST_RANK.  However, a number column with a rank below RANK_EXTRA always keeps
- * its rank. */
+ * LAST_RANK, so it is the first to go.  The exception is an important number
+ * column, with a rank below RANK_EXTRA: it keeps its rank. */
 static int rank_of(const struct table *t, int i)
 {
     const struct column *c = &t->columns[i];
@@ -218,8 +218,9 @@ static void put_headings(const struct table *t)
 }
 
 /* Copy the column widths of `l` into the table.  Returns 1 if a heading has moved,
- * in which case the headings must be printed again.  Resizing the last column moves
- * its heading only if the column has numbers, because those are right-aligned. */
+ * so that the headings must be printed again.  A change in the last column's width
+ * normally moves no heading.  It does for a number column, whose heading is
+ * right-aligned. */
 static int take_layout(struct table *t, const struct layout *l)
 {
     int last = last_shown(t);

@@ -104,8 +104,8 @@ static int feeds(const struct config *c, struct placed a, struct placed b)
     return 0;
 }
 
-/* Whether the `exclude` option of the rule `out` covers every local topic that
- * the rule would forward to the remote topic filter `filter`. */
+/* Whether the rule `out` forwards nothing to the remote topic filter `filter`,
+ * because its option `exclude` covers all the corresponding local topics. */
 static int spares_remote(struct placed out, const char *filter)
 {
     char local[2 * FORWARD_TOPIC_MAX + 1];
@@ -199,8 +199,9 @@ static void warn(const struct config *c, struct placed p, const char *text)
         describe(p.rule, rule), text);
 }
 
-/* Whether rule `b` has the local and remote prefixes of rule `a`, with the same
- * text appended to both. */
+/* Whether the prefixes of rule `b` are those of rule `a`, with the same text
+ * appended to both.  For example, the local and remote prefixes "x/y/" and "gw/y/"
+ * extend "x/" and "gw/". */
 static int extends(const struct rule *a, const struct rule *b)
 {
     size_t local = strlen(a->prefix[LOCAL]);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* See lazytime.h.  Each write changes the WAL's time stamp, and without
- * lazytime ext4 writes that change to its journal. */
+/* See lazytime.h.  Each write changes the WAL's time stamp.  Without the mount
+ * option lazytime, ext4 writes that change to its journal, which adds flash
+ * wear. */
 #include "doctor/lazytime.h"
 
 #include <limits.h>

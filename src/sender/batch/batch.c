@@ -106,12 +106,15 @@ uint32_t postbag__batch_bytes(
     return lane == 0 && bytes > e->bytes ? (uint32_t)bytes : e->bytes;
 }
 
-/* Returns how many bytes of rows the next batch may hold.  A bulk batch gets a
+/*
+ * Returns how many bytes of rows the next batch may hold.  A bulk batch gets a
  * quarter of the limit on bulk bytes in flight, so that several batches fit on a
  * slow link.
- * A key in strict order is the exception, because it sends only one batch per round
- * trip, and small batches would leave the link idle.  Its batch gets the full size
- * if no other bulk is in flight. */
+ *
+ * There is an exception for a key that is not pipelined.  Such a key sends only one
+ * batch per round trip, so small batches would leave the link idle.  Its batch gets
+ * the full size if no other bulk is in flight.
+ */
 static uint32_t room_for(const struct batch *b, int lane, const struct entry *e)
 {
     const struct bulk_limit *limit = &b->flow->bulk;
@@ -215,7 +218,8 @@ static int gather(struct batch *b, const struct turn *t, struct entry *first,
 
         if (e->seq <= first->seq || !may_join(b, l, e))
             continue;
-        /* Encode the batch's first row only now that a second row is found. */
+        /* A batch needs at least two rows.  So encode the first row only now that a
+         * second one is found. */
         if (b->message.more == 0 &&
             !postbag__envelope_pack_add(envelope, row, &now))
             break;

@@ -1,28 +1,31 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * End-to-end receipts (option receipt_topic): keeps a delivered message until
- * the consumer confirms it, and finds the lost messages.
+ * End-to-end receipts (option receipt_topic).  This module keeps a delivered
+ * message until the consumer (the back end) confirms it, and resends lost messages.
  *
  * Each lane has a second cursor, `confirmed`.  Rows after it are not purged from
- * the log.  Each lane also has a window, which limits its unconfirmed rows.  If
- * `confirmed` must pass an unconfirmed row, the row is copied to outbox_owed, and
- * is then called *owed*.  The relay sends *questions* that ask the consumer which
- * rows it has.  A row is resent only if an answer shows that it is missing.  The
- * state of each row is kept in RAM, so after a restart the consumer is simply
- * asked again.
+ * the log.  If `confirmed` must pass an unconfirmed row, the row is copied to
+ * outbox_owed, and is then called *owed*. Each lane also has a window, which limits
+ * the number of its unconfirmed rows.
  *
+ * The relay sends *questions* that ask the consumer which rows it has.  A row is
+ * resent only if an answer shows that it is lost.  While the consumer is still
+ * catching up with older rows, the newer rows that it lacks do not count as lost.
+ * The state of each row is kept only in RAM, so after a restart the relay asks
+ * again.
+ *
+ * Two choices save flash writes:
+ * - Lost rows are resent straight from the log, without a copy in the held queue.
+ * - `confirmed` is saved only after a window's worth of rows, or when deliveries
+ *   pause, because each save writes a page.
+ *
+ * The files:
  * - receipts.c: the windows, when to ask, the effect of an answer, and saving
  * - resend.c: sends a lost row again
  * - question.c: the wire format of questions and answers, and their repeats
  * - unconfirmed.c: the list of unconfirmed rows and their states (no I/O)
  * - options.c: checks the options, and inherits those of the last relay
  * - setup.c: switches receipts on and off in the database
- *
- * Lost rows are resent straight from the log, since copying them to the held queue
- * would write far more to the flash.  Saving `confirmed` writes a page, so it is
- * saved only after a window's worth of rows, or when deliveries pause.  While the
- * consumer keeps confirming older rows, it is only catching up, so the newer rows
- * that it lacks do not count as lost yet.
  */
 #ifndef POSTBAG_SRC_SENDER_RECEIPTS_H
 #define POSTBAG_SRC_SENDER_RECEIPTS_H
@@ -56,7 +59,8 @@ struct receipts {
 
     /* ctx->config points to either own_config or `inherited`. */
     const struct postbag_config *own_config;
-    /* A copy of own_config with the last relay's receipt options. */
+    /* A copy of own_config, but with the receipt options that the previous relay
+     * stored in the database. */
     struct postbag_config inherited;
     struct arena inherited_texts;
     char answer_topic[QUESTION_TOPIC_SIZE]; /* the topic to subscribe to */
@@ -69,7 +73,8 @@ struct receipts {
     int is_ending;
     struct receipt_change change;
     struct {
-        /* The saved seq up to which no row of the log awaits a receipt. */
+        /* The lane's cursor `confirmed`, as last saved.  No log row up to this seq
+         * awaits a receipt. */
         int64_t confirmed;
         /* The rows after the seq `read`, up to read_end, were delivered before
          * this relay took over.  They have yet to be read into `list`. */
@@ -78,13 +83,16 @@ struct receipts {
          * are lost, and grows back to receipt_window. */
         uint32_t window;
     } lanes[POSTBAG__LANES];
-    /* In the receipt window, a row counts as 1 + its bytes / unit_bytes rows. */
+    /* A large row takes several places in the receipt window: one, plus one for
+     * every unit_bytes of its size.  So the window also limits the unconfirmed
+     * bytes. */
     uint32_t unit_bytes;
     int64_t delivered_us;
-    /* The earliest time at which a pause in deliveries makes the relay ask for
-     * receipts. */
+    /* The relay asks for receipts when deliveries pause, but not before this time.
+     * That keeps frequent pauses from causing frequent questions. */
     int64_t pause_ask_us;
-    /* When this relay first asked for receipts; 0 if it has not yet. */
+    /* When this relay first asked for receipts; 0 if it has not yet.  The status
+     * report uses it to give the consumer time for its first answer. */
     int64_t first_ask_us;
     /* When the next save is due; INT64_MAX if there is nothing to save. */
     int64_t save_us;
@@ -123,7 +131,8 @@ void postbag__receipts_resent(struct receipts *r, int64_t seq);
 
 POSTBAG_CHECK int postbag__receipts_check_options(
     const struct postbag_config *config, struct postbag_fault *why);
-/* Point ctx->config to the relay's own options, or to the inherited ones. */
+/* Points ctx->config to own_config, or to `inherited` if this relay takes over the
+ * previous relay's receipt options. */
 POSTBAG_CHECK int postbag__receipts_choose_config(struct receipts *r);
 /* After the cursors are loaded: switch receipts on or off in the database. */
 POSTBAG_CHECK int postbag__receipts_load(struct receipts *r);
@@ -154,8 +163,8 @@ void postbag__receipts_link_up(struct receipts *r);
  * receipts.  Any thread may call this, and it never blocks. */
 void postbag__receipts_take_answer(
     void *receipts, const struct postbag_frame *f);
-/* Handles the result of sending a frame that is not an outbox row, in case that
- * frame was our request for receipts. */
+/* Call this with the result of sending a frame that is not an outbox row.  If that
+ * frame was our question to the consumer, this function handles the result. */
 void postbag__receipts_settle_aside(
     struct receipts *r, const struct settled *result);
 /* Returns why the connection must be closed, or NULL if it may stay open. */

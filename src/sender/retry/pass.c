@@ -1,34 +1,33 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lets other messages pass the *waiting rows*.  These are rows in the log that
- * wait for a probe, or for a held row of their key.
+ * Lets other messages pass the *waiting rows*. These are rows in the log that wait
+ * for a probe of their topic, or for an older held row of their key.
  *
- * The cursor cannot skip an unsettled row.  So it can pass a waiting row only
- * after that row is copied to the held queue.  A copy takes over twice the space
- * of the original, so rows are copied only when necessary.
+ * The cursor cannot skip an unsettled row.  So it can pass a waiting row only after
+ * that row is copied to the held queue.  A copy takes more than twice the space of
+ * the original, so rows are copied only when necessary.
  *
- * The *look-ahead* is the list in RAM of a lane's next rows.  Its waiting rows
- * are copied in groups, with one commit per group.  A row is copied only for one
- * of these reasons:
+ * The waiting rows in a lane's look-ahead are copied in groups, with one commit per
+ * group.  A row is copied only for one of these reasons:
  *
  * - A later row of the look-ahead is delivered or held.
- * - A later row of the look-ahead awaits its drop, and blocks its key meanwhile.
+ * - A later row of the look-ahead is to be dropped, and blocks its key until then.
  * - The broker has refused this very row, or a later row of the look-ahead.
  * - The look-ahead is full, and a row beyond it could be sent.
- * - max_rows or max_bytes is half used.
+ * - The backlog has reached half of max_rows or max_bytes.
  *
  * The *candidate* is the first row beyond the look-ahead that could be sent.
- * postbag__retry_save searches for it and makes the copies.
+ * postbag__retry_save searches for it, and copies the waiting rows before it.
  *
- * The copies are useless if the broker refuses the candidate too.  So until the
- * broker is known to accept the candidate's topic, the held queue is kept small
- * (held_limit.h).  To test that topic, postbag__retry_end_sends sends the
- * candidate out of turn, as a probe.  The candidate is sent again when the
- * cursor reaches it.
+ * Those copies are useless if the broker refuses the candidate too.  So the held
+ * queue is kept small (held_limit.h) until the broker is known to accept the
+ * candidate's topic.  To find that out, postbag__retry_end_sends sends the
+ * candidate out of turn, as a probe.  The candidate is sent again when the cursor
+ * reaches it.
  *
- * If the broker accepts the probe, the held queue may fill its share of the
- * disk.  Beyond that share, dead letters are dropped first.  Then the oldest
- * waiting messages are dropped, starting with bulk.
+ * If the broker accepts the probe, the held queue may fill its share of the disk.
+ * When the queue exceeds that share, dead letters are dropped first.  Then the
+ * oldest waiting messages are dropped, starting with bulk.
  */
 #include "sender/retry/retry.h"
 
@@ -76,8 +75,9 @@ static int copy_row(struct retry *r, int lane, uint32_t k)
      * never have been sent.  e->was_refused means that the broker has refused
      * this very row. */
     int is_refused = e->state == ENTRY_REFUSED;
-    /* A row with a `coalesce` value is not copied here to wait behind its key.
-     * It may replace held rows, or a newer row may replace it.  attempt.c must
+    /* is_next_of_key means that the row may have to wait behind a held row of its
+     * key.  A row with a `coalesce` value is left to attempt.c instead.  Such a row
+     * may replace held rows, or be replaced by a newer row, and attempt.c must
      * first drop the replaced rows. */
     int is_next_of_key = e->state == ENTRY_READY && !e->coalesces &&
                          e->key != 0 && !postbag__lane_has_older(l, k);
@@ -106,10 +106,14 @@ static int copy_row(struct retry *r, int lane, uint32_t k)
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* Copies the waiting rows among the lane's first `count` to the held queue, in
- * one transaction.  Returns how many, or an error.  Each copied row gets
- * e->batch = ENTRY_NEXT_BATCH.  No batch is involved: the marker is only
- * borrowed to tell hold_group which rows to settle, and hold_group clears it. */
+/*
+ * Copies the waiting rows among the lane's first `count` rows to the held queue, in
+ * one transaction.  Returns how many it copied, or an error.
+ *
+ * It marks each copied row with e->batch = ENTRY_NEXT_BATCH, so that hold_group
+ * knows which rows to settle.  This use of the field has nothing to do with
+ * batches, and hold_group clears the mark.
+ */
 static int copy_group(struct retry *r, int lane, uint32_t count)
 {
     struct sender_context *ctx = r->ctx;
@@ -180,10 +184,14 @@ static int hold_group(struct retry *r, int lane, uint32_t count)
 
 /* ---- finding a later row of the log that need not wait ---- */
 
-/* Is an older row of this row's key held, or unsettled in the log?  Returns 1, 0
- * or an error.  The condition `o.seq <> ?3` leaves out the last row that was
- * sent out of turn and accepted.  That row is still in the log, but the broker
- * has it, so the next row of its key may follow. */
+/*
+ * Returns 1 if an older row with the same key as row `seq` is held, or is unsettled
+ * in the log.  Otherwise returns 0 or an error.
+ *
+ * The condition `o.seq <> ?3` ignores the last row that was sent out of turn and
+ * accepted.  That row is still unsettled, but the broker has it, so the next row of
+ * its key may follow.
+ */
 static int is_behind_its_key(struct retry *r, int lane, int64_t seq)
 {
     int before = postbag__held_before(&r->ctx->dest, seq, 1);
@@ -199,9 +207,9 @@ static int is_behind_its_key(struct retry *r, int lane, int64_t seq)
         SQL_INT(r->passing.lanes[lane].accepted), SQL_TEXT(r->ctx->dest.name));
 }
 
-/* Must the query's current row wait, because of its topic or its key?  Returns
- * 1, 0 or an error.  Also stores the topic's hash, which is needed if the search
- * ends at this row. */
+/* Returns 1 if the query's current row must wait because of its topic or its key, 0
+ * if not, or an error.  Also stores the topic's hash in w->topic, in case this row
+ * becomes the candidate. */
 static int must_wait(struct retry *r, int lane, struct stmt *s)
 {
     struct pass_lane *w = &r->passing.lanes[lane];
@@ -274,9 +282,9 @@ static int has_candidate(const struct retry *r, int lane)
     return r->passing.lanes[lane].candidate > r->cursor->lanes[lane].scanned;
 }
 
-/* Returns 1 if waiting rows may be copied to the held queue without proof that
- * the broker will accept a later row.  That is so if the queue has ample room, or
- * if the broker is not refusing messages. */
+/* Returns 1 if waiting rows may be copied to the held queue without first sending a
+ * probe.  That is allowed if the queue has ample room, or if the broker is not
+ * refusing messages. */
 static int may_copy(const struct retry *r)
 {
     return r->held->limit.is_ample || !postbag__probe_is_refusing(r);
@@ -289,11 +297,12 @@ static int is_worth_passing(struct retry *r, const struct pass_lane *w)
     return may_copy(r) || postbag__probe_is_accepted(r, w->topic);
 }
 
-/* Sends the row `seq` out of turn, as a probe.  Its result only shows whether
- * the broker accepts the topic (probe.c), and does not settle the row.  The row
- * is sent again when the cursor reaches it, and only then with RETAIN.  Returns
- * OK if it was sent or cannot be sent, ATTEMPT_END_LANE or ATTEMPT_END_STEP if
- * there is no room for it now, or an error. */
+/* Sends the row `seq` out of turn and without RETAIN, as a probe.  The broker's
+ * answer only shows whether it accepts the topic (probe.c).  The row stays
+ * unsettled, and is sent normally when the cursor reaches it.  Returns:
+ * - OK if the row was sent, or must be skipped;
+ * - ATTEMPT_END_LANE or ATTEMPT_END_STEP if there is no room to send it now;
+ * - or an error. */
 static int send_ahead(struct retry *r, const struct turn *t, int64_t seq)
 {
     struct sender_context *ctx = r->ctx;
@@ -314,8 +323,8 @@ static int send_ahead(struct retry *r, const struct turn *t, int64_t seq)
     admission = postbag__flow_admit(r->flow, t, postbag__row_bytes(&row), 0);
     if (admission != ATTEMPT_PROCEED)
         return admission;
-    /* This moves no cursor.  It syncs the WAL if necessary, so that a power cut
-     * cannot undo the put of a row that the broker has seen. */
+    /* Sync the WAL if necessary, so that a power cut cannot undo the put of a row
+     * that the broker has seen.  Despite its name, this call moves no cursor. */
     err = postbag__cursor_sync(r->cursor, t->lane, seq);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(r->transmit, t, &row, 0, 0);
@@ -359,8 +368,9 @@ int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 
 /* ---- when to copy ---- */
 
-/* Returns 1 if the cursor should move past this row.  All waiting rows up to this
- * row must then be copied to the held queue. */
+/* Returns 1 if this row is a reason to copy the waiting rows up to it to the held
+ * queue, so that the cursor can pass it.  The top of this file lists the
+ * reasons. */
 static int justifies_copies(const struct retry *r, const struct entry *e)
 {
     int blocks_its_key = e->awaits_drop && e->key != 0;
@@ -372,9 +382,9 @@ static int justifies_copies(const struct retry *r, const struct entry *e)
            (e->outcome == OUTCOME_HELD && may_copy(r));
 }
 
-/* Returns how many rows at the front of the lane the cursor should pass.  The
- * count runs up to the last row for which justifies_copies is true.  Also adds 1
- * to *reasons for each row for which justifies_copies is true. */
+/* Returns how many rows at the front of the lane the cursor should pass: all rows
+ * up to the last one that justifies copies.  Also adds the number of rows that
+ * justify copies to *reasons. */
 static uint32_t rows_in_the_way(
     const struct retry *r, struct lane *l, uint32_t *reasons)
 {
@@ -389,9 +399,10 @@ static uint32_t rows_in_the_way(
     return count;
 }
 
-/* Updates is_filling, which says that max_rows or max_bytes is half used.  The
- * database is read only if the held queue was refreshed or the cursor was saved
- * since the last read.  The sum of their two counters detects either event. */
+/* Updates is_filling, which says that the backlog has reached half of max_rows or
+ * max_bytes.  To save queries, this is done only after a refresh of the held queue
+ * or a save of the cursor.  Each of these events has a counter, so a change in the
+ * sum of the counters shows that one has occurred. */
 static int read_fill(struct retry *r)
 {
     uint32_t refreshes = r->held->refreshes + r->cursor->saves;
@@ -407,10 +418,12 @@ static int read_fill(struct retry *r)
     return err;
 }
 
-/* Returns 1 if all waiting rows must be copied to the held queue.  One reason is
- * to let the lane's candidate pass them.  The other is that max_rows or max_bytes
- * is half used.  Waiting rows that stayed in the log could then reach that limit,
- * and puts would be refused. */
+/* Returns 1 if all waiting rows must be copied to the held queue.  There are two
+ * reasons:
+ * - The copies let the lane's candidate pass.
+ * - The backlog has reached half of max_rows or max_bytes.  If the waiting rows
+ *   stayed in the log, the backlog could reach the limit, and puts would be
+ *   refused. */
 static int must_all_leave(struct retry *r, int lane)
 {
     if (has_candidate(r, lane) && is_worth_passing(r, &r->passing.lanes[lane]))
@@ -472,14 +485,15 @@ int postbag__retry_save(struct retry *r, int64_t now_us, int force)
     int err;
 
     r->passing.due_us = INT64_MAX;
-    /* The held queue may have exceeded its share of the disk.  The excess rows
-     * are dropped only if the broker refuses some messages and accepts others
-     * (probe.accepts).
+    /*
+     * Drop the held rows that exceed the held queue's share of the disk.  Do so
+     * only if the broker refuses some messages and accepts others (probe.accepts).
      *
-     * drops_excess is set as soon as the broker refuses, even if it has accepted
-     * nothing yet.  Without that flag, the default held_max_* limits would apply
-     * and stop all sends.  We could then never learn that the broker accepts
-     * other messages. */
+     * The flag drops_excess lifts the default held_max_* limits.  It is set as soon
+     * as the broker refuses messages, even if the broker has accepted none yet.
+     * Otherwise those limits would stop all sends, and we could never learn that
+     * the broker accepts other messages.
+     */
     postbag__held_queue_set_drops_excess(r->held, is_refusing);
     if (r->held->limit.excess > 0 && is_refusing && r->probe.accepts)
         dropped = postbag__held_queue_shed(r->held);
