@@ -163,18 +163,19 @@ POSTBAG_API POSTBAG_CHECK int postbag_begin(struct postbag_writer *w);
 
 /**
  * Queue a message in the open transaction.  It is sent if, and only if, that
- * transaction commits.  On error nothing is queued and the transaction stays
- * open, except that it may be rolled back on ENOSPC, EIO, ENOMEM and EBUSY; the
- * commit then returns ENOTXN.
+ * transaction commits.  On error nothing is queued, and the transaction normally
+ * stays open.  After ENOSPC, EIO, ENOMEM or EBUSY it may have been rolled back.
+ * The commit then returns ENOTXN.
  * @param m       copied
  * @param id_out  optional; the stored ID
  * @return POSTBAG_OK, ENOTXN, EINVAL (the fault names the field and any profile
  *         whose rule it breaks), ETOOBIG (over max_payload or the profile's
  *         limit), EFULL, EVERSION, EIO, ENOSPC, ENOMEM, ECORRUPT.  After EFULL,
- *         just retry later.  The fault names the cause.  Either this priority
- *         has reached max_rows or max_bytes, and option `overflow` could drop
- *         nothing.  Or the disk is down to min_free_bytes, or has too little
- *         space for this message.
+ *         just retry later.  The fault then names one of these causes:
+ *         - The backlog has reached the part of max_rows or max_bytes that this
+ *           priority may use, and option `overflow` could drop nothing.
+ *         - The free disk space is down to min_free_bytes.
+ *         - The disk has too little space for this message.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_put(struct postbag_writer *w,
     const struct postbag_message *m, struct postbag_id *id_out);
@@ -233,12 +234,13 @@ POSTBAG_API void postbag_rollback(struct postbag_writer *w);
  * This call sends nothing new; to send the backlog, call postbag_drain() first.
  *
  * Unacknowledged messages are resent with the same ID after the next start;
- * acknowledged ones are not.  There is one exception.  An acknowledged message
- * may have overtaken older ones, such as those that wait for their key.  This
- * call sets the older ones aside as held, so that the cursor can pass them.  It
- * cannot do so if they exceed the `held_max_*` limits, or if one key has more
- * than 4 x `window` of them.  In that case, up to 4 x `window` acknowledged
- * messages are resent.
+ * acknowledged ones normally are not.
+ *
+ * The exception is an acknowledged message that has overtaken older messages,
+ * such as those that wait for their key.  To save the cursor beyond it, this call
+ * must set the older messages aside as held.  That fails if they exceed the
+ * `held_max_*` limits, or if one key has more than 4 x `window` of them.  Up to
+ * 4 x `window` acknowledged messages are then resent.
  * @param grace_ms  longest wait for PUBACKs
  * @return POSTBAG_OK, EAGAIN (messages were still in flight)
  * @note The thread that opened the engine.  Blocks for a little over grace_ms,
@@ -289,15 +291,17 @@ struct postbag_message {
         outbox_lost.  A message in flight is never replaced, and the newest is
         sent last.  NULL means no coalescing. */
     const char *coalesce;
-    /** The time to live, counted from the put; 0 means unlimited.  The
-        remaining time, at least 1 s, is sent as the MQTT 5 Message Expiry
-        Interval.  An expired message is dropped and recorded in outbox_lost
-        when it would be sent.  While the relay is offline, the message is
-        dropped once all older messages of its lane are settled.  Until then it
-        counts against max_rows and max_bytes.  So during an outage, one older
-        message without a TTL keeps later messages of its lane from being
-        dropped.  The age is measured by the time since boot.  Across a reboot
-        the wall clock is used, if it was set at the put and is set now. */
+    /** The time to live, counted from the put; 0 means unlimited.  The remaining
+        time, at least 1 s, is sent as the MQTT 5 Message Expiry Interval.
+
+        An expired message is dropped when its turn to be sent comes, and is
+        recorded in outbox_lost.  Until then it counts against max_rows and
+        max_bytes.  An offline relay drops it too, but only if all older messages
+        of its lane are settled.  So during an outage, one older message without
+        a TTL keeps the expired messages behind it stored.
+
+        The age is measured by the time since boot.  Across a reboot the wall
+        clock is used, if it was set at the put and is set now. */
     int64_t ttl_ms;
     /** 0: bulk; 1..3: urgent.  The highest goes first, but lower lanes get a
         share (option lane_share). */
@@ -381,9 +385,10 @@ struct postbag_config {
 #define POSTBAG_FIELD_STR(name) const char *name;
 #define POSTBAG_FIELD(kind, name, def, min, max, unit, help) \
     POSTBAG_FIELD_##kind(name)
-/* In release 0.3.0 the struct ended just before batch_wait_ms, with padding
- * bytes that old programs may leave unset.  This macro puts an unused field
- * into that padding, so that batch_wait_ms is not read from those bytes. */
+/* In release 0.3.0 the struct ended just before batch_wait_ms, with padding bytes
+ * that old programs may leave unset.  batch_wait_ms must not be read from those
+ * bytes.  So this macro inserts an unused field, reserved_1, which takes their
+ * place. */
 /** @cond */
 #define batch_wait_ms \
     reserved_1; \
@@ -511,9 +516,9 @@ enum postbag_outcome {
     /** Commit the handler's changes, its replies and the state "done"
         together. */
     POSTBAG_DONE = 0,
-    /** Roll back and retry after a backoff.  Not counted as an attempt if one
-        of your calls or your last statement hit a full outbox or a storage
-        error. */
+    /** Roll back and retry after a backoff.  The attempt does not count towards
+        max_attempts if a full outbox or a storage error made one of your Postbag
+        calls or your last SQL statement fail. */
     POSTBAG_RETRY = 1,
     POSTBAG_REJECT = 2 /**< roll back and dead-letter the command */
 };
@@ -525,11 +530,13 @@ enum postbag_outcome {
  * and PRAGMA x=y are denied.  All other writers wait for you, so move slow work
  * to postbag_on_slow().  A C++ handler must not throw: see postbag.hpp.
  *
- * A command whose MQTT 5 Message Expiry Interval has passed, by a clock that
- * can be trusted, is dead-lettered without a call.  If the process dies in a
- * handler, the run is rolled back and counts like POSTBAG_RETRY, unless storage
- * failure was the cause.  Other commands then go first, and the command is dead
- * after max_attempts.
+ * The handler is not called for an expired command, which becomes dead instead.
+ * A command is expired if a trustworthy clock shows that its MQTT 5 Message
+ * Expiry Interval has passed.
+ *
+ * If the process dies in a handler, the handler's changes are rolled back.  The
+ * crash counts as an attempt, like POSTBAG_RETRY, unless a storage failure caused
+ * it.  Other commands then go first, and the command is dead after max_attempts.
  * @param cmd  valid until you return
  * @param w    a writer on Postbag's own connection, which does not have your
  *             connection's foreign key setting, functions or attached files
@@ -595,10 +602,10 @@ POSTBAG_API POSTBAG_CHECK enum postbag_outcome postbag_reply_text(
 enum { POSTBAG_REASON_MAX = 200 };
 
 /**
- * Reject a command with a reason for its sender.  Return the result from a
- * handler or its slow part.  With option reply_dead, the reply has the reason as
- * the user property `reason`.  Anybody who may send commands can read it.  For
- * a pulled command, see postbag_inbox_put_off().
+ * Reject a command with a reason for its sender.  Your handler, or its slow part
+ * (inbox.h), must return this call's result.  With option reply_dead, the reply
+ * has the reason as the user property `reason`.  Anybody who may send commands
+ * can read the reason.  For a pulled command, see postbag_inbox_put_off().
  * @param cmd     as you got it
  * @param reason  copied, and cut to POSTBAG_REASON_MAX; invalid UTF-8 and
  *                control characters become `?`; NULL or "": none
@@ -636,9 +643,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_id_parse(
  * Check whether a message is stored: queued or held, not purged or dropped.
  * Searches the newest 10,000 rows and all held ones.
  *
- * This resolves a commit whose outcome is unknown.  Ask for the transaction's
- * last message, since coalescing or drop_oldest may have dropped its earlier
- * messages.
+ * Use this to find out whether a commit that returned EIO has taken effect.  Pass
+ * the ID of the transaction's last message, since coalescing or drop_oldest may
+ * have dropped its earlier messages.
  * @code
  * // Set m->id from postbag_id_new().  After EBUSY or EIO, wait and call this
  * // again with the same ID; is_unknown is 1 once any call has returned EIO.
@@ -665,7 +672,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_find(
 
 /**
  * Do the engine's due work from your own main loop, instead of postbag_start().
- * Each task handles at most a few rows and one short write transaction.
+ * In one call, each of the engine's tasks handles at most a few rows and one
+ * short write transaction.
  * Transport events wait for the next call, so call every few milliseconds while
  * messages are in flight.
  * @param next_us_out  latest time for the next call, by the port's mono_us
@@ -714,10 +722,10 @@ POSTBAG_API void postbag_wake(struct postbag *p);
  * @param is_up  1: retry now, except during option start_jitter_ms.  If that
  *               fails, the backoff continues where it was.
  *               0: start no attempt until a call with 1 or a successful connect.
- *               Attempts also resume reconnect_cap_ms after the last call with
- *               0, so that a missed call cannot keep the device offline.  A
- *               current connection or attempt is left to its timeouts; if it
- *               fails, the next attempt waits likewise.
+ *               This wait lasts at most reconnect_cap_ms from the last call with
+ *               0, so that a missed call with 1 cannot keep the device offline.
+ *               An open connection or a running attempt is not interrupted.  If
+ *               it fails, the same wait applies to the next attempt.
  * @note Any thread, and signal handlers if the port's wake allows it (on Linux
  *       it does, and may change errno).  Does not block.
  */
@@ -725,12 +733,15 @@ POSTBAG_API void postbag_link_hint(struct postbag *p, int is_up);
 
 /**
  * Reconnect for sending and for receiving, to pick up renewed certificates,
- * keys and passwords.  An open connection stops sending, waits up to 5 s for
- * PUBACKs, disconnects cleanly and reconnects at once to the same server; this
- * is not counted as a failure.  A connection that waits for its next attempt
- * retries now, even if postbag_link_hint() has reported the network as down,
- * except during option start_jitter_ms.  A running attempt continues, and is
- * repeated at once if it fails.
+ * keys and passwords.  The effect depends on the connection's state:
+ * - An open connection stops sending and waits up to 5 s for PUBACKs.  Then it
+ *   disconnects cleanly and reconnects at once to the same server.  This is not
+ *   counted as a failure.
+ * - A connection that waits for its next attempt retries now, even if
+ *   postbag_link_hint() has reported the network as down.  Only the wait of
+ *   option start_jitter_ms is not cut short.
+ * - A running attempt continues, and is repeated at once if it fails.
+ *
  * @note Threads as for postbag_link_hint().  Does not block.
  */
 POSTBAG_API void postbag_reconnect(struct postbag *p);

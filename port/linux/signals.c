@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Our threads block signals, because signals belong to the application.  But a
- * child of system() or posix_spawn() inherits the mask, so a command handler must
- * not run with all signals blocked.
+ * Sets the signal masks of Postbag's threads.
  *
- * Linux gives a signal to the main thread unless that thread blocks it.  So while a
- * handler runs, its thread needs to block only the signals that the application
- * blocks.  These can change at any time, so they are read from /proc, which alone
- * shows another thread's mask.  Without /proc, all signals stay blocked.
+ * Our threads normally block all signals, because signals belong to the
+ * application.  A command handler needs a smaller mask, because a child that it
+ * starts with system() or posix_spawn() inherits the mask.
+ *
+ * So while a handler runs, its thread blocks only the signals that the application
+ * blocks.  The other signals still reach the application, because Linux delivers a
+ * signal to the main thread unless that thread blocks it.
+ *
+ * The application can change its mask at any time, so the mask is read before each
+ * handler runs.  It is read from /proc, the only place that shows another thread's
+ * mask.  Without /proc, all signals stay blocked.
  */
 #include "signals.h"
 
@@ -25,8 +30,9 @@
 enum {
     START_WAIT_MS = 100,
     SETTLE_WAIT_MS = 20,
-    /* Only the C library blocks this signal, when it briefly blocks all signals to
-     * start a thread or process. */
+    /* A signal that only the C library blocks.  It does so briefly, while it starts
+     * a thread or process.  So a mask that contains this signal is only
+     * temporary. */
     LIBC_SIGNAL = 33
 };
 
@@ -82,8 +88,9 @@ static void read_proc(
 }
 
 /* If `thread` is in sigwait(), adds the signals that it waits for to
- * worker.reserved.  The kernel shows those signals as not blocked, so they are read
- * from the first argument of the thread's system call. */
+ * worker.reserved, so that our thread keeps them blocked.  During sigwait(), /proc
+ * shows those signals as unblocked.  So they are read from the first argument of
+ * the thread's system call instead. */
 static void reserve_awaited(pid_t thread)
 {
     char text[48] = "";

@@ -189,10 +189,12 @@ int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out)
     return POSTBAG_OK;
 }
 
-/* Returns 1 if the file system never overwrites data in place.  An overlay file
- * system hides the type of its upper layer, but reports that layer's inode
- * count.  A count of 0 is taken as copy-on-write, because JFFS2, UBIFS and
- * btrfs report 0. */
+/* Returns 1 if the file system is copy-on-write, so that it never overwrites data
+ * in place.
+ *
+ * An overlay file system hides the type of its upper layer, but reports that
+ * layer's inode count.  JFFS2, UBIFS and btrfs report a count of 0.  So an overlay
+ * with that count is taken to be copy-on-write. */
 int postbag__linux_is_copy_on_write(void *ctx, const char *path)
 {
     struct statfs fs;

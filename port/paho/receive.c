@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Passing incoming messages to the engine.
+ * Passes incoming messages to the engine.  The callbacks run on Paho's receiving
+ * thread, one message after the other.
  *
- * Paho sends the PUBACK when on_message has returned, whatever it returned.  So
- * the event `arrived` must store the message before that.  If it cannot, we
- * shut the socket down first.  The PUBACK is then never sent, the connection
- * ends, and the broker resends the message on the next connection.  For a
- * connection that must stay open, see workarounds/withhold.c, and for a group
- * commit workarounds/deferred_pubacks.c.
+ * Paho sends the PUBACK as soon as on_message returns, whatever the result.  So the
+ * engine's callback `arrived` must have stored the message by then.  If it fails
+ * to, we shut the socket down before on_message returns.  The PUBACK is then never
+ * sent, and the broker resends the message on the next connection.
  *
- * Once the socket is shut down, no more messages go to the engine.  Paho may
- * still find messages in its buffers or in OpenSSL's.  These get no PUBACK
- * either, so the broker resends them.
+ * After that shutdown, Paho may still find messages in its buffers or in OpenSSL's.
+ * We do not pass these to the engine.  They get no PUBACK either, so the broker
+ * resends them too.
  *
- * on_message always returns 1.  If it returned 0, Paho would keep the message
- * but still acknowledge it.  Paho would also acknowledge later messages before
- * we have seen them (Paho issues 564 and 1345).
+ * on_message always returns 1.  If it returned 0, Paho would keep the message but
+ * still acknowledge it.  Paho would also acknowledge later messages before we have
+ * seen them (Paho issues 564 and 1345).
  *
- * The callbacks run on Paho's receiving thread, one message after the other.
+ * Two workarounds hold a PUBACK back in other ways:
+ * - workarounds/withhold.c, if the connection must stay open;
+ * - workarounds/deferred_pubacks.c, to store several messages in one commit.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -127,7 +128,8 @@ static void take_property(
 }
 
 /* Returns the message's lowest Subscription Identifier, or 0 if it has none.  A
- * message that matches several filters may list their identifiers in any order. */
+ * message that matches several filters may list their identifiers in any order.
+ * Taking the lowest makes the result independent of that order. */
 static unsigned lowest_filter_id(const MQTTProperties *p)
 {
     unsigned lowest = 0;

@@ -3,14 +3,14 @@
  * Starts threads, both ours and Paho's.
  *
  * MQTTAsync_connect starts Paho's two threads, which inherit the caller's priority
- * and signal mask.  They should not inherit those of the engine, because they also
- * serve the application's own Paho clients.  So a helper thread, the launcher,
- * calls MQTTAsync_connect.
+ * and signal mask.  The engine's priority and mask would be wrong for them, because
+ * they also serve the application's own Paho clients.  So a helper thread, the
+ * launcher, calls MQTTAsync_connect for the engine.
  *
- * The engine's thread cannot create the launcher: it has a low priority, and
- * raising a priority needs privileges.  So the thread that calls postbag_start
- * creates the launcher, which stays while any engine runs.  If no engine runs, each
- * connect starts its own launcher.
+ * The engine's thread must not create the launcher.  The launcher would inherit its
+ * low priority, and could not raise it without privileges.  So the thread that
+ * calls postbag_start creates the launcher, which then lives as long as any engine
+ * runs.  If no engine runs, each connect starts a launcher of its own.
  */
 #include <errno.h>
 #include <semaphore.h>

@@ -21,8 +21,8 @@ struct request {
     size_t size;       /* the size of `uri`, and of `attributes` */
     struct bytes file; /* contents of the pin-source file */
     const char *pin;   /* the PIN, or NULL if there is none */
-    /* The URI is from a PEM file.  Its module-* attributes are then ignored, as
-       pkcs11-provider does. */
+    /* Set if the URI comes from a PEM file.  Its module-* attributes are then
+     * ignored instead of refused, because pkcs11-provider ignores them too. */
     unsigned is_from_pem;
 };
 
@@ -49,9 +49,9 @@ static int take_pin(
     return err;
 }
 
-/* Copies the URI to r->uri without its PIN attributes, and sets r->pin from
- * those.  In the copy, ';' separates all attributes.  libp11's OpenSSL engine
- * accepts that separator even for the attributes of the URI's query part. */
+/* Copies the URI to r->uri without its PIN attributes, and sets r->pin from those
+ * attributes.  The copy uses ';' between all attributes, even where the original
+ * has '?' or '&'.  libp11's OpenSSL engine accepts that form. */
 static int parse(struct request *r, const char *uri, struct postbag_fault *why)
 {
     r->size = strlen(uri) + 1;

@@ -9,19 +9,21 @@
  * Paho's own WebSocket and proxy code (1.3.12 to 1.3.16) is not usable:
  * - It keeps partly read frames in global buffers, so two connections get each
  *   other's bytes.
- * - It puts the broker's name into the HTTP header Host only if it also resolves
- *   that name, which it does while holding its global mutex.
- * - It holds that mutex while it waits up to 10 s for a proxy, and it discards the
- *   proxy's status code.
+ * - It sends the broker's name in the HTTP header Host only if we let it resolve
+ *   that name.  But it holds its global mutex while it resolves a name.
+ * - It also holds that mutex while it waits up to 10 s for a proxy.
+ * - It discards the proxy's status code.
  *
- * A plain connection uses a tunnel only when it needs small TCP segments after a
- * stall (segments.c).  A tunnel sends a backlog up to a quarter slower, and cannot
- * connect if the loopback interface is down or filtered.
+ * A tunnel has two drawbacks.  It sends a backlog up to a quarter slower, and it
+ * cannot connect if the loopback interface is down or filtered.  So a connection
+ * without WebSocket or proxy normally has no tunnel.  It gets one only when it
+ * needs small TCP segments after a stall (segments.c).
  *
- * The thread never calls Paho and raises no event.  After any failure it ends the
- * stream to Paho, whose callbacks report the loss as usual.  It discards what Paho
- * still writes, so no write of Paho fails (workarounds/write_guard.c).  It has no
- * timeouts, because the engine has its own.
+ * The tunnel's thread never calls Paho and reports nothing to the engine.  After
+ * any failure it ends the stream to Paho, and Paho's callbacks report the lost
+ * connection as usual.  The thread goes on reading and discarding what Paho writes,
+ * because a failed write can crash Paho (workarounds/write_guard.c).  The tunnel
+ * needs no timeouts, because the engine has its own.
  */
 #include <poll.h>
 #include <stdlib.h>

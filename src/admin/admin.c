@@ -369,9 +369,9 @@ static int bound_wal_for_put(struct postbag_admin *a)
     return err == POSTBAG_EBUSY ? err : POSTBAG_OK;
 }
 
-/* Puts the message, unless its id is already stored.  In that case the call adds no
- * row, and only syncs the WAL.  The stored row may not be on disk yet, because the
- * sync of its COMMIT may have failed. */
+/* Puts the message, unless a row with its id is already stored.  If it is, this
+ * only syncs the WAL.  The sync is needed because the earlier put may have failed
+ * in its own sync, so that the row is not on disk yet. */
 static int put_once(struct postbag_writer *w, const struct postbag_message *m,
     struct postbag_id *id_out)
 {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Internals of the admin API, which tools use.  A handle has one connection,
- * with read transactions for queries and short write transactions for repairs.
- * It does not communicate with an engine: the relay finds its changes in the
- * database.  Runs on the caller's thread.
+ * Internals of the admin API, which tools use.  A handle has one connection, with
+ * read transactions for queries and short write transactions for repairs.  A handle
+ * never talks to an engine.  Instead, the relay notices the changes in the
+ * database.  All calls run on the caller's thread.
  */
 #ifndef POSTBAG_SRC_ADMIN_H
 #define POSTBAG_SRC_ADMIN_H
@@ -17,7 +17,8 @@ struct postbag_admin {
     const struct postbag_port *port;
     uint8_t boot[16];
     int is_writable;
-    /* The number of WAL frames when a put last checked the WAL's size. */
+    /* The number of WAL frames when a put last checked the WAL against the free
+     * space.  The next check waits until the WAL has grown by some more frames. */
     int64_t checked_frames;
 };
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The name of the live state file.  A pure function, so that the relay which
- * writes the file and the tools which read it cannot disagree.  Any thread.
+ * Computes the path of the relay's state file.  The result depends only on the
+ * arguments, so the relay that writes the file and the tools that read it always
+ * agree.  Any thread may call it.
  */
 #include "base/live_path.h"
 

@@ -9,22 +9,22 @@
 /* Returns 1 if the filter has 1 to 65535 bytes, each + or # is alone in its
  * level, and # is last.  Otherwise 0. */
 int postbag__filter_is_valid(const char *filter);
-/* Does a valid filter select this topic?  A wildcard in the first level does
- * not select a topic that begins with $.  No filter selects an invalid topic
- * (empty, or with + or #).  1 or 0. */
+/* Returns 1 if the valid `filter` matches the topic, and 0 otherwise.  A wildcard
+ * in the first level does not match a topic that begins with $.  An invalid topic
+ * (empty, or with + or #) never matches. */
 int postbag__filter_matches(const char *filter, const char *topic);
 /* Returns the filter without "$share/<group>/".  The next two functions need
  * valid filters in that form. */
 const char *postbag__filter_topics(const char *filter);
 /* Does `filter` match every topic that `other` matches? */
 int postbag__filter_covers(const char *filter, const char *other);
-/* Returns 1 if some topic matches both filters.  The filter `output` describes
- * the topics that a bridge publishes.  It starts with the bridge's prefix, so
- * unlike a normal filter it may have other characters before a wildcard in the
- * same level. */
+/* Returns 1 if some topic matches both filters.  `output` describes the topics that
+ * a bridge publishes: it is the bridge's prefix followed by a filter.  So it may
+ * have text before a wildcard in the same level, as in "site-+/temp". */
 int postbag__filters_overlap(const char *output, const char *filter);
-/* Does any filter of a comma-separated list select the topic?  Spaces around a
- * filter are ignored.  An invalid filter selects nothing.  1 or 0. */
+/* Returns 1 if any filter in the comma-separated list matches the topic, and 0
+ * otherwise.  Spaces around a filter are ignored.  An invalid filter matches
+ * nothing. */
 int postbag__filters_match(const char *list, const char *topic);
 /* Returns 1 if every filter in the comma-separated list is valid, or if the list is
  * empty. */

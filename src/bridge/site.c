@@ -26,9 +26,10 @@ static const struct link_options link_options = {.name = "local",
     .start_jitter_ms = 1,
     .ack_timeout_ms = 60000,
     .session_expiry_s = UINT32_MAX,
-    /* A large value lets mosquitto keep more messages for us, because messages in
-     * flight do not count against its max_queued_messages.  Those messages wait
-     * in the broker and in TCP's buffers, so they cost us no memory. */
+    /* A large receive_max lets mosquitto keep more messages for us, because
+     * messages in flight do not count against its max_queued_messages.  It costs us
+     * no memory: until we read them, the messages wait in the broker and in TCP's
+     * buffers. */
     .receive_max = 10000,
     .will_payload = "0"};
 
@@ -153,11 +154,13 @@ static void step_link(struct site *s, int64_t now_us)
     s->endpoint.subscriptions.is_announced = 0;
 }
 
-/* Closes the connection gracefully, over several calls.  Closing a socket with
- * unread data resets it, and the broker may then miss our last PUBACKs.  So we
- * first send a dummy UNSUBSCRIBE and wait for the UNSUBACK.  When it arrives, the
- * broker has read our PUBACKs, and we have read the broker's.  If we are still
- * connecting, we wait for the CONNACK instead. */
+/* Closes the connection gracefully, over several calls.
+ *
+ * Closing a socket with unread data resets the connection, and the broker may then
+ * miss our last PUBACKs.  So we first send a dummy UNSUBSCRIBE and wait for the
+ * UNSUBACK.  That answer shows that the broker has read our PUBACKs, and that we
+ * have read the PUBACKs that it sent before.  If we are still connecting, we wait
+ * for the CONNACK instead. */
 static int64_t step_close(struct site *s, int64_t now_us)
 {
     struct intake *in = &s->endpoint.reader.intake;

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Stand-ins for the collations and functions that only the application has.
- * They let SQLite compile a statement that scans a B-tree.  Their results mean
- * nothing, so a connection that has them must not write or search by key.
+ * Lets a connection read tables and indexes that use the application's own
+ * collations or SQL functions.  Postbag does not have those, so it defines dummies,
+ * or "stand-ins", with the same names.  SQLite can then compile a statement that
+ * scans such a B-tree.
+ *
+ * The stand-ins give meaningless results.  So a connection that has them must not
+ * write, and must not search by key.
  */
 #ifndef POSTBAG_SRC_DB_STAND_IN_H
 #define POSTBAG_SRC_DB_STAND_IN_H

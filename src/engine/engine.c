@@ -57,8 +57,9 @@ static int make_room(struct engine *e)
                : err;
 }
 
-/* Frees space if the disk is full.  Setting up the tables may have succeeded
- * without a write, but the later steps of the engine's start may need to write. */
+/* Frees space at the start if the disk is full.  Setting up the tables does not
+ * always reveal a full disk, because it may write nothing.  But the rest of the
+ * engine's start may need to write. */
 static void make_room_if_full(struct engine *e)
 {
     if (postbag__db_check_room(&e->db, e->ctx.port, 0) != POSTBAG_ENOSPC)
@@ -269,7 +270,7 @@ static void handle_error(
         return;
     if (postbag__storage_note_error(&e->storage, now_us, what, err))
         /* Update the relay's state file at once, so that it shows the damage before
-         * the repair. */
+         * a repair removes it. */
         postbag__live_hurry(&e->live);
     if (err == POSTBAG_ECORRUPT)
         postbag__repair_schedule(&e->repair, now_us);
@@ -418,10 +419,10 @@ static int poll_links(struct engine *e, int64_t now_us)
 }
 
 /*
- * Returns 1 if the cursor must be saved now instead of with the next batch.  During
- * a stop, it always must.  Otherwise it must if nothing is in flight and one of
- * these is true:
- * - Disk space is low.  The purge frees only rows that the saved cursor has passed.
+ * Returns 1 if the cursor must be saved now instead of with the next batch.  That
+ * is always so while the engine stops.  It is also so if nothing is in flight and
+ * one of these is true:
+ * - Disk space is low.  Saving lets the purge delete the delivered rows.
  * - Replies wait for room in the outbox.
  * - A caller waits in postbag_drain.
  */
@@ -470,10 +471,11 @@ static int serve(struct engine *e, int64_t now_us)
     return postbag__worst(&worst);
 }
 
-/* Calls serve(), which normally tries only once to get the write lock.  That seldom
- * succeeds against a busy writer, which frees the lock only for microseconds.  So
- * if the last step failed to get the lock, and another connection has committed
- * since, serve() may wait briefly for the lock. */
+/* Calls serve(), and lets it wait briefly for the write lock if another writer is
+ * busy.  Normally serve() tries the lock only once.  That seldom succeeds against a
+ * busy writer, which frees the lock only for microseconds.  A writer counts as busy
+ * if our last step failed to get the lock, and another connection has committed
+ * since. */
 static int serve_contended(struct engine *e, int64_t now_us, int changed)
 {
     int err;

@@ -31,8 +31,9 @@ void postbag__findings_set(struct findings *f, int id, int64_t value);
  * must have filled *stats with postbag__losses_stats. */
 void postbag__findings_take_stats(
     struct findings *f, struct postbag_stats *stats, uint32_t now_s);
-/* Grades the findings that come from the database, and fills *status, which
- * must be zeroed.  Returns an error only if the status could not be read. */
+/* Reads the database, and grades the findings that depend on its contents.  Also
+ * fills *status, which the caller must have zeroed.  Returns an error only if the
+ * status could not be read. */
 POSTBAG_CHECK int postbag__findings_read(struct findings *f,
     const struct engine_context *ctx, const struct moment *now,
     struct postbag_status *status);
@@ -41,8 +42,9 @@ POSTBAG_CHECK int postbag__findings_read(struct findings *f,
 char *postbag__findings_describe(
     const struct findings *f, struct postbag_stats *stats, char *out);
 
-/* Returns 1 if the database's path shows that the user has put it on a RAM file
- * system on purpose. */
+/* Returns 1 if the database's path is in a folder that is known to be in RAM, such
+ * as /run or /dev/shm.  The user then chose RAM on purpose, and gets no warning
+ * about it. */
 int postbag__findings_is_ram_chosen(const struct engine_context *ctx);
 
 #endif

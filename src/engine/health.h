@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Publishes the relay's state as a retained message, since a device behind NAT
- * cannot be scraped.  See "Health message" in docs/wire-format.md.
+ * Publishes the health message, a retained message with the relay's state.  It lets
+ * a back end monitor a device behind NAT, whose metrics cannot be fetched.  See
+ * "Health message" in docs/wire-format.md.
  *
- * It bypasses the outbox, so it costs no flash and waits behind no backlog.  If a
- * connection ends while its first health message is in flight, that message is
- * blamed, and outbox messages are not.  It is retried after a backoff, so that
- * outbox messages can be sent meanwhile.  All functions run on the engine's
- * thread.
+ * The health message bypasses the outbox, so it causes no write to flash and does
+ * not wait behind a backlog.
+ *
+ * A broker may refuse the health message by disconnecting.  So if a connection ends
+ * while its first health message is in flight, no outbox message becomes a suspect.
+ * The health message is retried only after a backoff, so that outbox messages can
+ * be sent meanwhile.
+ *
+ * All functions run on the engine's thread.
  */
 #ifndef POSTBAG_SRC_HEALTH_H
 #define POSTBAG_SRC_HEALTH_H
@@ -22,15 +27,16 @@ enum { HEALTH_BASE_BYTES = 512 };
 /* If one of these values changes, a health message is sent without waiting for
  * health_interval_s. */
 struct health_news {
-    /* A reconnect counts as a change, because the broker may have replaced the
-     * retained health message with our will. */
+    /* The number of connects.  A reconnect must cause a new health message,
+     * because the broker may have replaced the retained one with our will. */
     uint32_t connects;
     int is_paused, bulk_waits, has_held;
     int64_t dead;
     const char *stalled; /* why writes fail, or ""; a static string */
 };
 
-/* Set the first group of fields, and zero the rest. */
+/* To initialise this struct, set the fields from `ctx` to `losses`, and zero the
+ * rest. */
 struct health {
     const struct engine_context *ctx;
     struct sender *sender;
@@ -44,18 +50,20 @@ struct health {
     struct findings findings, sent;
     int64_t read_us; /* when the database is next read for findings */
     int64_t due_us;  /* when the next periodic health message is due */
-    int64_t rest_us; /* earliest time for the next message */
+    /* The end of the minimum pause between two health messages. */
+    int64_t rest_us;
     /* PUBACK deadline; 0 if no health message is in flight */
     int64_t answer_us;
-    /* The sender's count of sends at the time when the health message was sent.
-     * It identifies the outbox messages that are in flight ahead of the health
-     * message, and becomes 0 once they are all acknowledged. */
+    /* The send number of the last outbox message that was sent before the health
+     * message.  The health message's PUBACK timeout starts only when the messages
+     * up to that number are acknowledged.  This field then becomes 0. */
     uint64_t behind;
     uint32_t failures; /* consecutive failures */
-    /* The number of the last connection whose end may have been caused by a health
-     * message. */
+    /* The generation of the last connection that a health message may have ended.
+     * Outbox messages are not blamed for that disconnect. */
     uint32_t cut;
-    /* The number of the last connection on which a health message was accepted. */
+    /* The generation of the last connection on which the broker accepted a health
+     * message, or 0 if it has accepted none yet. */
     uint32_t accepted;
     int is_refused; /* the last PUBACK was a refusal */
     char text[HEALTH_BASE_BYTES + FINDINGS_BYTES];

@@ -7,9 +7,13 @@
 #include "schema/meta_keys.h"
 
 enum {
-    BETWEEN_US = 2 * 1000, /* pause between deletions, for other writers */
+    /* The pause between two deletions, which lets other writers take the write
+     * lock. */
+    BETWEEN_US = 2 * 1000,
     PAUSE_US = 1000 * 1000,
-    NEAR_LIMIT = 500, /* per mille of max_rows or max_bytes */
+    /* The backlog is near its limit when it reaches this many thousandths of
+     * max_rows or max_bytes. */
+    NEAR_LIMIT = 500,
     LEAST_SHARE_BYTES = 256 * 1024,
     ENOUGH_BYTES = 512 * 1024
 };
@@ -34,9 +38,11 @@ static int check_limits(struct reclaim *r, int64_t now_us)
     return err;
 }
 
-/* Returns 1 if dropping messages would help.  It would not help if other files
- * have filled the disk.  There are two signs of that: the free space is far
- * below min_free_bytes, or the database already has many free pages. */
+/* Returns 1 if dropping messages would relieve the shortage of disk space.
+ * Dropping is useless if other files have filled the disk.  Either of these signs
+ * shows that they have:
+ * - The free space is far below min_free_bytes.
+ * - The database already has many free pages. */
 static int would_help(const struct room *room)
 {
     return room->bytes + ENOUGH_BYTES > room->min_free_bytes &&

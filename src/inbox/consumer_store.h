@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The names of the consumers, so that another process can tell a mistyped name
- * from a consumer that has no command yet.  They are saved in outbox_meta,
- * with each consumer's kind and reply_priority.
+ * Saves each consumer's name, kind and reply_priority in outbox_meta.  With the
+ * saved names, another process can tell a mistyped name from a consumer that has no
+ * command yet.
  */
 #ifndef POSTBAG_SRC_CONSUMER_STORE_H
 #define POSTBAG_SRC_CONSUMER_STORE_H
@@ -22,7 +22,9 @@
 #define CONSUMER_PRIORITIES \
     CONSUMER_MEMBERS(META_REPLY_PRIORITY, META_REPLY_PRIORITY_END)
 
-/* Queries about consumer ?1, for programs that do not link consumer_store.c. */
+/* Queries for the saved settings of consumer ?1: whether it runs an `exec` program,
+ * and its reply priority.  They are macros, so that a program can use them without
+ * linking consumer_store.c. */
 #define CONSUMER_SELECT_HAS_EXEC \
     "SELECT min(j.value = 'exec')" CONSUMER_KINDS " AND j.key = ?1"
 #define CONSUMER_SELECT_REPLY_PRIORITY \

@@ -25,20 +25,23 @@ struct command_decoder {
     /* The message, with the attributes of a structured CloudEvent added as user
        properties. */
     const struct postbag_frame *frame;
-    /* How the broker's cloud service, if any, treats requests on this topic.
-       Never NULL. */
+    /* The rules of the broker's cloud service for requests on this topic.  It is
+     * never NULL, even if there is no such service. */
     const struct request_rule *rule;
     /* The template for the reply topic could not be filled, so no reply is sent. */
     int is_unanswerable;
     const char *forbidden_topic; /* a reply topic that reply_topics forbids */
-    /* The attribute expirytime if it is invalid, else "". */
+    /* The text of an invalid expirytime attribute, kept for a warning in the log.
+     * It is "" if the attribute is valid or absent. */
     char bad_expiry[64];
 
     /* Storage for the strings that `arrival` points to. */
     char *headers;
     struct arena rpc_topic;
     char reply_topic[TEMPLATE_RESULT_SIZE];
-    const struct consumer *decoded_for; /* NULL between frames */
+    /* The consumer for which the current frame was last decoded, so that the result
+     * can be reused.  It is NULL between frames. */
+    const struct consumer *decoded_for;
 };
 
 /* The arguments are borrowed until close.  All errors are described in

@@ -31,23 +31,24 @@
     " response_topic = NULL, correlation_data = NULL, headers = NULL," \
     " expires_ms = NULL, due_boot = NULL, due_ms = NULL"
 
-/* Add this to an UPDATE that shrinks a row, so that the freed space can be
- * reused.  Assigning to the primary key makes SQLite delete and reinsert the
- * row, and only a delete makes it merge half-empty pages.  The cost is one more
- * write to the index. */
+/* Add this to an UPDATE that shrinks a row, so that the freed space can be reused.
+ * SQLite merges half-empty pages only when it deletes a row.  Assigning to the
+ * primary key forces it to delete and reinsert the row.  The cost is one more write
+ * to the index. */
 #define POSTBAG__INBOX_REPACK " arrival = arrival,"
 
 /*
- * Damaged rows.  The table is STRICT, but SQLite checks types only on writes,
- * so a value of the wrong type means corruption.  Such a row is dead-lettered
- * without a handler.  Its wrong values are replaced, because SQLite would
- * otherwise refuse to update the row.  Its error begins with INBOX_DAMAGED,
- * and it cannot be requeued.
+ * Damaged rows.  The table is STRICT, so SQLite refuses to write a value of the
+ * wrong type.  If a read finds such a value all the same, the row is corrupt.
+ *
+ * A damaged row becomes dead without a call of its handler, and cannot be requeued.
+ * Its error text begins with INBOX_DAMAGED.  The update also replaces the wrong
+ * values, because SQLite would otherwise refuse it.
  */
 
-/* Calls X(column, condition for a valid value, replacement) for each column that
- * is checked for damage.  due_boot, due_ms and `error` are omitted, because every
- * update sets them, and an invalid due time means "now". */
+/* Calls X(column, condition for a valid value, replacement) for each column that is
+ * checked for damage.  due_boot, due_ms and `error` need no check: every update
+ * overwrites them, and an invalid due time simply counts as due now. */
 #define POSTBAG__INBOX_TYPED(X) \
     X("source", "typeof(source) = 'text'", "'damaged ' || arrival") \
     X("content_hash", "typeof(content_hash) IN ('blob', 'null')", "NULL") \
@@ -129,7 +130,8 @@ struct inbox_arrival {
     size_t correlation_len;
     const char *headers;
     int64_t expires_ms; /* remaining lifetime; 0: unlimited */
-    /* A retained message, which the broker sent because we subscribed. */
+    /* Set if the broker sent this as a retained message, in response to our
+     * SUBSCRIBE. */
     int is_retained;
     struct inbox_now now;
 };
@@ -142,8 +144,9 @@ struct inbox_row {
     int is_counted;   /* the current attempt is already counted on disk */
     /* The current attempt has had an effect outside the database. */
     int has_acted;
-    int64_t expires_ms;     /* lifetime when received; 0: unlimited */
-    int64_t sent_ms;        /* by the sender's clock; 0: unknown */
+    int64_t expires_ms; /* lifetime when received; 0: unlimited */
+    /* When the command was sent, by its sender's clock; 0 if unknown. */
+    int64_t sent_ms;
     int64_t expiry_time_ms; /* the attribute expirytime, or 0 */
     struct moment received;
     /* If the row is damaged, only `consumer` is set in `command`. */
@@ -191,10 +194,11 @@ void postbag__inbox_count_stale(struct shared *shared, int is_loop);
 POSTBAG_CHECK int postbag__inbox_earliest(struct db *db, const char *consumer,
     const struct inbox_now *now, int64_t *mono_ms_out);
 
-/* These three record the outcome of an attempt.  They return ENOTFOUND if the row
- * is not due.  add_attempts is added to the row's attempts.  It is normally 1.
- * It is 0 if the attempt does not count or is already counted, and -1 to take
- * back a counted attempt. */
+/* The next three functions record the outcome of an attempt.  They return ENOTFOUND
+ * if the row is not due.  add_attempts is added to the row's count of attempts:
+ * - 1 is the normal value.
+ * - 0 is for an attempt that does not count, or was counted in advance.
+ * - -1 takes back an attempt that was counted in advance. */
 POSTBAG_CHECK int postbag__inbox_done(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts);
 POSTBAG_CHECK int postbag__inbox_retry(struct db *db, int64_t arrival,

@@ -9,8 +9,9 @@
 enum { LOG_US = 600 * 1000 * 1000 };
 
 /* Deletes the stored reply of a done command.  If the row came from
- * postbag_inbox_claim, the whole row is deleted.  Otherwise a repeated claim
- * would be told "done", with an empty result that is wrong. */
+ * postbag_inbox_claim, the whole row is deleted.  If that row stayed without its
+ * result, a repeated claim would get the answer "done" with a wrong, empty
+ * result. */
 static int delete_result(const struct inbox_retention *with, int64_t arrival)
 {
     struct db *db = with->db;
@@ -63,10 +64,10 @@ int postbag__yield_result(
     return 1;
 }
 
-/* Finds the dead commands that exceed their `share` of bytes, keeping the newest
- * ones.  Sets y->dead_upto to the newest command that no longer fits.  The
- * search reads many rows, so it runs only when the set of dead commands has
- * changed. */
+/* Finds the dead commands to discard, so that the newest ones fit into `share`
+ * bytes.  Sets y->dead_upto to the arrival number of the newest command that does
+ * not fit.  The search reads many rows, so it runs only when the set of dead
+ * commands has changed. */
 static int find_excess(struct inbox_yield *y, struct db *db, int64_t share)
 {
     int64_t mark = 0;

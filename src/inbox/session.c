@@ -111,9 +111,9 @@ static int is_stored(const struct session *s, const struct filter_list *list)
            memcmp(s->stored.bytes, list->bytes, list->len) == 0;
 }
 
-/* Saves the session's filters if they have changed.  It never overwrites a stored
- * list that could not be read.  A failure is retried later, and does not delay
- * commands. */
+/* Saves the session's filters if they have changed.  If the stored list could not
+ * be read, nothing is saved, so that it is not overwritten.  A failed save is
+ * retried later, and does not delay commands. */
 static void save(struct session *s, int64_t now_us)
 {
     struct filter_list list = {0};
@@ -172,7 +172,9 @@ static void take_suback(struct session *s, struct session_filter *f, int reason)
     int was_refused = filter_is_refused(f);
 
     if (reason == 0 && rule != NULL && rule->is_sent_once)
-        /* This cloud service offers only QoS 0, so that needs no warning. */
+        /* The broker has granted QoS 0, which normally causes a warning.  But this
+         * cloud service offers nothing better, so treat the grant as a full
+         * success. */
         reason = FILTER_GRANTED;
     if (reason >= FILTER_FIRST_ERROR && reason != f->reason)
         log_filter(s, POSTBAG_LOG_ERROR, f,

@@ -2,22 +2,30 @@
 /*
  * Checkpoints the WAL, safely on every version of SQLite.
  *
- * SQLite before 3.51.3 (except 3.50.7 and 3.44.6) has the WAL-reset bug: if a
- * commit restarts a fully copied WAL just as a checkpoint begins, the
- * checkpoint treats the new frames as already copied, and they are lost.  Our
- * own checkpoints hold the write lock, so no commit can interfere.  Other
- * programs' checkpoints are made harmless by the "pin", a read transaction that
- * we always keep open.  If the pin began while frames were left to copy, it
- * keeps the WAL from restarting.  Otherwise it keeps checkpoints from writing
- * to the database file.  We end the pin and begin a new one only under the
- * write lock.
+ * SQLite before 3.51.3 (except 3.50.7 and 3.44.6) has the WAL-reset bug.  It
+ * strikes if a commit restarts a fully copied WAL just as a checkpoint begins.  The
+ * checkpoint then treats the new frames as already copied, and they are lost.
  *
- * The protection begins with the first pin, a few milliseconds after the start.
- * checkpoint_frames defaults to less than SQLite's 1000, so that other
- * connections rarely checkpoint at all.
+ * Our own checkpoints are safe, because they hold the write lock, which keeps
+ * commits out.
  *
- * Never use RESTART or TRUNCATE with a busy timeout here.  Such a checkpoint
- * blocks all writers while it waits for a reader.
+ * Other programs' checkpoints are made safe by the "pin", a read transaction that
+ * we always keep open.  It prevents one half of the bug or the other:
+ * - If the WAL had uncopied frames when the pin began, the pin keeps the WAL from
+ *   restarting.
+ * - If the WAL was fully copied, the pin keeps checkpoints from writing to the
+ *   database file.
+ *
+ * We replace the pin with a new one only while we hold the write lock.  The first
+ * pin begins a few milliseconds after the engine starts, and until then there is no
+ * protection.
+ *
+ * By default we checkpoint before the WAL reaches SQLite's own threshold of 1000
+ * frames (option checkpoint_frames).  So other connections rarely checkpoint at
+ * all.
+ *
+ * Never use RESTART or TRUNCATE with a busy timeout here.  Such a checkpoint blocks
+ * all writers while it waits for a reader.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_CHECKPOINTER_H
 #define POSTBAG_SRC_MAINTENANCE_CHECKPOINTER_H
@@ -30,9 +38,12 @@ struct checkpointer {
     struct shared *shared;
     int64_t page_size;
     int64_t frames; /* frames in the WAL when they were last counted */
-    /* The WAL's length at the last checkpoint that ran without the write lock. */
+    /* A long WAL is first copied without the write lock, to block writers for less
+     * time.  This is the WAL's length in frames at the last such copy. */
     int64_t precopied;
-    int is_requested; /* a checkpoint is due at any WAL length */
+    /* Set if a checkpoint was requested.  It is then due even if the WAL is
+     * short. */
+    int is_requested;
     /* Runs the checkpoints, because `db` cannot do so while it holds the write
        lock. */
     struct db copier;
@@ -43,7 +54,8 @@ struct checkpointer {
 
 struct checkpoint_plan {
     int64_t frames; /* WAL length at which a checkpoint is due */
-    /* Above this length, wait for the write lock instead of trying later. */
+    /* If the WAL has more frames than this, the checkpoint waits briefly for a busy
+     * write lock.  With fewer, it tries again later. */
     int64_t urgent_frames;
     /* Target size of the database file; 0 for the default. */
     int64_t file_bytes;
@@ -65,8 +77,9 @@ POSTBAG_CHECK int postbag__checkpointer_step(
  * is copied, 0 if a reader needs some of it, or an error. */
 POSTBAG_CHECK int postbag__checkpointer_run(
     struct checkpointer *c, int64_t file_bytes);
-/* Preallocates the database file up to file_bytes, or a little beyond its pages
- * if that is 0.  Returns 1 if the file has grown, 0 if not, or an error. */
+/* Preallocates the database file up to file_bytes.  If file_bytes is 0, it
+ * preallocates a little more than the database's pages need.  Returns 1 if the file
+ * has grown, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__checkpointer_grow_file(
     struct checkpointer *c, int64_t file_bytes);
 

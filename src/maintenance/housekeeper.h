@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Runs the jobs that keep the database small.  They manage the free space and the
- * WAL file, run checkpoints, and purge the log and the inbox.  This module orders
- * and retries the jobs; most of them are modules of their own.  It runs on the
- * engine's thread.
+ * WAL file, run checkpoints, and purge the log and the inbox.  Most jobs are
+ * modules of their own.  This module runs them in order, on the engine's thread,
+ * and retries those that fail.
  *
- * Only one engine per database is the housekeeper: the one that holds the lock on
- * <db>-housekeeper.  A frozen process keeps that lock, so no other engine can
- * replace it.  A lease in a table would allow that, but renewing the lease would
- * write to an otherwise idle database.
+ * Only one engine per database is the housekeeper: the one that holds the file lock
+ * on <db>-housekeeper.  The drawback is that a frozen process keeps the lock, so no
+ * other engine can take over.  A lease in a table would allow a takeover, but its
+ * renewals would write to an otherwise idle database.
  */
 #ifndef POSTBAG_SRC_HOUSEKEEPER_H
 #define POSTBAG_SRC_HOUSEKEEPER_H
@@ -57,16 +57,22 @@ struct housekeeper {
     char *lock_path;
     /* NULL while another engine is the housekeeper. */
     struct postbag_lock *lock;
-    int64_t lock_us;    /* time of the next try for the lock */
-    int64_t changed_us; /* time of the last commit */
+    int64_t lock_us; /* time of the next try for the lock */
+    /* When the last commit was seen.  The pause before a job is retried after EBUSY
+     * depends on how long ago that was. */
+    int64_t changed_us;
     /* Housekeeping is reported as failing until this time. 0 if it is not
        failing. */
     int64_t failing_us;
     /* When to retry each job; 0 if its last run succeeded. */
     int64_t retry_us[JOB_COUNT];
-    int64_t full_pause_us[JOB_COUNT]; /* pause after ENOSPC, or 0 */
+    /* Each job's pause before a retry after ENOSPC.  It doubles with each such
+     * failure, up to a limit, and is 0 after a success. */
+    int64_t full_pause_us[JOB_COUNT];
 
-    int is_shrinking;  /* free pages are going back to the file system */
+    /* Set while the database file is being shrunk, to return its free pages to the
+     * file system. */
+    int is_shrinking;
     int64_t shrink_us; /* time of the next shrink step or check */
 
     struct disk_space space;
@@ -79,8 +85,9 @@ struct housekeeper {
 POSTBAG_CHECK int postbag__housekeeper_open(struct housekeeper *h,
     struct db *db, struct shared *shared, const struct log *log,
     const struct housekeeper_options *options);
-/* Call this at a clean stop.  It prepares a small disk for the time without a
- * relay.  Work that fails is left to the next housekeeper. */
+/* Call this at a clean stop.  On a small disk, it keeps the reserved space safe
+ * while no relay runs: it moves that space to the spare file, and updates the
+ * allowance for plain SQL.  Work that fails is left to the next housekeeper. */
 POSTBAG_CHECK int postbag__housekeeper_shut(struct housekeeper *h);
 void postbag__housekeeper_close(struct housekeeper *h);
 

@@ -19,7 +19,9 @@ struct wal_file {
     int64_t usual_bytes;
     int64_t shm_frames; /* frames that the -shm file can index */
     int64_t retry_us;   /* earliest time of the next truncation, or 0 */
-    int was_short;      /* space was short at the last check */
+    /* Set if disk space was short at the last check.  When that changes, the next
+     * truncation does not wait for retry_us. */
+    int was_short;
 };
 
 void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,

@@ -90,16 +90,19 @@ static int is_other_file(uint64_t a, uint64_t b)
     return a != b && a != 0 && b != 0;
 }
 
-/* Decides whether the database was copied, restored or replaced.  A new file id
- * alone does not prove a copy.  If the path is the same and no rows are lost,
- * the database was dumped and reloaded, or its file system has no stable file
- * ids.  A new path with the same file id is no copy either: the file was
- * renamed. */
+/* Decides whether the database was copied, restored or replaced.  It compares the
+ * `current` state with the `record` in the database and the `note` in <db>-witness.
+ *
+ * These two changes do not count as a copy:
+ * - The file id is new, but the path is the same and no rows are lost.  The
+ *   database was then dumped and reloaded, or its file system has no stable file
+ *   ids.
+ * - The path is new, but the file id is the same.  The file was then renamed. */
 enum witness_verdict postbag__witness_judge(const struct witness_note *current,
     const struct witness_note *record, const struct witness_note *note)
 {
-    /* Without a record, no relay has opened this database.  If <db>-witness
-     * nevertheless shows earlier messages, this database has replaced another
+    /* The database has no record, so no relay has opened it yet.  If <db>-witness
+     * shows earlier messages all the same, then this database has replaced another
      * one, or is a very early backup. */
     if (record == NULL)
         return note != NULL && note->newest > 0 ? WITNESS_OTHER : WITNESS_NEW;
@@ -317,8 +320,8 @@ static int compare(struct file_witness *w)
         log_new_stream(w, verdict);
     w->has_lost_rows = has_lost_rows(verdict);
     w->noted = note != NULL && verdict == WITNESS_SAME ? note->newest : 0;
-    /* Make the next step rewrite <db>-witness.  After a restore, the seq in that
-     * file may be higher than the database's newest seq. */
+    /* Make the next step rewrite <db>-witness.  A step normally writes only if the
+     * newest seq has risen, but after a restore that seq may have fallen. */
     w->current.newest = -1;
     return err;
 }
@@ -366,9 +369,9 @@ static int write_note(struct file_witness *w, const char **reason_out)
     size_t len = postbag__witness_format(&w->current, text);
     int err = postbag__sync_wal(w->db);
 
-    /* The WAL was synced above, before <db>-witness is written.  Otherwise a
-     * power cut could leave the database older than that file, which would look
-     * like a restore. */
+    /* The WAL must be synced before <db>-witness is written.  Otherwise a power cut
+     * could leave the database older than <db>-witness, which would look like a
+     * restore. */
     *reason_out = w->db->fault.text;
     if (err != POSTBAG_OK)
         return err;
@@ -418,7 +421,8 @@ int postbag__witness_recheck(struct file_witness *w, int is_older)
     if (err != POSTBAG_OK || w->path == NULL)
         return err;
     err = is_older ? read_stream(w) : compare(w);
-    w->has_lost_rows = 0; /* the caller has detected the loss itself */
+    /* The caller already knows of any lost rows, so do not report them again. */
+    w->has_lost_rows = 0;
     /* Write <db>-witness now, so that other relays accept the new stream id. */
     w->current.newest = -1;
     if (err == POSTBAG_OK)

@@ -99,8 +99,8 @@ static enum anchor_change compare(
     if (postbag__col_i64(s, NEWEST) < a->newest ||
         (read_id(s, KNOWN_ID, id) && memcmp(id, a->newest_id, sizeof(id)) != 0))
         return ANCHOR_LOG;
-    /* After a takeover the new owner moves the cursors, so they are not
-     * compared. */
+    /* Skip the comparison of the cursors after a takeover, because the new owner
+     * moves them legitimately. */
     if (a->lanes == NULL || epoch < 0 || epoch > our_epoch)
         return ANCHOR_SAME;
     return epoch < our_epoch || cursors_differ(a, s) ? ANCHOR_CURSORS
@@ -225,7 +225,9 @@ static int accept_puts(struct anchor *a)
     }
     if (result == 1)
         result = find_known_row(a, &tail);
-    if (result == 1) /* `tail` is still open, so this is the same snapshot */
+    /* `tail` is still open, so cursors_match reads the same snapshot of the
+     * database. */
+    if (result == 1)
         result = cursors_match(a);
     postbag__finish(&tail);
     if (result == 1) {

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The table outbox_detach stores each relay's options detach_after_s and
- * detach_after_bytes.  With these options, a relay drops the backlog of another
- * destination that lags.  A relay that waits for a fuller batch therefore reads
- * the other relays' options, and sends before its backlog would be dropped.
- * The first relay that has such an option creates the table.
+ * Stores each relay's options detach_after_s and detach_after_bytes in the table
+ * outbox_detach, for the other relays to read.  The first relay that has such an
+ * option creates the table.
+ *
+ * With these options, a relay drops the backlog of another destination that lags.
+ * A relay that waits for a fuller batch lags on purpose.  So it reads the other
+ * relays' options, and sends before they would drop its backlog.
  */
 #ifndef POSTBAG_SRC_OUTBOX_DETACH_STORE_H
 #define POSTBAG_SRC_OUTBOX_DETACH_STORE_H

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Measures how full the outbox is: the size and age of the backlog, and the free
- * space on the file system.  This code is kept out of limit_store.c, so that a
- * program that only puts does not link that file's SQL for the triggers.  Any
- * thread may use it, on a connection of its own.
+ * space on the file system.  Any thread may use it, on a connection of its own.
+ *
+ * This code is separate from limit_store.c to keep programs small.  A program that
+ * only puts messages needs the measurement, but not the SQL with which
+ * limit_store.c creates the triggers.
  */
 #ifndef POSTBAG_SRC_GAUGE_H
 #define POSTBAG_SRC_GAUGE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The states of a row of outbox_held, and how each is stored.
+ * Defines the states of a row of outbox_held, and how each is stored.
  *
  *   The row is                state   due_boot, due_ms   error
  *   overtaken at a stop       retry   NULL               NULL
@@ -11,13 +11,15 @@
  *   suspected of crashes      retry   next attempt       HELD_CRASH_SUSPECT
  *   dead                      dead    requeue, or NULL   the reason
  *
- * The schema also allows the state 'suspect', which is never written.  Other
- * releases read these rows, so the texts below are part of the database format.
- * Texts that no code matches, such as "malformed: ...", are only for people.
+ * A row is "overtaken at a stop" if it was unsettled when the relay stopped,
+ * although a later row had been delivered.  A "parked" row waits without a due
+ * time, because the broker refuses its whole topic.  The due time of a dead row
+ * says when it is requeued automatically.  The schema also allows the state
+ * 'suspect', but it is never written.
  *
- * A parked row waits without a due time, because the broker refuses its whole
- * topic.  A row is "overtaken at a stop" if it was unsettled when the relay
- * stopped, although a later row had been delivered.
+ * Code recognises some states by the error texts that are defined below.  Other
+ * releases do so too, so these texts are part of the database format.  Any other
+ * error text, such as "malformed: ...", is only for people to read.
  */
 #ifndef POSTBAG_SRC_OUTBOX_HELD_STATE_H
 #define POSTBAG_SRC_OUTBOX_HELD_STATE_H
@@ -50,8 +52,9 @@
 /* SQL condition: the row's last refusal had a temporary reason, either "quota
  * exceeded" or "packet id in use". */
 #define HELD_WAS_TURNED_DOWN "error GLOB '" HELD_REFUSED "*(0x9[17])*'"
-/* SQL condition: the broker refused the row for a reason other than its topic
- * name, size or payload format. */
+/* SQL condition: the broker refused the row, but did not call the message itself
+ * invalid.  The excluded reasons are an invalid topic name, a packet that is too
+ * large, and an invalid payload format. */
 #define HELD_WAS_REFUSED_THOUGH_VALID \
     "error GLOB '" HELD_REFUSED "*' AND error NOT GLOB '*(0x9[059])*'"
 /* SQL condition: a row in the state 'retry' waits because the broker refused it or

@@ -12,8 +12,8 @@
 struct due {
     const uint8_t *boot; /* 16 bytes */
     int64_t ms;
-    /* A search for due rows passes the current time in this struct.  Only such a
-     * search uses the fields below. */
+    /* The fields below are used only in a search for due rows.  For such a search,
+     * `boot` and `ms` are the current time. */
     /* The latest plausible due time.  A later one must have been stored before
      * the clock was reset, so its row counts as due now. */
     int64_t furthest_ms;
@@ -40,13 +40,15 @@ POSTBAG_CHECK int postbag__held_exists(const struct dest *d, int64_t seq);
 struct held_info {
     int64_t attempts, crashes;
     int64_t is_live;
-    /* Set if the row is held because the broker refuses its whole topic.  Not
-     * set if a crash of the relay is counted against the row. */
+    /* Set if the row is held because the broker refuses its whole topic.  It is 0
+     * for a row that is also suspected of crashing the relay. */
     int64_t is_parked;
     /* `is_suspect`: the row is suspected of causing disconnects.
      * `has_met_outage`: outages may explain those disconnects. */
     int64_t is_suspect, has_met_outage;
-    int64_t was_turned_down; /* its last refusal was temporary */
+    /* Set if the row's last refusal had a temporary reason, such as "quota
+     * exceeded". */
+    int64_t was_turned_down;
 };
 /* Reads the facts about the held row `seq`.  Returns 1 or an error.  If the row is
  * not held, it returns 0 and zeroes *out. */
@@ -86,9 +88,10 @@ struct hold {
 /* Copies a row of the log to outbox_held. */
 POSTBAG_CHECK int postbag__held_hold(const struct dest *d, int64_t seq,
     const struct hold *hold, int64_t wall_ms);
-/* What a reschedule does to the row's count of attempts.  ATTEMPTS_COUNT adds one.
- * It also clears the row's count of crashes (`deaths`), since the broker has
- * answered. */
+/* What postbag__held_reschedule does to the row's count of attempts.
+ * ATTEMPTS_COUNT adds one attempt.  It also clears the row's count of crashes
+ * (`deaths`), because the relay has survived sending the row and got the broker's
+ * answer. */
 enum attempts { ATTEMPTS_KEEP, ATTEMPTS_COUNT, ATTEMPTS_RESET };
 /* Sets the row's due time.  If `error` is NULL, the stored text is kept. */
 POSTBAG_CHECK int postbag__held_reschedule(const struct dest *d, int64_t seq,

@@ -36,11 +36,12 @@ struct ledger_fix {
  * lost.  Call it in a write transaction.  It reads every pending row. */
 POSTBAG_CHECK int postbag__ledger_fix(
     struct db *db, const char *name, struct ledger_fix *fix);
-/* Call this after the newest rows of the log were lost.  The table
- * outbox_overtaken holds, for each topic, the seq of the newest retained message
- * that was delivered.  A row with a lower seq is sent without RETAIN.  New rows
- * will reuse the lost seqs, and would wrongly lose RETAIN.  So this lowers each
- * stored seq that lies beyond the log's end. */
+/* Call this after the newest rows of the log were lost.  It lowers each seq in
+ * outbox_overtaken that lies beyond the log's new end.
+ *
+ * That table holds, for each topic, the seq of the newest retained message that was
+ * delivered.  A row with a lower seq is sent without RETAIN.  New rows will reuse
+ * the lost seqs, so without this call they would wrongly lose RETAIN. */
 POSTBAG_CHECK int postbag__ledger_limit_overtaken(struct db *db);
 /* Calls postbag__ledger_fix for every destination. */
 POSTBAG_CHECK int postbag__ledger_fix_all(

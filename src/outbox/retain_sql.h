@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SQL for an entry in outbox_meta that stores the seq and priority of a topic's
- * newest forwarded message with RETAIN.  Forwarding writes the entry, and the
- * sender reads it.  An older row of the topic could arrive after the newest one
- * if it is retried or has another priority.  The sender clears RETAIN on such a
- * row.
+ * SQL that keeps an old forwarded retained value from replacing a newer one.
+ *
+ * For each topic, an entry in outbox_meta stores the seq and priority of the newest
+ * forwarded message with RETAIN.  Forwarding writes the entry.  The sender reads it
+ * before it sends a retained row of that topic.
+ *
+ * An older row could reach the broker after the newest one if it is retried or has
+ * another priority.  The sender clears RETAIN on such a row.
  */
 #ifndef POSTBAG_SRC_OUTBOX_RETAIN_SQL_H
 #define POSTBAG_SRC_OUTBOX_RETAIN_SQL_H

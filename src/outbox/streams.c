@@ -42,9 +42,10 @@ static void add_random(uint8_t id[16], const uint8_t *random)
     }
 }
 
-/* Reads the stored streams into `out`, and the highest saved cursor into *acked.
- * Sets `last` to the newest stream's id, or to the database's id if there is none.
- * If the database's id has changed, the stored streams are ignored. */
+/* Reads the destination's stored streams into `out`, and its highest saved cursor
+ * into *acked.  Sets `last` to the id of the newest stream.  If no stream is
+ * stored, `last` is the database's own stream id.  Streams that were stored before
+ * the database's own id changed are ignored. */
 static int load(struct db *db, const char *dest, struct streams *out,
     uint8_t last[16], int64_t *acked)
 {

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The stream ids that a destination with receipts sends in `sequence`.
+ * Manages the stream ids of a destination that uses receipts.  A message carries
+ * its stream id and its seq in the attribute `sequence`, and a receipt names the
+ * message by this pair.
  *
- * A receipt names a message by its stream and seq.  After the database is
- * restored or copied, the same seq can be given to a different message.  A relay
- * cannot always notice that.  So each run of a relay starts a new stream with a
- * random id.
+ * The seq alone would not do.  After the database is restored or copied, the same
+ * seq can be given to a different message, and a relay cannot always notice that.
+ * So each run of a relay starts a new stream with a random id.
  *
- * The next run ends that stream at the highest saved cursor.  The rows up to that
- * cursor are the same in every copy of the database that lists the stream.  So
- * these rows can keep their stream id, and a restart causes no resend.
+ * A restart should not cause resends, so rows that were already delivered keep
+ * their old stream id.  To that end, the new run ends the previous stream at the
+ * highest saved cursor.  This is safe, because the rows up to that cursor are the
+ * same in every copy of the database that lists that stream.
  */
 #ifndef POSTBAG_SRC_OUTBOX_STREAMS_H
 #define POSTBAG_SRC_OUTBOX_STREAMS_H
@@ -36,10 +38,12 @@ struct streams {
     struct stream list[STREAMS_MAX];
 };
 
-/* Starts a new stream for this run of the relay.  It runs in the caller's
- * transaction, which must have synchronous = FULL.  Set is_unbroken if the
- * cursors have been moved only by the run that started the previous stream.  If
- * is_unbroken is 0, the previous stream is forgotten. */
+/* Starts a new stream for this run of the relay.  Call it in a transaction with
+ * synchronous = FULL.
+ *
+ * is_unbroken says that only the run that started the previous stream has moved the
+ * cursors since then.  If it is set, the previous stream ends at the highest saved
+ * cursor.  Otherwise the previous stream is forgotten. */
 POSTBAG_CHECK int postbag__streams_renew(struct db *db, const char *dest,
     int is_unbroken, const uint8_t random[STREAM_RANDOM_BYTES],
     struct streams *out);

@@ -17,14 +17,15 @@ POSTBAG_CHECK int postbag__database_read(
  * how much of the limits max_rows and max_bytes is used. */
 POSTBAG_CHECK int postbag__waiting_read(
     struct db *db, struct postbag_database *out);
-/* Fills wal_used_bytes.  page_bytes must be set. */
+/* Fills out->wal_used_bytes.  The caller must have set out->page_bytes. */
 POSTBAG_CHECK int postbag__wal_used_read(
     struct db *db, struct postbag_database *out);
 /* Fills the number of replies that wait in the inbox for room in the outbox, and
  * the age of the oldest. */
 POSTBAG_CHECK int postbag__kept_replies_read(
     struct db *db, const struct moment *now, struct postbag_database *out);
-/* Fills oldest_due_age_ms and oldest_due_consumer.  inbox_due must be set. */
+/* Fills in the age and the consumer of the oldest due command.  The caller must
+ * have set out->inbox_due. */
 POSTBAG_CHECK int postbag__oldest_due_read(
     struct db *db, const struct moment *now, struct postbag_database *out);
 

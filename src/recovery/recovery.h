@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lets an unattended relay recover from damage in the message tables.
+ * Lets an unattended relay recover from damage in the message tables.  It runs on
+ * the engine's thread, in three stages:
+ * - The engine meets damage, or finds that its counters do not add up.  It then
+ *   schedules a check.  The pause between checks doubles each time, up to an hour.
+ * - The check reads the tables through a new connection.  This keeps a passing read
+ *   error or a stale cache from being mistaken for damage.
+ * - One transaction rebuilds the damaged tables (rebuild.h) and records the missing
+ *   messages as lost (ledger.h).
  *
- * When the engine meets damage, or its counters do not add up, it only schedules
- * a check.  A little later the tables are checked through a new connection, so
- * that neither a failed read nor a stale cache is mistaken for damage.  One
- * transaction rebuilds the damaged tables (rebuild.h) and records the missing
- * messages (ledger.h).  The pause between checks doubles each time, up to an
- * hour.  Runs on the engine thread.
- *
- * A rebuild suspends auto-vacuum, which would fail at the damaged pages that
- * stay in the file.  It also abandons a freelist that is damaged or cannot be
- * checked (header_mask.h).
+ * The damaged pages stay in the file, and auto-vacuum would fail on them.  So a
+ * rebuild switches auto-vacuum off.  It also empties the list of free pages if that
+ * list is damaged or cannot be checked.  header_mask.h does both.
  */
 #ifndef POSTBAG_SRC_RECOVERY_H
 #define POSTBAG_SRC_RECOVERY_H
@@ -39,8 +39,9 @@ struct recovered {
 };
 
 void postbag__recovery_suspect(struct recovery *r, int64_t now_us);
-/* Adds the two flags to those that `r` has collected since the last check.  If
- * either flag is then set, schedules a damage check. */
+/* Notes that the engine has dropped a damaged row (has_dropped), or that rows are
+ * missing (is_unbalanced).  `r` keeps both flags until the next check.  If either
+ * flag is set in `r`, a check is scheduled. */
 void postbag__recovery_note(
     struct recovery *r, int has_dropped, int is_unbalanced, int64_t now_us);
 void postbag__recovery_postpone(struct recovery *r, int64_t due_us);

@@ -21,7 +21,8 @@
 /* The definitions are compared with a model: a database in memory, which this
  * library creates with the same options. */
 
-/* If err is an error, copies the model's fault to db. Returns the error or OK. */
+/* Returns `err`, the result of a call on `model`.  If it is an error, the model's
+ * fault is copied to db->fault, where the caller looks for it. */
 static int of_model(struct db *model, struct db *db, int err)
 {
     return err == POSTBAG_OK ? err : postbag__pass(&db->fault, &model->fault);
@@ -312,9 +313,9 @@ static const struct verify_rule rules[] = {
         "  FROM (SELECT seq, bytes, lag(seq) OVER w AS was,"
         "   lag(bytes) OVER w AS had FROM outbox_sum"
         "   WINDOW w AS (ORDER BY seq)) s WHERE was IS NOT NULL)"
-        /* The rows of this range must add up to the difference of its two running
-         * totals.  If some rows were deleted, the totals may still include them,
-         * so a smaller sum is allowed. */
+        /* The bytes of the rows between two running totals must equal the
+         * difference of those totals.  If some of the rows were deleted, the totals
+         * may still include them, so a smaller sum is allowed. */
         " WHERE got > bytes - had OR (n = seq - was AND got <> bytes - had)"},
     {"total",
         "SELECT NULL, printf('of the totals at each 256th row from %lld to"
@@ -467,19 +468,19 @@ static int check_table(
                 postbag__col_string(&s, 1))) == 0)
         got = postbag__row(&s);
     postbag__finish(&s);
-    /* ESCHEMA is not a finding here.  It means that the table is absent, or
-     * that the application has indexed it with its own collation or
-     * function. */
+    /* ESCHEMA does not indicate damage here, so it is not reported.  Either the
+     * table is absent, or it cannot be checked because the application has indexed
+     * it with a collation or function of its own. */
     return got >= 0 || got == POSTBAG_ESCHEMA
                ? result
                : postbag__verify_unreadable(db, v, "index", NULL, got);
 }
 
 /*
- * Reports SQLite's findings about pages, except when all of them are about
- * unused pages.  Rebuilding a damaged table leaves unused pages until the next
- * vacuum.  It is enough to look at the first finding, because SQLite lists
- * unused pages last.
+ * Reports SQLite's findings about pages for a database that was repaired.  A repair
+ * leaves unused pages until the next vacuum, so nothing is reported if all findings
+ * are about unused pages.  SQLite lists unused pages last.  So if the first finding
+ * is about an unused page, all of them are.
  */
 static int report_pages_after_repair(void *ctx, const char *text)
 {

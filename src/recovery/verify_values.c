@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The lists in this file describe invalid values.  Each entry names a column,
- * and has an SQL condition for the values that no writer may store in it.  For
- * messages, these are the values that the trigger outbox_check refuses.  Wrong
- * types and forbidden NULLs are left to SQLite's integrity check.  Each list of
- * entries takes one table scan, and reports a row's first invalid column.
+ * Checks each row for values that no writer may store.
+ *
+ * Each list in this file has entries of a column name and an SQL condition that is
+ * true if the column's value is invalid.  For messages, the invalid values are
+ * those that the trigger outbox_check refuses.  Each list is checked in one scan of
+ * its table.  Only a row's first invalid column is reported.
+ *
+ * Wrong types and forbidden NULLs are left to SQLite's integrity check.
  */
 #include "recovery/verify_values.h"
 

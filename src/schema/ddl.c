@@ -1,20 +1,25 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The SQL that creates Postbag's tables, indexes and triggers.  These texts are
- * stored in users' databases, and `postbag verify` compares them byte for byte,
- * so they never change, not even by a space.  The triggers for limits and
- * profiles are in outbox/.  docs/schema.sql shows all of them.
+ * The SQL that creates Postbag's tables, indexes and triggers.  The triggers for
+ * limits and profiles are in outbox/ instead.  docs/schema.sql shows the whole
+ * schema.
  *
- * A put does not pay for features that it does not use: indexes are partial,
- * and byte totals are written every 256 rows.  These alternatives do not work:
+ * Never change these texts, not even by a space.  They are stored in users'
+ * databases, and `postbag verify` compares them byte for byte.
  *
- * - CHECK constraints: INSERT OR IGNORE would skip the message and commit the
- *   application's state.
- * - json_valid in a trigger: SQLite 3.40 forbids it under trusted_schema=OFF.
- * - NOT IN (...) in a trigger: it builds a table on each call.
- * - No index inbox_order: finding the next command would take quadratic time
- *   while many wait for a retry.  An index on retry times would cost a page per
- *   retry.
+ * The schema keeps a put cheap.  Indexes are partial, so a put pays only for the
+ * features that it uses.  Byte totals are written only every 256 rows.
+ *
+ * These changes may look like improvements, but do not work:
+ * - Validating a message with CHECK constraints.  INSERT OR IGNORE would skip an
+ *   invalid message, and the application's state would commit without it.
+ * - Using json_valid in a trigger.  SQLite 3.40 forbids that under
+ *   trusted_schema=OFF.
+ * - Using NOT IN with three or more values in a trigger.  SQLite would build a
+ *   temporary table at each call.
+ * - Dropping the index inbox_order.  Finding the next command would take
+ *   quadratic time while many commands wait for a retry.  An index on retry
+ *   times in its place would cost a page write at each retry.
  */
 #include "schema/ddl.h"
 
@@ -131,11 +136,15 @@ static const char outbox_tables[] =
     ") STRICT, WITHOUT ROWID";
 
 static const char outbox_triggers[] =
-    /* This trigger adds a running byte total to outbox_sum at every 256th row
-     * and at every large payload.  To get the current total, a reader then adds
-     * up only the few small rows after the last entry.  The trigger also refuses
-     * an explicit seq of -1.  The BEFORE trigger outbox_check cannot do that,
-     * because an omitted seq also appears there as -1. */
+    /* This trigger has two jobs.
+     *
+     * It adds a running byte total to outbox_sum at every 256th row and at every
+     * large payload.  To get the current total, a reader then adds up only the few
+     * small rows after the last entry.
+     *
+     * It also refuses an insert that sets seq to -1.  The BEFORE trigger
+     * outbox_check cannot do that, because it also sees -1 if the insert omits
+     * seq. */
     "CREATE TRIGGER outbox_total AFTER INSERT ON outbox"
     " WHEN NEW.seq % 256 = 0 OR length(NEW.payload) > 4096"
     "  OR NEW.seq < 1 BEGIN"
@@ -185,17 +194,21 @@ static const char status_view[] =
     "    || ifnull(NEW.content_type, '')"
 
 /*
- * The trigger that validates each new message.  A CHECK would not do: under
- * INSERT OR IGNORE it would drop the row silently while the caller's state
- * change commits.  RAISE(ABORT) always fails the statement.
+ * The trigger that validates each new message.  It uses RAISE(ABORT), which always
+ * fails the statement.  A CHECK constraint would not do: under INSERT OR IGNORE it
+ * would drop the message silently, and the caller's state change would still
+ * commit.
  *
- * The headers are parsed with json_each, which refuses invalid JSON.  Unlike
- * json_valid, it is allowed in a trigger under trusted_schema=OFF.  json_each
- * cuts a text at \u0000, so the trigger searches the raw JSON for that escape,
+ * The headers are validated by parsing them with json_each, which refuses invalid
+ * JSON.  json_valid is not used, because trusted_schema=OFF forbids it in a
+ * trigger.
+ *
+ * The headers must not contain the escape \u0000.  json_each would hide it, because
+ * it cuts a text there.  So the trigger searches the raw JSON for that escape,
  * after removing escaped backslashes.
  *
- * The payload limit (%lu) is a literal, because a lookup at every put would
- * cost more than the check.
+ * The payload limit is written into the trigger's text (%lu).  Looking it up at
+ * every put would cost more than the check itself.
  */
 static const char check_trigger[] =
     "CREATE TRIGGER outbox_check BEFORE INSERT ON outbox BEGIN"
@@ -317,12 +330,14 @@ static const char held_table[] =
     "  dead_bytes = dead_bytes - (OLD.state = 'dead') * " OLD_BYTES \
     " WHERE dest = OLD.dest AND lane = OLD.priority;"
 
-/* KEEP_KEY_ORDER ensures that, of a key's held rows that are not dead, only the
- * oldest is in state 'retry'.  If NEW is now the oldest, the second oldest row
- * becomes 'behind'.  Otherwise NEW becomes 'behind'.  NEW can be the oldest
- * because rows can become held out of order.  For example, a row whose PUBACK
- * was not saved is sent again after a crash, and may be refused while a later
- * row is already held. */
+/* KEEP_KEY_ORDER keeps a key's held rows in order.  Dead rows aside, only the key's
+ * oldest held row may be in state 'retry'.  So if the key has an older held row,
+ * NEW becomes 'behind'.  If NEW itself is the oldest, the next row of the key
+ * becomes 'behind'.
+ *
+ * The second case occurs because rows can become held out of order.  For example, a
+ * row whose PUBACK was not saved is sent again after a crash.  The broker may then
+ * refuse it while a later row is already held. */
 #define OLDEST_OF_KEY \
     "SELECT min(seq) FROM outbox_held WHERE dest = NEW.dest" \
     "  AND key = NEW.key AND key IS NOT NULL AND priority = NEW.priority" \
@@ -369,10 +384,11 @@ static const char held_triggers[] =
 _Static_assert(POSTBAG__LOST_MOST == 1000, "as in FROM_SURPLUS");
 
 static const char lost_table[] =
-    /* The last declared column must not be part of the primary key, whose
-     * columns are stored first.  quick_check in SQLite 3.40 assumes that the
-     * last declared column ends the record.  It would read all columns that are
-     * stored after that one as NULL. */
+    /* The last column in this declaration must stay outside the primary key,
+     * because of a bug in quick_check of SQLite 3.40.  quick_check assumes that the
+     * last declared column is also the last one stored, and reads any columns
+     * stored after it as NULL.  But the columns of the primary key are stored
+     * first. */
     "CREATE TABLE outbox_lost("
     " dest TEXT NOT NULL, lo INTEGER NOT NULL, hi INTEGER NOT NULL,"
     " n INTEGER NOT NULL, bytes INTEGER NOT NULL, reason TEXT NOT NULL,"
@@ -644,10 +660,11 @@ int postbag__schema_add_dest(struct db *db, const char *dest)
 
     if (err != POSTBAG_OK || postbag__changes(db) == 0)
         return err;
-    /* For the new destination, rows that are already purged count as settled and
-     * passed, in lane 0.  Their number is the newest seq minus the number of
-     * stored rows.  It cannot be derived from the oldest stored seq, because
-     * purging leaves gaps: an urgent row may be purged before an older row. */
+    /* Rows that were purged before the destination was added must count as settled
+     * for it.  They are counted as passed, in lane 0.  Their number is the newest
+     * seq minus the number of stored rows.  The oldest stored seq would not give
+     * that number, because purging leaves gaps: an urgent row may be purged before
+     * an older row. */
     return SQL_RUN(db,
         "INSERT INTO outbox_cursor(dest, lane, acked, sent_hi, settled_rows,"
         "  settled_bytes, passed)"

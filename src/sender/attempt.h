@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One attempt to send one row.  A row of the log passes these steps in order,
- * and each can end the attempt:
+ * Makes one attempt to send one row.  A row of the log goes through these steps in
+ * order, and any of them can end the attempt:
  *
- *   1. There is room in the window, and in the held queue in case of a refusal.
- *   2. The row is reserved (cursor.h), so that no trigger drops it any more.
- *   3. No newer row replaces it (coalescing), and no row of its key is held.
- *   4. It is not suspected of breaking the connection or the process.
- *   5. It is read, and is neither damaged nor expired.
- *   6. Retained values stay in order, and the window of receipts has room.
- *   7. Its topic is not blocked (retry/retry.h).
- *   8. It is on disk, and is transmitted: in a batch, or alone.
+ *   1. Check that the send window has room.  The held queue must have room too,
+ *      in case the broker refuses the row.
+ *   2. Reserve the row (cursor.h), so that no trigger can drop it any more.
+ *   3. Drop the row if a newer one replaces it (coalescing).  Keep it back if an
+ *      older row of its key is held.
+ *   4. Set the row aside if it is a suspect.
+ *   5. Read the row, and drop it if it is damaged or expired.
+ *   6. Wait if a newer retained value of its topic is in flight, or if the receipt
+ *      window is full.
+ *   7. Wait if the broker keeps refusing its topic (retry/retry.h).
+ *   8. Make sure that the row is on disk, and transmit it, alone or in a batch.
  */
 #ifndef POSTBAG_SRC_SENDER_ATTEMPT_H
 #define POSTBAG_SRC_SENDER_ATTEMPT_H

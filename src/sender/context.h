@@ -22,8 +22,9 @@ struct sender_context {
     const struct log *log;
     struct lease *lease;
     struct link *link;
-    /* Normally empty.  It has a text if the device's name may be wrong.  Log lines
-     * about a refusal then point to the name as the likely cause. */
+    /* A text that is set if the device's name may be wrong, and is normally empty.
+     * If it is set, log lines about a refusal advise checking the device's name
+     * instead of the broker's ACL. */
     const char *name_mismatch;
     const struct postbag_config *config;
     const struct postbag_profile *profile;

@@ -2,14 +2,17 @@
 /*
  * Chooses the rows to send, and keeps each key in order.
  *
- * The lanes take turns (lane_scheduler.h).  In each step, a *pass* walks through
- * a lane's next rows (the look-ahead), from the oldest unsettled row.  Those
- * rows alternate with the lane's held rows that are due.  The pass remembers the
- * keys that it has seen.  If a row's key was seen before, an older row of that
- * key is unsettled, and the row waits.  Resends for missing receipts go first.
+ * The lanes take turns (lane_scheduler.h).  A lane first resends the rows whose
+ * receipts are missing.  Then it alternates between its held rows that are due and
+ * its next rows in the log (the look-ahead).
+ *
+ * In each step, a *pass* walks through the look-ahead, starting at the oldest
+ * unsettled row.  The pass remembers the keys that it has seen.  If a row's key was
+ * seen before, an older row of that key is unsettled, so the row waits.
  *
  * If the lane whose turn it is finds no room in the send window, all lanes stop.
- * Otherwise small messages would take every freed byte and starve a large one.
+ * Otherwise small messages of other lanes would take all the room that becomes
+ * free, and a large message would never be sent.
  */
 #ifndef POSTBAG_SRC_SENDER_DISPATCH_H
 #define POSTBAG_SRC_SENDER_DISPATCH_H

@@ -10,15 +10,17 @@
 struct pauses {
     struct sender_context *ctx;
     struct schedule schedule;
-    int is_paused;     /* `postbag pause` was in effect at the last read */
-    int may_be_paused; /* paused, or the last read failed */
-    int bulk_waits;    /* bulk may not be sent at this time, so lane 0 waits */
+    int is_paused; /* `postbag pause` was in effect at the last read */
+    /* Set if is_paused is set, or if the pause state could not be read.  Nothing is
+     * sent in either case. */
+    int may_be_paused;
+    int bulk_waits; /* bulk may not be sent at this time, so lane 0 waits */
 };
 
 POSTBAG_CHECK int postbag__pauses_refresh(struct pauses *p);
-/* Updates bulk_waits.  Returns 1 if a period in which bulk may be sent has begun or
- * ended.  This is called every poll_ms, so those changes need no timer, and a jump
- * of the wall clock is noticed too. */
+/* Updates bulk_waits.  Returns 1 if the bulk window has just opened or closed.
+ * This is called every poll_ms.  So the window needs no timer of its own, and it
+ * follows a jump of the wall clock. */
 int postbag__pauses_follow_schedule(struct pauses *p, int64_t now_us);
 
 #endif

@@ -9,8 +9,9 @@
 #include "sender/retain_order.h"
 #include "sender/window.h"
 
-/* A COMMIT that failed with EIO may still have taken effect.  A retry is safe
- * even then, because repeating the write changes nothing. */
+/* Returns 1 if storing a result should be tried again after the error `err`.  That
+ * includes EIO, although the failed COMMIT may have taken effect: storing the same
+ * result twice is harmless. */
 int postbag__puback_is_retryable(int err)
 {
     return err == POSTBAG_EBUSY || err == POSTBAG_ENOSPC ||
@@ -66,8 +67,8 @@ static int apply(
         err = postbag__retain_supersede(
             &s->held, &s->cursor.lanes[slot->lane], slot);
     /* Return the error only if a retry may cure it, or if the lease is lost.
-     * After any other error, such as damage, continue.  Otherwise the row would
-     * stay in flight for ever. */
+     * Ignore any other error, such as damage: it would recur at every attempt, and
+     * the row would never be settled. */
     if (postbag__puback_is_retryable(err) || err == POSTBAG_EFENCED)
         return err;
     if (!slot->is_held)

@@ -11,8 +11,9 @@
 
 #include "sender/parts.h"
 
-/* After a retryable error the row is still in flight: call again with the same
- * result.  After any other error it is sent again. */
+/* Applies `result` to its row.  After a retryable error the row stays in flight,
+ * and the caller must call again with the same result.  After any other error the
+ * row is sent again. */
 POSTBAG_CHECK int postbag__puback_apply(
     struct sender *s, const struct settled *result, int64_t now_us);
 int postbag__puback_is_retryable(int err);

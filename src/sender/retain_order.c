@@ -120,12 +120,14 @@ static int64_t settled_to(struct lane *l, int even_after_crash)
 }
 
 /* `slot` is a retained row that the broker has accepted.  Returns 1 if an older
- * retained row of the same topic may still be sent from another lane, 0 if not,
- * or an error.
+ * retained row of the same topic may still be sent from another lane, 0 if not, or
+ * an error.
  *
- * A crash makes the relay resend the log from the saved cursors.  If `slot` is a
- * row of the log, it is then resent too.  If it is a held row, only the older
- * rows are resent.  So for a held row, the search starts at the saved cursors. */
+ * After a crash, the relay resends the log from the saved cursors, and that may
+ * repeat an older row.  What follows depends on where `slot` is stored:
+ * - A row of the log is resent too, so the search ignores crashes.
+ * - A held row is not resent, so the older value would replace it.  The search
+ *   therefore starts at the saved cursors. */
 static int may_have_overtaken(struct cursor *c, const struct slot *slot)
 {
     int64_t from = slot->seq;
@@ -179,9 +181,9 @@ static int write_record(const struct held_queue *held, int64_t seq)
 }
 
 /* Records in outbox_overtaken that this retained row may have overtaken an older
- * one.  If the disk is full, this skips the record and returns OK.  An error
- * would keep the row from being settled, and only settled rows can be purged to
- * free space. */
+ * one.  If the disk is full, the record is skipped and the result is OK.  Returning
+ * the error would keep the disk full: the row could not be settled, and only
+ * settled rows can be purged. */
 static int note_overtaking(
     const struct held_queue *held, const struct slot *slot)
 {

@@ -20,9 +20,12 @@
 #include "sender/held_queue.h"
 #include "sender/window.h"
 
-/* Reads the highest seq in outbox_overtaken.  Call it after loading the cursors. */
+/* Reads the highest seq in outbox_overtaken into c->overtaken_to.  Only rows below
+ * that seq need a lookup in the table before they are sent.  Call this after
+ * loading the cursors. */
 POSTBAG_CHECK int postbag__retain_load(struct cursor *c);
-/* Before a retained row is sent: clears RETAIN if a newer value has overtaken it. */
+/* Call this before a retained row is sent.  It clears RETAIN if a newer value of
+ * the topic has overtaken the row. */
 POSTBAG_CHECK int postbag__retain_check(
     const struct cursor *c, struct row *row, int is_retry);
 int postbag__retain_must_wait(const struct window *w, const struct row *row);

@@ -12,16 +12,18 @@ struct link;
 enum transfer_state {
     TRANSFER_JUST_DONE, /* the last byte arrived a moment ago */
     TRANSFER_IDLE,      /* the last byte arrived more than a moment ago */
-    /* The transfer is under way, and the broker may just have read the packet's
-     * header. */
+    /* The transfer is under way and has only just begun.  The broker may have read
+     * the packet's header a moment ago, and may still react to it. */
     TRANSFER_BEGUN,
-    /* The transfer has stalled, or it is under way and the broker read the
-     * packet's header some time ago. */
+    /* The transfer is incomplete, and has stalled or is well past the packet's
+     * header.  A disconnect in this state is normally blamed on the network. */
     TRANSFER_CUT
 };
 
 struct transfer {
-    uint64_t start;  /* the transport's byte count at the send */
+    /* The connection's count of bytes that the peer had received when the packet
+     * was sent. */
+    uint64_t start;
     uint32_t taken;  /* bytes that the peer has received since then */
     uint32_t packet; /* the packet's size; 0 if no packet is tracked */
     int64_t sent_us;

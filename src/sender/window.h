@@ -11,7 +11,8 @@
 
 #include "postbag/postbag.h"
 
-/* A token that matches no slot, because no window is this large. */
+/* The token for a message that is sent outside the window, such as the health
+ * message.  It matches no slot, because no window has this many. */
 #define WINDOW_NO_SLOT 0xffffu
 
 struct slot {
@@ -21,7 +22,9 @@ struct slot {
     int64_t waited_ms; /* time from the put to the send */
     uint32_t bytes;    /* size of the row, or of all rows of a batch */
     uint32_t packet;   /* bytes of the whole PUBLISH */
-    uint32_t flight;   /* bytes of all packets in flight just after this send */
+    /* The bytes of all packets that were in flight just after this send.  Together
+     * with the PUBACK's delay, they show how fast the link is. */
+    uint32_t flight;
     uint32_t generation;
     uint32_t topic; /* hash of the topic */
     /* For a batch, the number of its rows after the first.  `seq` names the
@@ -40,10 +43,13 @@ struct window {
     struct slot *slots;
     uint32_t size; /* number of slots */
     uint32_t used;
-    uint32_t more;       /* sum of `more` over the used slots */
-    uint64_t bytes;      /* bytes of the rows in flight */
-    uint64_t packets;    /* bytes of the PUBLISH packets in flight */
-    uint64_t sends;      /* slots taken on this connection */
+    /* The rows that batches in flight have beyond their first rows: the sum of
+     * slot.more over the used slots. */
+    uint32_t more;
+    uint64_t bytes;   /* bytes of the rows in flight */
+    uint64_t packets; /* bytes of the PUBLISH packets in flight */
+    /* The running count of sends on this connection, from which slot.nth is set. */
+    uint64_t sends;
     uint32_t generation; /* identifies the current connection */
 };
 

@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.16: it leaks two descriptors each time it starts.
+ * Workaround for Paho 1.3.16, which leaks two descriptors each time it starts.
  *
- * Paho starts with the first handle of a process and stops with the last, and
- * we use a new handle for each attempt.  Each start opens a socket pair that is
- * never closed.  So we keep Paho running with an idle handle, which never
- * connects.  It exists from a transport's first attempt until the last
- * transport that uses it is destroyed.
+ * Paho starts when a process creates its first handle, and stops when the last
+ * handle is destroyed.  Each start opens a socket pair that is never closed.  We
+ * use a new handle for each connection attempt, so each attempt could leak a pair.
  *
- * Earlier versions of Paho normally get no idle handle, because it would slow
- * them down.  They lack the socket pair, which wakes Paho's poll, so a running
- * Paho takes a second or two to notice a new connection.  At process exit
- * (tls_exit.c), they get an idle handle too.  It keeps Paho from starting or
- * stopping, which would call OpenSSL during its cleanup.
+ * To prevent that, we keep Paho running with an idle handle, which never connects.
+ * The idle handle exists from a transport's first attempt until the last transport
+ * that uses it is destroyed.
  *
- * Call with the lock of handles.c held.
+ * Earlier versions of Paho have no such socket pair, and normally get no idle
+ * handle.  It would slow them down: without the pair to wake its poll, a running
+ * Paho takes a second or two to notice a new connection.
+ *
+ * At process exit (tls_exit.c), every version gets an idle handle.  It keeps Paho
+ * from starting or stopping, which would call OpenSSL while OpenSSL cleans up.
+ *
+ * Call these functions with the lock of handles.c held.
  */
 #include <string.h>
 

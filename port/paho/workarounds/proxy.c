@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.12 to 1.3.16.  Paho takes a web proxy from the
- * environment and would send MQTT there (issues 1283, 1344, 1473).  No option
- * turns that off, and a library must not change the environment, so we refuse to
- * start.  The exception is a connection through our own tunnel (tunnel.c).  We
- * can then override the environment, by giving Paho the tunnel as its proxy.
+ * Workaround for Paho 1.3.12 to 1.3.16, which takes a web proxy from the
+ * environment and would send MQTT there (Paho issues 1283, 1344, 1473).
  *
- * Up to 1.3.13, Paho always uses http_proxy or https_proxy, even an empty one,
- * and ignores no_proxy.  From 1.3.14, Paho uses those variables only if another
- * environment variable (REQUEST below) asks for it.  Paho then uses http_proxy
- * for TLS too.  It matches no_proxy against the address that we pass, instead of
- * the broker's name.
+ * No option turns that off, and a library must not change the environment.  So if
+ * the environment names a proxy that Paho would use, we refuse to start.  A
+ * connection through our own tunnel (tunnel.c) is still allowed: we give Paho the
+ * tunnel as its proxy, which overrides the environment.
+ *
+ * Paho's rules depend on its version:
+ * - Up to 1.3.13, it always uses http_proxy or https_proxy, even if the variable is
+ *   empty.  It ignores no_proxy.
+ * - From 1.3.14, it uses those variables only if PAHO_C_CLIENT_USE_HTTP_PROXY is
+ *   TRUE.  It then uses http_proxy for TLS too.  It matches no_proxy against the
+ *   address that we pass, instead of the broker's name.
  */
 #include <stdlib.h>
 #include <string.h>

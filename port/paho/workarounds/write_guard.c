@@ -2,19 +2,21 @@
 /*
  * Workaround for Paho 1.3.12 to 1.3.16: a double free after a failed write.
  *
- * When writing a PUBLISH fails, Paho frees its topic and payload twice: with its
- * own record of the send, and again with the session.  A PAHO_HIGH_PERFORMANCE
- * build then aborts.  An ordinary build detects the second free, unless the
- * address has been allocated again.
+ * When writing a PUBLISH fails, Paho frees its topic and payload twice: first with
+ * its record of the send, and again with the session.  A PAHO_HIGH_PERFORMANCE
+ * build then aborts.  An ordinary build detects the second free, unless the address
+ * has been allocated again.
  *
- * So Paho must never see a write fail: we shut the socket down, report the
- * bytes as written, and Paho's next read finds the connection closed.  Nothing
- * is lost, because only a PUBACK settles a message.
+ * So Paho must never see a write fail.  When one fails, we shut the socket down and
+ * report the bytes as written.  Paho's next read then finds the connection closed.
+ * No message is lost, because only a PUBACK settles a message.
  *
- * With TLS, an OpenSSL callback hides the failure (tls_write_guard.c).  Over plain
- * TCP, Paho calls writev directly, so writev must be replaced.  A library must not
- * do that unasked, so it is left to the program: see postbag_paho_writev in paho.h.
- * A write to a tunnel cannot fail, since the tunnel never closes first.
+ * How the failure is hidden depends on the connection:
+ * - With TLS, an OpenSSL callback hides it (tls_write_guard.c).
+ * - Over plain TCP, Paho calls writev directly, so writev must be replaced.  A
+ *   library must not replace it unasked, so the program has to do that: see
+ *   postbag_paho_writev in paho.h.
+ * - A write to a tunnel cannot fail, because the tunnel never closes first.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -26,15 +28,17 @@
 
 #include "workarounds.h"
 
-/* We mark our sockets by setting their I/O signal (F_SETSIG) to one of these
- * values.  No other code would choose these signals.  They are never raised,
- * because the sockets do not use O_ASYNC.  Unlike a table of descriptors, such a
- * mark needs no lock and disappears when the socket is closed. */
+/* The replacement for writev sees all writes of the program, and must recognise our
+ * sockets.  We mark them by setting their I/O signal (F_SETSIG) to one of these
+ * two, which no other code would choose.  The signals are never raised, because the
+ * sockets do not use O_ASYNC.  Unlike a table of descriptors, such a mark needs no
+ * lock and disappears when the socket is closed. */
 #define MARK SIGPIPE
 #define DIVERTED_MARK SIGTTOU
 
-/* The function that gets the writes to sockets with DIVERTED_MARK.  While it is
- * NULL, writes skip the system call that reads the mark. */
+/* postbag_paho_writev passes the writes to sockets with DIVERTED_MARK to this
+ * function; see deferred_pubacks.c.  If it is NULL, no socket is diverted, which
+ * saves a system call to read the mark. */
 static writev_function *_Atomic diversion;
 
 /* A special argument, for which postbag_paho_writev returns 0.  We pass it to

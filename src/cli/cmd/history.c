@@ -168,9 +168,9 @@ static int check_seq(struct postbag_admin *a, const struct args *args,
         .dest = args->dest,
         .after_seq = (seq - SLACK) / 2};
 
-    /* Accept the number if it is at most about twice the count of puts.  Sequence
-     * numbers can have gaps, so also accept it if it is at most about twice the seq
-     * of some stored row. */
+    /* Accept a number up to about twice the count of puts.  The seqs may have gaps,
+     * and so may exceed that count.  Therefore also accept a number up to about
+     * twice the seq of any stored row. */
     if (seq <= SLACK || postbag_admin_status(a, args->dest, &s) != POSTBAG_OK ||
         later.after_seq <= s.put ||
         postbag_admin_list(a, &later, stop_at_row, NULL) != POSTBAG_OK)
@@ -226,8 +226,9 @@ int cli_replay(const struct args *args)
 
 /* ---- purge -------------------------------------------------------------- */
 
-/* Purge in batches, so that the progress bar can advance.  b.purge_lag estimates
- * the bar's total.  If it cannot be read, the bar has no total. */
+/* Purge in batches, so that the progress bar can advance.  The bar's total is the
+ * estimate b.purge_lag.  If that estimate cannot be read, the bar is shown without
+ * a total. */
 int cli_purge(const struct args *args)
 {
     enum { PART = 8192 };
@@ -262,10 +263,13 @@ int cli_purge(const struct args *args)
 
 /* ---- vacuum ------------------------------------------------------------ */
 
-/* Warns if the database was once repaired after damage, because a vacuum destroys
- * the messages that the repair could not reach.  It asks for confirmation only on a
- * terminal, since scripts run vacuum without --yes.  If the database is locked,
- * this function fails.  It ignores other errors, which the vacuum will report. */
+/* Warn before a vacuum if the database was once repaired after damage.  The file
+ * may still hold messages that the repair could not reach, and a vacuum destroys
+ * them.  Confirmation is asked for only on a terminal, because scripts run vacuum
+ * without --yes.
+ *
+ * Returns an exit code.  A locked database is an error.  Other errors in reading
+ * the database are ignored, because the vacuum will report them. */
 static int warn_of_repairs(const struct args *args)
 {
     const struct postbag_admin_config config = cli_config(args, 0);

@@ -77,9 +77,9 @@ static int print_schema(const struct args *args, const char *done)
     if (code != CLI_OK)
         return code;
     int err = postbag_admin_schema(a, &s);
-    /* The database's schema version can be higher than s.known, for example if
-     * receipts are in use.  The schema was then left unchanged, so print "nothing
-     * to do". */
+    /* s.known is the schema version that this program migrates to.  The database
+     * may already have a higher version, for example if it uses receipts.  The
+     * subcommand has then changed nothing, so print "nothing to do". */
     if (err == POSTBAG_OK)
         (void)printf("schema %jd: %s\n", s.version,
             s.version > s.known ? "nothing to do" : done);

@@ -114,9 +114,9 @@ static void database_plain(const struct survey *s)
             AS_BYTES(d->min_free_bytes),
             d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
     inbox_plain(s);
-    /* Show each limit's usage as the next put would count it, so that the line
-     * never says "0 %" while puts are refused.  That usage is the backlog of the
-     * slowest destination. */
+    /* A put is checked against the backlog of the slowest destination.  So show
+     * that backlog as each limit's usage.  With a faster destination's backlog, the
+     * line could say "0 %" while puts are refused. */
     if (d->max_rows != 0)
         line("limit", "%jd %% of max_rows, %jd messages, used by %s%s",
             d->waiting_rows * 100 / d->max_rows, d->max_rows, d->rows_dest,

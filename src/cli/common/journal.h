@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* The relay's log, on standard error.  Each line starts with its level: <N> for
- * journald and our init scripts, or a word on a terminal.  Warnings and notices are
- * rate-limited, since the log may be on flash.  Errors are rare, so they have no
- * limit.  Debug lines have none either, because the user asked for them.  All lines
- * pass through the queue of stderr_queue.h.  If that queue drops lines, their
- * number is logged later. */
+/*
+ * Writes the relay's log to standard error.  Each line starts with its level.  The
+ * level is <N> for journald and our init scripts, and a word on a terminal.
+ *
+ * Warnings and notices are rate-limited, because the log may be on flash.  Errors
+ * have no limit, because they are rare.  Debug lines have no limit, because the
+ * user asked for them.
+ *
+ * All lines pass through the queue of stderr_queue.h.  If that queue drops lines,
+ * their number is logged later.
+ */
 #ifndef POSTBAG_CLI_JOURNAL_H
 #define POSTBAG_CLI_JOURNAL_H
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The parser is stricter than strptime: it rejects blanks, missing digits and
- * dates such as 31 February. */
+/* See when.h.  Times are parsed by hand, more strictly than strptime would do it:
+ * stray blanks, missing digits and dates such as 31 February are rejected. */
 #include "common/when.h"
 
 #include <stddef.h>

@@ -29,8 +29,8 @@ struct exec_handler {
     struct exec_handler *next;
     const struct consumer_keys *keys;
     char **argv;
-    /* Prevents two runs of the program at once.  The database's path and name are
-     * read from this struct too. */
+    /* Prevents two runs of the program at once.  The handler also takes the
+     * database's path and name from lock.db_path and lock.db_name. */
     struct run_lock lock;
     /* The program's standard output, kept until the command's result is stored. */
     char *output;

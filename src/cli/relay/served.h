@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* One database of the relay command, with its engine.  Functions that return an
- * int return an exit code. */
+/* One database that `postbag relay` serves, with its engine.  Every int that these
+ * functions return is an exit code. */
 #ifndef POSTBAG_CLI_SERVED_H
 #define POSTBAG_CLI_SERVED_H
 
@@ -28,7 +28,8 @@ struct served {
     struct postbag_admin *admin; /* open only with --once */
     /* How many other databases of this relay are on the same disk. */
     unsigned neighbors;
-    /* The engine has run before, so its next start is a reload. */
+    /* Set once the engine has run.  A later start is a reload, and skips the random
+     * delay of start_jitter_ms. */
     int has_run;
     struct exec_handler *handlers;
     /* Forwards messages for the [forward] sections.  It is kept while the engine
@@ -36,15 +37,19 @@ struct served {
     struct bridge *bridge;
     int64_t dead_before, delivered_before;
     struct served_count count;
-    int had_held; /* messages were held at the start */
-    /* The engine's count of delivered messages, which has not changed since
-     * quiet_since_ms. */
+    /* Set if messages were already held at the start.  --once then waits for their
+     * retries. */
+    int had_held;
+    /* The engine's count of delivered messages at quiet_since_ms.  Once this count
+     * has stopped rising for a while, --once stops waiting for retries. */
     uint32_t delivered;
     int64_t quiet_since_ms;
     atomic_int is_refused;
     /* Set if the database files were replaced, or the locks on them were lost. */
     atomic_int needs_restart;
-    char waits_for[256]; /* why the last start failed, as it was logged */
+    /* Why the last start failed.  It is kept so that the same reason is logged only
+     * once. */
+    char waits_for[256];
 };
 
 /* Log a line, and hide the progress bar while it is printed.  `name` is the name

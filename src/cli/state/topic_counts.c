@@ -61,9 +61,9 @@ static int add_row(void *ctx, const struct postbag_row *row)
 int topic_counts_read(
     struct topic_counts *out, struct postbag_admin *a, const struct args *args)
 {
-    /* Only a dead or refused message adds its topic to the list, and other messages
-     * are counted only for listed topics.  So the dead and refused states are read
-     * first. */
+    /* Read the states with dead and refused messages first, because only those
+     * messages add a topic to the list.  Any other message is counted only if its
+     * topic is already listed. */
     static const int states[] = {POSTBAG_ROW_DEAD, POSTBAG_ROW_SUSPECT,
         POSTBAG_ROW_RETRY, POSTBAG_ROW_BEHIND, POSTBAG_ROW_SENDING,
         POSTBAG_ROW_PENDING};

@@ -27,9 +27,9 @@
 #include "sender/schedule.h"
 
 enum {
-    /* The wait for a fuller batch ends when a size limit or the disk is this
-     * full.  Both levels leave room for new puts while the waiting rows are
-     * sent. */
+    /* The wait for a fuller batch ends when the backlog reaches FULL_PER_MILLE of a
+     * size limit, or the disk is DISK_FULL_PER_MILLE full.  This leaves room for
+     * new puts while the waiting rows are sent. */
     FULL_PER_MILLE = 400, /* below the first level of on_pressure */
     DISK_FULL_PER_MILLE = 500,
     DELIVERY_MS = 5 * 60 * 1000,
@@ -48,10 +48,12 @@ void postbag__batch_end_wait(struct batch *b)
     b->wait.rows = b->wait.bytes = 0;
 }
 
-/* Returns how long the row may wait for a fuller batch.  Half of the row's
- * remaining TTL, and at least DELIVERY_MS, is kept for the delivery.  The wait is
- * also limited to half of detach_after_s, so that another relay does not detach
- * this destination. */
+/* Returns how long the row may wait for a fuller batch.  The wait is at most
+ * batch_wait_ms, and has two more limits:
+ * - It leaves time for the delivery: half of the row's remaining TTL, and at least
+ *   DELIVERY_MS.
+ * - It is at most half of detach_after_s, so that no other relay detaches this
+ *   destination. */
 static int64_t longest_wait_ms(
     const struct batch *b, const struct row *row, int64_t now_us)
 {
@@ -86,9 +88,9 @@ static int add_row(struct batch *b, struct stmt *s, int64_t now_us)
 }
 
 /* Counts the bulk rows that were put since the last call.  Returns 0 if they may
- * wait for a fuller batch.  A request or a reply ends the wait, because someone
- * is waiting for it.  So does a retained or forwarded row, which never joins a
- * batch. */
+ * wait for a fuller batch.  A request or a reply ends the wait, because someone is
+ * waiting for it.  A retained or forwarded row also ends the wait, because it never
+ * joins a batch. */
 static int read_new_rows(struct batch *b, int64_t now_us)
 {
     struct stmt s;
@@ -136,9 +138,10 @@ static int read_detach_limits(struct batch *b)
            (b->wait.rows != 0 && b->wait.detach.after_s != before_s);
 }
 
-/* Does this destination lag by at least half of detach_after_bytes?  The lag also
- * includes later rows that are for other destinations.  Our cursor has not passed
- * those, because it stops at the rows that wait for a fuller batch. */
+/* Returns 1 if this destination lags by at least half of detach_after_bytes.  The
+ * lag is all bytes that our cursors have not passed.  That can be more than the
+ * rows that wait for a fuller batch: the cursor stops at those rows, so later rows
+ * for other destinations count too. */
 static int nears_detach_bytes(const struct batch *b)
 {
     /* clang-format off */

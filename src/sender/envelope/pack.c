@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The wire format of a batch (docs/wire-format.md): a JSON array of events, or
- * raw payloads with their lengths; compressed if that makes it smaller. */
+/* Builds a batch in the wire format (docs/wire-format.md).  A batch is either a
+ * JSON array of events, or a series of raw payloads with their lengths.  If
+ * compression is on, the batch is compressed when that makes it smaller. */
 #include "sender/envelope/envelope.h"
 
 #include <string.h>
@@ -87,9 +88,10 @@ static int is_same_text(const char *a, const char *b)
     return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
 }
 
-/* Can message `f` share the batch's single set of MQTT 5 properties?  The whole
- * batch gets the longest TTL of its messages, so the broker may keep the others
- * too long.  To limit that, the TTLs may differ by at most an eighth. */
+/* Returns 1 if message `f` can share the batch's single set of MQTT 5 properties.
+ * The whole batch gets the longest TTL of its messages, so the broker may keep a
+ * message beyond its own TTL.  To limit that excess, the TTLs in a batch may differ
+ * by at most an eighth. */
 static int shares_properties(
     const struct pack *p, const struct postbag_frame *f)
 {

@@ -62,9 +62,9 @@ int postbag__ttl_held(const struct dest *d, int64_t after, struct ageing *out)
 
 /* ---- first-seen times ---- */
 
-/* Adds the rows that await a receipt to *live, since they may be resent.  If such a
- * row is in the log, it is treated as not settled.  If it was copied to
- * outbox_owed, it is treated as held. */
+/* Extends *live, the rows that may still be sent, by the unconfirmed rows, because
+ * those may be resent.  An unconfirmed row in the log is treated as not settled.
+ * One that was copied to outbox_owed is treated as held. */
 static int add_unconfirmed(const struct dest *d, struct live_rows *live)
 {
     int err = SQL_FIND(d->db,

@@ -19,11 +19,13 @@
 enum {
     MIN_WINDOW = 4,
     UNIT_BYTES = 4096,
-    /* The delay before progress is saved if it does not come from the consumer's
-     * answer.  An example is progress over rows that need no receipt. */
+    /* Progress is saved after this delay, unless an answer of the consumer causes
+     * an earlier save.  Progress without an answer occurs, for example, when the
+     * delivered rows need no receipt. */
     SAVE_US = 5 * 1000 * 1000,
-    /* After a start, the consumer has this long to answer the relay's first
-     * request for receipts. */
+    /* After a start, no receipt is reported as overdue until this long after the
+     * relay's first request for receipts.  That gives the consumer time to
+     * answer. */
     FIRST_ANSWER_US = 5 * 1000 * 1000,
     SPARSE_ROWS = 16,
     /* The most unconfirmed rows of a lane that are read into RAM at a time.  It
@@ -62,10 +64,11 @@ static uint32_t first_sends_in_flight(const struct receipts *r, int lane)
     return weight;
 }
 
-/* May the lane have another unconfirmed row?  Two limits apply: the option
- * receipt_window, and the lane's own window, which shrinks on loss.  Rows that
- * are still missing after a resend (`resting`) count only against the first.  So
- * a few rows that the consumer never gets do not stop the lane. */
+/* Returns 1 if the lane may have another unconfirmed row.  Two limits apply:
+ * - The option receipt_window counts all unconfirmed rows.
+ * - The lane's own window shrinks when rows are lost.  It does not count rows that
+ *   are still missing after a resend (`resting`).  Otherwise a few rows that never
+ *   reach the consumer could fill it and stop the lane. */
 static int has_room(const struct receipts *r, int lane, uint32_t unsent)
 {
     const struct lane_receipts *sums = &r->list.lanes[lane];
@@ -101,10 +104,12 @@ static int reserve_row(struct receipts *r)
         &r->ctx->db->fault, POSTBAG_ENOMEM, "no memory for receipts");
 }
 
-/* Estimates when an earlier relay first asked for this row's receipt, because
- * that time is not stored.  The estimate is the latest time that the options
- * allow.  Returns 0 if that time is still in the future.  Without the estimate,
- * each restart would reset the wait, and could hide that a receipt is overdue. */
+/* Estimates when an earlier relay first asked for this row's receipt.  That time is
+ * not stored.  Without an estimate, each restart would reset the waiting time, and
+ * an overdue receipt might never be reported.
+ *
+ * The estimate is the time of the put plus batch_wait_ms and receipt_s.  Returns 0
+ * if that time is still in the future. */
 static int64_t assume_asked_us(const struct receipts *r, const struct row *row)
 {
     const struct sender_context *ctx = r->ctx;
@@ -150,9 +155,9 @@ static int add_from_log(void *arg, const struct row *row)
     return err;
 }
 
-/* Reads the rows that an earlier relay delivered, and that are unconfirmed, into
- * the list.  Each call reads only a part, because a relay of release 0.1.0 may
- * have left very many such rows. */
+/* Adds the log's unconfirmed rows that an earlier relay delivered to the list.  One
+ * call reads only some of them, because a relay of release 0.1.0 may have left very
+ * many. */
 static int read_log(struct receipts *r)
 {
     for (int i = 0; i < POSTBAG__LANES; i++) {
@@ -236,8 +241,9 @@ static int may_adopt(const struct receipts *r)
     return r->is_on && !r->is_adopted && postbag__link_may_send(r->ctx->link);
 }
 
-/* Runs one step of the change to this relay's receipt options.  That may move
- * rows between tables, so the list of unconfirmed rows is read again. */
+/* Runs one step of the change from the stored receipt options to this relay's
+ * options.  The step may move rows between tables, so the list of unconfirmed rows
+ * is then read again. */
 static int adopt_options(struct receipts *r)
 {
     int64_t confirmed[POSTBAG__LANES] = {0};
@@ -280,9 +286,9 @@ void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
 {
     int64_t now_us;
 
-    /* A trigger copies every delivered held row to outbox_owed, even if it needs
-     * no receipt.  Such a row enters the list as RECEIPT_DONE, so that its copy
-     * is deleted. */
+    /* A trigger copies every delivered held row to outbox_owed, even a row that
+     * needs no receipt.  That copy must be deleted again.  So such a row is added
+     * to the list as RECEIPT_DONE, and the next save deletes its copy. */
     if (slot->is_held ? !r->is_on : !slot->needs_receipt)
         return;
     now_us = sender_now_us(r->ctx);
@@ -311,10 +317,11 @@ static void note_missing(
     row->due_us = now_us + lesser(wait_us, interval_us(r));
 }
 
-/* Adapts the lane's limit on unconfirmed rows after an answer.  It shrinks by
- * the weight of the lost rows, but at most by half.  Without losses it grows.
- * It is fully restored once the lane has no backlog, since an old loss then says
- * nothing about the broker. */
+/* Adapts the lane's window, its limit on unconfirmed rows, after an answer:
+ * - If rows were lost, the window shrinks by their weight, but at most by half.
+ * - If no row was lost, the window grows.
+ * - If the lane has no backlog, the window returns to its full size.  Earlier
+ *   losses then say nothing about the broker's present state. */
 static void adapt_window(
     struct receipts *r, int lane, uint32_t confirmed, uint32_t lost)
 {
@@ -350,9 +357,9 @@ static void apply_answer(struct receipts *r, int64_t now_us)
             row->state = RECEIPT_DONE;
             confirmed[row->lane] += row->weight;
         } else if (row->seq > r->question.upto) {
-            /* The question may have been repeated with fewer rows, and without
-             * this row.  The answer may belong to that shorter question, so it
-             * does not prove that this row is missing. */
+            /* The relay may have repeated the question in a shorter form that omits
+             * this row.  The answer may be to that shorter question, so it does not
+             * prove that this row is missing. */
             continue;
         } else if (row->state == RECEIPT_SENT) {
             note_missing(r, row, now_us);
@@ -365,17 +372,19 @@ static void apply_answer(struct receipts *r, int64_t now_us)
     postbag__unconfirmed_update(&r->list);
     for (int i = 0; i < POSTBAG__LANES; i++)
         adapt_window(r, i, confirmed[i], lost[i]);
-    /* The time spent waiting for the answer must not count as a pause in
-     * deliveries. */
+    /* A pause in deliveries makes the relay ask for receipts early.  Start
+     * measuring the pause now, so that the wait for this answer does not count as
+     * one. */
     r->delivered_us = now_us;
-    /* Save the confirmations after ack_delay_ms, when the lanes' cursors have
-     * been saved too. */
+    /* Save the confirmations after ack_delay_ms.  They can be saved only up to the
+     * lanes' saved cursors, and by then those cursors are up to date. */
     r->save_us = now_us + (int64_t)r->ctx->config->ack_delay_ms * 1000;
 }
 
-/* Returns the "floor" that is sent to the consumer.  The relay will not ask
- * about any row up to this seq again, even after a crash.  The floor falls only
- * if an older held row is sent later. */
+/* Returns the "floor", a seq that is sent to the consumer with each question.  It
+ * tells the consumer that the relay is finished with all rows up to that seq, even
+ * after a crash.  There is one exception: if an older held row is sent later, the
+ * floor falls again. */
 static int64_t find_floor(const struct receipts *r)
 {
     const struct window *w = &r->flow->window;
@@ -383,8 +392,8 @@ static int64_t find_floor(const struct receipts *r)
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
         const struct lane *l = &r->cursor->lanes[i];
-        /* A lane that has no rows never saves its cursors.  Its old saved
-         * position would keep the floor from rising, so use its position in
+        /* An idle lane does not save its position.  Its old saved position would
+         * keep the floor from rising.  So for an idle lane, use the cursor in
          * RAM. */
         int is_idle = r->lanes[i].confirmed >= l->saved && l->gain.rows == 0;
 
@@ -408,9 +417,12 @@ static int has_unasked(const struct receipts *r, int is_any_enough)
     return 0;
 }
 
-/* Returns when to ask the consumer for receipts next.  The relay also asks early
- * when deliveries pause.  It does so at most once per receipt_s, except that it
- * may ask again at the end of a backlog. */
+/* Returns when to ask the consumer for receipts next.  The relay asks:
+ * - again, if the open question stays unanswered;
+ * - at once, if rows that it has not asked about fill half of a lane's window;
+ * - when a row reaches its due time;
+ * - when deliveries pause.  This happens at most once per receipt_s, and in
+ *   addition at the end of a backlog. */
 static int64_t ask_deadline(const struct receipts *r)
 {
     int64_t pause_us = r->delivered_us + RECEIPT_GRACE_US;
@@ -485,9 +497,10 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
     if (may_adopt(r))
         err = adopt_options(r);
     else
-        /* A change of the receipt options cannot run now.  When it resumes, it
-         * must check outbox_owed from the first row again.  By then a save may
-         * have added rows to that table, or the MQTT version may have changed. */
+        /* No change of the receipt options can run now.  If one was interrupted,
+         * make it start its check of outbox_owed again at the first row.  Before
+         * the change resumes, a save may add rows to that table, or a reconnect may
+         * change the MQTT version. */
         r->change.owed_after = 0;
     if (err >= 0 && !may_adopt(r))
         err = read_log(r);
@@ -540,10 +553,11 @@ static int64_t new_confirmed(const struct receipts *r, int lane)
     return lesser(reach(r, lane), r->list.lanes[lane].oldest - 1);
 }
 
-/* Returns 1 if this unconfirmed row must be copied to outbox_owed.  Until it is
- * copied, it keeps all later rows of the log from being purged.  That includes
- * rows that wait for no receipt, such as expired ones.  The row is copied once
- * those rows outnumber the unconfirmed ones. */
+/* Returns 1 if this unconfirmed row must be copied to outbox_owed, so that the
+ * purge can go on.  Without a copy, the row keeps all later rows of the log from
+ * being purged.  Some of those may be finished, for example because they have
+ * expired.  The row is copied once the finished rows outnumber the unconfirmed
+ * ones. */
 static int must_leave_log(const struct receipts *r, const struct receipt *row)
 {
     const struct lane_receipts *sums = &r->list.lanes[row->lane];

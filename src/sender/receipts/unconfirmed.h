@@ -48,20 +48,21 @@ struct receipt {
     uint8_t lane;
     unsigned state : 3;
     unsigned is_asked : 1; /* the pending request for receipts lists this row */
-    /* The answer that is being applied confirms this row. */
+    /* Set if the back end's current answer confirms this row. */
     unsigned is_confirmed : 1;
     unsigned is_owed : 1; /* it has a copy in outbox_owed */
 };
 
 struct lane_receipts {
-    /* The next four fields are sums of the `weight` of the lane's unconfirmed
-     * rows. */
+    /* `all`, `lost`, `resting` and `unasked` each add up the `weight` of some of
+     * the lane's unconfirmed rows.  `all` covers every such row, and `lost` those
+     * in RECEIPT_LOST. */
     uint32_t all;
     uint32_t lost;
     /* Rows that are still missing after a resend, and so wait longer for their next
      * resend. */
     uint32_t resting;
-    /* Rows in state RECEIPT_SENT that are not being asked about. */
+    /* Rows in RECEIPT_SENT that the pending request for receipts does not list. */
     uint32_t unasked;
     /* `in_log` counts the unconfirmed rows that have no copy in outbox_owed.  Such
      * rows cannot be purged from the log.  `oldest` is their lowest seq. */
@@ -77,7 +78,8 @@ struct unconfirmed_list {
     struct lane_receipts lanes[POSTBAG__LANES];
     /* The earliest time to ask about a row; INT64_MAX if there is none. */
     int64_t due_us;
-    /* The earliest asked_us of all rows; 0 if there is none. */
+    /* The earliest asked_us of all rows, which shows whether a receipt is overdue.
+     * It is 0 if no row has been asked about. */
     int64_t asked_us;
     uint32_t done; /* number of rows in RECEIPT_DONE or a later state */
 };

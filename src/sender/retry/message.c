@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* What becomes of a single message before a send, and after its result. */
+/* Applies the retry rules to one message.  Before a send, they decide whether the
+ * message must wait.  After a refusal, they decide whether it is retried, parked or
+ * dead. */
 #include "sender/retry/retry.h"
 
 #include "base/config.h"
@@ -8,22 +10,23 @@
 
 /* ---- before a send ---- */
 
-/* Call after trying to move a row to the held queue; `err` is the result.  Ends
- * the lane's sends in this step, and asks for another step, which starts at the
- * lane's first row. */
+/* Call this after trying to move a row to the held queue, with that result in
+ * `err`.  The lane then sends nothing more in this step.  Another step is
+ * requested, in which the lane starts again at its first row. */
 static int restart_lane(struct retry *r, int err)
 {
     postbag__flow_note_more(r->flow);
     return err == POSTBAG_OK ? ATTEMPT_END_LANE : err;
 }
 
-/* Keeps a row from overtaking the held rows of its key.  Normally the row is then
- * held too, behind them.  It waits in the log instead in three cases:
- * - The key has reached held_max_per_key.
- * - The key has few held rows and none was refused, so they will be sent soon.
- * - The wait may be long, because many rows are held or the lane waits for a
- *   probe.  pass.c moves the row to the held queue later, if it blocks other
- *   messages. */
+/* Keeps a row from overtaking the held rows of its key.  Normally the row is moved
+ * to the held queue, behind them.  In three cases it waits in the log instead:
+ * - The key already has held_max_per_key held rows.
+ * - The key has only a few held rows, and none of them has an error.  They will be
+ *   sent soon.
+ * - The wait may be long, because the held queue is large or the lane waits for a
+ *   probe.  If the row later blocks other messages, pass.c moves it to the held
+ *   queue. */
 static int keep_key_order(struct retry *r, int lane, struct entry *e)
 {
     uint32_t most = r->held->limit.max_per_key;
@@ -96,9 +99,11 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
         return restart_lane(
             r, postbag__held_queue_add(r->held, lane, e, HOLD_PARKED, error));
     }
-    /* After repeated crashes, do not batch any row that may have been in flight.
-     * postbag__flow_isolates covers only one send window of rows.  Batches may
-     * have had more rows in flight, so the crash mark's range is checked too. */
+    /* After repeated crashes, the rows that may have been in flight are sent
+     * without batching, to find the row that causes the crashes.
+     * postbag__flow_isolates covers only one send window of rows, but batches may
+     * have had more rows in flight.  So the row is also compared with the last seq
+     * of the crash mark. */
     *may_batch = r->ctx->config->batch_max > 1 && admission == MAY_SEND &&
                  !postbag__flow_isolates(r->flow) &&
                  !(marks->did_isolate && e->seq <= marks->marks[lane].upto);
@@ -106,10 +111,10 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
     return postbag__poison_mark(r, lane, e->seq, &against);
 }
 
-/* Checks whether the broker keeps refusing the topic of a held row that is due.
- * If so, the row is not sent, but is "parked" to wait for a probe.  A row can be
- * due despite its blocked topic, because a held row becomes due when the previous
- * row of its key leaves the queue. */
+/* Parks a due held row if its topic is blocked, which means that the broker keeps
+ * refusing the topic.  The row then waits for a probe instead of being sent.  A row
+ * of a blocked topic can become due when the previous row of its key leaves the
+ * held queue. */
 static int check_topic(struct retry *r, int lane, const struct row *row)
 {
     uint32_t topic = postbag__outbox_hash(row->topic);
@@ -169,9 +174,9 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
     int is_turned = is_turned_down(result);
 
     if (slot->is_resend) {
-        /* A resend for a missing receipt is not tracked as a possible suspect.
-         * It cannot cause disconnects for ever, since max_attempts limits the
-         * resends. */
+        /* This was a resend for a missing receipt.  The detection of suspects
+         * ignores it.  Even if the row causes disconnects, they will stop, because
+         * max_attempts limits the resends. */
     } else if (is_answer(result)) {
         postbag__marks_note_answer(&r->cursor->marks,
             slot->is_held ? MARK_HELD : slot->lane, slot->seq);
@@ -212,10 +217,10 @@ static int is_the_cause(const struct flow *f, struct entry *e)
     return e->turned_down >= SUSPICION_FAILURES;
 }
 
-/* Records that the send of a row of the log has failed.  The first few refused
- * rows are moved to the held queue at once, with the broker's Reason String.
- * There, tools can show the error, and the next relay can see the refusals.
- * Later refused rows may wait in the log. */
+/* Records a failed send of a row of the log.  A refused row normally moves to the
+ * held queue with the broker's Reason String.  Tools can then show the error, and
+ * the next relay knows of the refusal.  If the whole topic is refused, only the
+ * first few rows move.  Later rows may wait in the log. */
 static int record_log_row(
     struct retry *r, const struct slot *slot, const struct settled *result)
 {
@@ -225,9 +230,9 @@ static int record_log_row(
     enum hold_kind kind;
     char error[HELD_ERROR_MAX + 1];
 
-    /* `e` is NULL if pass.c sent the row out of turn, as a probe.  Such a row is
-     * not held.  hold_kind_of is called only to record that its topic was
-     * refused. */
+    /* `e` is NULL if pass.c sent the row out of turn, as a probe.  Such a row stays
+     * in the log, but the refusal of its topic must still be recorded.
+     * hold_kind_of does that as a side effect. */
     if (e == NULL && result->err == POSTBAG_EREFUSED && !is_turned_down(result))
         (void)hold_kind_of(r, slot, result->reason, 1, 1);
     if (e == NULL || e->state != ENTRY_FLYING)
@@ -270,9 +275,10 @@ static int refuse_held(struct retry *r, const struct slot *slot,
         r->held, slot->seq, &due, error, ATTEMPTS_COUNT);
 }
 
-/* Counts a refusal of a held row that blames the rate or the connection.
- * Returns 1 if the row itself proves to be the cause, 0 if not, or an error.
- * Such refusals are counted for only one held row at a time, r->watched. */
+/* Call this when the broker refuses a held row with a reason that blames the send
+ * rate or the connection.  Returns 1 if repeated refusals show that the row itself
+ * is the cause, 0 if not, or an error.  The refusals are counted for only one held
+ * row at a time, r->watched. */
 static int watch(struct retry *r, int64_t seq)
 {
     struct held_info other;
@@ -314,8 +320,8 @@ int postbag__retry_record(
             return postbag__held_queue_reschedule(
                 r->held, slot->seq, NULL, NULL, ATTEMPTS_KEEP);
     }
-    /* The broker has accepted a row that waited for a probe, so its rules have
-     * changed.  Send the other waiting rows too. */
+    /* The broker has accepted a parked row, whose topic it refused before.  So the
+     * broker's rules have changed, and the other parked rows are tried too. */
     if (result->err == POSTBAG_OK && row.is_parked &&
         round->due_ms != INT64_MAX && !round->is_sweep)
         postbag__probe_sweep(r);
