@@ -4,45 +4,50 @@
  * The MQTT transport based on Eclipse Paho MQTT C (MQTTAsync).
  *
  * Effects of Paho on your process:
- * - It ignores SIGPIPE from its first connection on.  You may restore the
- *   signal's handling: Postbag changes no signal, and its writes do not kill
- *   the process.
- * - All its connections share two threads and one mutex.  Paho 1.3.16 leaks two
- *   descriptors each time it starts the threads, so with that version Postbag
- *   keeps them running until the last transport is destroyed.  Reuse your
- *   transports.
- * - Its trace callback and level are global.  Postbag uses them while
- *   connecting, as the only way to learn the socket, and then turns tracing
- *   off.  If you trace Paho, set your trace callback again after Postbag has
- *   connected, not while it connects.
- * - Paho 1.3.12 to 1.3.16 free memory twice when a write fails.  Postbag
- *   prevents that for `ssl://`; for `tcp://` see postbag_paho_writev().
- * - It buffers a whole inbound packet twice before Postbag sees it.  Only
- *   MQTT 5 can announce a size limit; with 3.1.1, set one in the broker.
- * - If it cannot allocate its copy of an inbound message, it acknowledges the
+ * - Paho makes the process ignore SIGPIPE, from the first connection on.  You may
+ *   restore your own handling of that signal.  Postbag itself changes no signal
+ *   handling, and its writes do not kill the process.
+ * - All Paho connections share two threads and one mutex.  Paho 1.3.16 leaks two
+ *   descriptors each time it starts those threads.  With that version, Postbag
+ *   keeps them running until the last transport is destroyed.  To avoid the leak,
+ *   reuse your transports instead of creating new ones.
+ * - Paho's trace callback and trace level are global.  Postbag uses them while
+ *   connecting, because only the trace reveals Paho's socket.  It then turns
+ *   tracing off.  If you trace Paho, wait until Postbag has connected, and then set
+ *   your trace callback again.
+ * - Paho 1.3.12 to 1.3.16 free memory twice when a write fails.  Postbag prevents
+ *   that for `ssl://`; for `tcp://` see postbag_paho_writev().
+ * - Paho keeps two copies of a whole inbound packet in memory before Postbag sees
+ *   it.  With MQTT 5, Postbag can tell the broker a size limit.  With 3.1.1, set a
+ *   limit in the broker.
+ * - If Paho has no memory for its copy of an inbound message, it acknowledges the
  *   message without passing it on, and the message is lost.
- * - It hides its SSL objects, so with `ssl://` Postbag observes every SSL
- *   object that the process creates from then on.  It recognizes its own
- *   objects by the spelling of the address.  Other SSL objects are left alone,
- *   even those for the same broker.  But an object that is created while
- *   Postbag connects gets an info callback, which also calls the one of its
- *   SSL_CTX.  Paho and Postbag must use the same copy of OpenSSL, or no broker
- *   is trusted.
  *
- * A connection uses two descriptors: Paho's socket and a duplicate.  WebSocket
- * and option proxy add three more, a thread and a loopback connection without
- * TLS.  Any other connection uses these extra resources too after it has
- * stalled, because a stall may mean that the network path drops large packets.
+ * Effects on your own use of OpenSSL:
+ * - Paho gives no access to its SSL objects.  To find them, Postbag observes every
+ *   SSL object that the process creates once `ssl://` is in use.  It recognizes its
+ *   own objects by the exact spelling of the broker's address.
+ * - Your SSL objects are left alone, even those for the same broker, with one
+ *   exception.  An object that you create while Postbag connects gets Postbag's
+ *   info callback.  That callback also calls the info callback of your SSL_CTX.
+ * - Paho and Postbag must use the same copy of OpenSSL.  Otherwise no broker's
+ *   certificate is trusted.
  *
- * Each attempt resolves the host name on a temporary thread (at most one per
- * transport, 128 KiB of stack), so a hung resolver delays only that attempt.
- * getaddrinfo cannot be cancelled and the thread may outlive the transport.
- * Attempts rotate through all addresses of a name and keep a working one until
- * it fails.  Link-local IPv6 addresses are skipped, because Paho cannot reach
- * them.
+ * A connection uses two descriptors: Paho's socket and a duplicate of it.  With
+ * WebSocket or the option `proxy`, it also needs three more descriptors, a thread,
+ * and a loopback connection without TLS.  So does any other connection after a
+ * stall, because Postbag then suspects that the network path drops large packets.
  *
- * If you link several Paho libraries, put libpaho-mqtt3as first.  For that, and
- * for exit, dlclose and mlockall, see docs/porting.md.
+ * Host names:
+ * - Each connection attempt resolves the name on a temporary thread, so a hung
+ *   resolver delays only that attempt.  A transport has at most one such thread,
+ *   with 128 KiB of stack.  The thread may outlive the transport, because
+ *   getaddrinfo cannot be cancelled.
+ * - Attempts try the addresses of a name in turn, and keep a working one until it
+ *   fails.  Link-local IPv6 addresses are skipped, because Paho cannot reach them.
+ *
+ * If you link several Paho libraries, put libpaho-mqtt3as first.  For that, and for
+ * exit, dlclose and mlockall, see docs/porting.md.
  */
 #ifndef POSTBAG_PAHO_H
 #define POSTBAG_PAHO_H
@@ -189,13 +194,17 @@ POSTBAG_API POSTBAG_CHECK int postbag_paho_check_file(const char *option,
 POSTBAG_API const char *postbag_paho_version(unsigned *is_high_performance);
 
 /**
- * Like writev(2), but a failed write to a Postbag connection shuts the socket
- * down and reports success.  This avoids Paho's double free over `tcp://`,
- * which aborts the process if Paho was built with PAHO_HIGH_PERFORMANCE;
- * postbag_open() warns of that case.  The library replaces no libc function by
- * itself.  To opt in, define writev in your executable, with default
- * visibility, and have it return this function's result.  The transport's
- * `defer_pubacks` operation also works only if you define writev in this way.
+ * A replacement for writev(2) that protects against a bug in Paho.  When a write
+ * over `tcp://` fails, Paho frees memory twice.  If Paho was built with
+ * PAHO_HIGH_PERFORMANCE, that aborts the process, and postbag_open() warns of it.
+ *
+ * This function hides the failure from Paho.  If a write to a Postbag connection
+ * fails, it shuts the socket down and reports success.  Otherwise it behaves like
+ * writev.
+ *
+ * Postbag does not replace writev by itself.  To opt in, define writev in your
+ * executable, with default visibility, and have it return this function's result.
+ * The transport's `defer_pubacks` operation needs that definition too.
  * @note Any thread, and signal handlers.  Blocks like writev, but is not a
  *       cancellation point.
  */

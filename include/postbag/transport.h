@@ -139,12 +139,13 @@ struct postbag_subscription {
     int reason;
     void *transport_data; /**< for the transport's own use */
     unsigned qos0;        /**< 1: SUBSCRIBE with QoS 0 instead of QoS 1 */
-    /** Nonzero if the subscription is for forwarding between brokers.  If it is
-        1, set the MQTT 5 option Retain As Published, and ask for retained
-        messages only if the subscription is new.  If it is POSTBAG_TWO_WAY, also
-        set No Local.  For POSTBAG_TWO_WAY, ask for retained messages at every
-        SUBSCRIBE, provided that the operation arrived_filter can tell them from
-        new messages. */
+    /** Whether the subscription is for forwarding between brokers:
+        - 0: it is not.
+        - 1: set the MQTT 5 option Retain As Published.  Ask for retained messages
+          only if the subscription is new.
+        - POSTBAG_TWO_WAY: like 1, and also set No Local.  If your `arrived_filter`
+          can tell resent retained messages from new ones, ask for retained messages
+          at every SUBSCRIBE. */
     unsigned is_bridge;
 };
 
@@ -154,8 +155,8 @@ enum postbag_hint {
     POSTBAG_HINT_REPLAY = 1, /**< the message is marked as a replay */
     /** The message has a Subscription Identifier. */
     POSTBAG_HINT_HAS_ID = 2,
-    /** The message's Subscription Identifier is from before the last
-        subscription request. */
+    /** The message's Subscription Identifier belongs to an earlier subscription
+        request, not to the latest one. */
     POSTBAG_HINT_OLD_ID = 4,
     /** The last subscription request has received its first SUBACK. */
     POSTBAG_HINT_ANSWERED = 8,
@@ -186,10 +187,12 @@ struct postbag_path {
 struct postbag_profile;
 
 /**
- * The operations of a transport.  Later releases may append operations, so two
- * tables can differ in size.  A wrapper that copies another transport's table
- * must therefore set struct_size to the size of its own copy.  All operations
- * after destroy are optional and may be NULL.
+ * The operations of a transport.  All operations after `destroy` are optional and
+ * may be NULL.
+ *
+ * Later releases may append operations, so another transport's table may be larger
+ * than the struct that you compiled with.  If you wrap a transport by copying its
+ * table, set struct_size to the size of your copy.
  */
 struct postbag_transport_ops {
     size_t struct_size;
@@ -219,33 +222,36 @@ struct postbag_transport_ops {
         a violation return EINVAL, and name the option and the rule in `why`. */
     int (*check)(struct postbag_transport *t, const struct postbag_profile *p,
         struct postbag_fault *why);
-    /** Return 1 while bytes wait to be sent, and set `*taken` to the number of
-        bytes that the peer has accepted on this connection.  Return 0 if no
-        bytes wait, or if that is unknown.  The engine uses this to tell a slow
-        link from a silent broker.  You may also return 1 during a download that
-        delays the PUBACKs, and count its progress in `*taken`.  Must not
-        block. */
+    /** Report the progress of sending, so that the engine can tell a slow link from
+        a silent broker.  Must not block.
+        - While bytes wait to be sent, return 1.  Set `*taken` to the number of
+          bytes that the peer has accepted on this connection.
+        - While a large incoming message delays the PUBACKs, you may also return 1,
+          and add the received bytes to `*taken`.
+        - Otherwise, or if you cannot tell, return 0. */
     int (*transfers)(struct postbag_transport *t, uint64_t *taken);
     /** Return 1 if the broker sees the transports `t` and `other` as one
         client, so that each would disconnect the other (MQTT 5, 3.1.4-3).  Both
         have the same `ops`. postbag_open() refuses such a pair. */
     int (*is_rival)(const struct postbag_transport *t,
         const struct postbag_transport *other);
-    /** Switch the buffering of sends on or off; it starts off.  With is_on 1,
-        PUBACKs are arriving frequently, so `send` may buffer frames, in order,
-        until the next PUBACK arrives.  With 0, flush the buffer and stop
-        buffering.  The engine passes 0 once no PUBACK has arrived for 1 ms, in
-        its next step.  Also called while disconnected.  Blocks like `send`. */
+    /** Switch the buffering of sends on or off; it starts off.
+        - is_on 1: `send` may buffer frames, in order, until the next PUBACK
+          arrives.  The engine asks for this while PUBACKs arrive frequently.
+        - is_on 0: flush the buffer and stop buffering.  The engine asks for this in
+          its first step after 1 ms without a PUBACK.
+        Also called while disconnected.  Blocks like `send`. */
     void (*cork)(struct postbag_transport *t, unsigned is_on);
     /** Return a known risk of sending with this transport, as static text, or
         NULL.  postbag_open() logs it as a warning. */
     const char *(*warning)(struct postbag_transport *t);
-    /** Subscribe and unsubscribe; the engine uses this instead of `subscribe`.
-        Send the requests in order, store each answer in `list`, and then report
-        the event `subscribed`.  A refusal does not end the connection.  `list`
-        is borrowed until that event or `disconnect`.  May be called again after
-        that event.  Without this operation, filters of earlier runs are not
-        unsubscribed. */
+    /** Send a list of SUBSCRIBE and UNSUBSCRIBE requests, in order.  Store each
+        answer in `list`, and then report the event `subscribed`.  A refusal does
+        not end the connection.  `list` is borrowed until that event or
+        `disconnect`.  After the event, this operation may be called again.
+
+        If this operation is NULL, the engine uses `subscribe` instead.  It then
+        cannot unsubscribe from the filters of earlier runs. */
     int (*update_subscriptions)(struct postbag_transport *t,
         struct postbag_subscription *list, size_t count);
     /** Return the QoS of the message that is being reported.  Called only
@@ -256,10 +262,11 @@ struct postbag_transport_ops {
         or else the requested one.  Called after the event `up`, for MQTT 5
         only. */
     uint32_t (*session_expiry)(struct postbag_transport *t);
-    /** Try to suppress the PUBACK for the current QoS 1 message, and keep the
-        connection open.  Called only during the event `arrived`.  Return 1 if
-        you can do that.  `arrived` then returns POSTBAG_OK, but you must send no
-        PUBACK.  Return 0 if you cannot; `arrived` then returns an error. */
+    /** Try to leave the current QoS 1 message unacknowledged without closing the
+        connection.  Called only from within the event `arrived`.
+        - Return 1 if you can.  You must then send no PUBACK, although `arrived`
+          will return POSTBAG_OK.
+        - Return 0 if you cannot.  `arrived` will then return an error. */
     int (*withhold_puback)(struct postbag_transport *t);
     /** Return 1 if the transports `t` and `other` connect to different brokers,
         or log in as different devices.  Both have the same `ops`. */
@@ -290,11 +297,12 @@ struct postbag_transport_ops {
         starts, and with 0 after it has ended.  Create your threads here, so that
         they do not inherit the low priority of the engine's thread. */
     void (*engine_runs)(struct postbag_transport *t, unsigned is_on);
-    /** Return the #postbag_hint bits, which help forwarding to recognize old
-        retained messages on POSTBAG_TWO_WAY filters.  During the event
-        `arrived`, is_message is 1 and the bits describe that message.  After
-        the event `up`, is_message is 0 and only POSTBAG_HINT_NEW_ONLY is
-        wanted. */
+    /** Return #postbag_hint bits.  Forwarding uses them to recognize old retained
+        messages on POSTBAG_TWO_WAY filters.  Called in two situations:
+        - During the event `arrived`, with is_message 1.  Return the bits that
+          describe the arriving message.
+        - After the event `up`, with is_message 0.  Only the bit
+          POSTBAG_HINT_NEW_ONLY matters then. */
     unsigned (*replay_hints)(struct postbag_transport *t, unsigned is_message);
     /** Describe the network path in `out`, which the caller has zeroed.  Called
         in any state, and every few seconds while connected.  Without this
@@ -322,15 +330,18 @@ struct postbag_transport {
 #define POSTBAG_PROFILES "any, aws, iothub, eventgrid, thingsboard"
 
 /**
- * The published limits of a broker or cloud service; 0 or NULL: no limit.  All
- * accept QoS 1, the only level that Postbag sends.  A broker may disconnect or
- * drop a message without saying which one broke a rule, so Postbag checks the
- * limits in advance (docs/brokers.md):
- * - Every writer checks topic, size and RETAIN at the put.
- * - postbag_open() checks the window, and has the transport check keep alive,
- *   MQTT version and client ID.
- * - Before a send, the engine checks the bytes in flight, and the topic, size
- *   and RETAIN of messages that were queued before the profile was set.
+ * The published limits of a broker or cloud service.  A field that is 0 or NULL
+ * means no limit.  There is no field for QoS: Postbag sends only QoS 1, which all
+ * these brokers accept.
+ *
+ * If a message breaks a limit, a broker may disconnect or drop it without saying
+ * which message it was.  So Postbag checks the limits in advance (docs/brokers.md):
+ * - At a put, every writer checks the topic, the size and RETAIN.
+ * - postbag_open() checks the option `window`, and has the transport check keep
+ *   alive, MQTT version and client ID.
+ * - Before a send, the engine checks the bytes in flight.  It also checks topic,
+ *   size and RETAIN, because the message may have been queued before the profile
+ *   was set.
  */
 struct postbag_profile {
     const char *name;

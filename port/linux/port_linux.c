@@ -4,9 +4,10 @@
 #include "linux_port.h"
 #include "postbag/linux.h"
 
-/* This reference is weak, so that a program can be linked statically without
- * zlib.  A static link then includes deflate.c only if the linker is told to
- * include this symbol.  Our CMake target and our pkg-config file tell it to. */
+/* Only deflate.c needs zlib.  This reference to it is weak, so that a program can
+ * be linked statically without zlib.  To get compression in a static link, the
+ * linker must be told to include this symbol.  Our CMake target and our pkg-config
+ * file do that. */
 #pragma weak postbag__linux_deflate
 
 #define V1_FUNCTIONS \

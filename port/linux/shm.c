@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Turns copy-on-write off for SQLite's -shm file on btrfs.  Otherwise each of its
- * mapped pages needs new space after every writeback, and on a full disk a write to
- * such a page raises SIGBUS.  The flag can be set only on an empty file.  Any
- * thread may call this.
+ * Turns copy-on-write off for SQLite's -shm file on btrfs, so that a full disk
+ * cannot kill the process.
+ *
+ * The file is mapped into memory.  With copy-on-write, a page that has been written
+ * to disk needs new disk space for its next change.  If the disk is full, that
+ * change raises SIGBUS.
+ *
+ * Copy-on-write can be turned off only while the file is empty.  Any thread may
+ * call this code.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -20,8 +25,10 @@
 #define OVERLAY 0x794C7630u
 
 /* Empties the -shm file and turns copy-on-write off for it.  Emptying is safe,
- * because SQLite's first connection discards the content anyway.  syscall() is used
- * because these request numbers overflow the int that musl's ioctl takes. */
+ * because SQLite's first connection discards the content anyway.
+ *
+ * The ioctls go through syscall(), because musl's ioctl() takes the request as an
+ * int, and FS_IOC_GETFLAGS and FS_IOC_SETFLAGS can overflow an int. */
 static void set_no_cow(int fd)
 {
     int flags = 0;

@@ -135,10 +135,11 @@ static void connected(
     postbag__paho_tls_forget(t);
     postbag__paho_tls_report(t, link);
     postbag__paho_target_worked(t);
-    /* If the broker had no session for us, it has now created an empty one.  The
-     * checks below may still drop this connection.  The next CONNACK would then
-     * say "session present", and hide that the old session is lost.  So remember
-     * the loss until a connection has reported it. */
+    /* If the broker had no session for us, it has now created an empty one, and the
+     * engine must learn that the old session is lost.  But the checks below may
+     * drop this connection before we report it.  The next CONNACK would then say
+     * "session present", and hide the loss.  So sessionless_server remembers the
+     * loss until it has been reported to the engine. */
     if (t->sessionless_server == link->server + 1)
         link->session_present = 0;
     if (!link->session_present)
@@ -208,11 +209,12 @@ static void on_connected5(void *ctx, MQTTAsync_successData5 *d)
 
 /* ---- the connection fails or is lost ---- */
 
-/* Replaces Paho's two generic failure messages by their likely causes.  If the
- * connection closes right after our CONNECT, there are two likely causes.  One is
- * that the port expects TLS.  The other is a broker without MQTT 5, such as
- * RabbitMQ 3.10.  Some brokers without MQTT 5 answer with a 3.1.1 CONNACK instead
- * (Paho issue 1543). */
+/* Returns a more helpful text for each of Paho's two generic failure messages.
+ *
+ * If the connection closes right after our CONNECT, the text suggests two causes:
+ * - The port expects TLS.
+ * - The broker lacks MQTT 5, as RabbitMQ 3.10 does.  Not all such brokers close the
+ *   connection: some answer with a 3.1.1 CONNACK (Paho issue 1543). */
 static const char *explain(const struct paho *t, const char *message)
 {
     if (message == NULL)
@@ -255,9 +257,9 @@ static void refused_by(struct paho *t, int code, const char *where)
     unsigned is_v5 = postbag__paho_is_v5(t);
     if (code == CLIENT_ID_NOT_VALID || code == CLIENT_ID_REJECTED)
         keep_id(t, NULL);
-    /* We may have asked for a longer keep alive than this broker allows.  MQTT
-     * 3.1.1 has no CONNACK code for that cause.  So after any refusal, go back to
-     * the original keep alive. */
+    /* We may have lengthened the keep alive beyond what this broker allows.  An
+     * MQTT 3.1.1 broker cannot tell us so, because it has no CONNACK code for that.
+     * So after any refusal, go back to the original keep alive. */
     if (!is_v5)
         (void)postbag__paho_adopt_keepalive(
             t, t->servers.list[t->server].keepalive_s);

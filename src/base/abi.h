@@ -9,10 +9,12 @@
 #include "postbag/postbag.h"
 
 /*
- * Copies a caller's struct, whose first member is its struct_size, into ours of
- * `size` bytes.  Members that the caller's version lacks become zero.  Returns
- * OK, or EVERSION if struct_size is not set or the caller has set a member that
- * this version does not know.
+ * Copies a caller's struct `from` into our version of it, `to`, which has `size`
+ * bytes.  The first member of both is struct_size.  Members that the caller's
+ * version lacks become zero.
+ *
+ * Returns OK or EVERSION.  EVERSION means that struct_size is not set, or that the
+ * caller has set a member that our version does not know.
  */
 POSTBAG_CHECK int postbag__adopt(void *to, size_t size, const void *from);
 /* Copies as much of a result as fits into the caller's struct_size.  Returns

@@ -20,15 +20,19 @@ int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
 /* Copy a fault to *why (may be NULL) and return its code. */
 int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from);
 
-/* After postbag__fault_set_old, postbag__fault_is_new returns 0 until the next
- * failure fills the fault.  The fault's code and text stay readable. */
+/* These two tell whether a fault comes from the current transaction or is left from
+ * an earlier one.  postbag__fault_set_old marks the fault as old, and keeps its
+ * code and text.  postbag__fault_is_new returns 1 once a later failure has filled
+ * the fault again. */
 void postbag__fault_set_old(struct postbag_fault *fault);
 int postbag__fault_is_new(const struct postbag_fault *fault);
 
 /*
- * Keeps the most important error of a series of operations.  All operations run
- * even if one fails, so a later one may overwrite the fault of an earlier one.
- * EFENCED ranks highest, then the first error other than EBUSY, then EBUSY.
+ * Keeps the most important error of a series of operations that all run even if one
+ * fails.  Its fault is copied, because a later operation may overwrite it.
+ *
+ * EFENCED is the most important error, and EBUSY the least.  Among the other
+ * errors, the first one is kept.
  */
 struct worst {
     struct postbag_fault *last; /* the fault that the operations fill */

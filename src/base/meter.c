@@ -12,8 +12,9 @@ static const uint16_t offsets[] = {POSTBAG_PROBLEM_MAP(OFFSET)};
 #define NAME(name, kind, severity, meaning) #name "\0"
 const char postbag__problem_names[] = POSTBAG_PROBLEM_MAP(NAME);
 
-/* The sum needs two 32-bit words: fifty messages that each waited for a day
- * would overflow one. */
+/* Adds a duration to the histogram.  The sum of all durations, in ms, is kept in
+ * two 32-bit words.  A single word would overflow after just fifty messages that
+ * each waited for a day. */
 void postbag__meter_observe(struct meter_histogram *h, int64_t ms)
 {
     uint64_t took = ms > 0 ? (uint64_t)ms : 0;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Paces repeated passes over a table, so that they cost the same per second
- * whatever the table's size.  It does no I/O. */
+/* Paces a job that reads through a table again and again.  The more rows a pass has
+ * to read again, the longer the pause before it.  So the work per second stays the
+ * same, whatever the table's size.  This module does no I/O. */
 #ifndef POSTBAG_SRC_BASE_SWEEP_H
 #define POSTBAG_SRC_BASE_SWEEP_H
 
@@ -10,8 +11,10 @@ enum { SWEEP_ROWS = 256, SWEEP_PAUSE_US = 500 * 1000, SWEEP_ROW_US = 5 * 1000 };
 
 /* Start with all zeros. */
 struct sweep {
-    int64_t after;   /* the pass continues after this row */
-    int64_t skipped; /* rows that the next pass will read again */
+    int64_t after; /* the pass continues after this row */
+    /* The number of rows that this pass has left in the table.  The next pass has
+     * to read them again. */
+    int64_t skipped;
     int64_t next_us; /* earliest time of the next step */
 };
 

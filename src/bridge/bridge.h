@@ -1,22 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Forwarding between local brokers and the remote one; start reading here.
+ * Forwards messages between local brokers and the remote one.  Start reading here.
+ * The names in this picture are modules:
  *
  *   local broker <--> site --> reader --> outgoing --> outbox --> engine
  *                      ^                                            |
  *                   delivery <-- inbox <-- incoming <-- reader <-- uplink
  *
- * Each [forward] section of the configuration has a site, which is its own
- * connection to its local broker.  The uplink is the engine's connection to the
- * remote broker.  Site and uplink each use their connection through an endpoint
- * (endpoint.h).
+ * - A site is the connection to a local broker.  Each [forward] section of the
+ *   configuration has its own.
+ * - The uplink is the engine's connection to the remote broker.
+ * - On both kinds of connection, an endpoint (endpoint.h) keeps track of the MQTT
+ *   session and subscribes.
  *
- * The "way in" leads from the remote broker to a local one.  It uses the same
- * connection on which the engine sends.  The MQTT option No Local keeps the
- * broker from returning our own messages, but it works only within one
- * connection.
+ * The lower row is the "way in", from the remote broker to a local one.  It must
+ * receive on the same connection on which the engine sends.  Only then can the MQTT
+ * option No Local keep the broker from sending our own messages back to us.
  *
- * A bridge outlives a restart of the engine.  One thread calls these functions.
+ * A bridge outlives a restart of the engine.  Call all these functions from the
+ * same thread.
  */
 #ifndef POSTBAG_SRC_BRIDGE_BRIDGE_H
 #define POSTBAG_SRC_BRIDGE_BRIDGE_H

@@ -33,18 +33,24 @@ struct peer {
     /* The fields below are guarded by the database's mutex (store_lock). */
     struct replay replay;
     /* The outbox's cursors at the time of our last SUBSCRIBE to this broker.  They
-     * are set only if this is the remote broker. */
+     * show which of our retained values the broker had received before its replay.
+     * They are set only for the remote broker. */
     int64_t delivered[LANES];
-    /* The seq of the oldest held message at the time of our last SUBSCRIBE. */
+    /* The seq of the oldest held message at the time of that SUBSCRIBE.  From this
+     * seq on, `delivered` is no proof of delivery, because a cursor also moves past
+     * held messages. */
     int64_t first_held;
-    /* Set once we have stored what this broker sent first: the messages that it had
-     * queued for our session, and its retained values. */
+    /* Set once this broker's replay is over and stored, together with the messages
+     * that it had queued for our session.  Only then do we know which retained
+     * values it has. */
     int is_read;
-    /* `is_read` was set on this or an earlier connection. */
+    /* Like is_read, but it stays set after a disconnect, and so reveals a
+     * reconnect. */
     int was_read;
-    /* Set if a retained value from this broker could not be compared with the other
-     * broker's value, which was still unknown.  Once that is known, we subscribe
-     * here again, so that this broker resends its value. */
+    /* Set if we skipped a retained value from this broker, because the other
+     * broker's value was still unknown and the two could not be compared.  Once we
+     * know the other broker's values, we subscribe to this broker again, so that it
+     * resends the skipped value. */
     int awaits_target;
     /* When to delete the obsolete records of this broker's retained values. */
     int64_t sweep_us;

@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Implements the option drop_qos0.  A message that matches only QoS 0 rules is not
- * stored.  It goes to the other broker at once, through the queue in direct.h, or
- * is dropped.  Retained messages are an exception: they are stored.  But
- * during an outage, they are skipped if a later SUBSCRIBE can fetch the current
- * value instead.  Callers hold the lock of ctx->store.
+ * Implements the option drop_qos0, which forwards some messages without storing
+ * them.  It applies to a message that matches only QoS 0 rules.  Such a message
+ * goes to the other broker at once, through the queue in direct.h.  If that is
+ * impossible, the message is dropped.
+ *
+ * A retained message is normally stored all the same.  It is dropped only if the
+ * other broker is unreachable, and a later SUBSCRIBE can fetch the topic's current
+ * value instead.
+ *
+ * Callers hold the lock of ctx->store.
  */
 #ifndef POSTBAG_SRC_BRIDGE_TRANSIENT_H
 #define POSTBAG_SRC_BRIDGE_TRANSIENT_H

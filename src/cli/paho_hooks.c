@@ -16,8 +16,9 @@
 
 struct ssl_st;
 
-/* The overrides are weak symbols.  A static link then takes the library's own
- * function, instead of failing on a duplicate symbol. */
+/* The overrides are weak symbols.  In a static link, libc or OpenSSL may define the
+ * same function.  The linker then takes that definition, instead of failing on a
+ * duplicate symbol. */
 #define REPLACEMENT __attribute__((weak, visibility("default")))
 
 REPLACEMENT int SSL_read(struct ssl_st *ssl, void *bytes, int size);

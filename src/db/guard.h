@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Checks that a commit will not be lost. SQLite reports success even if it
- * writes to a deleted WAL, or without the locks that it believes it holds. A
- * process loses those locks when it forks, or closes any descriptor of the
- * files.
+ * Guards against commits that SQLite reports as successful although they can be
+ * lost.  That happens in two cases:
+ * - SQLite writes to a WAL that has been deleted.
+ * - The process has lost its file locks, and SQLite does not know.  That happens in
+ *   the child after a fork, and when the process closes any descriptor of the
+ *   database's files.
  *
- * The guard cannot detect a lock that is lost during the COMMIT itself, during
- * a checkpoint, or with locking_mode=EXCLUSIVE.
+ * The guard cannot detect a lock that is lost during the COMMIT itself, during a
+ * checkpoint, or with locking_mode=EXCLUSIVE.
  */
 #ifndef POSTBAG_SRC_DB_GUARD_H
 #define POSTBAG_SRC_DB_GUARD_H
@@ -39,9 +41,10 @@ void postbag__guard_note_write_lock(struct db *db);
  * which is possible if the write lock was lost. */
 int postbag__guard_is_overtaken(const struct db *db);
 /*
- * Checks that a commit now would not be lost. Returns ESTATE if the process has
- * forked, and EBUSY if this transaction must be repeated. ESTORAGE means that
- * every commit on this connection could be lost.
+ * Returns OK if it is safe to commit now.  Otherwise it returns:
+ * - ESTATE if the process has forked;
+ * - EBUSY if this transaction must be repeated;
+ * - ESTORAGE if every commit on this connection could be lost.
  */
 POSTBAG_CHECK int postbag__guard_check(struct db *db);
 

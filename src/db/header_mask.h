@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Switches auto-vacuum off and empties the freelist, as part of a transaction.
+ * Switches auto-vacuum off and empties the freelist within a transaction, for the
+ * repair of a damaged database.
  *
- * In SQL, both changes would need a VACUUM.  But both depend only on fields of the
- * file's header, on page 1.  So this module intercepts the connection's reads of
- * page 1, and returns those fields as zero.  A transaction that changes the schema
- * then writes page 1 back, with the zeros.  The result is a valid database in
- * which the pointer maps and the formerly free pages are unused.  Nothing is
- * written outside SQLite.
+ * In SQL, both changes would need a VACUUM.  But each needs only some fields of the
+ * file's header, on page 1, to become zero.  So this module intercepts the
+ * connection's reads of page 1, and shows SQLite zeros in those fields.  When the
+ * transaction changes the schema, SQLite writes page 1 back, with the zeros.  This
+ * module itself never writes to the file.
+ *
+ * The result is a valid database.  The formerly free pages, and the pointer-map
+ * pages that auto-vacuum needed, remain in the file unused.
  */
 #ifndef POSTBAG_SRC_DB_HEADER_MASK_H
 #define POSTBAG_SRC_DB_HEADER_MASK_H

@@ -30,10 +30,12 @@ int postbag__begin(struct db *db, enum db_sync sync)
 /* Returns the error to report for a failed COMMIT: `err`, or EIO if the outcome is
  * unknown.
  *
- * SQLite writes a commit to the WAL first, and then updates the WAL index.  If
- * that update fails for lack of memory or space, the commit may already be on
- * disk, and could reappear after a crash.  A commit that ran out of space in the
- * WAL itself could reappear too, unless we can erase its commit frame. */
+ * The outcome is unknown if the commit may be in the WAL despite the failure,
+ * because it could then reappear after a crash.  There are two such cases:
+ * - SQLite wrote the commit to the WAL, and then ran out of memory or space while
+ *   it updated the WAL index.
+ * - SQLite ran out of space while it wrote to the WAL, and we cannot erase the
+ *   frame that marks the commit. */
 static int commit_error(struct db *db, int err)
 {
     struct postbag_fault first;
@@ -90,8 +92,9 @@ void postbag__rollback(struct db *db)
      * in db->fault. */
     if (postbag__in_transaction(db))
         (void)sqlite3_exec(db->handle, "ROLLBACK", NULL, NULL, NULL);
-    /* Another process has committed during this transaction.  SQLite now knows of
-     * that commit but still caches older pages, so empty the cache. */
+    /* If we lost the write lock, another process may have committed during this
+     * transaction.  SQLite would then keep using cached pages from before that
+     * commit.  So empty its page cache. */
     if (is_overtaken)
         (void)sqlite3_db_release_memory(db->handle);
 }

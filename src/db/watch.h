@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Detects commits of other connections.
+ * Detects the commits of other database connections, so that the engine sees new
+ * messages at once.
  *
- * A commit in this process wakes the engine directly.  To detect commits of other
- * processes, the port watches the -wal file.  It reports an event when the file is
- * written.  But the commit becomes visible only after its fsync, which causes no
- * event.  So after each event, PRAGMA data_version is polled: first after 0.2 ms,
- * and then at doubling intervals.  Polling ends when the version changes, when a
- * second has passed, or when the WAL has no frame after the last visible commit.
+ * A commit in this process wakes the engine directly.  For commits of other
+ * processes, the port reports each write to the -wal file.  (Watching the whole
+ * folder would also wake the relay for writes to unrelated files.)
  *
- * The folder is not watched instead, because writes to unrelated files would then
- * wake the relay.
+ * That report comes too early: the commit becomes visible only after its fsync, and
+ * the fsync is not reported.  So after each report, PRAGMA data_version is polled,
+ * first after 0.2 ms and then at doubling intervals.  This fast polling ends when:
+ * - the version has changed, or
+ * - a second has passed, or
+ * - the WAL ends with a visible commit, so no other commit is under way.
  */
 #ifndef POSTBAG_SRC_WATCH_H
 #define POSTBAG_SRC_WATCH_H
@@ -29,15 +31,18 @@ struct watch {
 };
 
 void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms);
-/* `reasons` is the result of the last wait (port.h).  Sets *changed_out to 1 if
- * another connection has committed since the last call.  The read snapshot
- * stays open until postbag__watch_let_go, so that reads in between need no
- * locks of their own.  Do not write before that call. */
+/* Sets *changed_out to 1 if another connection has committed since the last call.
+ * `reasons` is the result of the port's last `wait`, and says why the engine woke.
+ *
+ * This function leaves a read transaction open, so that the caller's next reads
+ * need not take locks again.  End it with postbag__watch_let_go before any
+ * write. */
 POSTBAG_CHECK int postbag__watch_step(
     struct watch *w, int64_t now_us, unsigned reasons, int *changed_out);
 void postbag__watch_let_go(struct watch *w);
-/* Schedules the next poll for at_us, and makes that poll report a change.  Use it
- * if a change could not be processed, or after this connection's own commit. */
+/* Schedules the next poll for at_us, and makes that poll report a change even if
+ * there is none.  Use it to try again if a change could not be processed.  Also use
+ * it after a commit on this connection, which a poll would not detect. */
 void postbag__watch_forget(struct watch *w, int64_t at_us);
 int64_t postbag__watch_deadline(const struct watch *w);
 

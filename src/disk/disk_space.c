@@ -13,8 +13,9 @@ enum {
     /* A WAL of this size lets the relay drain the outbox. */
     LEAST_WAL_BYTES = 128 * KIB,
     SLACK_BYTES = 64 * KIB,
-    /* Other programs fill and free the disk too, so it is measured even without a
-       write: every GUARDED_US if it is nearly full, else every IDLE_US. */
+    /* Other programs fill and free the disk too.  So the free space is measured
+     * even if we write nothing: every GUARDED_US on a nearly full disk, and
+     * otherwise every IDLE_US. */
     GUARDED_US = 1000 * 1000,
     IDLE_US = 4 * 1000 * 1000,
     /* After a write has failed, the level is at least SPACE_LOW for this long. */
@@ -54,11 +55,14 @@ void postbag__disk_space_note_full(struct disk_space *s, int64_t now_us)
 
 /* Returns the lowest value that the WAL's size limit may take.
  *
- * If postbag_prepare has allocated the WAL, this is the requested size plus an
- * eighth, because postbag_prepare allocates a little extra.  Otherwise it is
- * half of the largest message, but at most an eighth of the disk.  Half is
- * enough, because such a message can also use the space that is preallocated in
- * the database file. */
+ * If postbag_prepare has allocated the WAL, the result is the size that was
+ * requested there, plus an eighth.  The eighth covers the little extra that
+ * postbag_prepare allocates.
+ *
+ * Otherwise the result is half of the largest message.  Half is enough, because
+ * such a message can also use the space that is preallocated in the database file.
+ * That half is capped at an eighth of the disk, and then raised to at least
+ * LEAST_WAL_BYTES. */
 static int64_t least_wal_bytes(const struct disk_space *s)
 {
     const struct room *r = &s->room;
@@ -70,13 +74,15 @@ static int64_t least_wal_bytes(const struct disk_space *s)
 }
 
 /*
- * Returns the database file's share of the disk: how many bytes to preallocate
- * beyond its pages.  `ahead` is what is preallocated now.
+ * Returns how many bytes to preallocate for the database file, beyond its pages, so
+ * that a checkpoint finds space to grow the file.  This amount is called the file's
+ * share.  `ahead` is the amount that is preallocated now.
  *
- * The variables below decide the share.  Ideally it is `half`, capped at
- * r->growth_bytes.  But preallocating lowers the free space, which could get
- * puts refused sooner.  So the share is also capped at the larger of `unused`
- * and `floor`.  It is never below `least`.
+ * The share is chosen from the variables below, in three steps:
+ * 1. Start with the ideal share, `half`, but at most r->growth_bytes.
+ * 2. Lower it to `unused`, because a larger share would take free space that puts
+ *    need.  This step never lowers it below `floor`.
+ * 3. Raise it to `least`, if it is smaller.
  */
 static int64_t file_share(
     const struct disk_space *s, int64_t ahead, int64_t wal_bytes)
@@ -94,8 +100,9 @@ static int64_t file_share(
                      postbag__room_hysteresis(r) - DB_AHEAD_BYTES - SLACK_BYTES;
     /* The usual preallocation, plus space to checkpoint a WAL of minimal size. */
     int64_t floor = DB_AHEAD_BYTES + lesser(least_wal_bytes(s), wal_bytes);
-    /* The preallocation that brings the file's free pages up to DB_AHEAD_BYTES.
-       It is capped at the larger of `half` and the current preallocation. */
+    /* The smallest share.  With it, the file has DB_AHEAD_BYTES to write into,
+     * counting its free pages.  On a very full disk it is less: it never exceeds
+     * the larger of `half` and `ahead`. */
     int64_t least =
         lesser(DB_AHEAD_BYTES - r->free_page_bytes, greater(half, ahead));
 
@@ -112,8 +119,9 @@ static void limit_wal(struct disk_space *s, int64_t capacity)
     const struct room *r = &s->room;
     int64_t bytes = least_wal_bytes(s);
 
-    /* Unless space is low, the WAL may take half of its capacity above
-       bulk_floor, the level at which bulk puts are refused. */
+    /* Unless space is low, let the WAL grow larger.  Of its capacity, bulk_floor
+     * bytes must stay free, or bulk puts would be refused.  The WAL may take half
+     * of the rest. */
     if (s->level < SPACE_LOW)
         bytes = greater(bytes, (capacity - r->bulk_floor) / 2 / r->databases);
     /* Checkpoint at half of the limit, which leaves space for further commits. */
@@ -135,31 +143,34 @@ static void divide_space(struct disk_space *s, int64_t now_us)
     int64_t ahead = r->ahead_bytes + r->spare_share;
     int64_t share;
 
-    /* Bulk puts may use the room above bulk_floor.  They also get the
-       preallocated space, except for about 2 * DB_AHEAD_BYTES that the database
-       file keeps even on a full disk (`floor` in file_share, rounded up). */
+    /* Estimate how many bytes bulk puts may still add.  They may use the room above
+     * bulk_floor, and most of the preallocated space.  They cannot use the
+     * preallocation that the database file keeps even on a full disk.  That is
+     * `floor` in file_share, rounded up here to 2 * DB_AHEAD_BYTES. */
     s->bulk_bytes = r->bytes - r->bulk_floor +
                     greater(ahead - (int64_t)2 * DB_AHEAD_BYTES, 0);
     s->must_yield = s->bulk_bytes < lesser(few_puts, r->disk_size_bytes / 2);
     s->level = postbag__room_is_below(r, few_puts) || now_us < s->low_until_us
                    ? SPACE_LOW
                    : SPACE_SHORT;
-    /* This test ignores the database's free pages, because the WAL cannot use
-       them. */
+    /* Decide whether the disk is so full that an oversized database file must
+     * shrink at once.  The database's free pages do not count as free space here,
+     * because the WAL cannot use them. */
     s->is_tight = r->disk_free_bytes < r->bulk_floor + few_puts;
     share = ahead;
-    /* sure_bytes is how many more bytes are certain to fit into the database.
-       Without preallocation, a row needs new space twice: in the WAL and in the
-       database file.  Half of the free space would just suffice, so take a
-       third to leave a margin. */
+    /* Estimate how many more bytes are certain to fit into the database.  Without
+     * preallocation, a row needs new space twice: in the WAL and in the database
+     * file.  So at most half of the free space can become rows.  A third leaves a
+     * margin. */
     s->sure_bytes = r->disk_free_bytes / 3;
     /* Preallocation is no use on a copy-on-write file system, where every write
        takes new blocks. */
     if (!r->is_copy_on_write) {
         share = file_share(s, ahead, r->wal_bytes);
-        /* The spare file holds a part of the share.  Raise the share if needed,
-           so that the database file's own part is SPARE_AHEAD_BYTES, or the
-           whole original share if that is less. */
+        /* The spare file already holds r->spare_share bytes of the share, which
+         * might leave too little for the database file.  So raise the share until
+         * the database file gets at least SPARE_AHEAD_BYTES, or the whole amount
+         * that file_share returned if that is less. */
         share = greater(
             share, r->spare_share + lesser(share, SPARE_AHEAD_BYTES(r)));
         /* The database file gets the part of the share that the spare file does
@@ -191,8 +202,9 @@ static int is_short(const struct room *r)
 
 int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
 {
-    /* Leaving SPACE_FULL needs `stay` bytes of extra room.  That keeps the level
-       from flapping, since each change costs a write. */
+    /* Once the level is SPACE_FULL, it stays there until the room has grown by
+     * `stay` extra bytes.  That keeps the level from switching back and forth,
+     * which would cost a write each time. */
     int64_t stay =
         s->level == SPACE_FULL ? postbag__room_hysteresis(&s->room) : 0;
     int err;
@@ -235,9 +247,9 @@ int64_t postbag__disk_space_deadline(const struct disk_space *s)
     return s->level >= SPACE_LOW ? s->measured_us + GUARDED_US : INT64_MAX;
 }
 
-/* Measures the free space at the deadline, and also if the last measurement is
- * IDLE_US old.  That second case needs no deadline, because even an idle engine
- * takes a step every poll_ms. */
+/* Measures the free space if the deadline has come, or if the last measurement is
+ * IDLE_US old.  The engine need not be woken for the second case, because even an
+ * idle engine takes a step every poll_ms. */
 int postbag__disk_space_measure(struct disk_space *s, int64_t now_us)
 {
     int err;

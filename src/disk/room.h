@@ -1,30 +1,38 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Measures the *room*, the space that is left for messages, and decides whether
- * postbag_put may store a message.  disk.h explains how the disk budget's parts
- * work together.  SQLite's PRAGMA max_page_count cannot do this job: it is per
- * connection, ignores the WAL and rolls back the whole transaction.
+ * Decides whether the disk has enough space for postbag_put to store a message.
+ * Puts stop before the disk is full, for two reasons.  A bulk backlog must leave
+ * space for alarms.  And the relay needs space to drain the outbox, because
+ * recording a delivery is a write too.  See disk.h for the whole disk budget.
  *
- * The room (`bytes`) is at most the file system's free space plus the
- * database's free pages.  A copy-on-write file system needs new space to reuse
- * a page, so there the room is at most the free space.  A put needs
+ * The *room* (`bytes`) is the space that is left for messages.  It is at most the
+ * file system's free space plus the database's free pages.  On a copy-on-write file
+ * system the free pages do not count, because reusing a page takes new space.
+ *
+ * A put is accepted if
  *
  *     bytes > min_free_bytes + reserve     for priority 0 (bulk)
  *     bytes > min_free_bytes               for priority 1 to 3
  *
- * where 0 <= reserve <= 1 MiB.  On a nearly full disk, the message must also fit
- * into both the WAL and the database file, and within put_bytes.  put_bytes leaves
- * the relay enough space to copy the largest message to outbox_held, including its
- * write to the WAL.  On a disk that is too small for that, it leaves a fixed
- * fraction of the disk.  put_bytes does not apply on a copy-on-write file system.
- * Without these rules, a bulk backlog would shut out alarms, and a full outbox
- * could not drain, because recording a delivery is a write too.
+ * The reserve is the space that is kept for urgent messages, at most 1 MiB.
  *
- * The room is compared before the put, so the last put may cross its limit.
- * Other writers can take the room at any time.  Nothing is refused if the free
- * space is unknown, and a min_free_bytes of 0 turns both inequalities off.  A
- * reply that has waited for room, and moves to an empty outbox, only has to fit
- * (see is_draining in outbox/writer.h).
+ * On a nearly full disk, two more rules apply:
+ * - The message must fit into both the WAL and the database file.
+ * - The message must be no larger than put_bytes.  That limit leaves the relay
+ *   enough space to copy the largest message to outbox_held.  On a tiny disk it
+ *   leaves a fixed fraction of the disk instead.  A copy-on-write file system has
+ *   no such limit.
+ *
+ * Exceptions:
+ * - The room is checked before the put, so the last put may take it below the
+ *   limit.  Other writers can also use up the room at any time.
+ * - If the free space is unknown, every put is accepted.
+ * - A min_free_bytes of 0 turns off the two inequalities above.
+ * - A kept reply that moves to an empty outbox may use all free disk space (see
+ *   is_draining in outbox/writer.h).
+ *
+ * SQLite's PRAGMA max_page_count could not replace this module.  It applies to one
+ * connection only, ignores the WAL, and rolls back the whole transaction.
  *
  * Tests: unit_test_room, unit_test_small_disk, unit_test_disk_budget.
  */

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Detects a wrong device name, which may be why the broker refuses something.  The
- * usual ACL allows a device only the topics that contain its login name.  So the
- * name is suspect if it differs from the name in the certificate, or from the name
- * that the database was used with before.  Either difference can be intended, so it
- * is reported only if the broker refuses something.
+/* Explains a refusal by the broker, if its cause may be a wrong device name.  The
+ * usual ACL allows a device only the topics that contain its login name.
+ *
+ * The device's name may be wrong if it differs from:
+ * - the name in the device's certificate, or
+ * - the name that the device had earlier with this database.
+ *
+ * Either difference can be intended, so it is reported only if the broker refuses
+ * something.
  *
  * The table outbox_name has the current and the previous device name for each
  * destination.  It is created on demand.  This code runs on the engine's thread. */
@@ -19,7 +23,7 @@ struct device_name {
     /* A sentence that says which two names differ, or "" if the names agree. */
     char mismatch[256];
     uint32_t
-        generation; /* the number of the connection that `mismatch` is for */
+        generation; /* the connection for which `mismatch` was last computed */
     int is_stored, is_logged;
 };
 

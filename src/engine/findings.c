@@ -37,10 +37,12 @@ void postbag__findings_take_stats(
 
 /* ---- from the database ---- */
 
-/* Grades the age of the backlog and the number of refused messages.  Bulk messages
- * may be made to wait on purpose, and that time does not count as age.  Urgent
- * messages never wait on purpose.  So while bulk is made to wait, the age of the
- * oldest urgent message is read separately. */
+/* Grades the age of the backlog and the number of refused messages.
+ *
+ * Bulk messages may be made to wait on purpose, and that wait is subtracted from
+ * the backlog's age.  The subtraction could hide an old urgent message, which never
+ * waits on purpose.  So if bulk may have waited, the age of the oldest urgent
+ * message is read too, and the higher age is graded. */
 static int read_outbox(struct findings *f, const struct engine_context *ctx,
     const struct moment *now, struct postbag_status *s)
 {

@@ -76,8 +76,9 @@ static int receive(
         renamed.topic = topic;
         f = &renamed;
     }
-    /* This handles every QoS.  It first stores the QoS 0 commands that wait in
-     * memory, so that commands stay in order. */
+    /* Despite its name, postbag__qos0_accept takes commands of every QoS.  It first
+     * stores the QoS 0 commands that wait in memory, so that commands stay in
+     * order. */
     err = postbag__qos0_accept(&in->qos0, in->receiver, generation, f, qos);
     if (qos == 0)
         return err;

@@ -1,19 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Detects duplicate commands while storing them.
+ * Detects duplicate commands while storing them.  Every call is part of the
+ * caller's write transaction.
  *
- * A command is named by consumer, source and id (identity.h finds them), which
- * the inbox table keeps UNIQUE.  One INSERT ... ON CONFLICT both stores a new
- * command and recognises a known one, so no other writer can come in between.
- * The content hash tells a redelivery from another command under the same id.
+ * A command is identified by its consumer, source and id (see identity.h).  That
+ * combination is UNIQUE in the inbox table.  A single INSERT ... ON CONFLICT either
+ * stores a new command or recognises a known one, so no other writer can come in
+ * between.  For a known id, the hash of the content shows whether this is a
+ * redelivery or a different command.
  *
- * A command is known for as long as its row exists (inbox_retention.h).
- * retained.h covers MQTT retained messages, which can return after that.
- *
- * Every call is part of the caller's write transaction.
- *
- * A duplicate increments the column `seen`, so that its commit syncs.  Without
- * that sync, the duplicate's PUBACK could leave before the first copy is on disk.
+ * A duplicate is recognised for as long as the first copy's row exists
+ * (inbox_retention.h).  A broker can resend a retained message even later;
+ * retained.h handles that case.
  */
 #ifndef POSTBAG_SRC_DUPLICATES_H
 #define POSTBAG_SRC_DUPLICATES_H
@@ -36,12 +34,13 @@ POSTBAG_CHECK int postbag__store_unless_duplicate(struct db *db,
     const struct identity *identity, enum inbox_accepted *out);
 
 /*
- * The first step of postbag__store_unless_duplicate.  It inserts the row, or
- * counts a duplicate in the column `seen`.  If the id is known but the content
- * differs, nothing is written.
+ * The first step of postbag__store_unless_duplicate.  It inserts the row, or counts
+ * a duplicate in the column `seen`.  If the id is known but the content differs,
+ * nothing is written.
  *
- * The count makes the commit sync, which an empty commit would not do.  Without
- * that sync, the duplicate could be acknowledged before the first copy is on disk.
+ * A duplicate may be acknowledged only once the first copy is on disk, so its
+ * commit must sync.  SQLite does not sync a commit that has changed nothing.
+ * Counting the duplicate is the change that forces the sync.
  */
 POSTBAG_CHECK int postbag__inbox_accept(
     struct db *db, const struct inbox_arrival *a, enum inbox_accepted *out);

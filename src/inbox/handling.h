@@ -1,25 +1,28 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Runs the handler of one command in one write transaction.  Each worker has a
- * struct handling, with a database connection of its own, used by one thread.
+ * Runs the handler of one command in one write transaction.  Each worker thread has
+ * its own struct handling, with its own database connection.  The command is chosen
+ * under the write lock, so two workers never run the same one.
  *
- * The command is chosen under the write lock, so two workers never run the same
- * one.  A storage error can make SQLite end the transaction early.  Each further
- * statement would then commit on its own, so a commit hook turns those commits
- * into rollbacks.
+ * Storage errors.  Such an error can make SQLite end the transaction early.  Each
+ * further statement of the handler would then commit on its own.  A commit hook
+ * prevents that, by turning those commits into rollbacks.
  *
- * A handler that crashes cannot record its attempt.  So the attempt is counted
- * before the handler runs, in a synced commit.  To save syncs, a first attempt
- * skips this once the consumer's handler has returned at least once.  Retries are
- * always counted in advance.  A storage error undoes the count.
+ * Crashes.  A handler that crashes cannot record its attempt.  So the attempt is
+ * counted before the handler runs, in a synced commit.  If the attempt then fails
+ * because of a storage error, the count is taken back.  To save syncs, a command's
+ * first attempt is not counted in advance once the handler has shown that it
+ * returns (see is_proven below).
  *
- * A consumer's "slow part" is work that runs before its handler, outside any
- * transaction.  It gets a copy of the command, since an open statement would keep
- * the WAL from restarting.  Afterwards the worker checks that the command is still
- * due.  It does not check the expiry, since the work is done.  The command is not
- * marked as running, because a crash would leave that mark behind.  If the slow
- * part has an effect outside the database, its attempt is always counted first,
- * and its result stays in memory until it is committed.
+ * Slow work.  A consumer may have a function `slow`, which runs before its handler
+ * and outside any transaction.
+ * - `slow` gets a copy of the command.  Using the row itself would keep a statement
+ *   open, and SQLite could not restart the WAL meanwhile.
+ * - The command is not marked as running, because a crash would leave that mark
+ *   behind.  Instead, the worker checks afterwards that the command is still due.
+ * - The command cannot expire after `slow` has run, since the work is already done.
+ * - If `slow` has an effect outside the database, every attempt is counted in
+ *   advance.  The result of `slow` stays in memory until it is committed.
  */
 #ifndef POSTBAG_SRC_HANDLING_H
 #define POSTBAG_SRC_HANDLING_H
@@ -30,8 +33,8 @@
 #include "inbox/inbox_store.h"
 #include "inbox/loops/loops.h"
 
-/* The time limit for each of two waits: first for this process's other writers,
- * then for SQLite's write lock. */
+/* How long a worker waits to begin a transaction.  It may wait this long twice:
+ * first for this process's other writers, then for SQLite's write lock. */
 enum { HANDLING_LOCK_WAIT_MS = 1000 };
 
 /* The result of one attempt. */
@@ -60,7 +63,9 @@ struct unrecorded {
 struct handling {
     struct inbox_config config;
     struct db db;
-    struct stmt selected; /* holds the strings of the current command */
+    /* The statement that selected the current command.  It stays open, because the
+     * command's strings point into its row. */
+    struct stmt selected;
     struct postbag_writer *writer; /* passed to handlers */
     uint8_t boot[16];
     /* The copy of the command for a consumer's `slow` function. */
@@ -70,7 +75,8 @@ struct handling {
     struct echo echo;
     int has_warned_of_echo;
     int holds_gate;
-    int in_handler; /* SQLite denies BEGIN and COMMIT meanwhile */
+    /* Set while the handler runs.  SQLite then refuses BEGIN and COMMIT. */
+    int in_handler;
     /* The number of consecutive retries that a storage error or a size limit has
        caused.  They do not count as attempts. */
     uint32_t uncounted_retries;
@@ -79,7 +85,8 @@ struct handling {
     int64_t open_attempt;
     uint32_t max_attempts; /* of the current consumer */
     struct unrecorded unrecorded;
-    /* Commit even if that leaves too little disk space to drain the outbox. */
+    /* If set, a result is committed even if that leaves too little disk space to
+     * drain the outbox.  It is set for the last try to commit `unrecorded`. */
     int may_use_reserve;
 };
 
@@ -90,13 +97,16 @@ POSTBAG_CHECK int postbag__handling_open(
 void postbag__handling_close(struct handling *h);
 
 /*
- * Handle the consumer's next command, if one is still due.
- * from       skip earlier arrivals (bookmark.h)
- * is_proven  one flag per consumer, zero at open; set once a first attempt at
- *            one of its commands has returned from the handler
- * did_out    set to 1 if a handler ran or a command was dead-lettered
- * Returns OK.  After EBUSY, EIO, ENOSPC, ENOMEM or ECORRUPT the command is
- * unchanged.
+ * Handles the consumer's next command, if one is still due.
+ *
+ * from       The arrival number at which the search starts (bookmark.h).
+ * is_proven  A flag that the caller keeps for each consumer, initially 0.  It is
+ *            set once the handler has returned from a command's first attempt.
+ *            From then on, first attempts are not counted in advance.
+ * did_out    Set to 1 if a handler ran or a command was dead-lettered.
+ *
+ * Returns OK or an error.  After EBUSY, EIO, ENOSPC, ENOMEM or ECORRUPT, the
+ * command is unchanged.
  */
 POSTBAG_CHECK int postbag__handling_run(struct handling *h,
     const struct consumer *consumer, int64_t from, unsigned char *is_proven,

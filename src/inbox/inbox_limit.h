@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* The size of the inbox, and its limits.  The limits apply to unfinished commands
- * (due, deferred or claimed), and to replies that wait for room in the outbox.
- * Table inbox_sum holds the counters, and the triggers of schema/ddl.c maintain
- * them.  Done commands stay in the inbox so that their ids are remembered.  They
- * have a separate limit, so that they do not crowd out new commands. */
+/* Measures the size of the inbox, and stores its limits.
+ *
+ * The limits apply to unfinished commands (due, deferred or claimed), and to
+ * replies that wait for room in the outbox.  Done commands stay in the inbox so
+ * that their ids are remembered.  They have a separate limit, so that they do not
+ * crowd out new commands.
+ *
+ * The sizes are kept in table inbox_sum, which the triggers of schema/ddl.c
+ * update. */
 #ifndef POSTBAG_SRC_INBOX_LIMIT_H
 #define POSTBAG_SRC_INBOX_LIMIT_H
 

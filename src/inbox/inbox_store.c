@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Each update checks the state that it expects, so a due row becomes either
- * done or dead, exactly once. */
+/* Reads and updates the commands in the inbox.  Each UPDATE changes a row only if
+ * the row is still in the expected state.  So a due command becomes either done or
+ * dead, exactly once. */
 #include "inbox/inbox_store.h"
 
 #include <assert.h>
@@ -68,9 +69,9 @@ static void load_age(struct stmt *s, struct inbox_row *row)
     row->received.mono_ms = postbag__col_i64(s, 19);
 }
 
-/* The command's name: the part of the topic after "/cmd/", or else its last
- * level.  The search skips the second level, because a device may be named
- * "cmd". */
+/* Returns the command's name: the part of the topic after "/cmd/", or else the
+ * topic's last level.  A "cmd" at the second level is ignored, because that level
+ * may be a device's name, as in gw/cmd/cmd/reboot. */
 static const char *name_in(const char *topic)
 {
     const char *first = topic == NULL ? NULL : strchr(topic, '/');
@@ -164,8 +165,9 @@ static ptrdiff_t add_text(struct arena *a, const char *text)
     return postbag__arena_add(a, text, text == NULL ? 0 : strlen(text));
 }
 
-/* Collect offsets first and pointers last, because the arena may move while it
- * grows. */
+/* Copies the command's strings and payload into the arena, and points `c` to the
+ * copies.  The arena may move while it grows, so the pointers are computed only
+ * after everything is copied. */
 int postbag__command_copy(struct arena *a, struct postbag_command *c)
 {
     const char **const strings[] = {&c->consumer, &c->source, &c->topic,
@@ -288,10 +290,12 @@ static int require_change(struct db *db, int err)
     ", processed_ms = ?2, boot = ?4, mono_ms = ?5, attempts = attempts + ?3," \
     " error = NULL WHERE arrival = ?1 AND state = 'due'"
 
-/* Marking a row as done makes it smaller.  POSTBAG__INBOX_REPACK makes the freed
- * space reusable, but costs an extra write.  So the first UPDATE leaves it out
- * for two kinds of row: a small row, and the newest row, whose page the next
- * command will fill anyway.  The second UPDATE handles all other rows. */
+/* Marks a command as done, which makes its row smaller.  An UPDATE with
+ * POSTBAG__INBOX_REPACK makes the freed space reusable, but costs an extra write.
+ *
+ * That write is not worthwhile for a small row, or for the newest row, whose page
+ * the next command will fill anyway.  The first UPDATE handles these rows without
+ * repacking.  The second UPDATE handles all other rows. */
 int postbag__inbox_done(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts)
 {

@@ -3,7 +3,9 @@
 #include "maintenance/alarm.h"
 
 enum { CHECK_US = 100 * 1000, DISK_US = 1000 * 1000 };
-enum { HYSTERESIS = 50 }; /* per mille */
+/* A pressure level ends only when the fill has fallen this far below the level's
+ * threshold, in thousandths. */
+enum { HYSTERESIS = 50 };
 
 int postbag__alarm_level(int level, int64_t fill)
 {

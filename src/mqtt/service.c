@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See service.h.  Sources, besides those in profile.c:
+ * See service.h.  The rules come from the vendors' documentation: the pages that
+ * profile.c lists, and these:
  *
  * aws     iot/latest/developerguide: reserved-topics, jobs-mqtt-api,
  *         jobs-workflow-device-online, jobs-comm-notifications
@@ -16,16 +17,18 @@
 #define JOBS "$aws/things/+/jobs/"
 #define JOB_ID "{json:$.execution.jobId}/{json:$.execution.executionNumber}"
 
-/* The first match applies. */
+/* How to treat the messages that cloud services send.  A message gets the first
+ * rule that matches its profile and topic. */
 static const struct request_rule requests[] = {
     {"aws", EXECUTION "request/#", .identity = "topic:6",
         .reply_topic = "$aws/commands/{topic:3}/{topic:4}/executions/{topic:6}"
                        "/response/json"},
     {"aws", EXECUTION "response/accepted/#", .is_receipt = 1},
     {"aws", EXECUTION "response/rejected/#", .is_rejection = 1},
-    /* The command's id includes queuedAt, because the name of a deleted job can
-     * be used again.  Only ids are compared (MATCH_ID), because a job's times,
-     * status and presigned URLs change from one delivery to the next. */
+    /* The command's id includes queuedAt, because the name of a deleted job can be
+     * used again.  A redelivery is recognized by its id alone (MATCH_ID).  Its
+     * content is no help, because a job's times, status and presigned URLs change
+     * from one delivery to the next. */
     {"aws", JOBS "notify-next",
         .identity = JOB_ID "/{json:$.execution.queuedAt}," JOB_ID,
         .reply_topic =
@@ -43,8 +46,8 @@ static const struct request_rule requests[] = {
     {"iothub", "$iothub/methods/POST/#",
         .reply_topic = "$iothub/methods/res/200/?$rid={query:$rid}",
         .ttl_s = 300, .is_sent_once = 1, .is_only_filter = 1},
-    /* The request number cannot identify a command, since it restarts with the
-       server. */
+    /* The request number at the end of the topic cannot identify a command, since
+     * the numbering starts again when the server restarts. */
     {"thingsboard", "v1/devices/me/rpc/request/+",
         .identity = "json:$.params.id",
         .reply_topic = "v1/devices/me/rpc/response/{topic:6}"},

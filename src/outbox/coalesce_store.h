@@ -2,10 +2,10 @@
 /*
  * Queries for coalescing.  They find out whether a newer row replaces an older one.
  *
- * A row replaces the older rows that have the same `coalesce`, key and lane.  It
- * does so only for the destinations that it goes to.  So the coalescing trigger
- * deletes an older row only if the newer row goes to all of the older row's
- * destinations.
+ * A row replaces the older rows that have the same `coalesce`, key and lane, but
+ * only for its own destinations.  For example, a row for destination A replaces an
+ * older row for A and B only at A.  B still needs the older row, so the coalescing
+ * trigger does not delete it.
  */
 #ifndef POSTBAG_SRC_COALESCE_STORE_H
 #define POSTBAG_SRC_COALESCE_STORE_H

@@ -8,10 +8,11 @@
 
 #include "db/db.h"
 
-/* The name of a third trigger for drop_oldest, which only speeds up the search for
- * rows to drop.  The trigger stays in the database after a downgrade to release
- * 0.3.0.  There, `postbag verify` reports unknown triggers whose names begin with
- * outbox_, so this name has another prefix. */
+/* The name of the trigger that speeds up drop_oldest's search for rows to drop.
+ *
+ * Unlike the other triggers' names, it does not begin with outbox_.  The trigger
+ * stays in the database after a downgrade to release 0.3.0, and that release's
+ * `postbag verify` would report an unknown trigger with that prefix. */
 #define POSTBAG__SKIP_TRIGGER "postbag_skip_urgent"
 
 struct limits {

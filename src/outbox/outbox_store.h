@@ -34,20 +34,23 @@ void postbag__scan_begin(struct scan *s, const struct dest *d, int lane,
     int64_t after, uint32_t limit);
 POSTBAG_CHECK int postbag__scan_next(struct scan *s, struct scanned *out);
 void postbag__scan_end(struct scan *s);
-/* Checks a gap that a scan of the bulk lane found between the seqs `after` and
- * `seq`.  It searches that gap backwards for a bulk row.  If there is one, the
- * scan missed it because a page is misplaced, and the result is ECORRUPT. */
+/* Checks that a scan of the bulk lane, which jumped from the seq `after` to `seq`,
+ * has missed no row.  It looks up the row just before `seq`.  If that is a bulk row
+ * above `after`, the scan should have returned it.  A page must then be misplaced,
+ * and the result is ECORRUPT. */
 POSTBAG_CHECK int postbag__outbox_check_jump(
     const struct dest *d, int64_t after, int64_t seq);
 /* Reads all columns of the log row `seq`.  Returns OK, ENOTFOUND or another
  * error. */
 POSTBAG_CHECK int postbag__outbox_fetch(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out);
-/* Clears row->retain if a newer retained message on the same topic may already
- * have been sent.  The newer message can overtake this row if their priorities
- * differ, or if this row is being retried.  The check covers only forwarded
- * messages, because only forwarding records each topic's newest message in
- * outbox_meta. */
+/* Clears row->retain if a newer retained message on the same topic may already have
+ * been sent, so that this row cannot replace the newer value at the broker.  The
+ * newer message can have overtaken this row if their priorities differ, or if this
+ * row is being retried.
+ *
+ * Only forwarded messages are checked, because only forwarding records each topic's
+ * newest message in outbox_meta. */
 POSTBAG_CHECK int postbag__outbox_clear_stale_retain(
     const struct dest *d, struct row *row, int is_retry);
 /* Reads the four cursors, and restarts each lane from its cursor. */
@@ -67,8 +70,9 @@ POSTBAG_CHECK int postbag__outbox_release(
 POSTBAG_CHECK int postbag__outbox_note_ack(
     const struct dest *d, int lane, int64_t upto, const struct moment *now);
 
-/* Hashes a key or a topic; the result is never 0.  A collision only makes two
- * keys wait for each other. */
+/* Hashes a key or a topic; the result is never 0.  A collision is harmless:
+ * messages with two different keys then wait for each other, as if they had the
+ * same key. */
 uint32_t postbag__outbox_hash(const char *key);
 
 #endif

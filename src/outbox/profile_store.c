@@ -187,9 +187,9 @@ int postbag__profile_read(
 
 /* ---- setting a profile ---- */
 
-/* Returns 1 if the database already has this profile name and this trigger.  Even
- * with the same name, the stored trigger can differ if a library version with other
- * limits wrote it. */
+/* Returns 1 if the database already has this profile name and exactly this trigger.
+ * Comparing the name is not enough, because another version of the library may have
+ * written the trigger, with other limits for the same profile. */
 static int is_set(struct db *db, const char *dest, const char *name,
     const struct sql *trigger)
 {

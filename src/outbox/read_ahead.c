@@ -40,9 +40,9 @@ static int keep(struct read_ahead *r, struct stmt *s, struct arena *arena)
            arena->used <= sizeof(r->bytes) - r->used;
 }
 
-/* Reads as many rows of the range into `r` as fit.  An error just ends the
- * reading: it will occur again, and be reported, when that row is fetched
- * alone. */
+/* Reads as many rows of the range into `r` as fit.  If a row cannot be read, the
+ * reading stops without reporting the error.  That row is later fetched on its own,
+ * and the error is reported then. */
 static void fill(struct read_ahead *r, struct db *db, struct row_range range,
     struct arena *arena)
 {

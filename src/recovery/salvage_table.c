@@ -21,9 +21,9 @@
 /* ---- the statements ---- */
 
 /*
- * How a table's rows are addressed: by rowid, by primary key, or not at all.
- * The last applies to a rowid table with columns named rowid, _rowid_ and oid,
- * which make the real rowid inaccessible.
+ * How a table's rows are addressed: by rowid, by primary key, or not at all.  The
+ * last case arises if a table has columns of its own named rowid, _rowid_ and oid.
+ * SQL then has no name left for the real rowid.
  */
 enum salvage_by { SALVAGE_BY_ROWID, SALVAGE_BY_KEY, SALVAGE_BY_NOTHING };
 
@@ -64,16 +64,20 @@ struct salvage_sql {
 };
 
 /*
- * Common table expressions for the plans. ?1 is the damaged table, and ?2 is
- * the new one.
+ * Common table expressions that describe the table's columns, for the queries that
+ * generate a plan.  ?1 is the name of the damaged table, and ?2 the name of the new
+ * one.
  *
- *   x             the table's columns, with their parameter numbers
- *   k             the columns of its primary key
- *   names, marks  the column list and the parameter list
- *   id            a usable name for the rowid, possibly the INTEGER PRIMARY KEY
- *                 (which has no index)
- *   up, down      ORDER BY terms for ascending and descending key order
- *   same          a condition that compares the key with the parameters
+ *   x   the table's columns, each with its parameter number
+ *   k   the columns of its primary key
+ *   c   one row with pieces of SQL:
+ *       names     the list of columns
+ *       marks     the list of parameters, one per column
+ *       id        a name for the rowid.  If other columns have all three standard
+ *                 names, it is the INTEGER PRIMARY KEY, recognized as a primary
+ *                 key that has no index.
+ *       up, down  the ORDER BY terms for ascending and descending key order
+ *       same      a condition that compares the key with the parameters
  */
 #define WITH_COLUMNS \
     "WITH x AS (SELECT *, sum(hidden = 0) OVER (ORDER BY cid) AS place" \
@@ -139,8 +143,8 @@ static int plan_by_key(struct salvage_sql *q)
 }
 
 /*
- * The scan uses NOT INDEXED, because an index would return the rows in another
- * order.
+ * The scan says NOT INDEXED, so that SQLite reads the table itself.  Reading
+ * through an index would change the order of the rows.
  */
 static int plan_by_nothing(struct salvage_sql *q)
 {
@@ -236,8 +240,9 @@ struct walk {
 /* ---- one row ---- */
 
 /*
- * Is this a read error that may affect only the current row? That includes EIO,
- * because a single storage block may be bad.
+ * Returns 1 if this read error may be limited to the current row, so that the copy
+ * should go on with other rows.  Even EIO may be, because a single storage block
+ * can be bad.
  */
 static int is_damage(int err)
 {
@@ -294,10 +299,12 @@ struct stretch {
     int beyond; /* how many rows in succession lay outside the range */
 };
 
-/* Tells the `lost` callback about a row that could be read, but that the new table
- * rejected.  Such a row counts as damaged, not as an unreadable range.  The scan in
- * the other direction may report it again.  Rowid 0 is not reported, because the
- * callback takes 0 to mean an unknown range. */
+/* Reports one row to the `lost` callback.  The row was readable, but the new table
+ * rejected it.  It is counted in t->damaged and not in t->holes.  If both the
+ * upward and the downward scan read the row, it may be reported twice.
+ *
+ * A row with rowid 0 is not reported, because the callback would take 0 to mean an
+ * unknown range. */
 static int lose_row(struct walk *w, int64_t key)
 {
     struct salvage_table *t = w->t;
@@ -392,9 +399,10 @@ static int walk(
     return err;
 }
 
-/* Checks that the damage really begins after the last rowid that a scan read: a
- * seek to the next rowid must fail too.  If the seek succeeds, that last rowid
- * was itself damaged, so is_doubtful is set to widen the search. */
+/* Checks whether the last rowid that a scan read can be trusted.  The scan stopped
+ * at damage, so a seek to the next rowid should meet that damage and fail.  If the
+ * seek succeeds, the last rowid was itself damaged.  is_doubtful is then set, which
+ * widens the search. */
 static void confirm_stop(struct walk *w, int down, const struct stretch *x)
 {
     if (x->taken == 0 || x->last == (down ? INT64_MIN : INT64_MAX))
@@ -503,8 +511,9 @@ static int search(struct walk *w, int64_t lo, int64_t hi)
 
 /* Returns the lowest rowid to search in the gap between the upward and the downward
  * scan.  Normally that is the last rowid that the upward scan read.  If that scan
- * read nothing, the result is a guess, which assumes that the rowids are
- * consecutive and start at 1. */
+ * read nothing, the result is a guess: GUESS rowids below the end of the downward
+ * scan, or 1 if that is higher.  (If the downward scan got below rowid 1, the
+ * result is INT64_MIN.) */
 static int64_t first_of(const struct stretch *up, const struct stretch *down)
 {
     if (up->taken)
@@ -551,7 +560,8 @@ static int copy_by_rowid(struct walk *w)
 
 /* ---- a table without rowids ---- */
 
-/* Sets is_out_of_order unless the row just inserted sorts last in the new table. */
+/* Checks that the rows arrive in key order.  The row that was just inserted should
+ * sort last in the new table.  If it does not, is_out_of_order is set. */
 static int check_order(struct walk *w, struct stmt *from)
 {
     int err = SQL_FIND(
@@ -616,9 +626,9 @@ static int copy_by_key(struct walk *w)
 
 /* ---- the whole table ---- */
 
-/* Runs quick_check on a table whose rowid is inaccessible.  A misplaced page
- * normally shows itself by rowids that are out of order.  Without the rowids, only
- * SQLite's own check can detect it. */
+/* Runs SQLite's quick_check to detect a misplaced page, in a table whose rowids we
+ * cannot read.  In other tables, we notice such a page ourselves, because the
+ * rowids come out of order. */
 static int run_quick_check(struct walk *w)
 {
     int err = SQL_FIND(w->t->from,

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Copies the readable rows of one table of a damaged database into another
- * database. An unreadable page loses only its own rows. Runs on the caller's
- * thread, with two connections.
+ * Copies the readable rows of one table from a damaged database into a new one.  It
+ * runs on the caller's thread, with one connection to each database.
  *
- * It reads the table from both ends, and then searches the rest for readable
- * rows by bisection.  That search can miss rows next to a bad page if their
- * keys are far apart.  SQLite's own tools are no alternative: .recover fails on
- * Debian 12, and .dump stops at the first bad page.
+ * It reads the table from both ends until it meets damage.  It then searches the
+ * part in between for readable rows, by bisection.  So normally only the rows of
+ * the unreadable pages are lost.  But the search can miss rows next to such a page
+ * if their keys are far apart.
+ *
+ * SQLite's own tools cannot do this job: .recover fails on Debian 12, and .dump
+ * stops at the first bad page.
  */
 #ifndef POSTBAG_SRC_SALVAGE_TABLE_H
 #define POSTBAG_SRC_SALVAGE_TABLE_H
@@ -22,10 +24,10 @@ struct salvage_table {
     const char *name;
     const char *into; /* the name in `to`, or NULL for the same name */
     /*
-     * Called for each unreadable range of rowids, with both ends included. The
-     * range may have held fewer rows, or none. hi is INT64_MAX if the table's
-     * end is unknown. Both are 0 if the table has no rowids, or its rows are
-     * out of order.
+     * Called for each unreadable range of rowids, from `lo` to `hi` inclusive.
+     * Some or all of those rowids may never have had a row.  `hi` is INT64_MAX if
+     * the table's end is unknown.  `lo` and `hi` are both 0 if the range is
+     * unknown, because the table has no rowids or its rows are out of order.
      */
     int (*lost)(void *ctx, const char *name, int64_t lo, int64_t hi);
     void *ctx;
@@ -36,9 +38,9 @@ struct salvage_table {
     struct postbag_fault fault; /* the first read error */
 };
 
-/* Copies the readable rows of the table.  Returns OK even if rows were lost.
- * Otherwise it returns ENOMEM, an error of t->to, or the nonzero result of the
- * `lost` callback. */
+/* Copies the readable rows of the table.  Returns OK even if rows were lost.  It
+ * fails only with ENOMEM, an error of the database t->to, or the nonzero result of
+ * the `lost` callback. */
 POSTBAG_CHECK int postbag__salvage_table(struct salvage_table *t);
 
 #endif

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The keys of outbox_meta. Other releases read them, and stored triggers
- * contain some, so keys and values are part of the database format.
+ * The keys of the table outbox_meta.  Keys and values are part of the database
+ * format, because other releases read them and stored triggers contain some keys.
  *
- * Each comment gives the value's format and the file that owns it. If a macro
- * is a prefix, its comment first says which suffix completes the key. A macro
- * that ends in _END is the first text after all keys with that prefix, for a
- * range query. The macros have no SQL quotes.
+ * Each comment gives the value's format and the file that owns the key.
+ *
+ * Some macros are only a prefix, and their comment says what the key ends in.  A
+ * prefix may have a second macro, ending in _END, for range queries.  Its text
+ * sorts right after all keys with that prefix.  No macro includes SQL quotes.
  *
  * The clients in port/python and port/node also use some keys, which
  * docs/database-format.md lists.
@@ -30,15 +31,18 @@
  */
 #define META_SCHEMA_OLDEST "schema_oldest"
 /*
- * The schema version up to which an upgrade has converted the old rows.  Only a
- * later release writes this key.  See schema/version.c.
+ * The schema version up to which an upgrade has converted the old rows.  This
+ * release only reads the key, which is meant for future releases to write.  See
+ * schema/version.c.
  */
 #define META_SCHEMA_FILLED "schema_filled"
 /* 16 random bytes that identify this log. See maintenance/witness.c. */
 #define META_STREAM "stream"
-/* A 16-byte hash of the machine id at the last open. See maintenance/witness.c. */
+/* A 16-byte hash of the machine id at the last open, to detect that the database
+ * was copied.  See maintenance/witness.c. */
 #define META_MACHINE "machine"
-/* The file's inode at the last open, or 0 if unknown. See maintenance/witness.c. */
+/* The database file's inode at the last open, to detect that the file was replaced.
+ * It is 0 if unknown.  See maintenance/witness.c. */
 #define META_FILE "file"
 
 /* ---- stored options and limits ---- */
@@ -61,11 +65,12 @@
 /* The disk space in bytes that puts must leave free. See disk/room.c. */
 #define META_MIN_FREE_BYTES "min_free_bytes"
 /*
- * These two keys limit INSERTs by plain SQL while disk space is short.  A
- * trigger makes two estimates of the space used by all rows ever put.  One
- * estimate suits small rows, and the other suits large rows.  Each key holds
- * the limit for one estimate.  An INSERT is refused only if it exceeds both
- * limits.  See disk/sql_guard.c.
+ * These two keys limit INSERTs by plain SQL while disk space is short.
+ *
+ * A trigger computes two upper bounds for the space that all rows put so far have
+ * taken.  One bound is more accurate for small rows, and the other for large rows.
+ * Each key holds the limit for one bound.  An INSERT is refused only if both bounds
+ * exceed their limits.  See disk/sql_guard.c.
  */
 #define META_ROOM_SMALL "room_small"
 #define META_ROOM_LARGE "room_large"
@@ -93,15 +98,17 @@
 #define META_RECEIPTS "receipts/"
 /*
  * A destination's totals of lost messages and commands.  The key ends in the
- * destination's name.  The value is a JSON array that starts with the time of
- * the save: the wall clock, the time since boot and the first bytes of the boot
- * id.  A count and an age in seconds follow for each row of POSTBAG_LOSS_MAP.
+ * destination's name.  The value is a JSON array of:
+ * - the time when it was saved, as wall-clock time, time since boot, and the first
+ *   bytes of the boot id;
+ * - for each kind of loss in POSTBAG_LOSS_MAP, a count and an age in seconds.
  * See query/loss_store.c.
  */
 #define META_LOSSES "losses/"
 /*
- * The newest seq at the time when a standby relay last asked for a drain. Rows
- * up to it ignore batch_wait_ms. See sender/batch/wait.c.
+ * A standby relay's request that the active relay send the waiting rows at once,
+ * ignoring batch_wait_ms.  The value is the newest seq at the time of the request.
+ * See sender/batch/wait.c.
  */
 #define META_DRAIN "drain"
 
@@ -138,8 +145,9 @@
 #define META_CONSUMERS "consumers/"
 #define META_CONSUMERS_END "consumers0"
 /*
- * The key ends in a destination's name. The value is a JSON object that maps
- * consumers to their reply_priority, as text. See inbox/consumer_store.c.
+ * The option reply_priority of a destination's consumers.  The key ends in the
+ * destination's name.  The value is the text of a JSON object that maps each
+ * consumer to its priority.  See inbox/consumer_store.c.
  */
 #define META_REPLY_PRIORITY "reply-priority/"
 #define META_REPLY_PRIORITY_END "reply-priority0"
@@ -167,10 +175,10 @@
 /* ---- feedback loops; all belong to inbox/loops/loops.c ---- */
 
 /*
- * The key ends in a consumer's name.  The value is a text: a limit in 10
- * digits, and then the consumer's topic filter.  The limit is how often a
- * handler's output may come back as a command before that counts as a feedback
- * loop.
+ * A consumer's topic filter and loop limit, with which any process can detect a
+ * feedback loop.  The key ends in the consumer's name.  The value is a text: the
+ * limit in 10 digits, followed by the filter.  The limit says how often a handler's
+ * output may come back as a command before that counts as a loop.
  */
 #define META_LOOP_CONSUMER "consumer:"
 #define META_LOOP_CONSUMER_END "consumer;"
@@ -180,17 +188,19 @@
  */
 #define META_ECHO_SERIAL "echo"
 /*
- * How much of the limit for feedback loops a chain has used.  A chain is a
- * series of commands in which each was put by the handler of the one before.
- * The key ends in the chain's serial number, in 12 digits.
+ * How much of the loop limit one chain of commands has used up.  In a chain, each
+ * command is a message that the previous command's handler has put.  The key ends
+ * in the chain's serial number, in 12 digits.
  */
 #define META_ECHO_CHAIN "echo#"
 /*
- * One key for each echo: a message that a handler has put and that is expected
- * back as a command.  The key ends in a hash of consumer and topic, and a
- * serial number.  The value is a blob with the message's id, the hash of its
- * payload, whether it counts as a loop, and the chain of commands that it
- * belongs to.
+ * One key for each echo: a message that a handler has put and that is expected back
+ * as a command.  The key ends in a hash of consumer and topic, followed by the
+ * echo's serial number.  The value is a blob of:
+ * - the message's id;
+ * - the hash of its payload;
+ * - a digit that says whether the message exceeds the loop limit;
+ * - the serial number of its chain.
  */
 #define META_ECHO "echo:"
 #define META_ECHO_END "echo;"
@@ -198,11 +208,12 @@
 /* ---- forwarding ---- */
 
 /*
- * The topic filters that an MQTT session for forwarding may still be subscribed
- * to.  The key ends either in "local/" and a client id, or in "remote/", the
- * destination, "/" and a server.  The value is lines of text.  The first line
- * is 1 if some filters may lack the option No Local, and otherwise 0.  Each
- * further line is a filter.  See bridge/subscriptions.c.
+ * The topic filters that an MQTT session for forwarding may still be subscribed to.
+ * The key ends in "local/<client id>" or "remote/<destination>/<server>".
+ *
+ * The value is a text with one filter per line, after a first line with a flag.
+ * The flag is 1 if some filters may lack the option No Local, and otherwise 0.  See
+ * bridge/subscriptions.c.
  */
 #define META_FORWARD_FILTERS "forward-filters/"
 /*
@@ -223,10 +234,10 @@
  */
 #define META_FORWARD_BROKERS "forward-brokers/"
 /*
- * The newest message with RETAIN that was forwarded into the outbox on a topic.
- * An older message must not overwrite it at the broker.  The key ends in a hash
- * of the topic, in hex.  The value is 4 * seq + priority.  See
- * outbox/retain_sql.h.
+ * The newest message with RETAIN that was forwarded into the outbox on a topic.  It
+ * is recorded to keep an older message from replacing its retained value at the
+ * broker.  The key ends in a hash of the topic, in hex.  The value is 4 * seq +
+ * priority.  See outbox/retain_sql.h.
  */
 #define META_RETAIN_OUT "retain/"
 /*

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A token bucket.  Its capacity, which is the burst after a pause, is an eighth
- * of the rate and at least one token.  So at most the rate plus that burst is
- * taken in any second.  It counts whole millionths of a token, so rounding
- * errors do not add up.  This module does no I/O.
+ * A token bucket, which limits the rate of sending.  This module does no I/O.
  *
- * It starts empty, so a restart causes no burst.  It may go into debt, so a
- * message larger than the bucket still leaves.
+ * - The bucket holds an eighth of a second's tokens, and at least one.  That
+ *   capacity is the largest burst after a pause.  So in any second, at most `rate`
+ *   tokens plus the capacity are taken.
+ * - It starts empty, so a restart causes no burst.
+ * - It may go into debt, so that a message can be sent even if it needs more tokens
+ *   than the bucket holds.
+ * - It counts in millionths of a token, so that rounding errors do not add up.
  */
 #ifndef POSTBAG_SRC_BUCKET_H
 #define POSTBAG_SRC_BUCKET_H

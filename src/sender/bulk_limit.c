@@ -11,13 +11,14 @@ enum {
     MIN_BYTES = 6144, /* TCP needs a few segments to repair a loss quickly */
     START_BYTES = 8192,
     MAX_BYTES = 1 << 28,
-    /* To measure the round trip, the link's queue is left to empty, and the
-     * link is then idle for one round trip.  So this many round trips must pass
-     * between such measurements. */
+    /* The number of round trips between two measurements of the round trip.
+     * Measuring is costly: bulk pauses until the link's queue is empty, and the
+     * link is then idle for one round trip. */
     TRIPS_PER_DRAIN = 32
 };
 
-/* A quick handshake shows a fast link, so the limit starts higher. */
+/* Sets the initial limit for a new connection.  The quicker the handshake was, the
+ * faster the link, and so the higher the limit. */
 void postbag__bulk_limit_restart(struct bulk_limit *b, int64_t handshake_us)
 {
     uint32_t ms = (uint32_t)(handshake_us / 1000) + 1;
@@ -52,11 +53,12 @@ static void measure(
     b->measured_us = now_us;
 }
 
-/* Returns how long a PUBACK may take although no packets queue on the link.
- * That is four round trips: the normal one, one if the broker uses Nagle's
- * algorithm (mosquitto does), and two to repair a lost segment.  On a slow link
- * such as GPRS it returns less than that, so that alarms wait less.  This costs
- * little throughput. */
+/* Returns the longest PUBACK delay that can occur without any queueing on the link.
+ * That is four round trips: the normal one, one more if the broker uses Nagle's
+ * algorithm (mosquitto does), and two to repair a lost TCP segment.
+ *
+ * On a slow link such as GPRS, the result is less than four round trips.  That
+ * lowers the bulk limit, so alarms wait less, and it costs little throughput. */
 static uint32_t unqueued_ms(uint32_t path_ms)
 {
     uint32_t ms = 4 * path_ms;
@@ -66,11 +68,14 @@ static uint32_t unqueued_ms(uint32_t path_ms)
     return ms - (uint32_t)lesser(ms - LONG_MS, GIVEN_UP_MS);
 }
 
-/* Returns the PUBACK delay that the bulk limit aims at.  path_ms is the round
- * trip that the transport reports, without the time to transmit a packet.
- * trip_ms is the measured time from a send to its PUBACK.  If path_ms is far
- * below trip_ms, the transport has probably measured only the way to a proxy.
- * path_ms is then estimated from trip_ms instead. */
+/* Returns the PUBACK delay that the bulk limit aims at: a round trip plus some time
+ * for queueing.  It uses two measures of the round trip:
+ * - trip_ms is the time that we measured from a send to its PUBACK.
+ * - path_ms is what the transport reports.  It excludes the time to transmit a
+ *   packet.
+ *
+ * If path_ms is far below trip_ms, the transport has probably measured only the way
+ * to a proxy.  path_ms is then estimated from trip_ms instead. */
 static uint32_t target_ms(const struct bulk_limit *b)
 {
     uint32_t trip_ms = b->trip_ms;
@@ -82,11 +87,13 @@ static uint32_t target_ms(const struct bulk_limit *b)
     return trip_ms > unqueued_ms(path_ms) ? trip_ms : unqueued_ms(path_ms);
 }
 
-/* Decides whether to let the link's queue empty, in order to measure the round
- * trip again.  That is done at intervals, because a round trip that has grown
- * would otherwise be mistaken for queueing.  It is also done when packets get
- * much smaller.  The old round trip includes the time to transmit a large
- * packet, so it would hide the queueing delay of small ones. */
+/* Decides whether to pause bulk until the link's queue is empty, in order to
+ * measure the round trip again.  There are two reasons to measure:
+ * - The last measurement is old.  If the round trip has grown since, we would
+ *   mistake the extra delay for queueing.
+ * - Packets have become much smaller.  The last measurement includes the time to
+ *   transmit a large packet.  Compared with it, a small packet would seem punctual
+ *   even after waiting in a queue. */
 static void plan_drain(struct bulk_limit *b, uint32_t packet, int64_t now_us)
 {
     b->is_draining |= packet < b->trip_packet - b->trip_packet / 3 ||
@@ -103,8 +110,8 @@ void postbag__bulk_limit_update(
 
     measure(b, slot->packet, delay_ms, now_us);
     fits = (int64_t)slot->flight * target_ms(b) / delay_ms;
-    /* The last batch that is sent may cross the limit, on average by half of
-     * its size.  Subtract that much to make up for it. */
+    /* Batches are sent until the bytes in flight exceed the limit.  So they
+     * overshoot it, on average by half a batch.  Aim lower by that much. */
     if (slot->more != 0)
         fits -= slot->packet / 2;
     if (delay_ms > QUEUE_MS)

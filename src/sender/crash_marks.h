@@ -1,24 +1,27 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Counts crashes against the message that was in flight, to find a message that
- * kills the process.
+ * Finds a message that kills the process, by counting each crash against the
+ * message that was in flight.
  *
  * A crashed process can record nothing.  So a *crash mark* is committed before the
- * send.  It names the row, and counts one crash in advance.  An answer from the
- * broker or a disconnect undoes that count.  A reboot also counts as a crash.
- * Otherwise a watchdog that reboots the device would hide the bad message.
+ * send.  It names the row, and counts one crash in advance.  If the process lives
+ * to see the broker's answer or a disconnect, it takes that count back.
  *
+ * A reboot counts as a crash too, because a bad message may make a watchdog reboot
+ * the device.  But an ordinary power cut must never cost a message.  So when in
+ * doubt, no crash is counted.
+ *
+ * The relay grows more careful with each crash:
  * - After a clean stop, no row is marked.
- * - After one crash, the first row of each lane and the first held row are
- *   marked.  The whole send window is still used, because sending one row at a
- *   time would cost 64 syncs after each power cut.
- * - After two to four crashes, rows are marked and sent one at a time, for at
- *   most one window of rows.
- * - After five crashes, the row is a suspect (retry/poison.c).
+ * - After one crash, the first row of each lane and the first held row are marked.
+ *   Rows are still sent at full speed, because sending them one at a time would
+ *   cost 64 syncs after each power cut.
+ * - After two to four crashes, rows are marked and sent one at a time.  That lasts
+ *   for at most as many rows as the send window holds.
+ * - After five crashes, the marked row becomes a suspect (retry/poison.c).
  *
- * When in doubt, no crash is counted, because a power cut must never cost a
- * message.  A lane's mark is stored beside its cursor, and a held row's mark is
- * stored in that row.  So marks have no rows of their own that would need deleting.
+ * A lane's mark is stored beside its cursor, and a held row's mark is stored in
+ * that row.  So marks never have to be deleted separately.
  */
 #ifndef POSTBAG_SRC_SENDER_CRASH_MARKS_H
 #define POSTBAG_SRC_SENDER_CRASH_MARKS_H
@@ -41,7 +44,8 @@ struct crash_mark {
     /* 1 if `crashes` includes one crash that is counted in advance. */
     int is_flying;
     int is_unsaved; /* the mark must be committed before the next send */
-    /* Set until the broker has answered a row of this lane in this process. */
+    /* Set from the restart until the broker first answers a row of this lane.
+     * While it is set, a row up to `upto` is marked even after a single crash. */
     int is_open;
 };
 
@@ -50,9 +54,11 @@ struct crash_marks {
     uint32_t left; /* rows still to be sent one at a time */
     /* Set if rows are sent one at a time because a held row has caused crashes. */
     int is_for_held;
-    int did_isolate; /* this process began by sending rows one at a time */
-    /* Rows are still sent one at a time, so the cursor is synced after each
-     * result. */
+    /* Set if this process began by sending rows one at a time.  The rows that were
+     * in flight at the crash are then never sent in a batch. */
+    int did_isolate;
+    /* Set while rows are sent one at a time.  The cursor is then saved and synced
+     * after each row's result. */
     int syncs_cursor;
 };
 
@@ -68,9 +74,9 @@ int postbag__marks_crashes(const struct crash_marks *m, int which, int64_t seq);
  * the row, or 0 if a crash would prove nothing. */
 void postbag__marks_note_send(
     struct crash_marks *m, int which, int64_t seq, int crashes, int counts);
-/* Call when this row will be the only one in flight.  If a crash was counted in
- * advance against another row, this takes it back, because that row was not sent
- * after all. */
+/* Call before sending a row while nothing else is in flight.  Another row may still
+ * have a crash counted in advance, although it was not sent after all.  This
+ * function takes that count back. */
 void postbag__marks_note_alone(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_answer(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_disconnect(struct crash_marks *m);

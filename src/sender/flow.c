@@ -102,10 +102,12 @@ void postbag__flow_note_more(struct flow *f)
     f->has_more = 1;
 }
 
-/* Returns 1 if this send must leave one slot and an eighth of the bytes free for
- * urgent lanes.  That applies to bulk, except on a turn that lane_share gives to
- * bulk (is_owed).  Urgent lanes wait until that turn is over.  A lower limit would
- * delay the turn, and so delay them too. */
+/* Returns 1 if this send must leave part of the send window free for urgent
+ * messages: one slot, and an eighth of the bytes.
+ *
+ * Bulk must do so, except on a turn that the option lane_share guarantees to it
+ * (is_owed).  Urgent messages wait until such a turn is over.  Restricting bulk
+ * would make the turn last longer, and so delay them. */
 static int leaves_room(const struct turn *t)
 {
     return t->lane == 0 && !t->is_owed;
@@ -128,9 +130,9 @@ int postbag__flow_has_bytes(
     return fits(f, t, f->window.bytes + bytes, f->ctx->config->window_bytes);
 }
 
-/* Records that a message waits because the messages in flight leave no room for it.
- * If the broker throttles, the throttling is the cause, so the messages in flight
- * do not count as blocking. */
+/* Records that the messages in flight block another message, by leaving no room for
+ * it.  While the broker throttles us, they do not count as blocking, because the
+ * throttling is then the cause of the wait. */
 static void note_no_room(struct flow *f)
 {
     f->is_blocking = !postbag__flow_is_throttled(f);
@@ -141,10 +143,10 @@ static int is_paced(const struct flow *f, const struct turn *t)
     return t->lane == 0 || f->ctx->config->pace_all;
 }
 
-/* If a row does not fit into the send window, all lanes stop for this step, so
- * that freed room is kept for that row.  Small messages would otherwise starve a
- * large one.  With pace_all, a row that waits for the rate limit stops all lanes
- * too. */
+/* Decides whether a row may be sent now.  If the row does not fit into the send
+ * window, all lanes stop for this step.  Otherwise small messages would take any
+ * room that becomes free, and a large one would never fit.  With the option
+ * pace_all, all lanes also stop while a row waits for the rate limit. */
 int postbag__flow_admit(
     struct flow *f, const struct turn *t, uint32_t bytes, int is_alone)
 {
@@ -297,10 +299,12 @@ void postbag__flow_note_puback(struct flow *f, int64_t now_us)
         f->allowed++;
 }
 
-/* Throttling may shrink the send window to one slot.  With so small a window, Paho
- * may send each message a second late.  Option `window` has a higher minimum for
- * that reason.  Here the delay is acceptable, because a throttled link is slow
- * anyway. */
+/* Handles a send that the broker has turned down.  If the broker is throttling us,
+ * the send window is halved, down to one slot.
+ *
+ * With a single slot, Paho may send each message a second late.  That is why the
+ * option `window` has a higher minimum.  Here the delay is acceptable, because a
+ * throttled link is slow anyway. */
 void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us)
 {
     if (postbag__verdict(reason) != VERDICT_THROTTLE) {
@@ -316,8 +320,9 @@ void postbag__flow_back_off(struct flow *f, int64_t now_us)
     f->retry_us = now_us + STORAGE_RETRY_US;
 }
 
-/* Are a few urgent messages overtaking bulk?  If most messages in flight are
- * urgent, they are a backlog and not an alarm. */
+/* Returns 1 if the urgent messages in flight look like an alarm, which corking must
+ * not delay.  They do unless they outnumber the bulk messages in flight.  In that
+ * case they are taken for an urgent backlog. */
 static int has_alarm(const struct flow *f)
 {
     uint32_t urgent = f->window.used - f->bulk.in_flight;
@@ -348,11 +353,13 @@ void postbag__flow_cork(struct flow *f, int64_t now_us)
 
 /* ---- timeouts ---- */
 
-/* Returns how long to wait for a PUBACK.  The default grows with the round-trip
- * time, because TCP's retransmissions are slow when the modem's queue is long.  The
- * default is also long enough to send all bytes in flight at the speed that the
- * handshake had.  That is needed behind a proxy, where we may not see how many
- * bytes have reached the broker. */
+/* Returns how long to wait for a PUBACK.  Unless the option ack_timeout_ms is set,
+ * the wait grows on a slow link, in two ways:
+ * - It grows with the round-trip time, because TCP retransmits slowly when the
+ *   modem's queue is long.
+ * - It grows with the bytes in flight, assuming that they travel as slowly as the
+ *   handshake did.  This estimate is needed behind a proxy, where we may not see
+ *   whether the bytes are still on their way to the broker. */
 int64_t postbag__flow_ack_timeout_us(const struct flow *f)
 {
     const struct link *l = f->ctx->link;
@@ -386,9 +393,9 @@ const char *postbag__flow_gives_up(struct flow *f, int64_t now_us)
         postbag__transfer_update(&f->transfer, f->ctx->link, now_us);
     if (f->has_id_conflict)
         return "the broker reports our packet id in use (0x91)";
-    /* Give up only if the transport's last rejection of a send is recent.  After an
-     * old rejection, the transport may work again, and we may just have had no row
-     * to send since. */
+    /* Give up the connection if the transport has been rejecting our sends for
+     * wait_us.  The last rejection must be recent.  An old one proves nothing,
+     * because we may simply have had no row to send since then. */
     if (f->rejected_us != 0 && f->window.used == 0 &&
         now_us < f->retry_us + RECENT_US && now_us - f->rejected_us >= wait_us)
         return "the transport rejects every send but reports no disconnect";

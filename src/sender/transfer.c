@@ -10,9 +10,9 @@ enum {
      * bound. */
     SLACK = 64,
     REACTION_MS = 1500, /* a broker's time to react, beyond two round trips */
-    /* The broker reads whole TLS records of 16 KiB.  So it may see a packet's
-     * header only when a whole record has arrived.  HEADER_BYTES is that size
-     * plus a margin. */
+    /* How many bytes may have to arrive before the broker can see a packet's
+     * header.  The broker reads only whole TLS records, of up to 16 KiB.  The rest
+     * is a margin. */
     HEADER_BYTES = 24 * 1024
 };
 

@@ -30,8 +30,8 @@ struct slot postbag__transmit_slot(
 POSTBAG_CHECK int postbag__transmit_frame(struct transmit *x,
     const struct turn *t, const struct postbag_frame *frame,
     struct slot *message, int is_alone, uint32_t *token_out);
-/* Sends a frame that is not a row.  Returns the errors of a transport's send, and
- * EINVAL if the frame breaks the broker's limits. */
+/* Sends a frame that does not come from a stored message.  Returns the result of
+ * the transport's `send`, or EINVAL if the frame breaks the broker's limits. */
 POSTBAG_CHECK int postbag__transmit_aside(
     struct transmit *x, const struct postbag_frame *frame);
 

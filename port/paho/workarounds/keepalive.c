@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workarounds for Paho's keep alive, which cannot change during a connection.
+ * Chooses the keep alive for each connection, so that a large message on a slow
+ * link does not end the connection.
  *
- * A PINGREQ has to wait behind a large PUBLISH.  Paho 1.3.12 to 1.3.16 then ends
- * the connection, although data is still flowing.  The broker may end it for the
- * same reason, or while its PINGRESP waits behind a download.  So the next
- * connection gets a longer keep alive, unless the user or the broker has chosen
- * the value.
+ * A ping can be delayed in two ways while data is still flowing:
+ * - Our PINGREQ waits behind a large PUBLISH.  Paho 1.3.12 to 1.3.16 then ends the
+ *   connection, and the broker may do so too.
+ * - The broker's PINGRESP waits behind a large incoming message, which can end the
+ *   connection too.
+ *
+ * Paho cannot change the keep alive during a connection.  So the next connection
+ * gets a longer one, unless the user or the broker has chosen the value.
  */
 #include "workarounds.h"
 
@@ -30,10 +34,9 @@ unsigned postbag__paho_keepalive_can_grow(const struct paho *t)
     return !s->is_keepalive_fixed && s->keepalive_shift < SHIFT_MAX;
 }
 
-/* Chooses the next connection's keep alive.  The keep alive grows if it was too
- * short for a transfer.  On a slow link it grows once even without such a
- * transfer, because a ping can wait there behind the bytes of another
- * connection. */
+/* Chooses the next connection's keep alive.  It is made longer if it was too short
+ * for a transfer.  On a slow link it is also made longer once as a precaution,
+ * because a ping can be stuck behind the traffic of another connection. */
 void postbag__paho_keepalive_plan(
     struct paho *t, unsigned has_backlog, unsigned was_short)
 {

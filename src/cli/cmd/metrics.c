@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The `postbag metrics` command.  It omits the sample if a value is unknown,
- * because a zero would look like a counter reset or an empty outbox.  No label
- * contains a topic or an id. */
+/* The `postbag metrics` command, which prints metrics for Prometheus.  An unknown
+ * value is left out, because printing 0 would look like a counter reset or an empty
+ * outbox.  Labels never contain a topic or an id. */
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -121,8 +121,8 @@ static struct computed compute(const struct report *r)
 
     if (r->relay != RELAY_UNKNOWN)
         c.relay_up = r->relay == RELAY_RUNS;
-    /* Without the relay's state file, an outage cannot be detected.  So a
-     * missing file has its own metric. */
+    /* An outage shows only in the relay's state file.  If that file is missing, an
+     * outage would go unnoticed, so a separate metric reports the missing file. */
     c.state_missing = r->relay != RELAY_STOPPED && !l->is_known;
     if (r->relay == RELAY_STOPPED)
         c.connected = 0;
@@ -133,9 +133,9 @@ static struct computed compute(const struct report *r)
         c.inbound_connected = strcmp(l->inbound, "up") == 0;
     c.session_expiry_s = l->session_expiry_s;
     c.stalled = r->is_hung || l->stalled[0] != '\0';
-    /* Report how long ago the relay took the lease over.  A count of takeovers
-     * would not show a new one, because each relay counts only its own, so the
-     * value would stay at 1. */
+    /* Report how long ago this relay took over the lease.  A count of takeovers
+     * would be useless for alerts.  Each relay counts only its own takeovers, so
+     * the count would be 1 both before and after another relay took over. */
     if (l->stats.takeovers != 0)
         c.takeover_age_s = when_boot_ms() / 1000 - l->stats.takeover_s;
     return c;
@@ -145,7 +145,8 @@ static struct computed compute(const struct report *r)
 enum source { OF_STATUS, OF_STATS, OF_LIVE, OF_RECEIPTS, OF_COMPUTED };
 
 static const struct series {
-    /* If both are NULL, the row is another sample of the previous row's metric. */
+    /* The metric's name and help text.  Both are NULL in a row of this table that
+     * adds another sample to the previous row's metric. */
     const char *name, *help;
     const char *labels;
     size_t
@@ -285,8 +286,9 @@ static int read_value(
         return *value >= 0;
     if (s->source == OF_STATUS || s->source == OF_RECEIPTS)
         return r->has_status;
-    /* The remaining sources come from the relay's state file, which must be
-     * current.  For OF_LIVE, a value of 0 also means unknown. */
+    /* OF_STATS and OF_LIVE values come from the relay's state file, so they are
+     * known only if that file is current.  An OF_LIVE value of 0 means unknown
+     * too. */
     return report_link_is_known(r) && (s->source == OF_STATS || *value != 0);
 }
 

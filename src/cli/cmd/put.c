@@ -146,9 +146,9 @@ static int refuse_size(void)
         CLI_ERROR, "not queued: payload is larger than max_payload");
 }
 
-/* Read the whole input as the payload.  Bytes beyond max_payload are counted but
- * not stored.  The database is asked for max_payload only if the input is longer
- * than SHORT_BYTES. */
+/* Read the whole input as the payload.  Input beyond max_payload is only counted,
+ * so that it can be refused as too large.  Input of up to SHORT_BYTES is read
+ * without looking up max_payload in the database. */
 static int read_payload(
     struct postbag_admin *a, struct source *s, struct postbag_message *m)
 {
@@ -177,9 +177,10 @@ static int read_payload(
     return CLI_OK;
 }
 
-/* Queue each input line as a message.  Each line is committed as it arrives,
- * because a pipe may then be silent for hours.  Blank lines are skipped, because
- * an empty retained message would clear its topic's retained value. */
+/* Queue each input line as a message.  Each line is committed as soon as it
+ * arrives, because the next line from a pipe may take hours.  Blank lines are
+ * skipped, because an empty retained message would clear its topic's retained
+ * value. */
 static int put_lines(
     struct postbag_admin *a, struct source *s, struct postbag_message *m)
 {

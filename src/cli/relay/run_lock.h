@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /* Ensures that only one instance of a consumer's `exec` program runs at a time,
- * even with several relays or after a crash.  For each run, the relay locks the
- * file <db>-exec-<hash of the consumer>, and records the run in it.  The record is
- * cleared when the program exits by itself.  So a relay that finds a record knows
- * that a run was interrupted, and ends that run's remaining processes before it
- * starts the program again.  The file is never synced: no process survives a power
- * cut, so the record is not needed after one. */
+ * even with several relays or after a crash.
+ *
+ * For each run, the relay locks the file <db>-exec-<hash of the consumer>, and
+ * writes a record of the run into it.  It clears the record when the program exits
+ * by itself.
+ *
+ * So a relay that finds a record knows that a run was interrupted.  It ends the
+ * remaining processes of that run before it starts the program again.
+ *
+ * The file is never synced.  No process survives a power cut, so the record is not
+ * needed after one. */
 #ifndef POSTBAG_CLI_RUN_LOCK_H
 #define POSTBAG_CLI_RUN_LOCK_H
 
@@ -19,7 +24,8 @@ struct pid_space {
     /* The inode of the PID namespace.  It does not identify the namespace by
      * itself, because a later namespace can get the same inode. */
     uint64_t inode;
-    /* When process 1 started, or 0 if /proc hides that process. */
+    /* When process 1 started, which tells two namespaces with the same inode apart.
+     * It is 0 if /proc hides that process. */
     int64_t init_started_ms;
 };
 
@@ -28,13 +34,16 @@ struct pid_space {
 struct run {
     struct pid_space space;
     int64_t session; /* the program's session id; 0 if there is no run */
-    /* Times since boot, just before and just after the fork. */
+    /* The time since boot just before and just after the fork.  Comparing a
+     * process's start time with these helps to tell whether it belongs to the
+     * run. */
     int64_t before_ms, after_ms;
     int64_t timeout_ms;
     char id[48]; /* the value of RUN_VARIABLE */
 };
 
-/* Before the first use, set the three strings, set fd to -1, and zero the rest. */
+/* Before the first use, set db_path, db_name and consumer, set fd to -1, and zero
+ * the rest. */
 struct run_lock {
     const char *db_path, *db_name, *consumer;
     int fd;

@@ -290,9 +290,9 @@ static int fill(FILE *to, const struct plan *p)
 {
     int fd = fileno(to);
 
-    /* A failure of fchmod is ignored, since some file systems have no permissions.
-     * That exposes no secret, because the configuration parser refuses a file with
-     * a secret on such a file system. */
+    /* The file starts out private.  Make it readable for all, unless it may hold a
+     * secret.  A failure of fchmod is ignored, since some file systems have no
+     * permissions. */
     if (!may_hold_secret(p))
         (void)fchmod(fd, 0644);
     else if (p->owner.uid != geteuid() &&

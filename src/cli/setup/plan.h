@@ -49,12 +49,13 @@ struct plan {
     /* Where a fleet's devices get their names. */
     enum { NAME_MACHINE_ID, NAME_FILE, NAME_CERTIFICATE } name_source;
     int is_mqtt_311;
-    /* Set if setup may choose a better folder for `db`.  That requires that
-     * --db was not given.  For a fleet, setup must also be running on an
-     * embedded system, whose folders are presumably like those of the fleet's
-     * devices. */
+    /* Set if setup may replace `db` with a path on persistent, writable storage.
+     * It may do so only if --db was not given.  For a fleet, it may do so only when
+     * it runs on an embedded system, because only then are this machine's folders
+     * likely to match those of the fleet's devices. */
     int may_move_db;
-    /* storage_set_limits sets these two, after plan_make. */
+    /* The size limits of the outbox and the inbox.  storage_set_limits sets them
+     * after plan_make. */
     int64_t max_bytes, inbox_max_bytes;
 };
 

@@ -120,9 +120,10 @@ static int copy_members(
 
     if (err != 1)
         return err;
-    /* SQLite would cut a text at an escaped NUL.  So the query replaces each NUL by
-     * \u0001, and the loop below skips any member with such a control character.
-     * The query also omits a numeric id that SQLite would round. */
+    /* Read the members, except those that SQLite would alter:
+     * - A text with a NUL would be cut short.  The query replaces each NUL by the
+     *   control character \u0001, which makes the loop below skip that member.
+     * - A numeric id might be rounded.  The query omits such an id. */
     err = SQL_SELECT(e->db, &s,
         "SELECT key, iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
         " FROM json_each("

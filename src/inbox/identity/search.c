@@ -23,11 +23,14 @@ struct identifier {
     int is_default; /* the option `identity` has its default value */
     enum no_id_policy no_id;
     uint32_t max_payload; /* larger events are not parsed; 0: no limit */
-    /* From postbag__identifier_set_rules. */
+    /* The rules for the current command, set by postbag__identifier_set_rules: a
+     * cloud service's rule, and the consumer's own options. */
     const struct request_rule *rule;
     const char *own_identity, *own_no_identity;
 
-    struct event event; /* the frame last identified */
+    /* The frame that was last passed to postbag__identify, with its CloudEvent
+     * attributes.  Content hashes and templates take their values from it. */
+    struct event event;
     /* If the frame's id is its correlation data, this is the frame's response
      * topic.  Otherwise it is NULL.  The topic goes into the content hash, to tell
      * apart two requesters that use the same correlation data. */
@@ -184,10 +187,11 @@ static int is_quoted_json(const struct postbag_frame *f)
     return f->payload_len >= 2 && (p[0] == '"' || p[0] == '\'') && p[1] == '{';
 }
 
-/* An SQL test that the JSON string at `path` contains no NUL.  SQLite cuts a text
- * at a NUL, so two different ids might become equal.  Given the same path twice,
- * json_extract returns the string inside a JSON array, where a NUL is still visible
- * as \u0000. */
+/* An SQL test that the JSON string at `path` contains no NUL.  SQLite cuts an
+ * extracted string at a NUL, so two different ids might become equal.
+ *
+ * To see the uncut string, the test passes the path to json_extract twice.  The
+ * result is then a JSON array, in which a NUL is still written as \u0000. */
 #define HAS_NO_NUL(path) \
     "instr(replace(json_extract(?1, " path ", " path "), '\\\\', '')," \
     " '\\u0000') = 0"
@@ -313,7 +317,8 @@ static int search_location(struct identifier *i, const struct postbag_frame *f,
     return POSTBAG_OK;
 }
 
-/* A template_lookup that takes its values from the frame last identified. */
+/* A template_lookup.  It takes a field's value from the frame that was last passed
+ * to postbag__identify. */
 static int look_up(
     void *ctx, const char *name, size_t len, char value[TEMPLATE_VALUE_SIZE])
 {
@@ -355,8 +360,9 @@ static void add_text(struct sha256 *h, const char *text)
     postbag__sha256_field(h, text, length(text));
 }
 
-/* Hashes the frame that was last identified.  If `stable` is not NULL, it is hashed
- * in place of the payload. */
+/* Hashes the content of the frame that was last passed to postbag__identify.  If
+ * `stable` is not NULL, that text is hashed in place of the payload.  It lets the
+ * caller leave out the parts that change between deliveries. */
 static void hash_content(const struct identifier *i, const char *topic,
     const char *stable, uint8_t out[SHA256_BYTES])
 {
@@ -498,9 +504,10 @@ int postbag__identify(
     i->requester = NULL;
     if (err == POSTBAG_OK)
         err = search_all(i, f, out);
-    /* If a structured CloudEvent gave no id, search again with its attributes as
-     * user properties.  Unless that search finds an id, keep the source that the
-     * first search found. */
+    /* If the frame is a structured CloudEvent and no id was found, search a second
+     * time.  This time the event's attributes count as user properties.  If the
+     * second search finds no id either, *out keeps the `source` from the first
+     * search. */
     if (err == POSTBAG_OK && !out->found && i->event.stable != NULL) {
         struct identity other = *out;
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lets an application fetch and finish commands itself, as handling.c does for a
- * handler.
+ * Lets an application fetch commands and finish them itself, instead of having a
+ * handler called (handling.c).
  *
  * One statement selects a command, and a later one marks it as done.  The write
- * lock need not be held in between.  That is safe because the second statement
- * changes only a row that is still due, and commits together with the command's
- * effect.
+ * lock need not be held in between, so two processes may fetch the same command.
+ * It still takes effect only once: marking succeeds only if the command is still
+ * due, and the mark commits together with the command's effect.
  */
 #include "inbox/pull/pull.h"
 
@@ -37,12 +37,16 @@ static struct inbox_now now_of(const struct postbag_writer *w)
 /* ---- bookmarks --------------------------------------------------------- */
 
 /*
- * A mark is the position at which a writer continues its search for a consumer's
- * next command.  It saves rescanning the commands that wait for a retry.
+ * A mark remembers where a writer's search for a consumer's next command ended.
+ * The next search continues there, instead of reading again all the commands that
+ * wait for a retry.
  *
- * Other processes may fetch the same consumer's commands, and the application may
- * roll back.  So the search restarts from the beginning whenever a retry falls
- * due, after an operator's requeue or discard, and once a minute.
+ * A command before the mark can become ready again.  So the search restarts from
+ * the beginning:
+ * - whenever a retry falls due;
+ * - after an operator has requeued or discarded a command;
+ * - once a minute, because other processes may fetch the same consumer's commands,
+ *   and the application may roll back.
  */
 enum { VALID_MS = 60 * 1000, CONSUMERS = 8 };
 
@@ -52,7 +56,9 @@ struct mark {
        retry, or for an older command of their key. */
     int64_t from;
     int64_t repairs, since_ms, until_ms;
-    /* The database's data version when a command was last found or changed. */
+    /* The database's data version when this writer last found or changed a command.
+     * While the version stays the same, an open transaction may contain an
+     * uncommitted change to that command. */
     unsigned version;
 };
 
@@ -60,8 +66,8 @@ struct pull_bookmarks {
     struct mark marks[CONSUMERS];
 };
 
-/* Finds or creates the consumer's mark: its search position in the inbox.  When
- * all marks are in use, further consumers share the last one. */
+/* Finds or creates the consumer's mark: its search position in the inbox.  When all
+ * marks are in use, a further consumer takes over the last one. */
 static struct mark *mark_of(struct pull_bookmarks *b, const char *consumer)
 {
     struct mark *m = b->marks;
@@ -75,11 +81,13 @@ static struct mark *mark_of(struct pull_bookmarks *b, const char *consumer)
     return m;
 }
 
-/* Checks whether the search may continue at the position m->from.  Returns 1 if
- * it may, 0 after resetting that position, or an error.  The position is always
- * reset if the inbox has only a few rows.  It is also reset while commands wait
- * for a missing version, because such a command can become due without this
- * writer noticing. */
+/* Checks whether the search may continue at the position m->from.  Returns 1 if it
+ * may, 0 after resetting that position, or an error.
+ *
+ * Besides the cases listed above struct mark, two more reset the position:
+ * - The inbox has so few unfinished commands that searching them all is cheap.
+ * - A command waits for a missing version.  Such a command can become due without
+ *   this writer noticing. */
 static int check_mark(struct mark *m, struct db *db,
     const struct inbox_now *now, int64_t *newest_out)
 {
@@ -147,8 +155,8 @@ static int select_next(struct postbag_writer *w, struct stmt *s,
 }
 
 /* Moves all search positions back to the command `arrival`.  Call it in the
- * transaction that changes that command, because later commands with the same key
- * may then become ready. */
+ * transaction that changes that command.  Earlier searches have skipped the later
+ * commands with the same key, and the change may allow those to run. */
 static void rewind_marks(struct postbag_writer *w, int64_t arrival)
 {
     for (int i = 0; w->bookmarks != NULL && i < CONSUMERS; i++) {
@@ -265,10 +273,12 @@ int postbag_inbox_next(
     size = out->struct_size;
     err = find(w, &selected, consumer, &found);
     postbag__finish(&selected);
-    /* Note where this command's messages begin, to detect feedback loops.  Under
-       the write lock, every message from now on is an effect of the command, even
-       one inserted by plain SQL.  Without the lock, only this writer's puts
-       count. */
+    /* To detect feedback loops, we need to know which messages this command causes.
+     * They are the messages from the seq first_put on.
+     * - In a transaction, we hold the write lock.  So every later message is caused
+     *   by the command, even one inserted by plain SQL.
+     * - Outside a transaction, other writers may add messages too.  So first_put
+     *   stays 0 until this writer puts a message. */
     w->first_put = 0;
     if (err == POSTBAG_OK && postbag__in_transaction(&w->db))
         err = postbag__loops_next_seq(&w->db, &w->first_put);
@@ -373,8 +383,9 @@ int postbag_inbox_put_off(struct postbag_writer *w, int64_t arrival,
     err = take_options(&mine, &w->db.fault);
     if (err == POSTBAG_OK)
         err = postbag_begin(w);
-    /* postbag_begin sets is_nested if a transaction was already open.
-     * postbag_end would clear that flag, but this function does not call it. */
+    /* If a transaction was already open, postbag_begin has failed and set
+     * is_nested, for postbag_end to clear.  This function never calls postbag_end,
+     * so it clears the flag itself. */
     w->is_nested = 0;
     if (err == POSTBAG_OK)
         err = end_own(w, 1, put_off(w, arrival, &mine, &is_dead));

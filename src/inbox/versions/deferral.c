@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Table inbox_key holds the last accepted version of each key.  Triggers
- * (schema/ddl.c) delete a key's row together with the command that had that
- * version, or with the key's last deferred command.  So there are never more keys
- * than commands.
+ * Keeps the commands of a key in the order of their versions.  If a version is
+ * missing, a later command can be *deferred*: it waits for the missing one.  That
+ * version may never arrive, so both the waiting time and the number of waiting
+ * commands are limited.
  *
- * A deferred command waits for a missing version.  That wait is limited in time
- * and in rows, since the version may never arrive.
+ * Table inbox_key holds the last accepted version of each key.  The table never has
+ * more rows than the inbox, because triggers (schema/ddl.c) clean it up.  They
+ * delete a key's row when the command with that version is deleted, or when the
+ * key's last deferred command is.
  */
 #include "inbox/versions/versions.h"
 
@@ -18,11 +20,10 @@
 
 /* ---- the last version of a key ----------------------------------------- */
 
-/* Selects the version that `version` is compared with, for consumer ?1 and key
- * ?2.  That is normally the last accepted version.  But an operator may have
- * discarded the versions directly after that one, and those must not look like a
- * gap.  The query then selects the highest of these discarded versions that is
- * below `version`. */
+/* Selects the version that counts as coming before `version`, for consumer ?1 and
+ * key ?2.  That is normally the last accepted version.  But versions that an
+ * operator has discarded must not look like a gap, so they count too.  For example,
+ * if 3 was accepted and 4 and 5 were discarded, the result for version 6 is 5. */
 #define SELECT_PREVIOUS(version) \
     "WITH RECURSIVE come(v) AS (SELECT last_version FROM main.inbox_key" \
     "  WHERE consumer = ?1 AND key = ?2" \
@@ -119,9 +120,9 @@ static int release_row(struct db *db, const char *consumer, const char *key,
     return record_version(db, consumer, key, row->version, arrival);
 }
 
-/* Ends the wait of the key's deferred commands, lowest version first.  It passes
- * over at most `gaps` gaps in the versions, whatever version_gap says, and stops
- * at the next gap. */
+/* Ends the wait of the key's deferred commands, lowest version first.  It normally
+ * stops at the first gap in the versions.  `gaps` is the number of gaps to ignore
+ * before stopping, whatever the option version_gap says. */
 static int release_key(struct db *db, const struct consumer *who,
     const char *key, int64_t wall_ms, int64_t gaps)
 {
@@ -160,10 +161,11 @@ static int defer(
         SQL_INT(a->now.mono_ms + who->versions.defer_ms));
 }
 
-/* Defers the new row if lower versions of its key are deferred.  Such versions
- * can exist even if version_gap is now `accept`, because it may have been `defer`
- * earlier.  The new row must not overtake those versions, so it gets their
- * deadline. */
+/* Defers the new row if lower versions of its key are deferred, so that it cannot
+ * overtake them.  It gets the deadline of the highest of those versions.
+ *
+ * This is called when the option version_gap is `accept`.  Deferred versions can
+ * still exist then, left from a time when the option was `defer`. */
 static int defer_behind_lower(struct db *db, const struct consumer *who,
     const struct inbox_arrival *a, int64_t *is_deferred)
 {
@@ -178,10 +180,9 @@ static int defer_behind_lower(struct db *db, const struct consumer *who,
         SQL_TO(is_deferred));
 }
 
-/* If too many commands wait for missing versions, this releases the waiting
- * commands that have the new row's key.  In a full inbox, even one waiting
- * command is too many, because there would be no room to store the missing
- * version. */
+/* Releases the deferred commands of the new row's key, if the consumer has too many
+ * deferred commands.  If the inbox is full, they are released whatever their
+ * number, because the missing version could not be stored even if it arrived. */
 static int enforce_row_limit(
     struct db *db, const struct consumer *who, const struct inbox_arrival *a)
 {
@@ -225,10 +226,12 @@ int postbag__versions_note_stored(
 static int select_overdue(struct db *db, struct stmt *s,
     const struct consumer *who, const struct inbox_now *now)
 {
-    /* A deadline that is more than most_ms away is implausible, and counts as
-     * passed.  most_ms is normally defer_ms.  But if the consumer no longer
-     * defers gaps, the defer_ms that it used earlier is unknown.  most_ms is then
-     * the longest possible delay. */
+    /* most_ms is the longest time that a command can have left to wait.  A deadline
+     * that is further away is implausible, and counts as passed.
+     *
+     * Normally most_ms is the option defer_ms.  But the consumer may have stopped
+     * deferring, and we do not know which defer_ms it used before.  The longest
+     * possible delay is then assumed. */
     int64_t most_ms = who->versions.gap == ORDER_DEFER
                           ? (int64_t)who->versions.defer_ms
                           : POSTBAG__INBOX_DELAY_MS;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Compares the versions of a key, and applies a consumer's rules.  This module
+/* Compares a command's version with the previous version of its key.  A consumer's
+ * rules then decide whether a gap, a repeat or a step back is refused.  This module
  * does no I/O. */
 #ifndef POSTBAG_SRC_INBOX_VERSIONS_ORDER_H
 #define POSTBAG_SRC_INBOX_VERSIONS_ORDER_H

@@ -31,10 +31,13 @@ static int64_t age_of(
     return i < s->count ? since_ms(&s->list[i].at, now) : 0;
 }
 
-/* Returns the cost of removing mark i.  Without that mark, its rows would seem
- * younger than they are, and the cost is the largest such error, in thousandths of
- * the true age.  The error is largest for a row that was put right after mark i -
- * 1.  The rows of mark 0 can be of any age, so mark 0 gets the highest cost. */
+/* Returns the cost of removing mark i, so that the cheapest mark can be removed.
+ *
+ * Without mark i, its rows would be dated by the next mark, and would seem too
+ * young.  The cost is the largest such error, in thousandths of the row's true age.
+ * That error occurs for the oldest possible row, one that was put right after the
+ * previous mark.  The first mark has no previous one, so its rows can be of any
+ * age, and it gets the highest cost. */
 static int64_t loss_of(
     const struct first_seen *s, int i, const struct moment *now)
 {
@@ -84,8 +87,10 @@ static int is_of_use(
         return 1;
     if (live->first_held == 0 || mark->seq < live->first_held)
         return 0;
-    /* The mark's rows are all settled, so only held rows could still need it.  It
-     * is useless if an earlier mark of the same boot covers all held rows. */
+    /* The mark's rows are all settled, so only the age of a held row could still
+     * depend on it.  A row's age comes from the oldest mark that includes the row.
+     * So this mark is useless if an earlier mark of the same boot includes all held
+     * rows. */
     for (int j = 0; j < i; j++)
         if (s->list[j].seq >= live->last_held &&
             is_of_boot(&s->list[j].at, &mark->at))

@@ -28,13 +28,15 @@ void postbag__ttl_read(struct stmt *s, struct ageing *out);
 POSTBAG_CHECK int postbag__ttl_held(
     const struct dest *d, int64_t after, struct ageing *out);
 
-/* Finds the rows that have a ttl_ms but may lack a usable timestamp, now or after
- * a reboot.  Their age is counted from when the relay first saw them.
- *
- * *newest gets the seq of the last such row in the log, or 0.  *live gets the
- * range of seqs of such held rows.  That range includes dead rows and copies of
- * unconfirmed rows, since both may be sent again.  live->settled is also lowered,
- * to below the oldest unconfirmed row. */
+/* Finds the rows whose age must be counted from when the relay first saw them.
+ * These rows have a ttl_ms, but their timestamp may be unusable, now or after a
+ * reboot.  The results are:
+ * - *newest: the seq of the last such row in the log, or 0.
+ * - live->first_held and live->last_held: the range of seqs of such rows among the
+ *   held ones.  Dead rows and owed rows count as held here, since both may be sent
+ *   again.
+ * - live->settled: lowered to below the oldest unconfirmed row, since that row may
+ *   be sent again too. */
 POSTBAG_CHECK int postbag__ttl_unstamped(
     const struct dest *d, int64_t *newest, struct live_rows *live);
 /* postbag__ttl_load reads the times at which rows were first seen.

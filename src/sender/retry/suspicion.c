@@ -60,11 +60,13 @@ void postbag__suspicion_forget(struct suspicion *s, int64_t seq)
 
 /* ---- isolating and setting aside ---- */
 
-/* Counts a disconnect, and decides whether to send messages one at a time.
- * s->disconnects counts only connections on which no message was acknowledged.
- * That would miss a bad message that always follows an accepted one.  So
- * shared_failures also counts the disconnects at which the same message was the
- * oldest of several in flight. */
+/* Counts a disconnect, and decides whether to send messages one at a time.  Either
+ * of two counters can start that:
+ * - s->disconnects counts the connections in a row on which the broker accepted no
+ *   message.
+ * - shared_failures counts the disconnects at which one particular message was the
+ *   oldest of several in flight.  This catches a bad message even if the broker
+ *   accepts another message before each disconnect. */
 static void count_disconnect(
     struct suspicion *s, uint32_t lost, enum suspicion_end end)
 {
@@ -76,15 +78,17 @@ static void count_disconnect(
         s->disconnects = SUSPICION_DISCONNECTS;
     if (s->disconnects >= SUSPICION_DISCONNECTS && s->to_isolate < lost)
         s->to_isolate = lost;
-    /* This message has failed among others again, although single sends were tried.
-     * Rows of other lanes have used up those sends, so allow more of them. */
+    /* We have already sent messages one at a time, yet this message has again
+     * failed with others in flight.  So rows of other lanes must have used up
+     * to_isolate before this message had its turn.  Isolate more rows this time. */
     if (shared > SUSPICION_FAILURES)
         s->to_isolate = lost + OTHER_LANES_ROWS;
 }
 
 /* Counts a failure of the oldest message in flight.  After SUSPICION_FAILURES
- * failures, the verdict is to set the message aside.  The count is not reset.  So
- * if the caller cannot store that verdict, the next failure gives it again. */
+ * failures, the verdict is to set the message aside.  The caller may fail to store
+ * that verdict.  So the count is kept, and the next failure gives the same
+ * verdict. */
 static enum suspicion_verdict count_failure(struct suspicion *s)
 {
     if (++record_of(s, s->oldest)->failures < SUSPICION_FAILURES)
@@ -94,11 +98,14 @@ static enum suspicion_verdict count_failure(struct suspicion *s)
     return SUSPICION_SET_ASIDE;
 }
 
-/* Handles a PUBACK timeout.  It counts as a failure of the oldest message if the
- * broker has acknowledged a later one.  It also counts as a failure if that message
- * was alone in flight, and either we send one at a time or other messages wait for
- * it.  If several were in flight and others wait for them, the timeout counts as a
- * disconnect.  Enough disconnects make us send one at a time. */
+/* Handles a PUBACK timeout.  The timeout counts as a failure of the oldest message
+ * in flight in these cases:
+ * - The broker has answered a later message, and so has skipped this one.
+ * - The message was alone in flight because we are sending one at a time.
+ * - The message was alone in flight, and other messages were waiting for it.
+ *
+ * If several messages were in flight and blocked others, the timeout counts as a
+ * disconnect instead.  Repeated disconnects make us send one message at a time. */
 static enum suspicion_verdict count_timeout(
     struct suspicion *s, uint32_t lost, int blocks_others)
 {
@@ -115,10 +122,12 @@ static enum suspicion_verdict count_timeout(
 
 /* ---- dead-lettering ---- */
 
-/* Could an outage explain this disconnect?  A broker that objects to a packet hangs
- * up right after the packet's header or its last byte.  So a connection that breaks
- * elsewhere in the packet points to an outage.  A long silence may be an outage
- * too, if the link has recently had an outage. */
+/* Returns 1 if an outage could explain this disconnect.  There are three signs:
+ * - The transport reports that the network failed.
+ * - The connection broke in the middle of the packet.  A broker that objects to a
+ *   packet would hang up right after its header or its last byte.
+ * - The connection ended after a long silence, and the link has recently had an
+ *   outage. */
 static int may_be_outage(const struct suspicion *s, enum suspicion_end end,
     const struct disconnect *d)
 {
@@ -131,14 +140,15 @@ static int may_be_outage(const struct suspicion *s, enum suspicion_end end,
 }
 
 /* Decides what becomes of a suspect that was alone in flight at a disconnect.  If
- * the broker reports an exceeded quota, the suspect only uses one attempt and does
- * not die at once.  Other messages may have used up the quota. */
+ * the broker reports an exceeded quota, other messages may have used up that quota.
+ * So the suspect then only loses one attempt, instead of dying at once. */
 static enum suspicion_verdict judge_suspect(
     struct suspicion *s, enum suspicion_end end, const struct disconnect *d)
 {
-    /* If a slow transfer times out, the message may not be to blame.  A proxy
-     * accepts all bytes at once, so we would not see an outage between the proxy
-     * and the broker. */
+    /* In two cases, one failure is too little to make the message dead.  One is
+     * that an outage has interrupted the message before.  The other is a timeout of
+     * a slow transfer.  Its cause may be an outage behind a proxy, which we cannot
+     * see because the proxy accepts all our bytes at once. */
     int is_doubtful =
         d->has_met_outage || (end == SUSPICION_SILENCE && d->is_slow);
 
@@ -151,10 +161,12 @@ static enum suspicion_verdict judge_suspect(
         return SUSPICION_COUNT;
     if (end == SUSPICION_BLAME || !is_doubtful)
         return SUSPICION_DEAD;
-    /* Count the attempt provisionally: if the reconnect fails, there was an outage,
-     * and the count is withdrawn.  But the count is final if the broker had just
-     * received the message's last byte.  The message may then have crashed the
-     * broker, which also makes the reconnect fail. */
+    /* Count the attempt provisionally.  If the reconnect fails, the disconnect was
+     * an outage, and the count is withdrawn.
+     *
+     * The exception is a disconnect right after the message's last byte.  The
+     * reconnect may then fail because the message has crashed the broker, so the
+     * count is final. */
     s->is_provisional = d->transfer != TRANSFER_JUST_DONE;
     return SUSPICION_COUNT;
 }

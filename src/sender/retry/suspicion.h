@@ -1,21 +1,22 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Decides whether disconnects are caused by one message or by a bad link.  This
- * module does no I/O.
+ * Decides whether disconnects are caused by one bad message or by a bad link.  A
+ * bad message should become dead, but an outage must never make a message dead.
+ * This module does no I/O.
  *
- * An outage must never make a message dead.  There are three stages:
+ * A bad message is found in three stages:
  *
- * 1. Isolate.  After repeated disconnects, send one message at a time.
- * 2. Set aside.  A message that fails alone three times becomes a suspect.  It
- *    is held, so that others can pass.  Failures in an outage count too, because
- *    holding a message does not lose it.
- * 3. Dead-letter.  A suspect's failure counts only if the broker has accepted
- *    another message on that connection, and no outage can explain the failure.
- *    If an outage may have interrupted the suspect earlier, it becomes dead only
- *    after several such failures in a row.
+ * 1. Isolate.  After repeated disconnects, messages are sent one at a time.
+ * 2. Set aside.  A message that fails three times while it is alone in flight
+ *    becomes a suspect.  It is held, so that other messages can pass.  At this
+ *    stage even a failure during an outage counts, because holding loses nothing.
+ * 3. Dead-letter.  A suspect becomes dead if it fails on a link that works.  The
+ *    link works if the broker has accepted another message on the same connection,
+ *    and nothing points to an outage.  If an outage may have interrupted the
+ *    suspect earlier, the suspect must fail in this way several times in a row.
  *
- * With the default options, a message that is never acknowledged delays the
- * others by 3 to 7 times ack_timeout_ms.
+ * With the default options, a message that is never acknowledged delays the others
+ * by 3 to 7 times ack_timeout_ms.
  */
 #ifndef POSTBAG_SRC_SENDER_RETRY_SUSPICION_H
 #define POSTBAG_SRC_SENDER_RETRY_SUSPICION_H
@@ -39,7 +40,8 @@ enum suspicion_verdict {
     SUSPICION_SET_ASIDE,
     SUSPICION_RETRY,  /* retry later, without counting an attempt */
     SUSPICION_OUTAGE, /* retry later, and reset the attempts to zero */
-    SUSPICION_COUNT,  /* count an attempt; a few make the message dead */
+    /* Retry later, and count an attempt.  After a few, the message is dead. */
+    SUSPICION_COUNT,
     SUSPICION_DEAD
 };
 
@@ -80,7 +82,9 @@ struct suspicion {
      * outage. */
     int is_provisional;
     struct suspicion_record records[SUSPICION_ROWS];
-    uint32_t recorded; /* records created since the start */
+    /* The number of records created so far.  It selects the entry of `records` to
+     * overwrite next. */
+    uint32_t recorded;
 
     /* The remaining fields describe the current connection.  Its sends are
      * numbered from 1. */
