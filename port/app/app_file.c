@@ -114,10 +114,12 @@ int postbag_app_on(struct postbag_app *app, const char *consumer,
         consumer, names);
 }
 
-/* Subscribes each [consumer] section that got no handler, so that the firmware can
- * pull its commands.  If the firmware has added consumers with postbag_on, this
- * logs a warning instead of subscribing.  Those consumers probably handle the
- * commands already, and the section would collect second copies that nobody
+/* Subscribes to the topics of each [consumer] section that has no handler, so that
+ * the firmware can pull that section's commands.
+ *
+ * If the firmware has added consumers of its own with postbag_on, this only logs a
+ * warning for each such section.  The firmware's consumers probably handle the same
+ * commands already.  The section would then store second copies that nobody
  * pulls. */
 static int subscribe_rest(struct app *a)
 {
@@ -147,7 +149,8 @@ static int subscribe_rest(struct app *a)
 static int open_engine(
     struct app *a, struct app_settings *s, const struct config *c)
 {
-    /* A connection for commands is made only if there is a consumer. */
+    /* Prepare a connection for commands only if there may be a consumer: the file
+     * has a section, or the setup callback can add one. */
     int may_receive = c->section_count > 0 ||
                       (s->app.setup != NULL && c->mqtt.client_id != NULL);
     struct postbag_fault why = {0};

@@ -2,15 +2,18 @@
 /*
  * A guard keeps other processes from deleting a WAL that this process uses.
  *
- * A process loses SQLite's POSIX locks when it closes any descriptor of the file.
- * The next process to open the database then assumes that it is the only user: it
- * resets the -shm file and deletes the WAL.  Two of SQLite's locks prevent that.  A
- * guard takes those two again as open-file-description locks, which survive the
- * closing of other descriptors.
+ * SQLite holds two POSIX locks to show that the database is in use: one on the
+ * database file, and one on the -shm file.  But a process loses its POSIX locks on
+ * a file when it closes any descriptor of that file.  The next process to open the
+ * database then assumes that it is the only user, resets the -shm file and deletes
+ * the WAL.
  *
- * A guard uses SQLite's own descriptors, because closing a descriptor that it had
- * opened would drop SQLite's locks.  SQLite keeps its descriptors open while a
- * connection is in WAL mode.
+ * A guard prevents that by taking the same two locks a second time, as
+ * open-file-description locks.  These survive the closing of other descriptors.
+ *
+ * A guard borrows SQLite's descriptors.  If it opened its own, closing them would
+ * drop SQLite's locks.  SQLite keeps its descriptors open while a connection is in
+ * WAL mode.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -38,21 +41,22 @@ struct descriptor {
 
 struct postbag_guard {
     struct descriptor db;
-    /* Its fd is -1 if SQLite locks the database exclusively, without a -shm
-     * file. */
+    /* The -shm file.  shm.fd is -1 if SQLite locks the database exclusively, and so
+     * uses no -shm file. */
     struct descriptor shm;
-    /* The byte of SQLite's shared-lock range that this guard locks.  All guards
-     * of a process use the same descriptor, so each guard needs its own byte.
-     * Two guards can still happen to pick the same byte, and one of them can then
-     * unlock it for both.  So every check locks the byte again. */
+    /* The byte that this guard locks in SQLite's shared-lock range.  All guards of
+     * a process use the same descriptor, so if two locked the same byte, either one
+     * could unlock it for both.  Each guard therefore picks a different byte.  A
+     * collision is still possible, so every check locks the byte again. */
     off_t byte;
     pid_t process;
     /* The value of freed_guards when this guard last locked the -shm file. */
     unsigned freed;
 };
 
-/* The number of guards that were freed, plus 1.  Only freeing a guard can unlock a
- * -shm file, so the lock needs renewing only when this number has changed. */
+/* Counts the guards that were freed, starting at 1.  Freeing a guard can release
+ * the -shm lock that all guards share.  So the other guards take that lock again
+ * whenever this number has changed. */
 static atomic_uint freed_guards = 1;
 
 /* This process's open descriptors for the files of one database. */
@@ -209,9 +213,9 @@ int postbag__linux_guard_check(void *ctx, struct postbag_guard *g,
                : POSTBAG_OK;
 }
 
-/* Releases the guard's locks and frees it.  All guards share one lock on the -shm
- * file.  That shared lock is kept if the database file still has other locks.  In
- * that case it ends when SQLite closes the -shm file. */
+/* Releases the guard's locks and frees it.  The lock on the -shm file is shared by
+ * all guards, so it is released only if no other lock remains on the database file.
+ * Otherwise it lasts until SQLite closes the -shm file. */
 void postbag__linux_guard_free(void *ctx, struct postbag_guard *g)
 {
     struct flock others = {.l_type = F_WRLCK,
@@ -239,7 +243,9 @@ int postbag__linux_guard_new(
 
     *out = NULL;
     find_open_files(path, &f);
-    /* There is nothing to guard without /proc, or if the VFS opens no such file. */
+    /* If no descriptor of the database was found, succeed without a guard.  That
+     * happens if /proc is missing, or if SQLite's VFS opens no file at this
+     * path. */
     if (f.db.fd < 0)
         return POSTBAG_OK;
     if (has_write_lock(f.db.fd, SHARED_FIRST, process) == 1)

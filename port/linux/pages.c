@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Allocates the disk blocks of a mapped file before its pages are written.  On
- * a full disk, a write to a page without a block raises SIGBUS, but a system
- * call that does the same write returns EFAULT.
+ * Allocates the disk blocks of a memory-mapped file in advance, to prevent a crash
+ * on a full disk.  If a program writes to a mapped page for which the disk has no
+ * block, it gets SIGBUS.  If a system call does the same write, the call just fails
+ * with EFAULT.  So this code lets a system call write to each page first.
  *
- * The call used is FUTEX_WAKE_OP, because it changes a word atomically.  It ORs
- * 0 into the word, which preserves concurrent writes.  It wakes no thread.
+ * That call is futex with FUTEX_WAKE_OP, which can change a word atomically.  It
+ * ORs 0 into the word, so the value stays the same, even if another process writes
+ * to it at the same time.  The call wakes no thread.
  */
 #include <limits.h>
 #include <linux/futex.h>

@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * PUBLISH with QoS 1, and its result.
+ * Sends a PUBLISH with QoS 1, and reports its result to the engine.
  *
- * Each accepted send holds a slot until Paho reports one of: success (PUBACK
- * below 0x80), refusal (PUBACK of 0x80 or more), or a failure without a reason
- * (the connection ended; the message may have been delivered).  Paho's
- * deliveryComplete is not used, because it also fires for refused messages.
+ * Each send occupies a slot until Paho reports one of three results:
+ * - success: a PUBACK with a code below 0x80;
+ * - refusal: a PUBACK with a code of 0x80 or more;
+ * - a failure without a code: the connection has ended, and the message may or may
+ *   not have been delivered.
  *
- * send runs on the engine's thread.  The callbacks run on Paho's threads or,
- * within disconnect, on the engine's.
+ * Paho's callback deliveryComplete is not used, because Paho also calls it for
+ * refused messages.
+ *
+ * postbag__paho_send runs on the engine's thread.  The callbacks run on Paho's
+ * threads, or on the engine's thread while the engine disconnects.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -246,18 +250,20 @@ static int build(struct builder *b, const struct postbag_frame *f)
 /* ---- queueing messages during a burst ---- */
 
 /*
- * The engine "corks" the transport while it sends a burst.  Messages are then
- * queued here, and the callback of the next PUBACK passes them to Paho.  That is
+ * A message in our own queue, which is used while the transport is "corked".
+ *
+ * The engine corks the transport while it sends a burst.  Messages then wait in
+ * this queue until the callback of the next PUBACK passes them to Paho.  That is
  * faster, because MQTTAsync_send needs Paho's global mutex.  A callback already
- * holds it, whereas the engine's thread would wait for it for each message.
- * tests/bench/README.md has figures.
+ * holds that mutex, but the engine's thread would have to wait for it once per
+ * message.  tests/bench/README.md has figures.
  *
- * While the transport is corked, Nagle's algorithm is on, so that packets share
- * TCP segments.  Paho writes each packet separately, and sending a segment for
- * each would cost more CPU time than the write itself.
+ * Corking also turns on Nagle's algorithm, so that several packets share a TCP
+ * segment.  Paho writes each packet separately, and sending a segment for each
+ * would cost more CPU time than the write itself.
  *
- * Order is kept: only the engine's thread appends, one thread at a time flushes,
- * and a message stays in the queue until Paho has it.
+ * The messages stay in order, because only the engine's thread appends, only one
+ * thread at a time flushes, and a message stays queued until Paho has it.
  */
 struct queued {
     struct queued *next;
@@ -413,17 +419,21 @@ static int check_size(const struct paho *t, const struct postbag_frame *f,
 }
 
 /*
- * Publishes one message.  The socket is polled first, so that a stalled or dead
- * link gets no new messages: Paho would queue unwritten data without limit, and
- * resume a second late (Paho issues 721, 1153).  During a burst, messages wait
- * in our own queue (struct cork).  The socket is then polled only for the first
- * of them, and again in flush().
+ * Publishes one message.
  *
- * Paho before 1.3.15 leaks the topic and payload of each message that is still in
- * its own queue when the handle is destroyed.  The leak is at most window_bytes.
- * In a test at full speed on loopback, Paho's queue held 17 messages on average.
- * With our own queue switched off, the average was 0.5 on two CPUs and 17 on one
- * CPU.
+ * It first polls the socket, so that no message is passed to Paho while the link is
+ * stalled or dead.  Paho would queue the unwritten data without limit, and would
+ * take a second to notice that it can write again (Paho issues 721, 1153).  During
+ * a burst, messages wait in our own queue (struct cork).  The socket is then polled
+ * only for the first of them, and again in flush().
+ *
+ * Paho has a queue too.  Before version 1.3.15, destroying the Paho handle leaks
+ * the topic and payload of each message in that queue.  The leak is at most
+ * window_bytes.  In a test at full speed on loopback, the average number of
+ * messages in Paho's queue was:
+ * - 17 with our own queue;
+ * - 0.5 without our own queue, on two CPUs;
+ * - 17 without our own queue, on one CPU.
  */
 int postbag__paho_send(struct postbag_transport *base,
     const struct postbag_frame *f, uint32_t token)

@@ -1,19 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SUBSCRIBE and UNSUBSCRIBE, and their answers.
+ * Sends SUBSCRIBE and UNSUBSCRIBE, and handles their answers.
  *
- * A two-way filter is one whose topics are forwarded in both directions between two
- * brokers.  It uses Retain As Published, so a stored retained message that the
- * broker replays looks like a new message.  To tell them apart, the filter is
- * subscribed twice.  The first SUBSCRIBE asks for the replay and has an odd
- * Subscription Identifier.  The second asks for none and has the next even one.
+ * The engine may make a request while others are pending, and may do so from the
+ * event `up`.  It gets the event `subscribed` once all requests are answered.
  *
- * Each call that subscribes to such filters is a round, whose number is in the
- * identifiers' upper bits.  It distinguishes older messages in the session from
- * those that the current round has caused.
+ * A *two-way* filter needs extra care.  Its topics are forwarded in both directions
+ * between two brokers.  It uses the option Retain As Published, so the RETAIN flag
+ * does not show whether a message is new or a replay of a stored one.  To tell the
+ * two apart, such a filter is subscribed twice:
+ * - The first SUBSCRIBE asks for the replay, and has an odd Subscription
+ *   Identifier.
+ * - The second asks for no replay, and has the next even identifier.
  *
- * A request may be made while others are pending, also from the event `up`.  The
- * event `subscribed` is reported when all are answered.
+ * Each call that subscribes to two-way filters starts a new *round*.  The round's
+ * number is in the upper bits of the identifiers.  So a message's identifier also
+ * shows whether the message has waited in the session since an earlier round.
  */
 #include <stdio.h>
 #include <string.h>
@@ -46,10 +48,12 @@ static void refused(struct paho *t, int reason)
 }
 
 /* Handles a SUBACK or UNSUBACK, and tells the engine once all requests are
- * answered.  The requests of postbag__paho_subscribe all share the struct
- * t->plain, so they have no place for a result per filter.  A refusal of such a
- * request is reported by ending the connection.  A grant of only QoS 0 ends it
- * too, because QoS 0 can lose commands. */
+ * answered.
+ *
+ * The requests of postbag__paho_subscribe all share the struct t->plain, which
+ * cannot hold a result for each filter.  So if the broker refuses one of them, this
+ * function reports the refusal by ending the connection.  It does the same if the
+ * broker grants only QoS 0, because QoS 0 can lose commands. */
 static void answered(struct postbag_subscription *request, int reason)
 {
     struct paho *t = request->transport_data;
@@ -111,10 +115,10 @@ static int expect_answers(struct paho *t, size_t count)
     return state == LINK_LOST ? POSTBAG_ELINK : POSTBAG_ESTATE;
 }
 
-/* Returns the filter's part of its Subscription Identifier, an even number.  It is
- * a hash of the filter's text, so it stays the same when the list of filters
- * changes.  That matters because messages that wait in the broker's session keep
- * their identifiers. */
+/* Returns the filter's part of its Subscription Identifier, an even number.
+ * Messages that wait in the broker's session keep their old identifiers, so a
+ * filter's number must not change when other filters are added or removed.  The
+ * number is therefore a hash of the filter's text. */
 static unsigned even_id(const char *filter)
 {
     uint32_t hash = 2166136261u; /* FNV-1a */
@@ -148,8 +152,9 @@ unsigned postbag__paho_replay_hints(
     if (t->round_state == ROUND_ANSWERED)
         hints |= POSTBAG_HINT_ANSWERED;
     /* Flag a message whose Subscription Identifier is from an earlier round of
-     * subscribing.  An identifier with round 0 is never flagged.  Our rounds start
-     * at 1, so it was chosen by an older release or by the broker. */
+     * subscribing.  Our rounds start at 1.  An identifier with round 0 was
+     * therefore chosen by an older release or by the broker, and is never
+     * flagged. */
     unsigned round = t->arrived_filter_id / IDS_PER_ROUND;
     if (round != 0 && (round != t->round || t->round_state == ROUND_NONE))
         hints |= POSTBAG_HINT_OLD_ID;
@@ -201,9 +206,9 @@ static int subscribe_twice(struct paho *t, const char *filter, int qos,
     return MQTTAsync_subscribe(t->handle, filter, qos, second);
 }
 
-/* Sends a SUBSCRIBE or UNSUBSCRIBE for a single filter.  If a packet had several
- * filters, Paho would report a refusal as success, and would leak the subscribe
- * options if the connection died. */
+/* Sends a SUBSCRIBE or UNSUBSCRIBE.  Each filter gets its own packet, to avoid two
+ * bugs that Paho has with several filters in one packet: it reports a refusal as
+ * success, and it leaks the subscribe options if the connection dies. */
 static int send_request(
     struct paho *t, const char *filter, struct postbag_subscription *request)
 {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Discards messages by topic.  Held and dead rows are dropped here.  For the
- * pending rows of a refused topic, this only stores a request, and the relay
- * drops them when it reaches them (outbox/discard_store.h). */
+/* Discards the messages of a topic.  This code drops held and dead rows itself.  It
+ * does not drop the pending rows of a refused topic.  Instead it stores a discard
+ * request (outbox/discard_store.h), and the relay drops those rows when it reaches
+ * them. */
 #include <string.h>
 
 #include "admin/admin.h"
@@ -42,9 +43,11 @@ static int store_requests(struct job *j)
     return err;
 }
 
-/* Drops the held row whose seq is j->after, if the row is dead or a stored discard
- * request covers it.  A covered row is not counted here, because j->count already
- * includes it.  If a covered row cannot be dropped yet, the relay drops it
+/* Drops the held row with the seq j->after, if the row is dead or matches a stored
+ * discard request.
+ *
+ * A row that matches a request is not added to j->count, because store_requests has
+ * already counted it.  If such a row cannot be dropped yet, the relay drops it
  * later. */
 static int drop_row(struct job *j, int is_dead, int64_t wall_ms)
 {

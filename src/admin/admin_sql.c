@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The SQL that creates an outbox.  It is derived from a new outbox in memory,
- * so it cannot differ from what postbag_admin_init creates. */
+/* Generates the SQL script that creates an outbox.  The script is read from a new
+ * outbox in memory, so it always matches what postbag_admin_init creates. */
 #include "base/error.h"
 #include "postbag/admin.h"
 #include "schema/meta_keys.h"
@@ -37,11 +37,13 @@ static int emit(struct output *out, struct stmt *s, int err)
 }
 
 /*
- * Emits a statement that fails if only some of Postbag's objects exist.
- * Without it, IF NOT EXISTS would accept an application's table of the same
- * name, or pair a new log with old cursors.  RAISE works only in a trigger, so
- * the statement raises its error by passing the message to json_extract as an
- * invalid path.
+ * Emits a statement that stops the script if only some of Postbag's objects exist.
+ * Without it, the script's IF NOT EXISTS clauses would accept an application's
+ * table that has one of our names.  They could also create a new log beside old
+ * cursors.
+ *
+ * RAISE works only in a trigger.  So the statement causes an error in another way:
+ * it passes its error text to json_extract as an invalid path.
  */
 static int emit_precondition(struct output *out)
 {
@@ -88,9 +90,9 @@ static int emit_first_rows(struct output *out)
     return emit(out, &s, found);
 }
 
-/* Emits the trigger outbox_check.  It must be the last statement, because
- * Django splits scripts with sqlparse, which does not find the end of this
- * trigger. */
+/* Emits the trigger outbox_check, which must be the script's last statement.
+ * Django splits scripts into statements with sqlparse.  sqlparse does not find the
+ * end of this trigger, and would treat any later statement as part of it. */
 static int emit_check_trigger(struct output *out)
 {
     struct stmt s;

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An archive exports the oldest rows of the log, up to the seq that a
- * destination has settled in all lanes.  It proceeds in seq order, from where
- * the last archive ended.  The purge may delete rows before they are archived,
- * and the archive reports those as gone.  Runs on any thread, with its own
- * connection.
+ * Exports old rows of the log for an archive, in seq order.  Each export starts
+ * where the previous one ended.  It stops before the first row that the destination
+ * has not settled.
+ *
+ * The purge does not wait for the archive.  Rows that it has deleted before their
+ * export are reported as gone.
+ *
+ * This code runs on any thread that has its own connection.
  */
 #include "admin/archive_store.h"
 
@@ -12,8 +15,10 @@
 #include "query/list_store.h"
 #include "schema/schema.h"
 
-/* Three seqs: the last one archived, the lowest in the log, and the one up to
- * which all rows are settled. */
+/* The seqs that decide which rows of `dest` can be archived:
+ *   archived  the last row that was archived
+ *   lowest    the oldest row that is still in the log
+ *   settled   all rows up to this one are settled */
 struct range {
     const char *dest;
     int64_t archived, lowest, settled;

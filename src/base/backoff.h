@@ -16,12 +16,13 @@ uint32_t postbag__backoff_ms(
     uint32_t failures, uint32_t base_ms, uint32_t cap_ms, uint32_t random);
 
 /*
- * The pause before a busy write lock is tried again.  quiet_us is the time
- * since the last commit of any connection.  The pause is an eighth of that,
- * between 2 ms and 250 ms.  While commits are frequent, the pause is short,
- * because the lock will soon be free for an instant.  During a long
- * transaction, the pause grows to save wake-ups.  That transaction's commit
- * wakes the engine anyway.
+ * Returns how long to pause before trying a busy write lock again.  quiet_us is the
+ * time since the last commit of any connection.  The pause is an eighth of that
+ * time, but at least 2 ms and at most 250 ms.
+ *
+ * So while commits are frequent, the pause is short, to catch a moment at which the
+ * lock is free.  During a long transaction, the pause grows, which saves wake-ups.
+ * A long pause does no harm, because the transaction's commit wakes the engine.
  */
 int64_t postbag__lock_pause_us(int64_t quiet_us);
 

@@ -7,10 +7,11 @@
 
 enum { RFC3339_SIZE = 25 };
 
-/* "2026-11-29T21:46:30.125Z" */
+/* Formats a time, for example as "2026-11-29T21:46:30.125Z". */
 void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE]);
 
-/* Is the whole text a date-time of RFC 3339, 5.6?  1 or 0. */
+/* Returns 1 if the whole text is a date-time as defined in RFC 3339, section 5.6,
+ * and otherwise 0. */
 int postbag__rfc3339_is_valid(const char *text);
 
 /* Reads an ISO 8601 date and time, with or without separators and seconds.  A time

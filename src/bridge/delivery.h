@@ -3,9 +3,11 @@
  * Publishes the inbox rows of a [forward] section at the local broker, in order,
  * and removes each row after its PUBACK.  Runs on the section's thread.
  *
- * A lost connection does not count as an attempt.  After "not authorized", all
- * rows of that topic wait (blocked.h).  A temporary refusal is retried, and all
- * later rows wait for that row.  Any other refusal makes the row dead at once.
+ * If a send fails, the cause decides what happens:
+ * - The connection was lost: the row is sent again, and no attempt is counted.
+ * - The broker says "not authorized": all rows of that topic wait (blocked.h).
+ * - The refusal is temporary: the row is retried, and all later rows wait for it.
+ * - Any other refusal makes the row dead at once.
  */
 #ifndef POSTBAG_SRC_BRIDGE_DELIVERY_H
 #define POSTBAG_SRC_BRIDGE_DELIVERY_H
@@ -41,22 +43,26 @@ struct delivery {
     size_t first, count, bytes;
     atomic_int must_empty; /* send nothing more until the ring is empty */
     int64_t next_check_ms; /* when to check the inbox for rows again */
-    /* The arrival number of a delivered row that incoming_finish could not
-     * delete yet, because it was the inbox's newest row.  It must start as 0. */
+    /* The arrival number of a delivered row that still has to be deleted.
+     * incoming_finish keeps the inbox's newest row, so that its number is not
+     * reused, and deletes it in a later call.  This field must start as 0. */
     int64_t kept;
     /* The most results to record in one commit; 0 means no limit.  A limit is
      * set only after a commit has failed, for example because the WAL was
      * full. */
     size_t record_max;
-    /* How often recording the results has failed since it last succeeded. */
+    /* How many times in succession the results could not be stored.  After too many
+     * failures, the pause before the next try gets longer. */
     int64_t full_retries;
-    int64_t suspect; /* the first row in flight when the link last broke */
-    int breaks;      /* how often in a row the link broke with that suspect */
+    /* The arrival number of the oldest row that was in flight when the link last
+     * broke.  That row may have caused the break. */
+    int64_t suspect;
+    int breaks; /* consecutive breaks with this same suspect */
     struct throttle failures, refusals;
 
     struct blocked blocked;
-    /* Inbox rows up to this arrival number were sent, or wait because their topic
-     * is refused. */
+    /* The search for the next row to send starts after this arrival number.  The
+     * rows up to it were sent already, or wait because their topic is refused. */
     int64_t scanned;
     /* Rows up to this arrival number are sent one at a time, to find out which of
      * them made the broker disconnect. */
@@ -64,8 +70,8 @@ struct delivery {
     /* When the next round of probes for refused topics begins; 0 if not yet
      * chosen. */
     int64_t probe_ms;
-    /* A disconnect before this time is blamed on the message that was just
-     * refused. */
+    /* Some brokers disconnect after they refuse a message.  Each refusal sets this
+     * time, and a disconnect before it is blamed on that refusal. */
     int64_t hang_up_until_ms;
     int is_inbox_full;
 };

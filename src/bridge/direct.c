@@ -89,8 +89,9 @@ int direct_send(struct direct *d, struct postbag_transport *t, unsigned window)
         lock_take(&d->lock);
         if (err != POSTBAG_OK)
             direct_settled(d, DIRECT_TOKEN + i);
-        /* The only retained messages in this queue are reports of the link's state.
-         * Dropping one does not count as a loss. */
+        /* EINVAL tells the caller that a message was lost.  Do not report it for a
+         * retained message, which in this queue is only a report of the link's
+         * state. */
         if (err == POSTBAG_EINVAL && f->retain)
             err = POSTBAG_OK;
         if (err == POSTBAG_OK || err == POSTBAG_EINVAL)

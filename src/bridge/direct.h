@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A queue of messages that are sent without being stored in the database.  These
- * are state messages, which report on a state_topic whether the link is up, and
- * the QoS 0 messages of the option drop_qos0.  They wait in memory, and are
- * dropped when the connection ends.
+ * A queue in memory for messages that are sent without being stored in the
+ * database.  There are two kinds:
+ * - state messages, which report on a state_topic whether the link is up;
+ * - QoS 0 messages, if the option drop_qos0 applies to them.
+ *
+ * The queued messages are dropped when the connection ends.
  */
 #ifndef POSTBAG_SRC_BRIDGE_DIRECT_H
 #define POSTBAG_SRC_BRIDGE_DIRECT_H
@@ -13,10 +15,10 @@
 #include "bridge/lock.h"
 #include "postbag/transport.h"
 
-/* Each send from this queue uses a transport token from a range of DIRECT_WINDOW
- * tokens.  Messages for a state_topic, the only retained ones here, use the
- * range that starts at DIRECT_STATE_TOKEN.  All others use the range at
- * DIRECT_TOKEN. */
+/* Each send from this queue gets a transport token from one of two ranges, which
+ * have DIRECT_WINDOW tokens each.  Messages for a state_topic use the range that
+ * starts at DIRECT_STATE_TOKEN.  All other messages use the range that starts at
+ * DIRECT_TOKEN.  Only messages for a state_topic are retained. */
 enum { DIRECT_WINDOW = 32, DIRECT_TOKEN = 0x1000, DIRECT_STATE_TOKEN = 0x1800 };
 
 struct direct {

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A reader stores the messages from one broker, local or remote.  If a message
- * does not fit, it waits for room.  It also acts when the broker has finished
- * sending its retained values after a SUBSCRIBE.  Only one thread calls
- * reader_step.
+ * A reader stores the messages that arrive from one broker, local or remote.  If a
+ * message does not fit, the reader waits for room, and then asks for a reconnect so
+ * that the broker sends the message again.
+ *
+ * The reader also records when the broker has finished sending its retained values
+ * after a SUBSCRIBE.  Only one thread calls reader_step.
  */
 #ifndef POSTBAG_SRC_BRIDGE_READER_H
 #define POSTBAG_SRC_BRIDGE_READER_H
@@ -17,8 +19,8 @@ struct reader {
     /* The connection's thread reads the three flags below.  It clears is_waiting
      * and has_room for each new connection. */
     atomic_int is_waiting; /* a message could not be stored, and awaits space */
-    /* The message that could not be stored fits now.  A reconnect is due, so
-     * that the broker sends it again. */
+    /* Set once there is room for the message that could not be stored.  The
+     * connection's thread then reconnects, so that the broker sends it again. */
     atomic_int has_room;
     atomic_int is_replay_over;
 

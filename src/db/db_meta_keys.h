@@ -12,8 +12,8 @@
 #define META_PADDING "padding"
 /* The WAL size that was passed to postbag_prepare. See db/wal.c. */
 #define META_WAL_PREPARED_BYTES "wal_prepared_bytes"
-/* A counter that is raised when a commit is needed only to shrink the WAL or to
- * test the storage.  See db/wal.c. */
+/* A dummy counter.  Shrinking the WAL and testing the storage both need a commit
+ * that writes something, so they increment this counter.  See db/wal.c. */
 #define META_WAL_CUTS "wal_cuts"
 
 #endif

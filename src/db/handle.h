@@ -33,9 +33,13 @@ struct db_guard {
     const struct postbag_port *port; /* NULL if there is no guard */
     struct postbag_guard *locks;     /* NULL if the port has no guard locks */
     int64_t process;
-    uint64_t wal_id; /* the WAL's file id at open, or 0 if unknown */
+    /* The WAL's file id when the database was opened, or 0 if unknown.  A different
+     * id later shows that the WAL was deleted or replaced. */
+    uint64_t wal_id;
     const volatile uint32_t *index; /* the WAL index's header, or NULL */
-    /* The checksum in that header when we last took the write lock. */
+    /* The checksum in the WAL index's header when this connection last took the
+     * write lock.  If it changes during our transaction, another writer has
+     * committed, so our lock was lost. */
     uint32_t seen;
 };
 
@@ -63,10 +67,13 @@ struct db {
     /* The value of busy_ms before postbag__turn_take changed it.
      * postbag__turn_release restores it. */
     uint32_t own_busy_ms;
-    uint32_t random;  /* random state for the jitter of lock waits */
-    uint32_t commits; /* the number of calls to postbag__commit */
-    /* On the application's connection, the rowid of Postbag's last INSERT.  It is
-     * kept here so that the application's last_insert_rowid does not change. */
+    uint32_t random; /* random state for the jitter of lock waits */
+    /* Counts the calls to postbag__commit.  The engine compares it with an earlier
+     * value to see whether this connection has written. */
+    uint32_t commits;
+    /* The rowid of Postbag's last INSERT on the application's connection.  SQLite's
+     * last_insert_rowid is left at the application's value, so Postbag keeps its
+     * own value here. */
     int64_t last_rowid;
     struct db_guard guard;
     struct postbag_fault fault; /* the last error */

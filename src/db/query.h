@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The way to run a statement.  One call binds, steps, reads and resets:
+ * Macros that run an SQL statement.  One call binds the arguments, runs the
+ * statement, reads its result and resets it:
  *
  *     found = SQL_FIND(db, "SELECT seq, n FROM t WHERE dest = ?1 AND n > ?2",
  *         SQL_TEXT(dest), SQL_INT(least), SQL_TO(&seq), SQL_TO(&n));
  *
- * The arguments after the text are bound to ?1, ?2 and so on.  The connection
- * compiles a text at its first use and caches it (statement.h), so write it as
- * a literal in the call: the test lint_sql then checks that it compiles, and
- * that it has one argument for each parameter.
+ * The arguments after the SQL text are bound to ?1, ?2 and so on.  The connection
+ * compiles each text at its first use, and caches the statement (statement.h).
+ *
+ * Write the SQL text as a string literal in the call.  The test lint_sql then
+ * checks that it compiles, and that each parameter has an argument.
  */
 #ifndef POSTBAG_SRC_DB_QUERY_H
 #define POSTBAG_SRC_DB_QUERY_H
@@ -71,8 +73,9 @@
 #define SQL_COLUMNS(from, first, count) \
     SQL_ARG_COLUMNS, ((struct stmt *){(from)}), (int)(first), (int)(count)
 /*
- * Receives the next column of the result row. List these after all bound
- * arguments. NULL reads as 0. Without a row, the variable stays unchanged.
+ * Names the variable that receives the next column of the result row.  List each
+ * SQL_TO after all bound arguments.  A NULL column is read as 0.  If the query
+ * returns no row, the variable stays unchanged.
  */
 #define SQL_TO(place) SQL_ARG_TO, ((int64_t *){(place)})
 

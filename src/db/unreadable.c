@@ -7,8 +7,9 @@
 #include "base/error.h"
 #include "db/file_format.h"
 
-/* A block of encrypted data looks random: only about 2 of its 512 bytes equal the
- * byte before.  MAX_REPEATS is far above that. */
+/* Encrypted data looks random: in a block of 512 bytes, only about 2 bytes equal
+ * the byte before them.  MAX_REPEATS is set far above that, so a block with more
+ * such repeats is not encrypted. */
 enum { BLOCK = 512, MAX_BLOCKS = 512, MAX_REPEATS = 24 };
 
 /* Returns 1 if all of the file's first blocks look random.  An unencrypted database

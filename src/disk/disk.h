@@ -1,27 +1,30 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The disk budget keeps a full disk from stopping the database for good.
+ * The disk budget keeps a full disk from blocking the database permanently.
  *
- * A commit needs space twice: in the WAL, and at the checkpoint in the database
- * file.  If the WAL takes that space, no checkpoint succeeds, and every write
- * fails until the user frees space.  So the disk budget aims to keep
+ * A commit needs space twice: first in the WAL, and then in the database file, when
+ * a checkpoint copies the WAL there.  If the WAL has filled the disk, the database
+ * file cannot grow.  No checkpoint succeeds then, and every write fails until the
+ * user frees space.  So the disk budget tries to leave the database file enough
+ * space for all committed pages.  In the fields of struct room, that is
  *
- *     ahead_bytes + spare_bytes + disk_free_bytes >= 0     (see struct room)
+ *     ahead_bytes + spare_bytes + disk_free_bytes >= 0
  *
- * which means that the file can grow to hold all committed pages.  It has four
- * parts, whose headers state their invariants:
+ * The disk budget has four parts, whose headers state their invariants:
  *
- *     room.h        measures, and limits postbag_put
- *     sql_guard.h   limits other inserts into the outbox
- *     disk_space.h  reserves space that the WAL cannot take while a relay runs
- *     spare.h       reserves such space for the time when no relay runs
+ *     room.h        measures the free space, and limits postbag_put
+ *     sql_guard.h   limits all other inserts into the outbox
+ *     disk_space.h  reserves space for checkpoints while a relay runs
+ *     spare.h       reserves space for checkpoints while no relay runs
  *
- * The last two are needed because nothing limits the application's own tables.
- * If a relay has several databases on one disk, they share both reserves equally.
- * docs/caveats.md lists the cases that the disk budget does not cover.
+ * The two reserves are needed because the application's writes to its own tables
+ * have no limit, and can fill the disk with the WAL.  If a relay has several
+ * databases on one disk, they share both reserves equally.  docs/caveats.md lists
+ * the cases that the disk budget does not cover.
  *
- * Other folders include only this header.  They may read the measurements in
- * its structs, but write no field.  A program that only puts links only room.c.
+ * Code in other folders includes only this header.  It may read the measurements in
+ * the structs below, but must not change any field.  A program that only puts
+ * messages needs just room.c from this folder.
  */
 #ifndef POSTBAG_SRC_DISK_DISK_H
 #define POSTBAG_SRC_DISK_DISK_H
@@ -62,8 +65,10 @@ struct room {
     int64_t bulk_floor;
     /* The next five fields are not measured, and are 0, if the free space exceeds
      * min_free_bytes by at least ROOM_VAST_BYTES. */
-    int64_t page_bytes;  /* size of all pages, including the free ones */
-    int64_t ahead_bytes; /* file size minus page_bytes; may be negative */
+    int64_t page_bytes; /* size of all pages, including the free ones */
+    /* The space that is preallocated in the database file: its size minus
+     * page_bytes.  It is negative if a checkpoint must still grow the file. */
+    int64_t ahead_bytes;
     int64_t wal_bytes;
     int64_t spare_bytes; /* size of the placeholder file <db>-reserved-space */
     /* The part of the spare file that shrinks as the disk fills. */
@@ -83,8 +88,8 @@ POSTBAG_CHECK int postbag__room_measure(struct room *r);
  * system. */
 POSTBAG_CHECK int postbag__room_fill(
     struct room *r, struct postbag_pressure *out);
-/* Is the usable free space (r->bytes) at most r->bulk_floor + extra?  Returns 0
- * if the free space is unknown or min_free_bytes is 0. */
+/* Returns 1 if the usable free space (r->bytes) is at most r->bulk_floor + extra.
+ * Always returns 0 if the free space is unknown or min_free_bytes is 0. */
 int postbag__room_is_below(const struct room *r, int64_t extra);
 /* Returns the reserve: the free space above min_free_bytes that bulk puts must
  * leave for urgent messages and commands. */
@@ -131,11 +136,14 @@ enum space_level {
 
 /* The state for resizing the spare file, a placeholder for disk space (spare.h). */
 struct spare {
-    /* Space for the next checkpoint is normally kept in the spare file, as its
-     * "share".  If this is set, that space is preallocated in the database file
-     * instead, because inserts by plain SQL rely on it.  In the spare file it could
-     * become unusable: if the relay crashed and the user then ran an older release,
-     * nothing would free the space. */
+    /* Set while space is short.  The space for the next checkpoint is then
+     * preallocated in the database file, and not kept in the spare file as its
+     * "share".
+     *
+     * The reason is that the allowance for plain SQL counts on this space, so the
+     * space must stay usable without a relay.  In the spare file it might not: if
+     * the relay crashed and the user went back to an older release, nothing would
+     * shrink that file. */
     int has_no_share;
     /* Set while an operator's command runs.  If the database has filled the disk,
      * the spare file is then freed all at once.  Normally it is freed in parts. */
@@ -154,8 +162,8 @@ struct spare {
 enum guard_state {
     GUARD_UNKNOWN,
     GUARD_OFF,     /* no trigger */
-    GUARD_METERED, /* space is short: the allowance applies */
-    GUARD_URGENT,  /* the allowance applies, and bulk rows are refused */
+    GUARD_METERED, /* inserts may add only as many bytes as the allowance */
+    GUARD_URGENT,  /* like GUARD_METERED, but all bulk rows are refused */
     GUARD_CLOSED   /* at min_free_bytes: all rows are refused */
 };
 
@@ -171,11 +179,13 @@ struct disk_space {
     int64_t wal_bytes;  /* size limit of the WAL; INT64_MAX if space is ample */
     /* A checkpoint must run once the WAL has this many frames. */
     int64_t wal_frames;
-    /* How many more bytes are certain to fit into the database file; -1 if space
-       is ample. */
+    /* How many more bytes are certain to fit into the database file, or -1 if space
+     * is ample.  This limits what plain SQL may insert. */
     int64_t sure_bytes;
     int64_t bulk_bytes; /* roughly how much bulk puts may still add */
-    int must_yield;     /* nearly full: delete all expendable data */
+    /* Set if the disk is nearly full.  The purge may then also delete the rows that
+     * keep_s or keep_rows would keep. */
+    int must_yield;
     /* Set if the disk is so full that a database file above its target size must
      * shrink at once. */
     int is_tight;
@@ -209,8 +219,9 @@ int64_t postbag__disk_space_deadline(const struct disk_space *s);
  * free space was measured at now_us. */
 POSTBAG_CHECK int postbag__disk_space_resize_spare(
     struct disk_space *s, int64_t now_us);
-/* Returns 1 if the database file has preallocated space that should move to the
- * spare file at a clean stop. */
+/* Returns 1 if the database file holds a large preallocation in place of the spare
+ * file's share.  At a clean stop, the caller then moves that space to the spare
+ * file, where another program's checkpoint cannot release it. */
 int postbag__disk_space_holds_spare_share(const struct disk_space *s);
 /* Call this after a checkpoint has truncated the database file.  It grows the spare
  * file to take up the space that was freed. */
@@ -228,8 +239,9 @@ void postbag__sql_guard_forget(struct disk_space *space);
  * by plain SQL.  Without a relay to update it, the trigger would go on refusing
  * inserts after space is freed.
  *
- * The trigger stays if the spare file is too small for the checkpoint of a full
- * WAL.  It then admits only as much as a checkpoint can still store.
+ * There is one exception.  If the spare file is too small to let a full WAL be
+ * checkpointed, the trigger stays.  The trigger then admits only as many bytes as a
+ * checkpoint can still store.
  */
 POSTBAG_CHECK int postbag__sql_guard_stop(struct disk_space *space);
 

@@ -99,16 +99,15 @@ static int measure_files(struct room *r)
     return err;
 }
 
-/* Sets growth_bytes and put_bytes so that the relay can still work on a full
- * disk.
+/* Sets two limits that let the relay go on working when the disk is full:
+ * - growth_bytes limits the database's growth, so that the WAL always has space for
+ *   the largest message.  Space that the database has taken is lost to the WAL,
+ *   because the database file never gets smaller than its pages.
+ * - put_bytes limits what puts may add, so that the relay can still copy the
+ *   largest message to outbox_held.
  *
- * growth_bytes limits the database's growth, so that the WAL keeps space for
- * the largest message.  The WAL could not get that space back later, because
- * the database file never shrinks below its pages.  put_bytes limits puts, so
- * that space remains to copy the largest message to outbox_held.
- *
- * On a tiny disk, the space kept for the WAL is at most a third of what Postbag
- * can use, and the space kept for the copy is at most a fifth. */
+ * On a tiny disk, less is kept free.  The WAL gets at most a third of the space
+ * that Postbag can use, and the copy gets at most a fifth. */
 static void leave_working_space(struct room *r)
 {
     int64_t hold = r->max_payload +
@@ -128,10 +127,11 @@ static void leave_working_space(struct room *r)
 
 /* Returns the room: the free space that messages can use.
  *
- * On a copy-on-write file system, a purge frees database pages but no disk
- * space.  Puts would thus stay refused after a purge.  To prevent that, a
- * margin is held back from the room, and each free page releases a part of that
- * margin. */
+ * A copy-on-write file system needs a special rule.  A purge frees only pages
+ * inside the database, and such a file system cannot reuse them without new disk
+ * space.  If the room were just the free disk space, it would not grow after a
+ * purge, and puts would stay refused.  So a margin is subtracted from the free disk
+ * space, and the margin shrinks by the size of the free pages. */
 static int64_t room_of(const struct room *r)
 {
     int64_t margin =
@@ -203,12 +203,13 @@ int postbag__room_is_short(const struct room *r)
            r->disk_free_bytes < r->min_free_bytes + ROOM_AMPLE_BYTES;
 }
 
-/* Returns OK if a message of this size fits, ENOSPC if not, or another error.
- * The checkpoint after the commit must find space too.
+/* Returns OK if the disk has space for a message of this size, and for the
+ * checkpoint after its commit.  Otherwise returns ENOSPC or another error.
  *
- * On a copy-on-write file system, that checkpoint needs new space for every
- * page in the WAL.  If the message grows the database file there, it must also
- * leave enough space that another message can be put after a purge. */
+ * A copy-on-write file system must have more free space:
+ * - The checkpoint needs new space for every page in the WAL.
+ * - If the message makes the database file grow, some space must remain afterwards,
+ *   so that another message can be put after a purge. */
 static int check_message(struct room *r, int64_t bytes)
 {
     int64_t lack = less(bytes, r->free_page_bytes);
@@ -261,9 +262,9 @@ int postbag__room_check(
         (long long)bytes, (long long)r->disk_free_bytes);
 }
 
-/* Keeps the part of the spare file that the next checkpoint needs to grow the
- * database file.  It frees the rest, or only half of the rest if that exceeds
- * MARGIN_BYTES. */
+/* Frees the unused part of the spare file's share.  That is the share minus what
+ * the next checkpoint needs to grow the database file.  If the unused part exceeds
+ * MARGIN_BYTES, one call frees only half of it. */
 int postbag__room_shrink_spare(struct room *r)
 {
     int64_t unused = r->spare_share + lesser(r->ahead_bytes, 0);
@@ -274,8 +275,8 @@ int postbag__room_shrink_spare(struct room *r)
                              r->spare_bytes - unused) < r->spare_bytes;
 }
 
-/* Returns the disk's fill level in per mille.  It is rounded down, so it is 1000
- * if and only if bulk puts are refused. */
+/* Returns the disk's fill level in thousandths.  The result is rounded down, so
+ * that it reaches 1000 only when the free space has fallen to min_free. */
 static int64_t fill(int64_t min_free, int64_t free_bytes)
 {
     if (free_bytes < 0)

@@ -1,33 +1,39 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Sizes the spare file, a placeholder that reserves disk space so that the WAL
- * cannot take it.  Preallocating the database file is not enough, because another
- * program's checkpoint releases that space.  disk.h explains how the disk budget's
- * parts work together.
+ * Sets the size of the spare file.  That file is a placeholder: it occupies disk
+ * space so that the WAL cannot take it, and it shrinks when the space is needed.
+ * Preallocating the database file would not be enough, because a checkpoint by
+ * another program releases preallocated space.  See disk.h for an overview.
  *
- * The spare file has two parts, so that the user need not free space by hand:
- * - The *share* lets a checkpoint finish after the WAL has filled the disk while
- *   no relay ran.
- * - The *rest* (postbag__room_last_spare) lets a DELETE run after the
+ * The spare file has two parts.  Each lets the database recover from a full disk
+ * without the user's help:
+ * - The *share* is for a checkpoint.  It is needed if the WAL has filled the disk
+ *   while no relay ran.
+ * - The *rest* (postbag__room_last_spare) is for a DELETE.  It is needed if the
  *   application's own tables have filled the disk.
  *
- * The rules are:
- * - Growing the file must not cause a put to be refused.  So it grows only if,
- *   afterwards, disk_free_bytes >= bulk_floor + 2 * SPARE_AHEAD_BYTES.
- * - The share shrinks as the disk fills.  A put that is refused frees the share,
- *   except for what the next checkpoint needs.  A put never frees the rest.
- * - postbag__spare_step frees the rest only if a checkpoint or the WAL runs out of
- *   space.  If the database has filled the disk, the rest is freed in parts.  Half
- *   of it is then kept for `postbag purge`, unless releases_all is set.
- * - postbag__spare_step deletes the file on a copy-on-write file system, or if the
- *   free space is vast.  It does nothing if the free space is unknown.
- * - If the -shm file has no room when the database is opened for writing, the
- *   spare file shrinks to make room (db/connection.c).
+ * Growing the file must not cause a put to be refused.  So the file grows only if
+ * disk_free_bytes stays at least bulk_floor + 2 * SPARE_AHEAD_BYTES.
+ *
+ * The file shrinks in these cases:
+ * - As the disk fills, the share gets smaller.
+ * - If a put finds no room, it frees the share, except for what the next checkpoint
+ *   needs.  A put never frees the rest.
+ * - If a checkpoint or the WAL runs out of space, postbag__spare_step also frees
+ *   the rest.  If the database itself has filled the disk, it does so in small
+ *   steps, and keeps half of the rest for `postbag purge`.  With releases_all, it
+ *   frees the whole file at once instead.
+ * - If the -shm file has no room when the database is opened for writing,
+ *   db/connection.c shrinks the spare file to make room.
+ *
+ * postbag__spare_step deletes the file on a copy-on-write file system, or if free
+ * space is plentiful (ROOM_VAST_BYTES).  It does nothing if the free space is
+ * unknown.
  *
  * The housekeeper calls postbag__spare_step after it has measured the disk.
- * Without a relay, only admin calls such as setup and purge resize the file, so
- * its size can be out of date.  The file can be too small for a long WAL; see
- * postbag__spare_growth_limit.
+ * Without a relay, only admin calls such as setup and purge adjust the file, so its
+ * size can be out of date.  The file can also be too small for the checkpoint of a
+ * long WAL; see postbag__spare_growth_limit.
  *
  * Tests: unit_test_disk_budget, cli_small_disk.
  */
@@ -36,17 +42,18 @@
 
 #include "disk/disk.h"
 
-/* The database file gets this much preallocated space before any goes to the
- * spare file. */
+/* Space for checkpoints is reserved in the database file first, up to this many
+ * bytes.  Only space beyond that is reserved in the spare file. */
 #define SPARE_AHEAD_BYTES(room) (DB_AHEAD_BYTES + 2 * (room)->max_payload)
 
 /* Resizes the spare file according to the measurement in *r.  Returns 1 if the
  * file's size has changed, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__spare_step(struct spare *s, const struct room *r,
     struct shared *shared, int64_t now_us);
-/* Returns the most bytes by which the database may grow.  Within that limit, a
- * checkpoint can still finish even if the WAL has reached SQLite's default length.
- * Returns 0 if no limit is needed, or if no limit would help. */
+/* Returns how many bytes the database may grow by, so that a checkpoint can still
+ * finish when the WAL has reached SQLite's default length.  Returns 0 for "no
+ * limit".  That is the case if the spare file is large enough for that checkpoint,
+ * or if a limit would not help. */
 int64_t postbag__spare_growth_limit(const struct room *r);
 
 #endif

@@ -1,29 +1,35 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Keeps inserts into the outbox by plain SQL and by the Python and Node clients
- * from overfilling a small disk.  A trigger cannot ask the file system, and a
- * writer may be far faster than the relay, so the relay stores an allowance in
- * outbox_meta.  disk.h explains how the disk budget's parts work together.
+ * Keeps plain SQL and the Python and Node clients from overfilling a small disk
+ * with outbox rows.  See disk.h for an overview.
  *
- * While space is short, the trigger admits a row only if
+ * A trigger checks each insert, because a writer may fill the disk faster than the
+ * relay can react.  But a trigger cannot measure the free space.  So the relay
+ * measures it, and stores an *allowance* in outbox_meta: the bytes that may still
+ * be inserted.  Storing a new allowance is called a renewal.
  *
- *     payload + charges since the last renewal <= allowance
+ * Each inserted row is charged an upper estimate of the space that it takes.  While
+ * space is short, the trigger admits a new row only if
  *
- * and a renewal measures under the write lock and sets
+ *     its payload size + all charges since the last renewal <= allowance
  *
- *     allowance <= sure_bytes - 16 KiB.
+ * Rows from postbag_put are charged too, for their topic and payload, but the
+ * trigger never refuses them.
  *
- * A row's charge is an upper estimate of its space.
- * The margin of 16 KiB (or four pages, if that is more) is for the last row's
- * overhead and for other tables.  Rows of priority 1 to 3 may use 8 KiB of it.
- * Rows of postbag_put are charged for their topic and payload, but the trigger
- * never refuses them.  If the allowance is too large, the WAL takes rows that no
- * checkpoint can store.  If it is too small, inserts that would fit are refused.
+ * If the allowance were too large, the WAL would take rows that no checkpoint can
+ * store.  If it were too small, inserts that fit would be refused.  So a renewal
+ * holds the write lock while it measures the disk, and ensures that
  *
- * The housekeeper renews the allowance by the time half is used, and lowers it
- * when the room shrinks.  Any change needs the write lock and a commit, so the
- * trigger lags behind the disk until a step gets both.  After a crash it stays
- * as it is, even if space is freed, until a relay runs again.
+ *     allowance <= sure_bytes - margin       (see struct disk_space)
+ *
+ * The margin is 16 KiB or four pages, whichever is more.  It leaves space for the
+ * last row's overhead and for other tables.  Urgent rows may use 8 KiB of it.
+ *
+ * The housekeeper renews the allowance when half of it is used, or sooner.  It also
+ * lowers the allowance when the room shrinks.  Each change needs the write lock and
+ * a commit, so the allowance can be out of date until those succeed.  If the relay
+ * crashes, the trigger stays unchanged until a relay runs again, even if space is
+ * freed.
  *
  * Tests: unit_test_small_disk, unit_test_disk_space, unit_test_disk_budget.
  */

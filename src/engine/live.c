@@ -230,9 +230,9 @@ void postbag__live_hurry(struct live *l)
     l->next_us = 0;
 }
 
-/* The relay's state is compared with the state file only at intervals, next at
- * l->next_us.  A step must run at that time, in case the state has changed
- * meanwhile. */
+/* Returns l->next_us, the next time at which the relay's state is compared with the
+ * state file.  The engine must run a step then, even if it is idle, so that a
+ * change since the last comparison gets written. */
 int64_t postbag__live_deadline(const struct live *l, int64_t now_us)
 {
     return !l->is_off && l->next_us > now_us ? l->next_us : INT64_MAX;

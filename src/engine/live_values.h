@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The relay's own values in the state file, in the file's order.  The engine
- * writes them (live.h), and the command reads them.  Each name is a released key.
+ * Lists the values that the relay reports in its state file, in the file's order.
+ * The engine writes them (live.h), and the `postbag` command reads them.  Each name
+ * is a key in that file and has been released, so it must not change.
  *
  *     NUMBER(name)      an int64_t
  *     FLAG(name)        0 or 1; the field in struct live_facts is is_<name>
- *     TEXT(name, size)  one line, of which the command keeps size - 1 bytes
+ *     TEXT(name, size)  one line of text; a reader keeps at most size - 1 bytes
  *
  * Times in ms count from boot, except for last_puback_ms.
  */
@@ -20,12 +21,14 @@
     NUMBER(next_try_ms)    /* time of the next attempt to connect, or 0 */ \
     NUMBER(last_puback_ms) /* time of the last PUBACK, by the wall clock */ \
     NUMBER(put_seq)        /* seq of the newest message that the relay has seen */ \
-    NUMBER(rate_delivered_milli) /* messages per 1000 s; -1: not measured yet */ \
+    /* The delivery rate in messages per 1000 s, or -1 if not measured yet. */ \
+    NUMBER(rate_delivered_milli) \
     TEXT(error, 280)       /* why the link is down; "": no error */ \
     /* State of the inbound link: as for `link`, or "subscribing" or "off". */ \
     TEXT(inbound, 16) \
     NUMBER(wal_frames) \
-    NUMBER(server)         /* position in the server list, from 1; 0 if down */ \
+    /* The connected broker's position in the server list, from 1; 0 if none. */ \
+    NUMBER(server) \
     NUMBER(own_certificate_end_s)    /* expiry time; 0 if unknown */ \
     NUMBER(server_certificate_end_s) /* expiry time; 0 if unknown */ \
     FLAG(held_full)        /* held_max_rows or held_max_bytes is reached */ \
@@ -39,11 +42,12 @@
  * omit some of them. */
 #define LIVE_LAST_VALUES(NUMBER, FLAG, TEXT) \
     TEXT(lease_owner, 33)  /* the relay's id in outbox_dest, in hex */ \
-    FLAG(ram_chosen)       /* the path shows that RAM was chosen on purpose */ \
+    /* The database is in RAM on purpose: it is under /tmp, /run or /dev/shm. */ \
+    FLAG(ram_chosen) \
     TEXT(inbound_error, 280) /* why the inbound link is down */ \
     NUMBER(inbound_down_ms)  /* when the subscription ended; 0 if up or off */ \
     NUMBER(session_expiry_s) /* as granted by the broker; -1 if unknown */ \
-    FLAG(jitter)           /* start_jitter_ms is delaying the connect */ \
+    FLAG(jitter)           /* the first connect still waits for start_jitter_ms */ \
     TEXT(refusal, 200)     /* topic and reason of the last refusal, or "" */ \
     NUMBER(refusal_ms)     /* the time of that refusal */ \
     NUMBER(needs_receipts) /* a lane's receipt window is full */ \
@@ -58,7 +62,8 @@
     /* State of the health message; see postbag__health_state. */ \
     TEXT(health, 16) \
     NUMBER(has_refused)    /* some pending messages were refused */ \
-    TEXT(wrong_name, 256)  /* why the device's name may cause refusals, or "" */
+    /* If the device's name seems wrong, a text that says why; otherwise "". */ \
+    TEXT(wrong_name, 256)
 /* clang-format on */
 
 #endif

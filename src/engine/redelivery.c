@@ -20,9 +20,9 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
     struct postbag_transport *t = r->connection->link.transport;
 
     if (err == POSTBAG_OK) {
-        /* This command was stored after the disk had been full, so it may have used
-         * up the WAL's space again.  Its handler must write next, so ask for a
-         * checkpoint. */
+        /* If the disk was full before, storing this command may have used up the
+         * WAL's space again.  The command's handler will need space for its own
+         * writes, so ask for a checkpoint, which lets the WAL be reused. */
         if (r->failures > 0 && r->err == POSTBAG_ENOSPC)
             postbag__note_full(ctx->shared);
         r->failures = 0;
@@ -47,10 +47,12 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
     return POSTBAG_OK;
 }
 
-/* Returns whether the disk has space for the command that could not be stored.
- * After repeated failures, space inside the WAL does not count, because a reader
- * may keep the WAL from being reused.  If the free space is unknown, it counts as
- * enough. */
+/* Returns whether the disk has space for the command that could not be stored.  If
+ * the free space is unknown, the answer is yes.
+ *
+ * After repeated failures, the command must fit into the disk's free space alone.
+ * Space inside the WAL no longer counts then, because a long read transaction may
+ * be keeping SQLite from reusing it. */
 static int has_disk_room(const struct redelivery *r)
 {
     const struct engine_context *ctx = r->connection->ctx;
@@ -78,11 +80,13 @@ static int reaches(int64_t amount, int64_t limit)
     return limit > 0 && amount >= limit;
 }
 
-/* Returns whether to reconnect now, so that the broker redelivers the commands.  If
- * the disk seems full or the database seems locked, the reconnect is delayed.  That
- * delay is limited, because both checks can be wrong.  The reconnect is also
- * delayed if the inbox is more than half full, because it might have room for only
- * a few of the waiting commands. */
+/* Returns whether to reconnect now, so that the broker redelivers the commands.
+ * The reconnect waits in these cases:
+ * - The inbox is still full.
+ * - The inbox was full, and is still more than half full.  It might have room for
+ *   only a few of the commands.  This wait ends after stable_ms.
+ * - The disk seems full, or the database seems locked.  Both checks can be wrong,
+ *   so this wait ends after reconnect_cap_ms. */
 static int is_worth_trying(const struct redelivery *r, int64_t waited_ms)
 {
     const struct engine_context *ctx = r->connection->ctx;

@@ -44,10 +44,12 @@ static int check_dest(const struct engine_context *ctx)
     return postbag__dest_check_name(c->dest, &ctx->db->fault);
 }
 
-/* Checks the inbox options.  If inbox_keep_s is below session_expiry_s, the broker
- * can redeliver a command after the inbox has forgotten it.  That gets only a
- * warning, because it is rare, and the disk may be too small to keep commands
- * longer. */
+/* Checks the inbox options.
+ *
+ * If inbox_keep_s is below session_expiry_s, the broker can redeliver a command
+ * after the inbox has forgotten it.  Such a setting gets a warning and not an
+ * error.  So late a redelivery is rare, and the disk may be too small to keep
+ * commands longer. */
 static int check_inbox(
     const struct engine_context *ctx, struct order_rules *order)
 {

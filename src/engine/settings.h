@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Handles the options during postbag_open.  It checks them first.  Then it
- * stores those in the database that apply to all its users: the destination, the
- * profile and the limits. The options themselves and their ranges are defined in
- * postbag/options.h.
+ * Handles the options during postbag_open.  It first checks them.  Then it stores
+ * the destination, the profile and the limits in the database, because these apply
+ * to every program that uses the database.
+ *
+ * postbag/options.h defines the options and their ranges.
  */
 #ifndef POSTBAG_SRC_SETTINGS_H
 #define POSTBAG_SRC_SETTINGS_H

@@ -22,8 +22,8 @@ struct inbox_config {
     /* For the receiver. */
     uint32_t accept_ms;
     uint32_t max_payload; /* larger commands are stored as dead; 0: no limit */
-    /* How many commands a feedback loop may cause (loops/loops.h); 0 for no
-       limit. */
+    /* The option inbox_loop_limit, which ends feedback loops in which a handler's
+     * messages come back as commands (loops/loops.h).  0 means no limit. */
     uint32_t loop_limit;
     const char *identity;
     const char *no_identity;

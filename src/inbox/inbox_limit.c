@@ -12,10 +12,10 @@ int postbag__has_kept_table(struct db *db)
     return postbag__has_column(db, "inbox_reply", "is_allowed");
 }
 
-/* Adds the number and size of the replies in inbox_reply to *to.  To avoid a
- * scan, they are computed from the running totals in the first and last row.  The
- * result can be too high, because an urgent reply can leave from the middle of
- * the table and is then still counted. */
+/* Adds the number and size of the replies in inbox_reply to *to.  To avoid a scan,
+ * both are computed from the running totals in the table's first and last row.  The
+ * result can be too high: an urgent reply may be deleted before older ones, and the
+ * running totals then still include it. */
 int postbag__add_kept_replies(struct db *db, struct inbox_fill *to)
 {
     int64_t rows = 0;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lets an operator requeue or discard commands.  Call these on any thread, with
- * that thread's connection, inside a FULL transaction.
+ * Lets an operator requeue or discard commands.  Any thread may call these
+ * functions, on its own connection.  Call them in a transaction that was begun with
+ * DB_FULL.
  */
 #ifndef POSTBAG_SRC_INBOX_REPAIR_H
 #define POSTBAG_SRC_INBOX_REPAIR_H

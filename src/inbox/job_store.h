@@ -6,11 +6,12 @@
 
 #include "inbox/inbox_store.h"
 
-/* Call this when the AWS jobs service announces the next job.  `a` is that job, or
- * has_id is 0 if there is no next job.  This withdraws the consumer's other
- * unfinished commands on that topic: they expire at once and are not started.  If
- * one of them is already running, its result is still recorded.  Returns the number
- * of commands withdrawn, or an error. */
+/* Call this when the AWS jobs service announces which job is next.  `a` is that
+ * job.  If the service announces that no job is left, pass 0 for has_id.
+ *
+ * This withdraws the consumer's other unfinished commands on a->topic: they expire
+ * at once and are not started.  If one of them is already running, its result is
+ * still recorded.  Returns the number of commands withdrawn, or an error. */
 POSTBAG_CHECK int postbag__jobs_withdraw_others(
     struct db *db, const struct inbox_arrival *a, int has_id);
 

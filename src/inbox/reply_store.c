@@ -107,9 +107,9 @@ int postbag__kept_add(struct postbag_writer *w,
         SQL_BLOB(now.boot, sizeof(now.boot)), SQL_INT(now.mono_ms));
 }
 
-/* The member `headers` must be a string that contains JSON.  The query appends ''
- * to turn the JSON into plain text.  Otherwise json_object would nest it as an
- * object. */
+/* In the JSON of the column `reply`, the member `headers` must be a string whose
+ * content is JSON.  json_object would embed a JSON value as a nested object.  So
+ * the query appends '' to that value, which makes SQLite treat it as plain text. */
 int postbag__kept_add_dead(struct postbag_writer *w, int64_t arrival,
     const char *status, const char *reason)
 {

@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Stores replies outside the outbox.  A reply takes two columns: one for its
- * payload, and `reply` for its other fields as JSON.  There are two kinds:
+ * Stores replies outside the outbox, in two places:
+ * - A *stored reply* is in its command's row.  It is used to answer repeats of the
+ *   command.
+ * - A *kept reply* is in the table inbox_reply, where it waits for room in the
+ *   outbox.  It does not depend on the command's row, so the command may be purged
+ *   meanwhile.
  *
- * - The stored reply, in the command's row, answers repeats of the command.
- * - A kept reply, in table inbox_reply, waits for room in the outbox.  Its row
- *   is self-contained, so the command may be purged first.  The table is
- *   created on first use, here or by boards/host/examples/replies.sql.
+ * In both places, one column has the payload, and the column `reply` has the
+ * message's other fields as JSON.
  *
- * Calls that write are part of the caller's transaction.
+ * A kept reply cannot wait in its command's row, because an older release would
+ * purge that row once the command is done.  The table inbox_reply is created on
+ * first use, by this module or by boards/host/examples/replies.sql.
  *
- * Kept replies have a table of their own because an older release would purge
- * them with their done command.
+ * Functions that write do so in the caller's transaction.
  */
 #ifndef POSTBAG_SRC_REPLY_STORE_H
 #define POSTBAG_SRC_REPLY_STORE_H
@@ -37,7 +40,8 @@ struct reply_row {
     /* The value for the reply's header `status`.  It is set only by
      * postbag__kept_add_dead, and is otherwise NULL. */
     const char *status;
-    /* Its topic has already been checked against reply_topics. */
+    /* Set if the reply's topic has already passed the check against reply_topics,
+     * so that the check is not repeated. */
     int is_allowed;
     struct moment kept;
 };

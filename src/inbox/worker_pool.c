@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A worker's loop:
+ * Workers run the handlers of commands.  Each worker repeats these steps:
+ * - It looks for a due command of the next consumer, without taking a lock.
+ * - If it finds one, it passes the command to handling.c.
+ * - If no consumer has a due command, it sleeps until the earliest retry time, or
+ *   until it is woken.
  *
- *     look for a due row (no lock) -> handling.c -> next consumer
- *          | none
- *     sleep until the earliest retry time, or until woken
- *
- * A storage error pauses the whole worker and counts against no command.
+ * After a storage error, the whole worker pauses.  Such an error does not count as
+ * a failed attempt of any command.
  */
 #include "inbox/worker_pool.h"
 
@@ -26,9 +27,10 @@ enum {
 };
 
 struct progress {
-    /* Set once the handler has survived a command's first attempt in this
-     * process.  An attempt is normally counted on disk before it runs, in case it
-     * crashes.  With this flag set, first attempts skip that write. */
+    /* Set once the consumer's handler has returned from a command's first attempt
+     * in this process.  Until then, each attempt is counted on disk before it runs,
+     * in case the handler crashes.  Afterwards, first attempts skip that write,
+     * which saves a sync. */
     unsigned char is_proven;
     struct bookmark bookmark;
 };
@@ -42,7 +44,9 @@ struct worker {
     size_t turn;     /* the consumer to try first */
     uint32_t failed; /* storage errors in a row */
     int64_t pause_until_us;
-    int is_locked_out; /* a try_lock failed in the last round */
+    /* Set if a consumer's try_lock failed when the worker last went through the
+     * consumers.  The worker then tries again after LOCKED_MS. */
+    int is_locked_out;
     atomic_int stop;
 };
 
@@ -136,8 +140,8 @@ const struct postbag_fault *postbag__worker_fault(const struct worker *w)
     return &w->handling.db.fault;
 }
 
-/* Handle the consumer's next command, if one is due and its try_lock succeeds.
- * The search takes no lock. */
+/* Handle the consumer's next command, if one is due and the consumer's try_lock
+ * succeeds.  try_lock is called only after a due command was found. */
 static int run_consumer(struct worker *w, size_t index, int *did_out)
 {
     const struct consumer *consumer = &w->consumers->list[index];

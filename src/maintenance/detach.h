@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Detaches a destination whose backlog keeps rows in the log for too long, or
- * keeps too many bytes (options detach_after_s, detach_after_bytes).  Its
- * cursors jump to ours, and outbox_lost records exactly which messages it
- * missed.
+ * Detaches a slow destination, so that its backlog does not keep rows in the log.
+ * The options detach_after_s and detach_after_bytes say how old and how large that
+ * backlog may get.  A detach moves the slow destination's cursors forward to this
+ * relay's cursors, and records the skipped messages in outbox_lost.
  *
  * With overflow = drop_oldest, a destination that nearly fills the outbox is
  * detached in part: it loses only its oldest bulk rows (outbox/limit_lag.h).
  *
- * A relay detaches other destinations, never its own.  It counts only the rows
- * that its own destination has settled and that still wait for the other one.
- * Rows that wait for both would stay in the log anyway.  A detach raises the
- * other destination's epoch, which makes that relay restart from the new
- * cursors.  Runs on the engine thread, while the relay holds its lease.
+ * A relay detaches other destinations, never its own.  As the other destination's
+ * backlog, it counts only the rows that its own destination has already settled.  A
+ * detach would not free the remaining rows, because they wait for both.
+ *
+ * A detach raises the other destination's epoch, which makes that destination's
+ * relay restart from the new cursors.
+ *
+ * This code runs on the engine thread, while the relay holds its lease.
  */
 #ifndef POSTBAG_SRC_DETACH_H
 #define POSTBAG_SRC_DETACH_H
@@ -37,8 +40,8 @@ struct detach {
     /* The detach in progress, which can take several steps.  It moves the
        cursors of destination `other` to `upto`. */
     int is_running;
-    /* The detach is for drop_oldest.  It ends once the rows and bytes in `lag`
-       are dropped. */
+    /* Set if the detach serves overflow = drop_oldest.  It then ends as soon as it
+     * has dropped the numbers of rows and bytes that `lag` asks for. */
     int is_partial;
     int64_t upto[POSTBAG__LANES];
     int64_t rows, bytes; /* dropped so far */

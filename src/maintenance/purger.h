@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Decides when settled rows are deleted from the log, and how many at a time.
- *
- * With ample space, a step deletes 256 rows once that many are settled.  With
- * little space, a step runs as soon as the settled rows take an eighth of that
- * space.  On a full disk it also deletes rows that keep_s or keep_rows would
- * keep.
+ * - With ample disk space, a step waits until 256 rows are settled, and deletes
+ *   those.
+ * - With little space, a step runs sooner: when the settled rows take an eighth as
+ *   much space as bulk messages have left.
+ * - On a full disk, a step also deletes rows that keep_s or keep_rows would keep.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_PURGER_H
 #define POSTBAG_SRC_MAINTENANCE_PURGER_H
@@ -25,20 +25,22 @@ struct purger {
     uint32_t keep_s, keep_rows;
 
     int has_totals;
-    int64_t total_rows, total_bytes; /* settled by all relays, as last read */
-    int64_t rows, bytes;             /* settled and not yet purged, roughly */
+    /* The rows and bytes that all relays have settled, as last read from the
+     * database.  Their increase shows how much is newly settled. */
+    int64_t total_rows, total_bytes;
+    int64_t rows, bytes; /* settled and not yet purged, roughly */
     /* Time of the next step.  INT64_MAX means to wait until enough rows are
        settled. */
     int64_t due_us;
     /* Rows per step.  It is lowered while the WAL has no space. */
     uint32_t most_rows;
-    /* The time at which even deleting a single row began to fail with ENOSPC, or 0
-     * if it does not fail. */
+    /* The time since which the disk has been too full to delete even one row, or 0
+     * if it is not.  The longer this lasts, the longer the pause between tries. */
     int64_t stuck_us;
     int64_t tried_us;
     struct log_limit log_limit;
     struct purge_pace
-        pace; /* the owner reports commits and checkpoints to it */
+        pace; /* the caller reports commits and checkpoints to `pace` */
     struct purge purge;
 };
 

@@ -16,10 +16,12 @@ enum {
     SHORT_RETRY_US = 100 * 1000
 };
 
-/* Computes the size that the WAL file may keep.  That is never less than what
- * postbag_prepare allocates by default, because release 0.1.0 preallocated the
- * WAL without recording its size.  An eighth is added, since postbag_prepare
- * allocates a little more than requested. */
+/* Computes usual_bytes, the size that the WAL file may keep without being
+ * truncated.  A WAL that postbag_prepare has allocated must keep its size, so:
+ * - The result is at least postbag_prepare's default size, even if the database
+ *   records no size.  Release 0.1.0 allocated the WAL without recording it.
+ * - An eighth is added, since postbag_prepare allocates a little more than
+ *   requested. */
 void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
     const struct disk_space *space, uint32_t checkpoint_frames)
 {
@@ -36,9 +38,10 @@ void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
         .shm_frames = FIRST_SHM_FRAMES};
 }
 
-/* Grows the -shm file before the WAL needs it, and returns 1 if it has grown.  A
- * failure returns 0 rather than an error, because the caller must still grow the
- * database file for the next checkpoint.  A later call tries again. */
+/* Grows the -shm file before the WAL needs the space.  Returns 1 if the file has
+ * grown, and otherwise 0.  A failure is not reported, so that the caller still goes
+ * on to grow the database file for the next checkpoint.  A later call tries
+ * again. */
 static int grow_shm(struct wal_file *w)
 {
     const struct checkpointer *c = w->checkpointer;
@@ -104,8 +107,11 @@ int postbag__wal_file_cut(struct wal_file *w, int64_t now_us)
         err = postbag__wal_bytes(db, &bytes);
     if (err != POSTBAG_OK)
         return err;
-    /* Delay the next attempt to truncate.  Either this attempt has worked and
-     * the WAL may soon grow large again, or a reader has prevented it. */
+    /* Delay the next attempt to truncate, in two cases:
+     * - Space is not short.  The WAL may soon grow again, and need not be truncated
+     *   each time.
+     * - The WAL is still too large, because a reader has prevented the
+     *   truncation. */
     if (!is_short || is_too_large(bytes, keep))
         w->retry_us = now_us + (is_short ? SHORT_RETRY_US : RETRY_US);
     return !is_too_large(bytes, keep);

@@ -3,16 +3,16 @@
 #include "mqtt/timing.h"
 
 enum {
-    /* How long a connection attempt waits for a packet before it gives up.  This
-     * allows for a round trip of 10 s. */
+    /* How long a connection attempt waits for a packet before it gives up.  That is
+     * long enough for a link with a round trip of 10 s. */
     QUIET_MS = 13000,
     /* Every second round of connection attempts waits this long instead of
      * QUIET_MS, in case the radio is slow to wake up. */
     QUIET_AGAIN_MS = 30000,
     QUIET_MAX_MS = 120000,
-    /* On a slow link, a connection attempt waits this many round trips for a
-     * packet.  The number is high because the round trip is measured with a
-     * 60-byte packet, while a whole certificate chain takes far longer to
+    /* On a slow link, a connection attempt waits for a packet for this many
+     * round-trip times.  The number is high because the round-trip time is measured
+     * with a 60-byte packet, and a whole certificate chain takes far longer to
      * arrive. */
     QUIET_TRIPS = 60,
     QUIET_OTHER_TRIPS = 4,

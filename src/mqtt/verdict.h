@@ -18,7 +18,7 @@ enum verdict {
 };
 
 enum link_verdict {
-    LINK_AGAIN,        /* try again as after any failure */
+    LINK_AGAIN,        /* reconnect after the usual backoff */
     LINK_SLOW,         /* back off longer: quick retries only do harm */
     LINK_OTHER_SERVER, /* try the next server at once */
     LINK_TAKEN_OVER,   /* another client uses our client id */

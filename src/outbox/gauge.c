@@ -15,9 +15,9 @@ int64_t postbag__bulk_part(int64_t limit)
     return limit - urgent;
 }
 
-/* Returns how full the outbox is, in thousandths.  `waits` is the size of the
- * backlog, and 1000 means that it fills the part of `limit` that bulk messages
- * may use.  Below 1000, the limit refuses no put. */
+/* Returns how full the outbox is, in thousandths of the part of `limit` that bulk
+ * messages may use.  `waits` is the size of the backlog.  While the result is below
+ * 1000, this limit does not refuse any put. */
 static int64_t fill(int64_t waits, int64_t limit)
 {
     return limit == 0 ? 0 : waits * 1000 / postbag__bulk_part(limit);
@@ -53,17 +53,20 @@ int postbag__gauge_init(
     return postbag__room_init(&g->room, db, port);
 }
 
-/* SQL: the seq of the first pending row above the cursor c, a row of
- * outbox_cursor.  Only the first 1000 rows that meet `condition` are searched. */
+/* SQL for the seq of a lane's first pending row.  In the enclosing query, `c` must
+ * be that lane's row in outbox_cursor.  The search starts after the cursor, and
+ * looks at no more than 1000 rows that meet `condition`. */
 #define FIRST_WAITING(condition) \
     "(SELECT seq FROM (SELECT seq, priority, dest FROM main.outbox" \
     " WHERE seq > c.acked AND " condition " ORDER BY seq LIMIT 1000)" \
     " WHERE priority = c.lane AND (dest IS NULL OR dest = c.dest) LIMIT 1)"
 
-/* Reads the age of the oldest row that waits for any destination.  Bulk rows have
- * no index, so the query finds the oldest waiting urgent row first, and searches
- * for bulk rows only below it.  SQLite uses the index of urgent rows only if the
- * query has the literal "priority > 0". */
+/* Reads the age of the oldest row that waits for any destination.
+ *
+ * The query first finds the oldest waiting urgent row, through an index.  SQLite
+ * uses that index only if the query has the literal "priority > 0".  Bulk rows have
+ * no index and must be scanned.  The scan stops at that urgent row, because later
+ * rows cannot be the oldest. */
 static int read_oldest(struct gauge *g, int64_t *age_out)
 {
     struct moment now = postbag__moment_now(g->port, g->boot);

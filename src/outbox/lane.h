@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One lane's look-ahead: the rows between the cursor and the newest scanned
- * row, in commit order.
+ * One lane's look-ahead: a ring in RAM with an entry for each of the lane's next
+ * rows, in commit order.  It begins after the cursor `acked`, and ends at the last
+ * row that was read from the log, `scanned`.  For example:
  *
  *      acked                                   scanned
- *        |  SETTLED?  FLYING  READY  FLYING ... |
+ *        |  FLYING  SETTLED  READY  FLYING ...  |
  *        +--head-------------------------tail---+
  *
- * The head is never SETTLED: settled entries at the head are removed at once,
- * and `acked` moves past them. Everything is in RAM; the sender saves acked and
- * the counters when due.
+ * The entry at the head is never SETTLED.  As soon as it settles, it is removed,
+ * and `acked` moves past it.  This module does not write to the database.  The
+ * sender saves `acked` and the lane's counters from time to time.
  */
 #ifndef POSTBAG_SRC_LANE_H
 #define POSTBAG_SRC_LANE_H
@@ -58,20 +59,23 @@ struct entry {
     /* Set if a newer retained value of the topic has overtaken this row, which is
      * therefore sent without RETAIN. */
     unsigned is_outdated : 1;
-    /* How often the broker has refused this row for a temporary reason while it
-     * kept accepting other rows. */
+    /* How often the broker has refused this row with a reason that blames the rate
+     * or the connection.  A repeated refusal counts only if another message was
+     * delivered in between.  A high count shows that the row itself is the
+     * cause. */
     uint8_t turned_down;
     unsigned outcome : 3;
     unsigned coalesces : 1; /* a newer row may replace this row by coalescing */
-    /* How often a batch with this row has failed, so that the row's next batch
-     * was made smaller. */
+    /* Limits the number of rows in this row's next batch.  It is raised when a
+     * batch with this row fails, and a higher value means a smaller batch. */
     unsigned splits : 2;
     /* If the row is in flight in a batch: the number of that batch's window
      * slot, counted from 1.  It is 0 if the row is in no batch. */
     unsigned batch : 10;
     union {
-        /* Used if `turned_down` is not 0: how many messages the sender had
-         * delivered when this row was last refused. */
+        /* Valid if `turned_down` is not 0.  It is the sender's count of delivered
+         * messages at this row's last refusal, and shows whether any message was
+         * delivered since. */
         uint32_t delivered_at_refusal;
         uint32_t reason; /* in state ENTRY_REFUSED: the PUBACK's reason code */
         uint32_t topic;  /* in all other cases: the hash of the row's topic */
@@ -81,9 +85,9 @@ struct entry {
 /* A range of dropped rows.  It is empty if n is 0. */
 struct lost {
     int64_t lo, hi, n, bytes;
-    /* Set if the rows were queued again, and so may have been delivered before.
-     * The table outbox_lost then adds them to its totals, but does not list
-     * their seqs. */
+    /* Set if the rows had been queued for a second delivery, so the broker may have
+     * received them before.  The table outbox_lost then only counts them, and does
+     * not list their seqs as dropped. */
     int is_replay;
 };
 
@@ -94,8 +98,9 @@ struct lane_gain {
      * record only one such range between two saves of its cursor. */
     struct lost lost;
     enum outcome lost_as;
-    /* The ranges of rows that coalescing has replaced.  When all ranges are in
-     * use, the last one grows, and may then span rows that were not replaced. */
+    /* The ranges of rows that coalescing has replaced.  Once the array is full,
+     * further rows extend its last range.  That range may then include rows that
+     * were not replaced. */
     struct lost replaced[POSTBAG__LANE_RANGES];
 };
 
@@ -105,10 +110,12 @@ struct lane {
     int64_t acked;   /* every row of this lane up to here is settled */
     int64_t saved;   /* acked, as stored in the database */
     int64_t sent_hi; /* the highest seq that is reserved for sending */
-    /* Up to this seq, a row may already have been sent, or may be settled in
-     * memory although the database does not show that yet. */
+    /* The highest seq that the sender has begun to work on.  A row up to here may
+     * have been sent, or settled in memory, so it must stay reserved.  The rows
+     * from here to sent_hi are untouched, and their reservation can be released. */
     int64_t begun;
-    int64_t scanned; /* rows up to here have been scanned */
+    /* The log was searched for this lane's rows up to this seq. */
+    int64_t scanned;
     struct lane_gain gain;
 };
 
@@ -129,17 +136,18 @@ int postbag__lane_has_older(struct lane *l, uint32_t i);
 int postbag__lane_has_follower(struct lane *l, const struct entry *e);
 /* Returns the entry of the row `seq`, or NULL if the row is not in the ring. */
 struct entry *postbag__lane_find(struct lane *l, int64_t seq);
-/* Returns the oldest unsettled entry if a later entry was delivered before it.
- * Otherwise returns NULL. */
+/* Returns the oldest unsettled entry if it was overtaken, which means that a newer
+ * entry is already delivered.  Otherwise returns NULL. */
 struct entry *postbag__lane_overtaken(struct lane *l);
 /* Settles an entry.  Settled entries at the head of the ring are then removed, and
  * the cursor l->acked moves past them. */
 void postbag__lane_settle(
     struct lane *l, struct entry *e, enum outcome outcome);
-/* Can the entry be dropped for the reason `why`?  Returns 1 if it can be dropped
- * now, and 0 if older rows must be settled first.  Returns -1 if the cursor must
- * be saved first: between two saves, a lane can record only one range of dropped
- * rows, with one reason. */
+/* Checks whether the entry can be dropped for the reason `why`.  Returns:
+ *    1  if it can be dropped now;
+ *    0  if older rows must be settled first;
+ *   -1  if the cursor must be saved first.  Between two saves, a lane can record
+ *       only one range of dropped rows, with one reason. */
 int postbag__lane_can_drop(
     struct lane *l, const struct entry *e, enum outcome why);
 /* Changes every ENTRY_REFUSED entry to ENTRY_READY, so that the sender checks

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The lock files of a destination.  The kernel frees a dead process's locks, so
- * the files show at once whether an owner or a standby is alive.
+ * A destination's lock files show at once whether the lease's owner or a standby is
+ * alive, because the kernel releases the locks of a dead process.
  *
- * The lease's owner locks the first file.  A relay that has replaced a hung owner
- * locks the second file until the first is free.  Without the second file, the new
- * owner would look dead as soon as the hung relay died.
+ * The owner normally locks the file LEASE_FIRST.  But a hung owner keeps that lock
+ * even after another relay has replaced it.  So the new owner locks LEASE_SECOND
+ * until LEASE_FIRST is free.  Otherwise the new owner would hold no lock, and would
+ * look dead as soon as the hung relay died.
  */
 #ifndef POSTBAG_SRC_OUTBOX_LEASE_LOCKS_H
 #define POSTBAG_SRC_OUTBOX_LEASE_LOCKS_H
@@ -20,7 +21,7 @@ struct lease_locks {
     const struct log *log;
     const char *db_path; /* borrowed */
     char *paths[LEASE_FILES];
-    /* NULL for a file that we have not locked. */
+    /* The lock on each file, or NULL if this relay has not locked the file. */
     struct postbag_lock *held[LEASE_FILES];
     int has_warned; /* a failure to lock has been logged */
 };
@@ -46,7 +47,8 @@ void postbag__lease_locks_own(struct lease_locks *k);
 void postbag__lease_locks_release(struct lease_locks *k);
 
 void postbag__lease_locks_stand_by(struct lease_locks *k);
-/* Returns 1 if a standby relay is waiting, or if the lock file cannot tell. */
+/* Returns 1 if a standby relay is waiting.  To find out, it tries to lock the
+ * standby's file.  Any failure to lock it also returns 1. */
 int postbag__lease_locks_see_standby(struct lease_locks *k);
 
 #endif

@@ -1,15 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * outbox_lost is keyed by the last seq of each range.  So one index seek finds the
- * range to extend, or the range that contains a given row.
- *
- * The sum of the column n must equal the ledger's count of dropped rows.  So if a
- * range is recorded twice, its n grows both times.
- *
- * With drop_oldest, any writer's put can add entries.  So the table's size is
- * limited by triggers, which run for every writer.
- *
- * Any thread may call these functions, on its own connection.
+ * Implements lost_store.h.  Any thread may call these functions, on its own
+ * connection.  Three facts about the table outbox_lost shape the code:
+ * - Its key begins with the destination and the last seq of the entry's range.  So
+ *   one index seek finds the range to extend, or the range that contains a row.
+ * - The sum of its column n must equal the ledger's count of dropped rows.  So if
+ *   the same range is recorded twice, both counts are added to its entry.
+ * - Its size is limited by triggers and not by this code.  That is because, with
+ *   drop_oldest, a put by any program can add entries.
  */
 #include "outbox/lost_store.h"
 
@@ -28,10 +26,11 @@
 #define IS_EXPENDABLE "reason IN ('limit', 'coalesced')"
 #define KEY "dest, hi, lo, reason, exact"
 
-/* When outbox_lost is full, each insert makes a trigger merge the oldest entry into
- * a summary, which lists no seqs.  Returns 1 if the next insert would merge an
- * entry whose rows are still in the log.  That entry is still needed: without it,
- * its dropped rows would be shown as published. */
+/* Returns 1 if the next insert into outbox_lost would lose seqs that are still
+ * needed.  When the table is full, each insert makes a trigger merge the oldest
+ * entry into a summary, which lists no seqs.  An entry's seqs are needed while its
+ * rows are still in the log.  Without them, those dropped rows would be shown as
+ * published. */
 static int is_needed_entry_next(const struct dest *d)
 {
     return SQL_FIND(d->db,
@@ -91,9 +90,10 @@ static int join_oldest(const struct dest *d)
         SQL_TEXT(d->name), SQL_INT(older));
 }
 
-/* Makes room in a full outbox_lost if the next insert would merge a needed entry
- * into a summary.  ECORRUPT from that check is ignored, because a damaged log must
- * not prevent a drop from being recorded. */
+/* Frees an entry in a full outbox_lost, if the next insert would otherwise lose
+ * seqs that are still needed (see is_needed_entry_next).  If that check finds the
+ * log damaged, nothing is freed and the result is OK, so that the caller can still
+ * record its drop. */
 static int make_room(const struct dest *d)
 {
     int err = is_needed_entry_next(d);
@@ -188,8 +188,9 @@ int postbag__lost_cover(const struct dest *d, const char *reason, int64_t n)
 
 /* ---- wrong entries from the drop_oldest trigger of earlier releases ---- */
 
-/* Returns 0 if the database is corrupt, because damage must not keep the relay
- * from starting or from saving its cursor. */
+/* If the query meets a damaged page, this returns 0 (no wrong entry) instead of
+ * ECORRUPT.  An error would keep the relay from starting or from saving its
+ * cursor. */
 int postbag__lost_is_too_wide(const struct dest *d, int64_t after, int64_t upto)
 {
     int found =

@@ -6,9 +6,10 @@
 
 #include "base/topicfilter.h"
 
-/* The start of the headers of a message that was forwarded from a local broker.
- * The value of this first header is "own id" or "no id".  The message's user
- * properties follow as headers named "N:name", where N is their position. */
+/* The text with which the column `headers` starts if the message was forwarded from
+ * a local broker.  The header postbag.forwarded has the value "own id" or "no id".
+ * The message's user properties follow it, as headers named "N:name", where N is
+ * the property's position. */
 #define FORWARDED "{\"postbag.forwarded\":"
 
 /* What follows `start` in the text; NULL if the text starts otherwise. */
@@ -45,11 +46,12 @@ int postbag__is_event(const struct wire_rules *rules, const struct row *row)
            (rules->mqtt_version != 4 || !must_stay_bare(rules, row));
 }
 
-/* Returns 1 if a forwarded message has its own user property `sequence`, or a
- * `source` other than ours.  Such a property replaces Postbag's attribute of
- * that name.  The back end would record the message under the foreign value, so
- * its receipts could never confirm our row.  Each property is stored in
- * `headers` as ,"N:name":"value". */
+/* Returns 1 if receipts cannot work for a forwarded message, because it has a user
+ * property `sequence`, or a user property `source` that differs from ours.  Such a
+ * property replaces Postbag's attribute of the same name.  The back end would
+ * record the message under that value, and so could never confirm our row.
+ *
+ * In `headers`, each property has the form ,"N:name":"value". */
 static int has_foreign_name(const char *headers, const char *source)
 {
     for (const char *at = headers; (at = strstr(at, ",\"")) != NULL; at++) {

@@ -55,8 +55,9 @@ static inline enum grade problem_grade(
     return is_active ? (enum grade)traits[id].severity : GRADE_OK;
 }
 
-/* The highest usage of the row, byte and free-space limits, per mille.  At 1000
- * or more, puts of priority 0 are refused. */
+/* Returns how full the database is, in thousandths of the limit that it is closest
+ * to: the limit on rows, on bytes or on free space.  At 1000 or more, bulk puts are
+ * refused. */
 static inline int64_t database_fill(const struct postbag_database *d)
 {
     return greater(d->disk_fill, greater(d->rows_fill, d->bytes_fill));
@@ -68,14 +69,16 @@ static inline int database_is_short_of_room(const struct postbag_database *d)
     return d->lacks_room && d->disk_fill < 1000;
 }
 
-/* Returns how long a bulk message of this age has been due.  Intended waits do
- * not count.  These are the wait for a fuller batch, and the wait for the
- * window, which is the period in which bulk may be sent.
+/* Returns how long a bulk message of this age has been due for sending.  Two
+ * intended waits do not count: the wait for a fuller batch, and the wait for the
+ * next *window*, which here means a period in which bulk may be sent.
  *
- * While the window is closed, a message is due only if it missed the last
- * window, by being queued before that window opened.  opened_s is when the
- * window last opened, or 0 if it never has.  now_ms and opened_s count from
- * boot. */
+ * Between two windows (is_closed), the result is normally 0.  The exception is a
+ * message that was queued before the last window opened, and so should have been
+ * sent in that window.
+ *
+ * opened_s is when the last window opened, or 0 if there has been none.  now_ms and
+ * opened_s count from boot. */
 static inline int64_t bulk_due_ms(int64_t age_ms, int64_t now_ms,
     uint32_t opened_s, int is_closed, int64_t batch_wait_ms)
 {

@@ -277,7 +277,8 @@ static int select_source(struct list *l, int source)
 
 /* ---- merge ---- */
 
-/* Records whether a step of the source found a row.  Returns OK or its error. */
+/* Records whether the last read from this source gave a row.  `found` is the result
+ * of that read.  Returns `found` if it is an error, and otherwise OK. */
 static int note_step(struct list *l, int source, int found)
 {
     l->has_row[source] = found == 1;

@@ -126,10 +126,10 @@ static int read_rowid(
  * Sets *next to the lowest rowid that is at least `from`, or to INT64_MAX at the
  * end of the table.
  *
- * A valid page in the wrong place can hide rows without any error from SQLite.
- * So if *next is not `from` itself, this function also looks up the row before
- * *next.  That must be the last copied row.  If it is not, the result is
- * ECORRUPT.
+ * If a valid page is in the wrong place, SQLite can skip rows without reporting an
+ * error.  To detect that, this function checks each gap between `from` and *next.
+ * It looks up the row before *next, and returns ECORRUPT unless that is the last
+ * copied row.
  */
 static int find_next(struct copy *c, int64_t from, int64_t *next)
 {
@@ -156,17 +156,19 @@ static int copy_row(struct copy *c, int64_t rowid)
     postbag__finish(&row);
     if (found != 1)
         return found == POSTBAG_ECORRUPT ? 0 : found;
-    /* A constraint or an index expression has refused the row. */
+    /* A constraint or an index expression has refused the row.  Treat it like a
+     * damaged row, and go on without it. */
     if (err == POSTBAG_EINVAL || err == POSTBAG_ESCHEMA)
         return 0;
     return err == POSTBAG_OK ? 1 : err;
 }
 
 /*
- * Chooses the next rowid to try after the rowid `failed` was unreadable.  Far
- * from the last copied row, it skips many rowids at once, so that the search does
- * not take too long.  But first it searches the skipped range backwards.  If that
- * finds a row, nothing is skipped.
+ * Chooses the next rowid to try after the rowid `failed` was unreadable.  Near the
+ * last copied row, that is simply failed + 1.  Further away, trying every rowid
+ * would take too long, so a whole range is skipped.  Before it skips a range, this
+ * function searches it backwards from its end.  If that finds a row, nothing is
+ * skipped.
  */
 static int step_over(struct copy *c, int64_t failed, int64_t *next)
 {
@@ -227,9 +229,10 @@ static int compose_read(struct copy *c, char sql[READ_SQL_SIZE],
     return postbag__pass(&c->db->fault, &c->reader->fault);
 }
 
-/* Builds the INSERT for the new table, and checks that it compiles.  It does
- * not compile if an index of the application needs an SQL function that we
- * lack.  Without this check, every row would be refused and counted as lost. */
+/* Builds the INSERT for the new table, and checks that it compiles.  It fails to
+ * compile if one of the application's indexes uses an SQL function that this
+ * connection lacks.  Without this check, every INSERT would fail later, and all
+ * rows would be counted as lost. */
 static int compose_insert(struct copy *c, const char *table)
 {
     struct stmt s;

@@ -11,14 +11,14 @@
 #include "db/db.h"
 
 /*
- * Recreates the dropped objects of the outbox.  Call this before
- * postbag__schema_ensure.  It writes nothing if the outbox is complete or never
- * existed.  Returns ESCHEMA if the application uses one of our names.
+ * Recreates the outbox's tables, indexes and triggers if some were dropped.  Call
+ * this before postbag__schema_ensure.  It writes nothing if the outbox is complete
+ * or never existed.  Returns ESCHEMA if the application uses one of our names.
  *
- * If all destinations were lost, this adds `dest`, the relay's destination.
- * postbag_admin_init passes NULL for `dest`, which means "main".  With NULL,
- * this also restores the view outbox_status and the triggers that enforce
- * options.
+ * If all destinations were lost, this adds the destination `dest`.  A relay passes
+ * its own destination.  postbag_admin_init passes NULL, which stands for "main".
+ * If `dest` is NULL, this also restores the view outbox_status and the triggers
+ * that enforce options.
  */
 POSTBAG_CHECK int postbag__recreate(struct db *db,
     const struct postbag_port *port, const struct log *log, const char *dest);

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The triggers for drop_oldest as releases 0.1.0 to 0.3.0 wrote them, in the
- * form that postbag__limits_write takes. A database keeps them until a newer
- * relay starts.
+ * The triggers for drop_oldest as releases 0.1.0 to 0.3.0 wrote them.  A database
+ * keeps these old triggers until a newer relay starts, so verify.c needs their text
+ * to recognize them as valid.  To create them, pass released_drop_trigger to
+ * postbag__limits_write.
  */
 #ifndef POSTBAG_SRC_RELEASED_LIMITS_H
 #define POSTBAG_SRC_RELEASED_LIMITS_H

@@ -18,8 +18,8 @@ struct salvage {
     int64_t now_ms;
     /* postbag__salvage sets the remaining fields. */
 
-    /* An in-memory database for old tables that are only inspected, such as
-     * sqlite_schema. */
+    /* An in-memory database with copies of those damaged tables that the salvage
+     * only needs to read, such as sqlite_schema. */
     struct db lines;
     /* In the new sqlite_schema, the entries up to this rowid are Postbag's
      * own. */

@@ -74,10 +74,11 @@ static void remove_from(uint8_t *set, uint32_t key)
 }
 
 /* Returns 1 if the lane's k-th row must wait for an older unsettled row of its key.
- * Usually it compares only the keys' hash buckets.  A row may then wait needlessly
- * for another key in the same bucket, but only briefly.  If the bucket is in
- * p->stuck, that wait could be long.  In that case it compares the keys
- * themselves. */
+ *
+ * Usually this checks only whether the key's hash bucket is in p->seen.  Two keys
+ * can share a bucket, so a row may wait needlessly for a row of another key.  That
+ * wait is short, unless the other row is stuck.  So if the bucket is in p->stuck,
+ * this searches the lane for an older row of the same key. */
 static int waits_for_key(const struct pass *p, struct lane *l, uint32_t k)
 {
     uint32_t key = postbag__lane_at(l, k)->key;
@@ -89,9 +90,10 @@ static int waits_for_key(const struct pass *p, struct lane *l, uint32_t k)
 
 /* ---- a lane's next row ---- */
 
-/* Returns 1 if the broker "turned down" this row and has accepted no message since.
- * A row is turned down if the refusal blames the rate or the connection.  The real
- * cause may still be the row itself, and only sending other rows can show that. */
+/* Returns 1 if the broker has "turned down" this row, and has accepted no message
+ * since.  A row is turned down if the broker's refusal blames the rate or the
+ * connection.  The real cause may still be the row itself.  To find out, the caller
+ * sends other rows first. */
 static int was_just_turned_down(const struct flow *f, const struct entry *e)
 {
     return e->turned_down != 0 && e->delivered_at_refusal == f->delivered;
@@ -125,9 +127,9 @@ static struct entry *find_next(struct sender *s, struct round *r, int lane)
             r->has_deferred = 1;
             continue;
         }
-        /* If a bulk row waits for a fuller batch, all later rows wait too, so any
-         * further call in this step also returns NULL.  It does no harm that p->at
-         * has passed this row, because the next step starts at index 0 again. */
+        /* If this bulk row waits for a fuller batch, there is nothing to send,
+         * because all later rows wait too.  p->at has already passed the row, but
+         * the row is not forgotten: the next step starts at index 0 again. */
         if (lane == 0 && postbag__batch_holds_back(&s->batch, e->seq))
             return NULL;
         return e;
@@ -168,8 +170,8 @@ static int try_parked(struct sender *s, const struct turn *t, struct pass *p)
 
     if (found == 1 || row.is_damaged)
         result = postbag__attempt_held_row(s, t, &row);
-    /* The lane's next parked row (a held row that waits for a probe) is tried
-     * only if this one was skipped, settled or sent. */
+    /* Go on to the lane's next parked row only if this row was skipped, settled or
+     * sent.  A parked row is a held row that waits for a probe. */
     p->has_parked = result >= ATTEMPT_SKIPPED;
     if (p->has_parked)
         postbag__retry_note_tried(&s->retry, t->lane, row.seq);
@@ -200,8 +202,9 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
         remove_from(p->seen, key);
     if (result == ATTEMPT_SETTLED) {
         /* The row is settled, so remove its key from `seen` to let the key's next
-         * row be sent.  The exception is a key in `stuck`.  Its hash bucket may be
-         * shared with another key, whose rows must go on waiting. */
+         * row be sent.  But leave it there if its hash bucket is in `stuck`.  The
+         * stuck row may have another key with the same bucket, and that key's later
+         * rows must go on waiting. */
         if (key != 0 && !is_in(p->stuck, key))
             remove_from(p->seen, key);
         /* Settling may have removed rows from the front of the lane's list.  Move
@@ -239,8 +242,8 @@ static unsigned waiting_lanes(struct sender *s, struct round *r)
 }
 
 /* Tries one row of the lane whose turn it is.  Resends for missing receipts go
- * first.  Held rows take turns with rows of the log.  Otherwise, held rows that the
- * broker keeps refusing could use up a slow link. */
+ * first.  After those, held rows alternate with rows of the log, so that held rows
+ * which the broker keeps refusing cannot occupy all of a slow link. */
 static int take_turn(struct sender *s, struct round *r, unsigned waiting)
 {
     int lane = postbag__lane_scheduler_pick(&s->scheduler, waiting);
@@ -307,10 +310,10 @@ int postbag__dispatch_step(struct sender *s, int64_t now_us)
     read_ahead_forget(&s->read_ahead);
     postbag__worst_note(
         &r.worst, postbag__held_queue_requeue(&s->held, now_us));
-    /* A row that the broker has just throttled is the first in line again.  If only
-     * one message may be in flight, or the connection is new, that row could keep
-     * all others from being tried.  So defer it, and send it only if no other row
-     * can be sent. */
+    /* A row that the broker has just throttled would be the first to be sent again.
+     * That could keep all other rows from being tried, if only one message may be
+     * in flight or the connection is new.  So in those two cases, defer that row,
+     * and send it only if no other row can be sent. */
     r.defers = f->allowed == 1 || f->window.sends == 0;
     run_passes(s, &r);
     if (r.has_deferred && f->window.used == 0) {

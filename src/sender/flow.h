@@ -54,10 +54,12 @@ struct flow {
     uint32_t aside;
     int is_alone;     /* a suspect is in flight or next: send nothing else */
     int is_isolating; /* after disconnects: one message at a time */
-    /* Sends are numbered from 1 on each connection.  This is the highest number
-     * that the broker has accepted or refused. */
+    /* The number of the latest send that the broker has accepted or refused.  Sends
+     * are numbered from 1 on each connection.  If an older send is still in flight,
+     * the broker may have skipped it. */
     uint64_t answered;
-    /* A message is waiting because those in flight leave no room for it. */
+    /* Set if a message is waiting because the messages in flight leave no room for
+     * it.  The retry code uses this to see whether they delay others. */
     int is_blocking;
     uint32_t delivered;     /* PUBACKs since the start */
     int64_t last_puback_ms; /* wall-clock time of the last PUBACK */
@@ -77,10 +79,13 @@ struct flow {
     struct ack_timeout ack_timeout;
     struct transfer transfer;
     struct overtaking overtaking;
-    /* The time at which the transport began to reject every send, although nothing
-     * was in flight.  0 if it is not rejecting sends. */
+    /* The time since which the transport has rejected every send, although nothing
+     * is in flight; 0 if it accepts sends.  If that lasts too long, the connection
+     * is closed. */
     int64_t rejected_us;
-    int has_id_conflict; /* a PUBACK said that our packet id is in use */
+    /* Set if a PUBACK said that our packet id is in use.  The connection must then
+     * be closed. */
+    int has_id_conflict;
 
     struct {
         struct burst pubacks;
@@ -119,7 +124,7 @@ POSTBAG_CHECK int postbag__flow_take(struct flow *f, const struct turn *t,
 /* Frees the token's slot in the send window.  Call it when the send has failed,
  * or its result is recorded. */
 void postbag__flow_release(struct flow *f, uint32_t token);
-/* The transport has accepted the message in this slot. */
+/* Call this when the transport has accepted the message in this slot. */
 void postbag__flow_sent(struct flow *f, const struct turn *t,
     const struct slot *slot, int is_alone);
 /* Returns 1 if `err` means only that the transport has no room or no connection at

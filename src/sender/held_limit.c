@@ -41,10 +41,10 @@ static int64_t rows_beyond(int64_t rows, int64_t bytes, int64_t max_bytes)
     return (bytes - max_bytes) / row_bytes;
 }
 
-/* Returns the space that bulk messages may still use.  On every file system,
- * this includes the free pages inside the database.  Dropping rows frees only
- * such pages.  If they were left out, dropping would seem to free nothing and
- * would never end. */
+/* Returns the space that bulk messages may still use.  The free pages inside the
+ * database always count, even on a copy-on-write file system.  The reason is that
+ * dropping held rows frees only such pages.  If they did not count, a drop would
+ * seem to free nothing, and the relay would keep dropping rows. */
 static int64_t free_bytes(const struct room *room)
 {
     int64_t on_disk = room->disk_free_bytes - room->bulk_floor;
@@ -61,8 +61,8 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
 {
     const struct postbag_config *c = ctx->config;
     const struct room *room = &ctx->room;
-    /* measured_rows is 0 at the first measurement, so rows that an earlier run
-     * has left do not count as growth. */
+    /* The first measurement (measured_rows is 0) never counts as growth, because
+     * its rows may be left over from an earlier run. */
     int has_grown = l->measured_rows != 0 && rows > l->measured_rows;
     int64_t row_overhead = 0;
     int64_t disk_bytes; /* what the queue takes on the disk */
@@ -81,8 +81,8 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
     share = greater(
         available / 4 * 3, lesser(room->disk_size_bytes / 8, DEFAULT_BYTES));
     excess = greater(0, rows_beyond(rows, disk_bytes, share));
-    /* The options max_rows and max_bytes also limit the held queue.  For this
-     * purpose, they count as at least DEFAULT_ROWS and DEFAULT_BYTES. */
+    /* The options max_rows and max_bytes also limit the held queue.  If they are
+     * lower than DEFAULT_ROWS and DEFAULT_BYTES, those defaults apply instead. */
     if (c->max_rows != 0)
         excess = greater(excess, rows - greater(c->max_rows, DEFAULT_ROWS));
     if (c->max_bytes != 0)
@@ -93,10 +93,9 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
      * fixed default limits apply. */
     l->is_fixed = room->bytes < 0;
     l->is_ample = excess == 0 && disk_bytes < available / 8;
-    /* Callers drop l->excess rows.  While l->excess is 0, it takes the measured
-     * value only if the queue has grown.  So no rows are dropped merely because
-     * other files fill the disk.  Once l->excess is above 0, it follows every
-     * measurement. */
+    /* l->excess tells the callers how many rows to drop.  Let it rise above 0 only
+     * when the queue has grown, so that no rows are dropped merely because other
+     * files fill the disk.  Once it is above 0, update it at every measurement. */
     if (has_grown || l->excess > 0)
         l->excess = l->is_fixed ? 0 : excess;
     return POSTBAG_OK;

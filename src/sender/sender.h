@@ -1,16 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The sender delivers one destination's outbox.  This is the engine's interface
- * to it; sender.c only connects the parts.  The engine calls a part directly if no
- * other part is involved.  Engine thread only.
+ * The sender delivers one destination's outbox.  It runs only on the engine thread.
+ *
+ * This header is the engine's interface for work that involves several parts of the
+ * sender.  For work that involves only one part, the engine calls that part
+ * directly.  sender.c only connects the parts.  A row takes this way through them:
  *
  *   cursor --> dispatch --> attempt --> transmit --> broker
  *     ^  ^        ^                                    |
  *     |  +--- held_queue <--+                          |
  *     +---------------------+-- puback <---------------+
  *
- * flow limits what is in flight.  Each subfolder is a feature.  The parts above
- * call a feature only through the header that is named after its folder:
+ * Another part, flow.c, limits how much is in flight.
+ *
+ * Each subfolder implements one feature.  The parts above use a feature only
+ * through the header that is named after its folder, such as retry/retry.h:
  *
  *   envelope/   encodes a row as an MQTT message
  *   retry/      handles what the broker does not accept
@@ -19,12 +23,12 @@
  *   receipts/   keeps a message until the consumer confirms it
  *
  * Invariants:
- *   - No row above the reservation is sent, except as a probe that settles nothing
- *     (retry/pass.c).
- *   - No transaction is open while the transport is called.
- *   - A cursor is the settled prefix of its lane.
- *   - A key has one packet in flight unless it is pipelined (key_order.h), and
- *     sends none while an older message of it is held.
+ * - A row is reserved before it is sent.  The only exception is a probe from
+ *   retry/pass.c, whose result does not settle the row.
+ * - No transaction is open while the transport is called.
+ * - All rows of a lane up to its cursor are settled.
+ * - A key has at most one packet in flight, unless it is pipelined (key_order.h).
+ * - A message is not sent while an older message of its key is held.
  */
 #ifndef POSTBAG_SRC_SENDER_H
 #define POSTBAG_SRC_SENDER_H
@@ -109,8 +113,9 @@ struct sender_waits postbag__sender_waits(const struct sender *s);
  * the log is in flight. */
 int postbag__sender_keeps_up(const struct sender *s);
 
-/* A frame that is not a row, such as the health message, is sent *aside*.  Only
- * one of them is in flight at a time. */
+/* A frame that is not an outbox row, such as the health message, is sent "aside":
+ * it takes no slot of the send window, and uses this token.  Only one such frame is
+ * in flight at a time. */
 #define SENDER_ASIDE_TOKEN WINDOW_NO_SLOT
 /* Sends are numbered from 1 on each connection.  Returns 1 if a send with a
  * number up to `sends` is still in flight. */

@@ -26,10 +26,10 @@ static int check_frame(struct sender_context *ctx,
     return postbag__profile_check(ctx->profile, &subject, &ctx->db->fault);
 }
 
-/* Hands the frame to the transport.  A transport does not say why it returns
- * EINVAL, so this function infers the reason.  Sizes and texts have been checked
- * already.  The only remaining reason is that the frame has RETAIN and the broker's
- * CONNACK has forbidden it. */
+/* Hands the frame to the transport.  If the transport returns EINVAL, it gives no
+ * reason, so this function supplies an error text.  Sizes and texts have been
+ * checked already.  So for a retained frame with MQTT 5, the cause must be that the
+ * broker does not support RETAIN.  Any other frame is reported as malformed. */
 static int publish(struct sender_context *ctx,
     const struct postbag_frame *frame, uint32_t token)
 {
@@ -75,8 +75,9 @@ int postbag__transmit_frame(struct transmit *x, const struct turn *t,
     err = postbag__flow_take(x->flow, t, message, token_out);
     if (err != POSTBAG_OK)
         return err;
-    /* The transport may be collecting packets to send them together.  Decide that
-     * again now, so that an urgent message is not delayed. */
+    /* The transport may be "corked", which means that it collects packets to send
+     * them together.  Check again whether it should be, so that this urgent message
+     * is not delayed. */
     if (t->lane > 0)
         postbag__flow_cork(x->flow, t->now_us);
     err = publish(ctx, frame, *token_out);

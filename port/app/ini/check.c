@@ -53,8 +53,9 @@ static int try_consumer(const struct config *c,
         why->code = POSTBAG_EINVAL;
         return 0;
     }
-    /* Validate the consumer's version rules by passing them as the engine's options
-     * of the same names. */
+    /* Only the engine can validate version rules.  So copy the consumer's rules
+     * into the engine's options of the same names, and let try_engine check
+     * them. */
     engine.version_gap = keys->versions.gap;
     engine.version_repeat = keys->versions.repeat;
     engine.version_back = keys->versions.back;

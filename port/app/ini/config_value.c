@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Extracts an option's value from its line.  Release 0.1.0 treated quotes, # and
- * "none" as part of the value.  An existing device's login, session and data may
- * depend on that.  So identities, secrets and the paths of existing files are still
- * read literally.
+ * Extracts an option's value from its line in the configuration file.
+ *
+ * Normally, quotes and a trailing # comment are removed, and the word "none" unsets
+ * the option.  But release 0.1.0 took all three literally, as part of the value.
+ * The login, session and data of an existing device may depend on that.  So
+ * identities, secrets and the paths of existing files are still read literally.
  */
 #include "ini/config_value.h"
 
@@ -102,9 +104,10 @@ static const char *literal_warning(
     return NULL;
 }
 
-/* Reads the value of the key `exec`.  A semicolon starts a comment.  The text
- * after it may look like a second shell command.  That gives a warning and not
- * an error, because release 0.2.0 accepted such a line. */
+/* Reads the value of the key `exec`.  A semicolon starts a comment, but the user
+ * may have meant it to start a second shell command.  If the comment contains a
+ * slash, as a program's path would, the value gets a warning.  It is not an error,
+ * because release 0.2.0 accepted such a line. */
 static struct config_value exec_value(const char *rest)
 {
     struct config_value value = {.span = command_line_of(rest)};

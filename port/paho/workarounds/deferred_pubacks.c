@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Holds PUBACKs back, so that several incoming messages can share one commit.  Paho
- * 1.3.12 to 1.3.16 writes each PUBACK as soon as its callback returns, so each
- * message would need its own fsync.
+ * Holds PUBACKs back, so that several incoming messages can share one commit.  A
+ * message must be on disk before its PUBACK is sent.  Paho 1.3.12 to 1.3.16 writes
+ * each PUBACK as soon as the message callback returns, so each message would need
+ * its own fsync.
  *
- * Over plain TCP, Paho writes with writev.  The program can redirect writev to
- * Postbag (see write_guard.c).  Each PUBACK is then kept here, and reported to Paho
- * as written.
- * postbag__paho_acknowledge later sends the oldest ones, between Paho's packets.
+ * Over plain TCP, Paho writes with writev.  A program can redirect its writev calls
+ * to Postbag (see write_guard.c).  This module then keeps each PUBACK in a buffer,
+ * and tells Paho that it was written.  Later, postbag__paho_acknowledge sends the
+ * oldest PUBACKs, at a moment when Paho is not in the middle of a packet.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -21,9 +22,9 @@
 enum { PUBACK = 0x40, PUBACK_BYTES = 4, PING_AFTER_S = 2 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-/* The connections that hold PUBACKs back, newest first.  A closed connection may
- * have had the same descriptor as a live one.  Because of the order, a search by
- * descriptor finds the live one first. */
+/* The connections that hold PUBACKs back, newest first.  The order matters, because
+ * a new connection can reuse the descriptor of a closed one that is still in the
+ * list.  A search by descriptor must find the new connection. */
 static struct paho *connections;
 
 static int64_t now_s(void)
@@ -62,8 +63,8 @@ static int flush(struct paho *t)
      * the gain is not worth the extra packet. */
     if (sent > PUBACK_BYTES)
         acknowledge_segments_at_once(t->fd);
-    /* Any other error means that the connection is over, which Paho will notice.
-     * Discard the PUBACKs then. */
+    /* If send has failed with any other error than EAGAIN or EINTR, the connection
+     * is over, and Paho will notice that.  Discard the due PUBACKs in that case. */
     size_t gone = sent < 0 ? due : (size_t)sent;
     d->start += gone;
     d->allowed -= gone;

@@ -1,20 +1,22 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Suppresses the PUBACK for one incoming message, without ending the connection.
+ * Suppresses the PUBACK for an incoming command that could not be stored, without
+ * ending the connection.
  *
- * Paho 1.3.12 to 1.3.16 writes the PUBACK as soon as its callback returns.
- * Shutting the socket down prevents that.  But the broker would repeat the command
- * first thing after each reconnect, so a connection that also sends would never get
- * a message through.
+ * Paho 1.3.12 to 1.3.16 writes the PUBACK as soon as the message callback returns.
+ * Shutting the socket down would prevent that.  But the broker repeats the command
+ * right after each reconnect, which would end the connection again.  If that
+ * connection also publishes, no outgoing message would ever get through.
  *
- * So the PUBACK is replaced by two PINGREQs.  Together they are as long as a
- * PUBACK.  The broker thus still receives a packet when Paho believes that it
- * has sent one.  With TLS, tls_write_guard.c makes the replacement.
- *
- * Without TLS or with a tunnel, Paho's descriptor is pointed at a local socket.
- * Paho traces the PUBACK right after writing it.  If the local socket then holds
- * exactly that packet, the descriptor is restored.  In any other case Paho reads an
- * end of file and the connection ends, so the PUBACK never reaches the broker.
+ * So the PUBACK is replaced by two PINGREQs, which together have the same length.
+ * The broker thus still receives a packet when Paho believes that it has sent one.
+ * There are two ways to make the replacement:
+ * - With TLS and no tunnel, tls_write_guard.c makes it.
+ * - Otherwise this file points Paho's descriptor at a local socket, which swallows
+ *   the PUBACK.  Paho calls its trace callback right after that write.  If the
+ *   local socket then holds exactly the PUBACK, the callback sends the PINGREQs and
+ *   restores the descriptor.  If not, Paho reads an end of file and the connection
+ *   ends.  In neither case does the PUBACK reach the broker.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -28,9 +30,9 @@ enum { PACKET_BYTES = 4 };
 
 static const unsigned char pings[PACKET_BYTES] = {0xc0, 0, 0xc0, 0};
 
-/* Describes how Paho's descriptor is diverted to a local socket, which swallows one
- * PUBACK.  The diversion lasts from the message callback until Paho traces the
- * PUBACK, on the same thread. */
+/* The state of a *diversion*, during which Paho's descriptor points at a local
+ * socket that swallows one PUBACK.  A diversion begins in the message callback.  It
+ * ends when Paho, on the same thread, reports the PUBACK to its trace callback. */
 static _Thread_local struct diversion {
     unsigned is_active;
     unsigned packet_id;

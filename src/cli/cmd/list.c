@@ -125,8 +125,8 @@ struct tail {
     struct postbag_row_filter filter;
     /* The newest seq when the command started. */
     int64_t start_seq;
-    /* The number of messages that this page of rows has skipped because they are
-     * no longer stored.  Only messages after start_seq count. */
+    /* How many messages were deleted from the log before this page of rows could
+     * show them.  Only messages after start_seq count. */
     int64_t missed;
     int read; /* rows read in this page */
 };

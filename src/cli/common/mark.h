@@ -14,7 +14,7 @@ enum mark { MARK_NONE, MARK_OK, MARK_WARN, MARK_FAIL };
  * width. */
 void mark_print(enum mark mark, int has_color);
 
-/* Enable mark_line, provided that stdout is a terminal. */
+/* Make mark_line print marks from now on, if stdout is a terminal. */
 void mark_lines(const struct args *args);
 /* Like mark_print, but print nothing unless mark_lines has enabled marks.  Piped
  * output gets no marks, since scripts read it. */

@@ -53,8 +53,10 @@ struct table {
     int has_color;
     struct page_cell page[TABLE_PAGE_ROWS][TABLE_COLUMNS];
     int page_rows;
-    int longest[TABLE_COLUMNS];  /* width of the widest cell so far */
-    int has_data[TABLE_COLUMNS]; /* some cell was neither empty nor zero */
+    int longest[TABLE_COLUMNS]; /* width of the widest cell so far */
+    /* Set once the column has a cell with a text or a nonzero number.  Columns
+     * without any are usually the first to be omitted on a narrow terminal. */
+    int has_data[TABLE_COLUMNS];
     /* The column widths that were last printed. 0 means that the column was
      * omitted. */
     int widths[TABLE_COLUMNS];

@@ -74,8 +74,8 @@ static void take(struct live *out, const struct field *f, char *value)
 }
 
 static struct {
-    /* port.boot_id is NULL until live_adopt_boot has taken over a relay's boot
-     * id. */
+    /* A copy of the Linux port that reports a relay's boot id instead of ours.  It
+     * is unused, and port.boot_id is NULL, until live_adopt_boot sets it up. */
     struct postbag_port port;
     uint8_t boot[16];
 } adopted;

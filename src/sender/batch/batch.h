@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Batches (option batch_max): waiting rows of one lane and topic leave in one
- * PUBLISH.  A batch takes one slot of the window, and exists only in RAM.
+ * With the option batch_max, several waiting rows of one lane and topic are sent in
+ * one PUBLISH, a *batch*.  A batch takes one slot of the send window, and exists
+ * only in RAM.
  *
  * If the broker accepts a batch, all its rows are delivered.  After any other
- * result, the rows are sent again in smaller batches, and finally alone.  So
- * refusals, attempts and poison-message detection concern single messages, as
- * without batches.
+ * result, the rows are sent again in smaller batches, and finally alone.  So only a
+ * message that was sent alone can be held as refused, use up an attempt, or become
+ * a suspect.
  *
  *   batch.c  gathers the rows, sends them, and applies the result to each
  *   wait.c   holds new bulk rows back for a fuller batch (option batch_wait_ms)
@@ -47,26 +48,32 @@ struct batch {
     struct arena arena;  /* memory for the row that was fetched last */
     uint32_t room;       /* how many bytes of rows the next batch may hold */
     /* The compression ratio of the last bulk batch, as bytes of rows per KiB of
-     * packet. */
+     * packet.  It is used to estimate how many bytes of rows fit into the next
+     * one. */
     uint32_t bytes_per_kib;
 
     /* The next four fields adapt the size of batches, because a broker may
      * refuse large packets without announcing its limit. */
     /* Size of the largest batch that the broker has accepted. */
     uint32_t accepted_bytes;
-    uint32_t max_bytes;    /* size limit; lowered when a batch fails */
-    uint32_t pubacks_left; /* PUBACKs until max_bytes is restored */
+    uint32_t max_bytes; /* size limit; lowered when a batch fails */
+    /* After this many more PUBACKs, max_bytes gets its full value again. */
+    uint32_t pubacks_left;
     /* The value for pubacks_left after the next failure.  It doubles each time. */
     uint32_t backoff;
 
     struct {
         int64_t released; /* bulk rows up to this seq may be sent */
-        int64_t seen;     /* rows up to this seq were counted */
+        /* The search for newly put rows continues after this seq. */
+        int64_t seen;
         /* When the waiting rows must be sent; INT64_MAX if none waits. */
         int64_t due_us;
         uint32_t rows, bytes; /* totals of the waiting rows */
-        uint32_t refreshes; /* held->refreshes at the last check for new rows */
-        /* The strictest detach_after_* limits of all relays. */
+        /* The value of held->refreshes at the last check for new rows.  While it is
+         * unchanged, no new check is needed. */
+        uint32_t refreshes;
+        /* The strictest detach_after_* limits of all relays.  The wait ends well
+         * before them, so that it does not get this destination detached. */
         struct detach_options detach;
     } wait;
 };
@@ -102,9 +109,9 @@ POSTBAG_CHECK int postbag__batch_check_options(
 POSTBAG_CHECK int postbag__batch_open(struct batch *b);
 void postbag__batch_close(struct batch *b);
 
-/* Call this in each step, before sending.  It ends the wait for a fuller batch
- * when the waiting rows are due.  It also ends the wait if an error keeps it
- * from finding that out. */
+/* Call this in each step, before sending.  It checks whether the waiting rows are
+ * due, and if so ends the wait for a fuller batch.  An error during the check ends
+ * the wait too. */
 void postbag__batch_step(struct batch *b, int64_t now_us);
 /* Ends the wait for a fuller batch, for all rows that are in the log now. */
 void postbag__batch_end_wait(struct batch *b);

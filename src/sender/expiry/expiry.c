@@ -70,7 +70,8 @@ void postbag__expiry_plan(struct expiry *x)
 
 /* ---- the head of a lane ---- */
 
-/* Returns the time left, 0 if the row has expired or was discarded, or an error. */
+/* Returns the row's remaining lifetime in ms, or an error.  The lifetime is 0 if
+ * the row has expired or was discarded. */
 static int64_t time_left_ms(
     struct expiry *x, const struct row *row, int64_t now_us)
 {
@@ -82,10 +83,13 @@ static int64_t time_left_ms(
     return is_discarded ? 0 : left_ms;
 }
 
-/* Finds the run of expired or discarded rows at the front of the lane.  Sets
- * *last to the seq of its last row, or to 0 if there is no such run.  A long run
- * of rows for other destinations is treated the same way, so that the cursor
- * moves past it and the search reaches later rows. */
+/* Finds how far the lane's cursor can move over expired or discarded rows at the
+ * front of the lane.  Sets *last to the seq of the last such row, or to 0 if there
+ * is none.
+ *
+ * One search reads at most LANE_ROWS rows.  If they are all for other destinations,
+ * *last is set to the last of them.  The cursor then moves past them, and the next
+ * search reaches later rows. */
 static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
 {
     struct ageing found;
@@ -254,10 +258,11 @@ static void add_mark(struct expiry *x, int64_t newest, int64_t now_us)
  * waiting then.  So rows that are sent at once cause no write. */
 static int update_seen(struct expiry *x, int64_t now_us)
 {
-    /* A row's age is needed until the row is settled.  With receipts, it is
-     * needed longer, because an unconfirmed row may be resent.  The database
-     * shows a row as unconfirmed only after the saved cursor has passed it.  So
-     * with receipts, use the saved cursors instead of those in memory. */
+    /* Find the seq up to which no row needs its age any more.  Without receipts,
+     * the cursors in memory give that seq, since a settled row is finished.  With
+     * receipts, a settled row may be unconfirmed, and needs its age for a resend.
+     * The query below finds unconfirmed rows only once the saved cursor has passed
+     * them.  So with receipts, use the saved cursors. */
     struct live_rows live = {.settled = postbag__cursor_passed(
                                  x->cursor, sender_uses_receipts(x->ctx))};
     int64_t newest = 0;

@@ -1,36 +1,37 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Expiry drops messages whose ttl_ms is over, also while the link is down, so
- * that they make room for new ones.
+ * Expiry drops messages whose ttl_ms is over, to make room for new ones.  It does
+ * so even while the link is down.
  *
- *   expiry.c      the rule, and the passes that apply it to waiting rows
- *   ttl_store.c   the queries that find those rows
- *   first_seen.c  the age of rows that have no usable timestamp (pure)
- *   discards.c    the requests of an operator to discard a topic
+ *   expiry.c      the expiry rule, and the search for expired rows
+ *   ttl_store.c   the queries of that search
+ *   first_seen.c  the age of rows that have no usable timestamp (no I/O)
+ *   discards.c    an operator's requests to discard a topic
  *
- * To add a rule, change postbag__expiry_left_ms in expiry.c.  The sender makes
- * every decision to expire a row with that function:
+ * One function decides whether a row has expired: postbag__expiry_left_ms in
+ * expiry.c.  It is called:
+ * - before each send (attempt.c, batch/, receipts/, retry/);
+ * - in postbag__expiry_step, for held rows and for the first rows of each lane.  A
+ *   cursor cannot skip a row, so a later row expires only when its turn comes;
+ * - when room runs out (eviction.c);
+ * - to limit the wait for a fuller batch (batch/wait.c).
  *
- *   - before each send, with the whole row (attempt.c, batch/, receipts/, retry/);
- *   - in postbag__expiry_step, for held rows and the head of each lane.  The
- *     cursor is a prefix, so other rows of the log expire when their turn comes;
- *   - when room runs out (eviction.c), and to limit a wait (batch/wait.c).
+ * To add an expiry rule, change that function, and note two limits:
+ * - It gets the complete row only before a send.  The other callers fill in just
+ *   seq, ttl_ms and the timestamps, so row->topic is NULL.  If the rule needs more
+ *   columns, add them to the queries in ttl_store.c, eviction.c and batch/wait.c.
+ * - The queries for held rows, for eviction and for first-seen times
+ *   (POSTBAG__UNSTAMPED) skip rows without a ttl_ms.  They rely on partial indexes
+ *   in the stored schema, which cannot change.  To make such rows expire, it is
+ *   simpler to give them a ttl_ms when they are put.
  *
- * The row is complete only before a send.  The other callers fill in just seq,
- * ttl_ms and the timestamps, so row->topic is NULL there.  A rule that needs more
- * columns must add them to the queries in ttl_store.c, eviction.c and batch/wait.c.
+ * Rows that an operator has discarded are dropped by postbag__expiry_step too.
+ * attempt.c and retry/pass.c also check for them before a send.  batch/ needs no
+ * such check, because all rows of a batch have the same topic as its first row,
+ * which was checked already.
  *
- * A rule for rows without a ttl_ms is harder to add.  The queries for held rows,
- * for eviction and for first-seen times (POSTBAG__UNSTAMPED) all skip such rows.
- * Those queries use partial indexes, which are part of the stored schema and cannot
- * change.  It is simpler to give such rows a ttl_ms when they are put.
- *
- * The expiry that the broker and the consumer see is separate: envelope/
- * computes it from ttl_ms.
- *
- * Discarded rows leave at the first two of those places.  Before a send, attempt.c
- * and retry/pass.c check for them.  batch/ need not, because the later rows of a
- * batch have the topic of its first.
+ * The expiry time that is sent to the broker and the consumer does not come from
+ * this module.  envelope/ computes it from ttl_ms.
  */
 #ifndef POSTBAG_SRC_SENDER_EXPIRY_H
 #define POSTBAG_SRC_SENDER_EXPIRY_H
@@ -49,14 +50,16 @@ struct expiry {
 
     /* When to look for expired rows again; INT64_MAX for never. */
     int64_t due_us;
-    /* The number of cursor saves plus the number of refreshes of the held queue, at
-     * the last call of postbag__expiry_plan. */
+    /* Lets postbag__expiry_plan detect that the outbox has changed since its last
+     * call.  It stores the sum of two counters here: the saves of the cursor, and
+     * the refreshes of the held queue. */
     uint32_t changes;
     /* The search for expired held rows continues after this seq. */
     int64_t held_after;
-    /* The search for expired bulk rows continues after the seq bulk_after.  Every
-     * row between the bulk cursor and that seq is either urgent or for another
-     * destination.  bulk_others is the number of bulk rows in that range. */
+    /* The search for expired bulk rows continues after the seq bulk_after, so that
+     * it does not read the same rows again.  The rows between the bulk cursor and
+     * that seq are all urgent or for other destinations.  bulk_others counts the
+     * bulk rows for other destinations among them. */
     int64_t bulk_after;
     int bulk_others;
     struct first_seen seen;

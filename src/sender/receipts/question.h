@@ -2,11 +2,12 @@
 /*
  * A *question* asks the consumer which messages it has.  This module sends the
  * question, repeats it until an answer comes, and marks the rows that the answer
- * confirms.  See "Receipts" in docs/wire-format.md.  One question is open at a
- * time.  Like the health message, it bypasses the outbox.
+ * confirms.  See "Receipts" in docs/wire-format.md.  Only one question is open at a
+ * time.  Like the health message, a question is not stored in the outbox.
  *
- * The question and its answer must both fit the broker's size limit.  Not every
- * broker announces that, so each repeat also names fewer rows.
+ * The question and its answer must both fit the broker's size limit, and not every
+ * broker announces that limit.  A question that gets no answer may thus have been
+ * too large.  So each repeat lists fewer rows, down to a minimum size.
  */
 #ifndef POSTBAG_SRC_SENDER_QUESTION_H
 #define POSTBAG_SRC_SENDER_QUESTION_H
@@ -27,16 +28,18 @@ struct question {
     const struct streams *streams;
 
     int is_open;
-    /* The last question had no room for all unconfirmed rows. */
+    /* Set if the last question had to leave out some unconfirmed rows.  The next
+     * one then starts with the row that has been due longest. */
     int was_truncated;
     /* The stream id of all rows that the question asks about. */
     char stream[33];
     const char *source; /* the `source` of all those rows */
-    /* Each repeat of the question may list fewer rows than the one before.  The
-     * asked rows up to this seq were listed every time. */
+    /* The question lists its rows only up to this seq.  The value is lowered when
+     * the question must be shortened, so every version has listed the rows up to
+     * here. */
     int64_t upto;
-    /* The most bytes that an answer can need for the rows that the question listed
-     * when it was last sent. */
+    /* The largest possible size, in bytes, of the list of seqs in an answer to the
+     * question as it was last sent. */
     size_t cost;
     /* The upper limit for `cost`, or 0 for no limit.  It is lowered when a question
      * gets no answer. */
@@ -48,7 +51,9 @@ struct question {
     int64_t round_trip_us; /* how long the last answer took */
     uint32_t copies;  /* how often the question was sent on this connection */
     int is_in_flight; /* the question waits for its PUBACK */
-    int was_cut;      /* a disconnect came before that PUBACK */
+    /* Set if the connection ended before the question's PUBACK.  The question may
+     * then have caused the disconnect. */
+    int was_cut;
 
     /* Shared with the transport's thread: */
     atomic_uint nonce[2];
@@ -63,8 +68,9 @@ void postbag__question_send(struct question *q, int64_t floor, int64_t now_us);
 /* Forgets the question, and frees the payloads in `arrivals`. */
 void postbag__question_close(struct question *q);
 void postbag__question_link_up(struct question *q);
-/* Call this with the send result of each frame that is not an outbox row.  That
- * frame may be the question. */
+/* Call this with the send result of each frame that is not an outbox row.  If the
+ * question is in flight, the result is recorded as its result.  Otherwise nothing
+ * happens. */
 void postbag__question_settle(struct question *q, const struct settled *result);
 /* Returns the time at which the question's PUBACK becomes overdue, or INT64_MAX if
  * no PUBACK is awaited. */

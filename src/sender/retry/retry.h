@@ -18,9 +18,9 @@
 
 /* ---- before a send (message.c): an attempt_result or an error ---- */
 
-/* Checks a reserved row of the log before it is read.  The row may not be sent now
- * if an older row of its key is held, or if it is suspected of crashing the
- * process. */
+/* Checks a reserved row of the log before its contents are read.  The row is kept
+ * back if an older row of its key is held, or if the row is suspected of crashing
+ * the process. */
 POSTBAG_CHECK int postbag__retry_check_entry(
     struct retry *r, int lane, struct entry *e);
 /* The last check before a row of the log is sent.  The row must wait if the
@@ -63,7 +63,7 @@ POSTBAG_CHECK int postbag__retry_end_sends(struct retry *r, int64_t now_us);
 POSTBAG_CHECK int postbag__retry_save(
     struct retry *r, int64_t now_us, int force);
 /* Returns the time at which postbag__retry_save is due.  Sets *send_us to the time
- * of the next send. */
+ * at which the next probe is due. */
 int64_t postbag__retry_deadline(
     const struct retry *r, int64_t now_us, int64_t *send_us);
 
