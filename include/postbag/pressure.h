@@ -1,3 +1,3 @@
 /* SPDX-License-Identifier: MIT */
-/* Kept for compatibility. */
+/* This header exists only so that older programs still compile. */
 #include "postbag/stats.h"

@@ -157,9 +157,10 @@ int postbag__app_set_up(struct app *a, const struct app_settings *s)
         "the setup function failed");
 }
 
-/* Closes and frees everything.  The engine closes last, because the last
- * connection decides what happens to the WAL file.  The engine's connection keeps
- * the file and its disk blocks.  The application's connection would delete it. */
+/* Closes and frees everything.  The engine is closed last, because the last
+ * database connection to close decides what happens to the WAL file.  The engine's
+ * connection keeps the WAL file, so that its disk blocks stay allocated.  The
+ * application's connection would delete the file. */
 static void release(struct app *a)
 {
     postbag_writer_close(a->parts.writer);

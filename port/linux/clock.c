@@ -2,9 +2,9 @@
 /*
  * The wall clock, the monotonic clock and the boot id.
  *
- * The monotonic clock is CLOCK_BOOTTIME, because a lease or a TTL must keep
- * running during a suspend.  All processes that use a database compare its
- * values, so the offset of a time namespace is subtracted.
+ * The monotonic clock is CLOCK_BOOTTIME, because a lease or a TTL must keep running
+ * during a suspend.  All processes that share a database must agree on this clock.
+ * A time namespace shifts it by an offset, so we subtract that offset.
  *
  * Any thread may call these functions.
  */

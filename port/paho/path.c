@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What the kernel knows about the socket that leads to the broker: progress,
- * round trip and bytes.  An older kernel leaves some fields of tcp_info zero.
+ * Asks the kernel about the TCP connection to the broker: whether data is moving,
+ * how long a round trip takes, and how many bytes were transferred.  An older
+ * kernel leaves some fields of tcp_info at zero.
  */
 #include <errno.h>
 #include <linux/sockios.h>
@@ -24,12 +25,15 @@ enum {
     /* After this many doublings of TCP's retransmission timeout, a new connection
      * is likely to be faster than waiting. */
     LONG_BACKOFF = 4,
-    /* If more bytes than this are queued, they must include messages.  A few
-     * PUBACKs and a DISCONNECT would be smaller. */
+    /* More than this many bytes in transit are taken as a sign of messages.
+     * Control packets alone, such as a few PUBACKs and a DISCONNECT, would be
+     * smaller. */
     BACKLOG_BYTES = 1024,
     SLOW_TRIP_US = 1000000,
-    STALL_MS = 1000,  /* shortest silence that counts as a stall */
-    SMALL_BYTES = 536 /* a TCP segment size that every network carries */
+    STALL_MS = 1000, /* shortest silence that counts as a stall */
+    /* Every network can carry a TCP segment of this size.  So a connection that
+     * fails to send this little is not failing because of the packet size. */
+    SMALL_BYTES = 536
 };
 
 struct sample {
@@ -40,9 +44,9 @@ struct sample {
     int fd;
     unsigned is_up; /* the CONNACK has come */
     unsigned is_lost;
-    /* Set while we wait for an answer that may be queued behind an incoming
-     * message.  That answer is a SUBACK, or a PUBACK on a connection that also
-     * receives messages. */
+    /* Set while we wait for a SUBACK, or for a PUBACK on a connection that also
+     * receives messages.  Either answer may be delayed by an incoming message that
+     * the broker sends first. */
     unsigned is_awaiting;
     int64_t incoming; /* bytes of a message that is still arriving */
     union {
@@ -150,8 +154,8 @@ static unsigned is_retrying(const struct sample *s)
     return s->tcp.tcpi_retransmits > 0 || s->tcp.tcpi_probes > 0;
 }
 
-/* Returns 1 if nothing was received for 1.4 times the keep alive.  That is just
- * short of 1.5 times, at which Paho and the broker both give up. */
+/* Returns 1 if nothing was received for 1.4 keep-alive intervals.  Paho and the
+ * broker both give up after 1.5 intervals, so the limit is set just below that. */
 static unsigned missed_ping(const struct paho *t, const struct sample *s)
 {
     return s->is_up && s->tcp.tcpi_last_data_recv >= t->keepalive_s * 1400;
@@ -281,7 +285,9 @@ int postbag__paho_is_stranded(struct postbag_transport *base)
                  : socket(s.local.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return 0;
-    /* Bind to any port.  The port field has the same offset for IPv4 and IPv6. */
+    /* Test whether the connection's local address still exists, by binding a new
+     * socket to it.  Port 0 means any port.  The port field has the same offset for
+     * IPv4 and IPv6, so this assignment works for both. */
     s.local.in6.sin6_port = 0;
     int is_gone =
         bind(fd, &s.local.any, sizeof(s.local)) != 0 && errno == EADDRNOTAVAIL;

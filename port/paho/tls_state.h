@@ -35,7 +35,9 @@ struct tls {
     /* A hash of all credentials.  A session is resumed only while the hash stays
      * the same. */
     unsigned char identity[SHA256_DIGEST_LENGTH];
-    unsigned lacks_identity; /* `identity` could not be computed */
+    /* Set if the hash `identity` could not be computed.  No session is resumed
+     * then. */
+    unsigned lacks_identity;
     /* The session that is kept for this broker, or NULL if none may be resumed. */
     struct tls_session *session;
 
@@ -75,8 +77,9 @@ SSL *postbag__paho_tls_client(struct paho *t, int fd);
  * attempt, and empties the queue. */
 void postbag__paho_tls_record_errors(struct paho *t);
 
-/* tls_session.c resumes TLS sessions.  An attempt calls these functions in this
- * order.  `bind` adds a credential to the hash s->identity. */
+/* tls_session.c.  These functions resume TLS sessions.  A connection attempt calls
+ * them in the order in which they are declared.  The first one adds a credential to
+ * the hash s->identity. */
 void postbag__paho_session_bind(struct tls *s, const void *data, size_t len);
 void postbag__paho_session_prepare(struct paho *t);
 void postbag__paho_session_offer(SSL *ssl, struct tls_session *kept);
@@ -93,9 +96,10 @@ struct key_attempt {
     size_t source_len;
     const char *option, *path; /* the key file's option and path, for errors */
     const char *pin;           /* the PIN or password, or NULL */
-    /* This process has already loaded this key with this PIN. */
+    /* Set if this process has already loaded this key with this PIN, which proves
+     * that the PIN is right. */
     unsigned has_worked;
-    unsigned is_asked; /* OpenSSL wanted the PIN */
+    unsigned is_asked; /* OpenSSL asked for the PIN during this attempt */
     /* `load` sets this if the PIN was wrong, so that it is never tried again. */
     unsigned is_rejected;
     EVP_PKEY *key;

@@ -64,9 +64,9 @@ static int read_as_copy(struct db *db, const char *path)
 }
 
 /* Refuses to salvage an outbox of another schema version, because the new
- * database's tables could not hold that version's columns.  A version number that
- * is unreadable, or that no upgrade can have written, counts as damage.  In that
- * case the salvage goes on. */
+ * database's tables could not hold that version's columns.  The version number may
+ * itself be damaged: it may be unreadable, or be one that no upgrade can have
+ * written.  In that case the salvage is allowed. */
 static int refuse_other_version(struct db *db)
 {
     struct postbag_schema found;
@@ -100,8 +100,8 @@ static int open_from(
             err = begin_to_read(db);
         if (err == POSTBAG_EIO && !is_frozen)
             err = read_as_copy(db, path);
-        /* Stop after success, or after an error that does not mean damage.  The
-         * next try would leave out the WAL, and so lose the newest commits. */
+        /* Try again only if the error may mean damage.  The second try opens the
+         * database without its WAL, and so loses the newest commits. */
         if (err == POSTBAG_OK || err == POSTBAG_ENOMEM ||
             err == POSTBAG_EBUSY || err == POSTBAG_ESQLITE)
             break;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The rules are those of RFC 3629, section 4. */
+/* Validates UTF-8 (RFC 3629, section 4), and makes texts safe to print. */
 #include "base/utf8.h"
 
 #include <stdint.h>

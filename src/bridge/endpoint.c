@@ -80,8 +80,9 @@ static void opened(struct endpoint *e, struct link *l)
 {
     uint32_t *allowed = &l->info.receive_max;
 
-    /* Split the broker's Receive Maximum.  Messages that bypass the database get
-     * up to half of it, and stored messages get the rest. */
+    /* The broker's Receive Maximum limits our messages in flight, and two kinds of
+     * message must share it.  Those that bypass the database get up to
+     * half of it, and stored messages get the rest. */
     if (*allowed > 0 && e->window > 0) {
         e->window = (unsigned)lesser(e->window, (*allowed + 1) / 2);
         *allowed -= *allowed > 1 ? e->window : 0;
@@ -186,12 +187,15 @@ static void subscribe(struct endpoint *e, struct peer *peer, int64_t now_us)
         take_answers(e, peer, now_us);
 }
 
-/* Returns 1 if the SUBSCRIBE should wait until our pending retained values have
- * reached this broker.  An earlier SUBSCRIBE would make the broker send us its
- * outdated values.  Unless the broker marks those as replays, we would take them
- * for new changes.  Meanwhile, new messages still arrive through the session's
- * existing subscriptions.  With drop_qos0 we never wait, because only the
- * SUBSCRIBE separates new messages from the backlog. */
+/* Returns 1 if the SUBSCRIBE should wait until the retained values that we are
+ * forwarding have reached this broker.
+ *
+ * If we subscribed sooner, the broker would replay its outdated values.  Unless it
+ * marks them as replays, we would mistake them for new changes.  While we wait, new
+ * messages still arrive through the session's existing subscriptions.
+ *
+ * With drop_qos0 we never wait.  That option needs the SUBSCRIBE to tell new
+ * messages from those that the broker queued while we were disconnected. */
 static int sends_first(struct endpoint *e, const struct peer *peer)
 {
     const struct subscriptions *s = &e->subscriptions;

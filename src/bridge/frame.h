@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* Copies of MQTT messages, and their user properties as JSON. */
+/* Helpers for forwarded MQTT messages: they copy and hash a message, recognise our
+ * own messages, and write user properties as JSON. */
 #ifndef POSTBAG_SRC_BRIDGE_FRAME_H
 #define POSTBAG_SRC_BRIDGE_FRAME_H
 
 #include "base/jsonobject.h"
 #include "postbag/transport.h"
 
-/* The name of a user property that marks a forwarded message as sent by us.
- * Our attribute `sequence` normally shows that, but some messages lack it, such
- * as those with their own id.  The value is the start of the stream id. */
+/* The name of a user property by which we recognise a forwarded message as our own.
+ * Its value is the start of our stream id.  Normally the attribute `sequence`
+ * serves that purpose.  But some messages have no `sequence`, such as those that
+ * bring their own id. */
 #define VIA "postbagvia"
 enum { VIA_DIGITS = 12 };
 

@@ -1,21 +1,22 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Decides whether a retained value is forwarded to the other broker.  The rule
- * is the same in both directions, and needs no I/O.
+ * Decides whether a retained value is forwarded to the other broker.  The rules are
+ * the same in both directions.  This module does no I/O.
  *
  * A newly published message is always forwarded.
  *
- * After each SUBSCRIBE, a broker also repeats its retained values.  For such a
- * *replay*, the first matching rule applies:
- * - If a value of ours is on its way to replace it, it is not forwarded.
- * - If it has changed since we last saw it, it is forwarded.
- * - Otherwise it is forwarded only if the other broker may lack it.  We first
- *   read that broker's values, to be sure that it has no newer one.
+ * After each SUBSCRIBE, a broker also repeats its retained values.  Such a message
+ * is a *replay*.  For a replay, the first matching rule applies:
+ * - If we are about to overwrite the value at that broker, it is not forwarded.
+ * - If the value has changed since we last saw it, it is forwarded.
+ * - Otherwise it is forwarded only if the other broker may lack it.  We first read
+ *   the other broker's values, to be sure that it has no newer one.
  *
- * Sometimes we cannot tell whether a message is new or a replay.  It then
- * normally counts as new.  It counts as a replay if forwarding it could undo a
- * newer value, send one of our own values back, or overflow the outbox or inbox
- * a second time.
+ * Sometimes we cannot tell whether a message is new or a replay.  We then treat it
+ * as new, unless forwarding it could do one of these things:
+ * - overwrite a newer value;
+ * - send one of our own values back to where it came from;
+ * - overflow the outbox or inbox again, as the last replay did.
  */
 #ifndef POSTBAG_SRC_BRIDGE_RETAINED_H
 #define POSTBAG_SRC_BRIDGE_RETAINED_H
@@ -26,23 +27,24 @@ enum origin {
     ORIGIN_NEW,
     ORIGIN_UNSURE,
     ORIGIN_REPLAY,
-    /* Repeated for an earlier SUBSCRIBE.  The broker will repeat it again for the
-     * current one. */
+    /* A replay that answers an earlier SUBSCRIBE.  The broker will send the value
+     * once more in answer to the current SUBSCRIBE. */
     ORIGIN_OLD_REPLAY
 };
 
 /* Which retained value the target has on a message's topic.  The target is the
  * broker that the message would be forwarded to. */
 enum target {
-    TARGET_OPEN,  /* no value that must be preserved */
-    TARGET_LACKS, /* it sent no value for the topic after our SUBSCRIBE */
+    TARGET_OPEN,  /* the target has no value that must be preserved */
+    TARGET_LACKS, /* the target did not replay a value for this topic */
     TARGET_SAME,
     TARGET_NEWER,
     TARGET_UNREAD /* we have not yet read the target's retained values */
 };
 
-/* The result of comparing a message with the retained value that we last recorded
- * for its broker and topic. */
+/* The facts from which retained_decide decides what to do with a message.  Most
+ * come from comparing the message with the "recorded value": the retained value
+ * that we last recorded for the same broker and topic. */
 struct retained_facts {
     enum origin origin;
     enum { VALUE_UNKNOWN, VALUE_SAME, VALUE_CHANGED } value;
@@ -50,16 +52,17 @@ struct retained_facts {
     /* Set if the outbox or inbox became full during this broker's last replay, so
      * that the replay was cut short. */
     int has_overflowed;
-    int is_own;       /* the message has our envelope or user property */
+    /* Set if the message's envelope or a user property shows that we sent it. */
+    int is_own;
     int expects_ours; /* we forwarded the recorded value to this broker */
-    /* Set if a value that we forward to this broker was still on its way there
-     * when we subscribed. */
+    /* Set if we have forwarded a value for this topic to this broker, and that
+     * value had not arrived there when we subscribed. */
     int is_awaited;
-    /* Set if this message may be the broker's old value, which a value that we
-     * forward is about to replace. */
+    /* Set if this message may be an outdated value, which one of our forwarded
+     * values is about to overwrite at this broker. */
     int is_replaced;
-    /* Set if this message may be one that we sent without our envelope or user
-     * property. */
+    /* Set if we may have sent this message ourselves, but cannot tell, because our
+     * messages to this broker have no envelope or user property that marks them. */
     int may_be_ours;
     /* Set if we have already forwarded the recorded value, and the current rules
      * still map it to the same place. */
@@ -75,8 +78,8 @@ enum retained_action {
     RETAINED_RECORD, /* record the value, but do not forward it */
     /* Fetch the value again once the other broker's retained values are known. */
     RETAINED_WAIT,
-    /* The broker has lost our latest value and has an older one of ours.  Forward
-     * our values to it again. */
+    /* The broker has lost the latest value that we forwarded to it, and has an
+     * older one instead.  Forward our values to that broker again. */
     RETAINED_RESEND
 };
 

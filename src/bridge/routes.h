@@ -14,9 +14,11 @@ enum { ROUTE_NAME_MAX = 64 };
 struct route_options {
     uint64_t digest; /* a hash of all options, to detect a change */
     struct rules rules;
-    /* Indexed by LOCAL and REMOTE; NULL if that broker has no state topic. */
+    /* The state topic at each of the two brokers, indexed by LOCAL and REMOTE.
+     * NULL if that broker has none. */
     char *state_topic[2];
-    /* Set if the first rule comes from the options `filter` and `prefix`. */
+    /* Set if the first rule comes from the options `filter` and `prefix`.  A topic
+     * that begins with that prefix twice has then been through a loop. */
     int has_prefix;
     /* Keep a session at the remote broker even if no rule subscribes there.  The
      * session serves as a test: if the broker loses it, the broker has probably
@@ -33,7 +35,9 @@ struct route {
     /* The consumer name of this route's inbox rows: "forward/NAME". */
     char consumer[ROUTE_NAME_MAX + 9];
     struct peer local;
-    /* These limit log lines.  They are guarded by store_lock. */
+    /* These limit how often two warnings are logged: for a message that drop_qos0
+     * has dropped, and for a retained message that was dropped because it may be an
+     * old value.  store_lock guards both. */
     struct throttle overflows, guesses;
 };
 

@@ -108,10 +108,11 @@ int transient_pass(
            routes_count(&ctx->routes, broker, from, RULE_STORES, f->topic) > 0;
 }
 
-/* With drop_qos0, storing a retained value is skipped while the other broker is
- * down, because a later SUBSCRIBE will fetch the value again.  In two cases a
- * SUBSCRIBE would not, so the value is stored: the value is empty (it deletes the
- * retained one), or the broker does not replay its values. */
+/* With drop_qos0, a retained value is not stored while the broker that should get
+ * it is down.  A later SUBSCRIBE will fetch the value again from its own broker.
+ * In two cases that would not work, so the value is stored after all:
+ * - The value is empty, which means that it deletes the retained value.
+ * - The broker that sent the value does not replay its retained values. */
 int transient_skips(struct bridge_context *ctx, struct route *r, enum side from,
     const struct arrival *a)
 {

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The uplink lets forwarding use the engine's connection to the remote broker.
- * Forwarding must subscribe on the connection that also publishes, because No
- * Local works per connection.  The engine decides when to connect, and its thread
- * does the uplink's work.
+ *
+ * Forwarding must subscribe on the same connection that publishes.  Only then does
+ * the MQTT option No Local keep the broker from sending our own messages back to
+ * us.
+ *
+ * The engine decides when to connect, and its thread does the uplink's work.
  */
 #ifndef POSTBAG_SRC_BRIDGE_UPLINK_H
 #define POSTBAG_SRC_BRIDGE_UPLINK_H
@@ -28,9 +31,10 @@ struct uplink {
     atomic_int may_differ;
 
     struct uplink_needs current;
-    /* The link's count of ended connections (`ends`) when we asked it to
-     * reconnect.  That reconnect makes the broker resend the messages that we
-     * could not store. */
+    /* We sometimes reconnect on purpose, so that the broker resends messages that
+     * we could not store.  This is a copy of the link's counter `ends` from that
+     * moment.  If the counter has changed since, a connection has failed, and we
+     * treat that as an ordinary outage. */
     uint32_t refetch_ends;
     char state_topic[4096];
 };

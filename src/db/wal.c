@@ -93,8 +93,9 @@ int postbag__db_touch(struct db *db)
         " ON CONFLICT(key) DO UPDATE SET value = value + 1");
 }
 
-/* SQLite applies journal_size_limit in the commit that restarts the WAL, so this
- * sets the limit and makes a small commit. */
+/* SQLite truncates the WAL to journal_size_limit, but only in a commit that
+ * restarts the WAL.  So set that limit, make a small commit, and remove the limit
+ * again. */
 int postbag__wal_cut(struct db *db, int64_t bytes)
 {
     int err = limit_wal(db, bytes);
@@ -141,8 +142,9 @@ static uint32_t big_endian(const unsigned char *p)
            p[3];
 }
 
-/* The database's size in pages, if the last frame is a commit; else 0.  This is
- * far cheaper than PRAGMA page_count, which SQLite compiles anew each time. */
+/* Reads the database's size in pages from the WAL's last frame.  Returns 0 if that
+ * frame is not a commit.  This is far cheaper than PRAGMA page_count, which SQLite
+ * compiles anew each time. */
 static int64_t pages_by_wal(struct db *db, int64_t page_size, int64_t frames)
 {
     sqlite3_file *wal = postbag__db_wal(db);
@@ -156,9 +158,10 @@ static int64_t pages_by_wal(struct db *db, int64_t page_size, int64_t frames)
 }
 
 /*
- * Takes or releases SQLite's checkpoint lock, which is held while the file
- * grows. Without fallocate, as on UBIFS, SQLite or libc grows a file by writing
- * zeros, which could overwrite pages that a checkpoint is copying.
+ * Takes or releases SQLite's checkpoint lock.  We hold that lock while we grow the
+ * database file, so that no checkpoint runs meanwhile.  On a file system without
+ * fallocate, such as UBIFS, a file is grown by writing zeros.  Those zeros could
+ * overwrite pages that a checkpoint has just written.
  */
 static int checkpoint_lock(struct db *db, int action)
 {
@@ -201,10 +204,10 @@ int64_t postbag__db_file_bytes(struct db *db)
                : 0;
 }
 
-/* Returns the smallest valid size of the database file.  Each commit records a
- * size, and SQLite reports corruption if the file is shorter than the last one.
- * The recorded size can include preallocated space, if the database was once
- * opened without a WAL. */
+/* Returns the smallest size to which the database file may be truncated.  Each
+ * commit records the database's size, and SQLite reports corruption if the file is
+ * shorter than the last recorded size.  That size can include preallocated space if
+ * the database was once opened without a WAL. */
 static int64_t least_size(struct db *db, int64_t page_size)
 {
     const volatile uint32_t *index = postbag__db_wal_index(db);
@@ -230,9 +233,9 @@ static int64_t wanted_size(int64_t used_bytes, int64_t file_bytes)
     return file_bytes > used_bytes ? file_bytes : used_bytes;
 }
 
-/* Reads the file's real size each time, because checkpoints of other connections
- * truncate the file.  A failure to grow the file is ignored: the next checkpoint
- * reports its cause. */
+/* The database file's size is read on every call instead of being cached, because
+ * another connection's checkpoint may have truncated the file.  If the file cannot
+ * grow, no error is returned.  The next checkpoint will report the cause. */
 int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t frames, int64_t file_bytes)
 {
@@ -272,10 +275,11 @@ void postbag__db_grow_to(struct db *db, int64_t bytes)
     (void)checkpoint_lock(db, SQLITE_SHM_UNLOCK);
 }
 
-/* Keeps the next checkpoint from removing the preallocated space.  A complete
- * checkpoint truncates the file to its pages, rounded up to SQLite's chunk
- * size.  So this sets the chunk size to the file size that must be kept.  Above
- * 2 GiB, the chunk size is halved until it fits an int. */
+/* Keeps the next checkpoint from removing the database file's preallocated
+ * space.  A complete checkpoint truncates the file to the size of its pages,
+ * rounded up to a multiple of SQLite's chunk size.  So this sets the chunk size
+ * to the file size that we want to keep.  A chunk size above 2 GiB is halved
+ * until it fits an int. */
 int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out)
 {
@@ -302,8 +306,8 @@ int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     return POSTBAG_OK;
 }
 
-/* Truncates the file to `keep` bytes itself, because a checkpoint truncates the
- * file only if it has copied a frame. */
+/* The database file is truncated to `keep` bytes here.  We cannot leave that to the
+ * checkpoint, which truncates the file only if it has copied a WAL frame. */
 void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep)
 {
     sqlite3_file *file = postbag__db_file(checkpoints);
@@ -361,9 +365,10 @@ static int check_room(
     err = file_shortfall(db, page_size, wanted, &shortfall);
     if (err == POSTBAG_OK)
         err = postbag__wal_bytes(db, &wal);
-    /* The WAL needs space too.  It grows before the database file does, by all
-     * that the transaction has added.  The WAL grows a second time if the row
-     * is updated before the database file has grown. */
+    /* Add up the space for three writes:
+     * - The WAL grows by all that the transaction has added.
+     * - The database file grows by `shortfall` at the checkpoint.
+     * - The WAL grows again if the row is updated before that checkpoint. */
     needed = shortfall + wanted + (shortfall > wanted ? shortfall : wanted);
     if (is_drain)
         needed = shortfall + (wanted > wal ? wanted - wal : 0);
@@ -549,9 +554,9 @@ int postbag__shm_back(
     return err;
 }
 
-/* Unmaps the -shm file if SQLite has not opened the WAL.  SQLite would leave
- * the file mapped in that case.  The file is not deleted, because other
- * connections may use it. */
+/* If SQLite never opened the WAL, it does not unmap the -shm file when the
+ * connection closes.  So we unmap the file ourselves.  We do not delete it, because
+ * other connections may use it. */
 void postbag__shm_forget(struct db *db)
 {
     sqlite3_file *file = shm_owner(db);

@@ -25,24 +25,26 @@ static int64_t share_bytes(const struct room *r)
 }
 
 /* Returns the size that the spare file should have while the disk is not full.  The
- * file has two parts:
- * - `last` bytes, which are kept for a DELETE on a full disk;
- * - the smaller of `half` and `most`, which is kept for a checkpoint.
- * `unused` limits the total, because a larger spare file would take space that puts
- * need. */
+ * file reserves space for two purposes:
+ * - for a DELETE on a full disk: `last` bytes;
+ * - for a checkpoint: the smaller of `half` and `most`.
+ *
+ * The file stays smaller than that sum if it would otherwise take space that puts
+ * need (see `unused`). */
 static int64_t usual_size(const struct spare *s, const struct room *r)
 {
     int64_t last = postbag__room_last_spare(r);
     /* The space that would be free if the spare file held only `last`. */
     int64_t left = r->disk_free_bytes + r->spare_bytes - last;
-    /* An upper limit for the checkpoint's part: enough for a WAL of default length,
-     * or a sixteenth of the free space if that is more.  A disk in RAM never gets
-     * the sixteenth. */
+    /* The most space to reserve for a checkpoint.  That is enough for a WAL of
+     * default length, or a sixteenth of the free space if that is more.  On a disk
+     * in RAM, only the first amount applies. */
     int64_t most =
         greater(share_bytes(r), r->is_in_ram ? 0 : left / 16) / r->databases;
-    /* A checkpoint can need as much space as the WAL has taken, so it gets half of
-     * the available space.  The space that is preallocated in the database file
-     * serves the same purpose, so it is subtracted. */
+    /* A checkpoint can need as much space as the WAL has taken.  So the WAL may
+     * have only half of the available space, and the other half is reserved for the
+     * checkpoint.  Part of that half is already preallocated in the database file,
+     * and need not be in the spare file. */
     int64_t half = (left + r->wal_bytes + r->ahead_bytes) / 2 / r->databases -
                    greater(r->ahead_bytes, SPARE_AHEAD_BYTES(r));
     /* How many bytes the spare file may have in addition to `last`.  With more, the
@@ -80,9 +82,11 @@ static int is_exhausted(const struct room *r)
 }
 
 /* Returns the size that the spare file should have once the database has filled the
- * disk.  The file shrinks in steps, at growing intervals, because an application
- * that keeps inserting would use up all freed space at once.  The file keeps half
- * of `last`, so that `postbag purge` can still run. */
+ * disk.  The file shrinks in steps, at growing intervals.  If it shrank all at
+ * once, an application that keeps inserting would quickly use up the freed space.
+ *
+ * `last` is the space that is reserved for a DELETE on a full disk.  The file
+ * always keeps half of it, so that `postbag purge` can still run. */
 static int64_t size_when_exhausted(
     struct spare *s, const struct room *r, int64_t now_us)
 {
@@ -113,9 +117,9 @@ static int64_t wanted_size(
         return s->releases_all ? 0 : size_when_exhausted(s, r, now_us);
     if (lack > 0)
         return greater(r->spare_bytes - lack - STEP_BYTES / 4, 0);
-    /* The WAL has almost no space, so free some of the spare file for it.  That is
-     * safe here: the database file has free pages, as after a DELETE, which the
-     * next checkpoint can fill. */
+    /* The WAL has almost no space, so give it some from the spare file.  The next
+     * checkpoint will not need that space: it can fill the free pages that the
+     * database file has, for example after a DELETE. */
     if (r->free_page_bytes >= SPARE_AHEAD_BYTES(r) &&
         r->disk_free_bytes + r->wal_bytes < DB_AHEAD_BYTES)
         return greater(r->spare_bytes - STEP_BYTES, 0);
@@ -178,11 +182,16 @@ int postbag__spare_step(struct spare *s, const struct room *r,
     return 0;
 }
 
-/* `open` is the space that the WAL could take, and `wal` is the part that a WAL of
- * default length takes.  If the spare file is smaller than `wal`, the database can
- * grow only by the spare file plus the rest of `open`.
- * `open` includes the space that is preallocated in the database file
- * (ahead_bytes), because a checkpoint by another program would free that space. */
+/* A checkpoint must be able to finish even after the WAL has reached SQLite's
+ * default length.
+ * - `open` is all the space that the WAL could take.  It includes the space that is
+ *   preallocated in the database file (ahead_bytes), because another program's
+ *   checkpoint would free that space.
+ * - `wal` is how much of `open` a WAL of default length takes.
+ *
+ * A spare file of at least `wal` bytes is enough for the checkpoint, so no limit is
+ * needed.  Otherwise the database may grow only by the spare file's size plus the
+ * space that the WAL leaves free. */
 int64_t postbag__spare_growth_limit(const struct room *r)
 {
     int64_t open = r->disk_free_bytes + r->wal_bytes + r->ahead_bytes;

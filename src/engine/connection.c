@@ -95,10 +95,14 @@ int postbag__connection_drop(
     return POSTBAG_OK;
 }
 
-/* Passes an incoming message to the listener, the subscriber or the receiver of
- * commands.  Some cloud services send replies even on a connection that only
- * publishes.  Such a reply is dropped.  It must not be handled as a command,
- * because the commands may come from a different broker. */
+/* Passes an incoming message to the first of these that wants it:
+ * - c->listener, which takes the back end's receipts;
+ * - c->subscriber, which forwards messages between brokers;
+ * - c->receive, which takes commands.
+ *
+ * A connection that only publishes has no c->receive, but some cloud services send
+ * replies on it anyway.  Such a reply is dropped.  It must not be handled as a
+ * command, because the commands may come from a different broker. */
 static int on_arrived(
     void *arg, uint32_t generation, const struct postbag_frame *f)
 {

@@ -113,10 +113,11 @@ void postbag__health_settle(
         h->is_refused = result->err == POSTBAG_EREFUSED;
     if (result->err == POSTBAG_OK)
         h->accepted = h->link->generation;
-    /* If the connection was lost, blame the health message.  The exception is a
-     * connection that has accepted an earlier health message and had outbox
-     * messages in flight ahead of this one.  Those messages are then the likelier
-     * cause. */
+    /* If the connection was lost, record that the health message may be the cause,
+     * so that no outbox message becomes a suspect.  Skip that if both of these are
+     * true, because the outbox messages are then the likelier cause:
+     * - The broker accepted an earlier health message on this connection.
+     * - Outbox messages were in flight ahead of this health message. */
     if (result->err == POSTBAG_ELINK &&
         (h->behind == 0 || h->accepted != h->link->generation))
         h->cut = h->link->generation;

@@ -20,10 +20,12 @@ struct outbound {
     struct device_name name;
     struct result_queue results;
     struct settled result; /* the last result taken from `results` */
-    /* `result` is not yet recorded in the database */
+    /* Set if recording `result` in the database has failed and must be retried. */
     int is_result_pending;
-    int is_up;            /* the link state last passed to the sender */
-    int is_login_refused; /* the last login result was a refusal */
+    /* Set if the sender was last told that the link is up. */
+    int is_up;
+    /* Set if the broker refused our last login. */
+    int is_login_refused;
 };
 
 /* *o must be all zeros.  Call postbag__outbound_close even if this fails. */

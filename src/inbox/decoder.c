@@ -33,11 +33,13 @@ void postbag__decoder_close(struct command_decoder *d)
 
 static const char expirytime[] = "expirytime";
 
-/* Returns 1 if the expiry time `text`, which a cloud service sent in the topic,
- * should replace the command's own time.  The earlier time wins.  A service
- * sends 0 or a time before 1970 for no expiry.  An invalid `text` is used only
- * if the command has no time of its own.  Using it then gets the invalid value
- * reported. */
+/* Chooses between two expiry times of a command: `text`, which a cloud service sent
+ * in the topic, and `own`, which the command carries itself.  Returns 1 if `text`
+ * is to be used.
+ * - If both are valid, the earlier time wins.
+ * - A `text` of 0 or a time before 1970 means "no expiry", and is ignored.
+ * - An invalid `text` is used only if `own` is NULL.  The purpose is that the
+ *   invalid value is then reported. */
 static int replaces(const char *text, const char *own)
 {
     int64_t ms;
@@ -107,10 +109,13 @@ static int may_reply(const struct command_decoder *d, const char *topic)
            postbag__filters_match(allowed == NULL ? "" : allowed, topic);
 }
 
-/* Chooses the topic for the reply.  A reply topic template overrides the
- * command's own response topic.  The topic may also be derived from a
- * convention of a cloud service or of RPC.  Neither the sender nor the consumer
- * asked for such a topic, so it is used only if reply_topics allows it. */
+/* Chooses the topic for the reply.  It can come from three places:
+ * - the consumer's template for reply topics, which overrides the others;
+ * - the command's own response topic;
+ * - a convention of a cloud service or of RPC.
+ *
+ * A topic from a convention is used only if reply_topics allows it, because neither
+ * the command's sender nor the consumer has asked for that topic. */
 static int find_response_topic(
     struct command_decoder *d, const struct consumer *who)
 {

@@ -10,7 +10,9 @@
 int postbag__inbox_accept(
     struct db *db, const struct inbox_arrival *a, enum inbox_accepted *out)
 {
-    int64_t seen = 0; /* stays 0 after a conflict, which returns no row */
+    /* Stays 0 if the id is already stored with different content, because the
+     * statement then returns no row. */
+    int64_t seen = 0;
     int err = SQL_RUN(db,
         "INSERT INTO main.inbox(consumer, source, id, content_hash, state,"
         " error, topic, payload, content_type, key, key_version,"

@@ -1,12 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The steps for one command:
+ * Runs the handler for one command, and records the result.
  *
- *     gate -> BEGIN IMMEDIATE -> select -> (count attempt) -> (slow) -> handler
- *        DONE    mark done, COMMIT (FULL): effects, mark and replies together
- *        RETRY   ROLLBACK, then record the attempt and a retry time, or dead;
- *                an attempt that met a full outbox does not count
- *        REJECT  ROLLBACK, then dead
+ * The steps are as follows.  Those in parentheses are not always needed.
+ *
+ *     take the gate -> BEGIN IMMEDIATE -> select the command's row
+ *     -> (count the attempt) -> (call the `slow` function) -> call the handler
+ *
+ * The handler's result decides what follows:
+ * - DONE: The command is marked done.  That mark, the handler's changes and its
+ *   replies go into one synced commit.
+ * - RETRY: The transaction is rolled back.  Then the attempt is recorded, and the
+ *   command gets a retry time or becomes dead.  An attempt that failed because the
+ *   outbox was full does not count.
+ * - REJECT: The transaction is rolled back, and the command becomes dead.
  *
  * The row is selected under the write lock.  So no other worker can be handling
  * this row, or an earlier row with the same key.  While the handler runs, SQLite
@@ -303,9 +310,11 @@ static int record_done(
 
 /* ---- call the handler -------------------------------------------------- */
 
-/* Returns the error that the handler has met.  A storage error or an exceeded limit
- * can have two origins.  One is a call on the writer.  The other is the handler's
- * own last SQL statement, which may have fired a trigger that puts a message. */
+/* Returns the error that the handler has run into.  A storage error or an exceeded
+ * size limit can be recorded in two places, so both are checked:
+ * - on the writer, if a call such as postbag_put has failed;
+ * - on the connection, if the handler's own last SQL statement has failed.  That
+ *   statement may have fired a trigger that puts a message. */
 static const struct postbag_fault *handler_fault(struct handling *h)
 {
     const struct postbag_fault *of_writer = &h->writer->db.fault;
@@ -444,14 +453,18 @@ static int record_outside_effect(struct handling *h)
 
 /*
  * Runs the consumer's `slow` function, and then its handler.  The `slow` function
- * runs between two transactions, on a copy of the command, so it holds no lock
- * and no snapshot.
+ * runs between two transactions, on a copy of the command, so it holds no lock and
+ * no snapshot.
  *
- * Nothing marks the row as running, because a crash would leave that mark behind.
- * Instead the row is read again under the write lock.  It is skipped if an
- * operator or another process has finished it, or has requeued an older command
- * of its key.  Expiry is not checked again, since the work is already done.  With
- * has_outside_effect, the result stays in memory until it is committed.
+ * The row is not marked as running meanwhile, because a crash would leave that mark
+ * behind.  Instead the row is read again afterwards, under the write lock.  The
+ * handler is then skipped in two cases:
+ * - An operator or another process has finished the command.
+ * - An older command with the same key has been requeued.
+ *
+ * Expiry is not checked again, since `slow` has already done the work.  If
+ * has_outside_effect is set, the result of `slow` stays in memory until it is
+ * committed.
  */
 static int handle_slow(
     struct handling *h, const struct consumer *consumer, struct inbox_row *row)
@@ -487,17 +500,19 @@ static int handle_slow(
  * Counts the attempt on disk before the handler runs, because a crash would
  * otherwise leave no record of it.  The attempt is stored as if it had failed.  So
  * after a crash, other commands go first, and max_attempts limits the number of
- * crashes.  After that commit, the row is read again in a new transaction.  Returns
- * 1 if the handler may run, 0 if another process has finished the row meanwhile, or
- * an error.
+ * crashes.  The row is then read again in a new transaction.
  *
- * Counting costs a sync, so it is skipped for a command's first attempt if
- * is_proven is set.  is_proven means that, in this process, the handler has already
- * returned from the first attempt of some command.  If an uncounted attempt
- * crashes, the next process starts with is_proven clear.  It counts the attempt on
- * the oldest untried command, which sooner or later is the one that crashed.
- * is_proven is never set for a consumer that has outside effects or its own
- * max_attempts.
+ * Returns 1 if the handler may run, 0 if another process has finished the row
+ * meanwhile, or an error.
+ *
+ * Counting costs a sync.  To save it, a command's first attempt is not counted in
+ * advance if is_proven is set.  is_proven means that this process has already run
+ * the handler on some new command without a crash.  It is never set for a consumer
+ * that has outside effects or its own max_attempts.
+ *
+ * A command that crashes in an uncounted attempt is still caught.  Each new process
+ * starts with is_proven clear, so it counts its attempt on the oldest untried
+ * command.  Sooner or later, that is the command that crashed.
  */
 static int count_attempt_first(
     struct handling *h, struct inbox_row *row, int is_proven)
@@ -683,8 +698,8 @@ int postbag__handling_run(struct handling *h, const struct consumer *consumer,
     return end_turn(h, err);
 }
 
-/* This commit needs no sync.  If a power cut undoes it, the deferred command is
- * still overdue and is released again. */
+/* The release is committed without a sync.  If a power cut undoes the commit, the
+ * deferred command is still overdue, and is simply released again. */
 int postbag__handling_release_overdue(
     struct handling *h, const struct consumer *consumer)
 {

@@ -45,10 +45,10 @@ static int count_changes(struct db *db, int err, int64_t *count_out)
     return *count_out > 0 ? postbag__bookmarks_reset(db) : err;
 }
 
-/* A command that was refused on arrival (it has no processed_ms) never had its
- * version recorded as accepted.  This records the version when such a command is
- * requeued.  Otherwise later commands with the same key would be refused for ever,
- * because that version is missing. */
+/* Records the key versions of requeued commands as accepted.  This is needed for a
+ * command that was refused on arrival, which shows in its missing processed_ms.
+ * Such a command's version was never recorded.  If it stayed missing, later
+ * commands with the same key would be refused for ever. */
 static int take_versions(
     struct db *db, const struct postbag_inbox_choice *which)
 {

@@ -13,7 +13,8 @@ enum {
        inbox has at most this many such ids, they do not count as a backlog.
        The purge always keeps that many (INBOX_KEEP_NEWEST). */
     FEW_IDS = 1000,
-    /* Finishing a command may need this much beyond the size of its row. */
+    /* Marking a command as done may need this much disk space, in addition to the
+     * size of its row. */
     FINISH_MARGIN_BYTES = 384 * 1024
 };
 
@@ -36,16 +37,18 @@ static int reaches_alarm_space(const struct room *r, int64_t headroom)
 {
     int64_t reserve = room_reserve(r);
     int64_t inbox_half = reserve / 2;
-    /* Preallocated space is released as the disk fills, so it counts as free.
-       But the database file keeps about 2 * DB_AHEAD_BYTES even on a full disk:
-       its usual DB_AHEAD_BYTES, plus space to checkpoint a small WAL (file_share
-       in disk/disk_space.c). */
+    /* Compute how much preallocated space will be released as the disk fills,
+     * because that space counts as free.  Even on a full disk, the database file
+     * keeps about 2 * DB_AHEAD_BYTES.  That amount is its usual DB_AHEAD_BYTES,
+     * plus the space to checkpoint a small WAL (file_share in
+     * disk/disk_space.c). */
     int64_t file_surplus = r->ahead_bytes - (int64_t)2 * DB_AHEAD_BYTES;
     int64_t releasable = r->spare_share + greater(file_surplus, 0);
 
-    /* The reserve grows with the database, so a reserve that is too small for
-       one message means a small database.  If the disk is full then, other
-       files have filled it, and limiting the inbox would not help. */
+    /* Do not limit the inbox if the reserve is too small for one message.  The
+     * reserve grows with the database, so the database must then be small.  If the
+     * disk is full, other files have filled it, and limiting the inbox would not
+     * help. */
     if (reserve < lesser(r->max_payload, DB_AHEAD_BYTES))
         return 0;
     /* This tests: room + releasable <= bulk_floor - inbox_half + headroom. */
@@ -83,14 +86,13 @@ int postbag__inbox_check_room(
         return err;
 
     /*
-     * The ids of done commands are never deleted to free space, so they can
-     * fill the disk too.  Their effect depends on how much they take:
-     *
-     * Up to FEW_IDS ids are not a backlog (checked above).  More ids are a
-     * backlog once they take an eighth of the database.  New commands must then
-     * leave free the space that is reserved for alarms.  If the ids take more
-     * than half of the database, the inbox must also leave more space for the
-     * outbox (below).
+     * The ids of done commands are never deleted to free space, so they can fill
+     * the disk too.  The more space they take, the stricter the check is:
+     * - Up to FEW_IDS ids are ignored (checked above).
+     * - If the ids take an eighth of the database, they count as a backlog.  New
+     *   commands may then not use the space that is reserved for alarms.
+     * - If they take more than half of the database, new commands must also leave
+     *   extra space for the outbox (see below).
      */
     int64_t id_bytes = fill->done_rows * INBOX_ROW_BYTES;
     if (!has_backlog && id_bytes < r->page_bytes / 8)

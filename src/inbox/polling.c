@@ -39,11 +39,13 @@ static int find_topic(
 
 /* ---- the transport's thread ---- */
 
-/* Returns 1 if a request for the next job would get its answer to the consumers of
- * the topic `announcement`, on which the service announces new jobs.  An answer is
- * normally handled as if it had arrived on that topic.  But if a consumer's filter
- * matches the answer's real topic, the answer keeps that topic, and the result is
- * 0. */
+/* Returns 1 if an announcement of a new job can be replaced by the answer to our
+ * own request for that job.  `announcement` is the announcement's topic.
+ *
+ * The answer must reach the same consumers as the announcement.  It normally does,
+ * because it is handled as if it had arrived on the announcement's topic.  The
+ * exception is an answer whose real topic matches a consumer's filter.  That answer
+ * keeps its real topic, so the result is 0. */
 static int answer_replaces(const struct polling *p, const char *announcement)
 {
     const struct consumers *c = p->consumers;
@@ -62,9 +64,10 @@ int postbag__polling_take(struct polling *p, const char *topic)
     const struct request_rule *rule =
         postbag__request_rule(p->consumers->profile, topic);
 
-    /* Count the answers to our requests.  A rejection shows that a request is
-     * still unanswered.  If the count says otherwise, it has included a late
-     * answer to an earlier request, so correct it to 1. */
+    /* Keep p->unanswered up to date.  An answer that accepts a request lowers the
+     * count.  A rejected request must be repeated, so the count must then be at
+     * least 1.  It could be lower if we have counted a late answer to an earlier
+     * request. */
     if (rule->alias != NULL)
         p->unanswered--;
     else if (rule->rejects_poll && p->unanswered <= 0)

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Asks a cloud service (AWS IoT jobs) for its next command.  It asks after each
- * connect, and whenever the service announces a change.
+ * Asks a cloud service (AWS IoT jobs) for the next job, which becomes a command.
+ * It asks after each connect, and whenever the service announces a change.
  *
- * The request makes the service start the job, and a started job is safe from an
- * ordinary cancel.  That is why the answer is stored as the command, instead of the
- * announcement.
+ * The service's announcement is not stored as the command, because the job could
+ * still be cancelled while it runs.  Our request makes the service start the job,
+ * and an ordinary cancel does not affect a started job.  So the answer to our
+ * request is stored as the command.
  *
  * A request is repeated with backoff until the service accepts it.  No state is
  * saved, because after a crash the next connect asks again.  All functions except
@@ -26,11 +27,13 @@ struct polling {
     struct link *link;
     struct lease *lease;
     const struct consumers *consumers;
-    /* The option reply_topics, which must allow a request's topic.  If it is NULL,
-     * no requests are sent.  That is used when the answer would arrive on another
-     * connection. */
+    /* The option reply_topics.  A request is sent only if this option allows its
+     * topic.  NULL turns requests off; pass NULL if their answers would arrive on
+     * another connection. */
     const char *topics;
-    int has_put; /* a request was queued; the caller resets it */
+    /* Set when a request was put into the outbox, so that the engine knows of that
+     * commit.  The engine clears it. */
+    int has_put;
 
     /* The service has announced a change since the last step. */
     atomic_int is_wanted;
@@ -39,7 +42,9 @@ struct polling {
     int64_t put_us;   /* when to queue the requests; 0 if they are queued */
     int64_t check_us; /* when the answers are overdue; 0 if none is expected */
     uint32_t repeats;
-    int has_warned; /* used only by the transport's thread */
+    /* Set once we have warned that jobs cannot be started.  Only the transport's
+     * thread uses it. */
+    int has_warned;
 };
 
 /* Inspects an incoming message, on the transport's thread.  Returns 1 if the

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Moves kept replies to the outbox, oldest first.  Those are replies that found
- * the outbox full, and wait in table inbox_reply.  Runs on the engine's thread
- * and connection.
+ * Moves kept replies to the outbox, oldest first.  A kept reply is one that did not
+ * fit into the full outbox, and so waits in the table inbox_reply.  This module
+ * runs on the engine's thread and database connection.
  *
- * Its commits are not synced.  If a power cut undoes one, the replies are moved
- * again, with the same ids.
+ * The moves are committed without a sync.  If a power cut undoes such a commit, the
+ * replies are moved again, with the same ids.
  */
 #ifndef POSTBAG_SRC_REPLY_QUEUE_H
 #define POSTBAG_SRC_REPLY_QUEUE_H
@@ -23,14 +23,16 @@ struct reply_queue {
     /* Filters for the topics that replies may use.  NULL allows no topic. */
     const char *reply_topics;
     int reply_dead;
-    /* Decides what happens to a reply that the option reply_topics or reply_dead
-     * forbids.  If set, the reply is dropped.  Otherwise it stays in the inbox, for
-     * the engine that runs its consumer to handle. */
+    /* Set if this engine has consumers.  It then drops a reply that the option
+     * reply_topics or reply_dead forbids.  An engine without consumers leaves such
+     * a reply in inbox_reply, so that the engine which runs the consumer can
+     * decide. */
     int is_judge;
 
-    int64_t next_us; /* time of the next step, even without a change */
-    int is_waiting;  /* inbox_reply was not empty at the last step */
-    int is_paused;   /* after an error: no step before next_us */
+    /* When the next step is due, even if the database does not change. */
+    int64_t next_us;
+    int is_waiting; /* inbox_reply was not empty at the last step */
+    int is_paused;  /* after an error: no step before next_us */
     /* No waiting reply up to this row number is urgent, so the search for urgent
        ones can skip them. */
     int64_t bulk_upto;

@@ -9,9 +9,12 @@
 
 #include "schema/meta_keys.h"
 
-/* A command that is purged from the inbox leaves two short hashes, of its content
- * and of its id.  They fill one slot of a block in outbox_meta.  The arrival
- * number selects the block and the slot.  A block is small enough to need no
+/* When a command is purged from the inbox, two short hashes of it are kept, so that
+ * it is recognised if the broker sends it again as a retained message.  One hash
+ * covers its content, and the other its id.
+ *
+ * The hashes are stored in blocks in outbox_meta.  Each command has one slot in one
+ * block, and its arrival number selects both.  A block is small enough to need no
  * overflow page, even with 1 KiB pages. */
 enum {
     CONTENT_BYTES = 8,
@@ -21,15 +24,18 @@ enum {
     BLOCK_BYTES = BLOCK_SLOTS * SLOT_BYTES
 };
 
-/* ?1 is the arrival number of the block's first slot. */
+/* The key of a block in outbox_meta.  ?1 is the arrival number that belongs to the
+ * block's first slot. */
 #define BLOCK_KEY "printf('" META_PURGED "%016x', ?1)"
 #define TOPIC_KEY "'" META_RETAINED "' || hex(substr(?1, 1, 12))"
 #define ALL_TOPICS \
     "main.outbox_meta" \
     " WHERE key > '" META_RETAINED "' AND key < '" META_RETAINED_END "'"
-/* For each consumer and topic, outbox_meta describes the last retained message.
- * The value is text: the inbox's newest arrival number at that time (16 digits),
- * the hash of the message (32 digits), and a random part. */
+/* For each consumer and topic, outbox_meta has an entry that describes the last
+ * retained message.  The entry is a text with three parts:
+ * - the inbox's newest arrival number when the entry was written (16 digits);
+ * - the hash of the message (32 digits);
+ * - a random part. */
 #define MESSAGE_HASH "hex(substr(?2, 1, 16))"
 
 static void add_text(struct sha256 *h, const char *text)
@@ -285,9 +291,10 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
             SQL_INT(RETAINED_TOPICS_MAX));
     if (err != POSTBAG_OK)
         return err;
-    /* The random part makes the value differ on every write.  So the commit always
-     * has something to sync before the PUBACK is sent.  That matters if an earlier
-     * write of the same value failed to sync. */
+    /* The value must be on disk before the PUBACK is sent, even if an earlier write
+     * of the same value failed to sync.  SQLite would skip a write that changes
+     * nothing, and the commit would then not sync.  So a random part makes the
+     * value differ on every write. */
     return SQL_RUN(db,
         "REPLACE INTO main.outbox_meta SELECT " TOPIC_KEY ","
         " printf('%016d', ifnull(max(arrival), 0)) || " MESSAGE_HASH

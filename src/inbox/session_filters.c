@@ -100,7 +100,9 @@ unsigned postbag__filters_plan_retry(struct session_filters *s, int64_t now_us,
     uint32_t base_ms, uint32_t cap_ms)
 {
     const struct postbag_port *port = s->link->port;
-    uint32_t bits = 0x80000000U; /* mid-range, in case random fails */
+    /* Random bits for the backoff's jitter.  They keep this mid-range value if
+     * port->random fails. */
+    uint32_t bits = 0x80000000U;
     unsigned refused = 0;
 
     for (size_t i = 0; i < s->count; i++)

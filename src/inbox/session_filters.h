@@ -8,9 +8,10 @@
 
 #include "mqtt/link.h"
 
-/* Some brokers refuse a filter by closing the connection.  When a connection
- * ends, the first unanswered filter gets a strike.  After this many strikes in
- * a row, it counts as refused. */
+/* Some brokers refuse a filter by closing the connection instead of answering
+ * the SUBSCRIBE.  So when a connection ends, the first unanswered filter is
+ * suspected, and gets a "strike".  A filter with this many strikes in a row
+ * counts as refused. */
 enum { FILTER_STRIKES = 3 };
 enum { FILTER_GRANTED = 1, FILTER_FIRST_ERROR = 0x80 };
 
@@ -23,20 +24,23 @@ struct session_filter {
 
 /* Before the first use, set `link` and `is_bridge`, and zero the other fields. */
 struct session_filters {
-    /* Set while we are the side that closes connections, because a message cannot
-     * be stored.  A lost connection then does not count as a strike against a
-     * filter. */
+    /* Set while we close connections ourselves, because an incoming message cannot
+     * be stored.  The end of a connection then gives no filter a strike. */
     int is_refusing;
     struct link *link;
-    unsigned is_bridge; /* copied into each request */
+    /* The value for postbag_subscription.is_bridge in each request.  It is nonzero
+     * if the filters are for forwarding. */
+    unsigned is_bridge;
 
     struct session_filter *list;
     size_t count;
     struct postbag_subscription *requests; /* has `count` elements */
     size_t pending;    /* how many requests the transport is working on */
     size_t next_retry; /* index in `list` of the filter that was retried last */
-    uint32_t retries;  /* retries since a refused filter was last granted */
-    int64_t retry_us;  /* when to retry a refused filter; 0 if there is none */
+    /* The number of retries since a refused filter was last granted.  It sets the
+     * backoff. */
+    uint32_t retries;
+    int64_t retry_us; /* when to retry a refused filter; 0 if there is none */
 };
 
 static inline int filter_is_refused(const struct session_filter *f)
@@ -72,7 +76,8 @@ typedef void filter_answer_fn(void *arg, struct session_filter *f, int reason);
  * or when the connection has ended. */
 void postbag__filters_take_answers(
     struct session_filters *s, filter_answer_fn *take, void *arg);
-/* Sets retry_us, and returns the number of refused filters. */
+/* Schedules the next retry of a refused filter with backoff, by setting
+ * s->retry_us.  Returns the number of refused filters. */
 unsigned postbag__filters_plan_retry(struct session_filters *s, int64_t now_us,
     uint32_t base_ms, uint32_t cap_ms);
 

@@ -13,18 +13,23 @@ enum { PURGE_ROWS = 256, PURGE_PACED_ROWS = 64 };
 /* Initialise this struct with zeros. */
 struct purge_pace {
     int has_newest;
-    int64_t newest;    /* the log's highest seq at the last commit */
+    /* The log's highest seq at the last commit.  It is used to count the rows that
+     * the next commit adds. */
+    int64_t newest;
     int64_t commit_us; /* time of another connection's last commit, or 0 */
-    int64_t credit;    /* rows that may be purged at full speed */
-    int64_t next_us;   /* time of the next small step */
+    /* How many rows may be purged without a pause.  Each new row in the log adds
+     * two, so that the purge keeps up with the writers. */
+    int64_t credit;
+    int64_t next_us; /* time of the next small step */
     int64_t frames; /* WAL frames that purges wrote since the last checkpoint */
     int has_more;   /* the last step left rows to purge */
     /* The purge is being slowed: the last step was small and left rows to purge. */
     int is_on;
-    /* The purge has written enough frames for a checkpoint. */
+    /* Set if a checkpoint is due now, because the slowed purge has written enough
+     * WAL frames. */
     int wants_checkpoint;
-    /* Set once the purge has run out of rows for the first time since the start.
-     * Until then, it is never slowed. */
+    /* Set once the purge has found nothing more to delete, for the first time since
+     * the start.  Before that, the purge always runs at full speed. */
     int has_caught_up;
 };
 
@@ -44,8 +49,9 @@ struct purge_step {
 void postbag__purge_pace_note_step(
     struct purge_pace *p, int64_t now_us, const struct purge_step *step);
 
-/* Returns the WAL length, in frames, at which a checkpoint is due.  Pass the normal
- * length in `frames`.  The result can differ from it while the purge is slowed. */
+/* Returns the WAL length, in frames, at which a checkpoint is due.  `frames` is the
+ * normal length.  While the purge is slowed, the result may be twice that, or 0 to
+ * ask for a checkpoint now. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames);
 void postbag__purge_pace_note_checkpoint(struct purge_pace *p);

@@ -15,7 +15,8 @@ enum {
     LONGEST_PAUSE_US = 60 * 1000 * 1000,
     LOG_US = 600 * 1000 * 1000,
     ROW_OVERHEAD_BYTES = 64,
-    ROOM_PARTS = 8, /* settled rows may take 1/8 of the usable space */
+    /* A purge starts when settled rows take more than 1/8 of the usable space. */
+    ROOM_PARTS = 8,
     FAR_BEHIND_ROWS = 4 * PURGE_ROWS
 };
 
@@ -53,8 +54,8 @@ static int count_settled(struct purger *p)
     return POSTBAG_OK;
 }
 
-/* Returns 1 if enough rows are settled to start a purge.  The purge does not wait
- * for idle time instead, because a busy device is never idle. */
+/* Returns 1 if enough rows are settled to start a purge.  The purge is started by
+ * this amount and not by idle time, because a busy device is never idle. */
 static int has_enough_settled(const struct purger *p)
 {
     const struct room *room = &p->space->room;
@@ -109,8 +110,9 @@ static int commit_step(struct purger *p, int64_t now_us, struct purge *next)
         p->db, p->shared, postbag__purge(p->db, next, &now));
 }
 
-/* Runs one step of the purge.  The rows that keep_s or keep_rows protects are
- * deleted too if the disk is nearly full and no other row can be deleted. */
+/* Runs one step of the purge.  Normally the options keep_s and keep_rows protect
+ * some settled rows.  If the disk is nearly full and no other row can be deleted,
+ * those rows are deleted too. */
 static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
 {
     struct purge next = p->purge;

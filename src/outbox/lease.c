@@ -21,7 +21,8 @@ enum {
 /* The destination's row, and the progress of its relay. */
 struct lease_row {
     int64_t epoch, until_ms;
-    int64_t acked; /* the sum of the cursors */
+    /* The sum of the cursors, which shows the owner's progress. */
+    int64_t acked;
     int64_t has_backlog;
     int64_t has_owner;
     int64_t is_ours; /* this relay is the recorded owner */
@@ -135,10 +136,13 @@ static int64_t stalled_for_ms(
     return now_ms - w->stalled_ms;
 }
 
-/* May this relay take the lease now?  If the owner has just changed, the answer is
- * no until our next check.  The new owner may not have locked its lock file yet,
- * and would wrongly look dead.  A lease that ends more than lease_ms from now comes
- * from a wrong clock, and counts as expired. */
+/* Returns 1 if this relay may take the lease now.
+ *
+ * If the owner has changed since our last check, we wait for the next check.  The
+ * new owner may not have locked its lock file yet, and would wrongly look dead.
+ *
+ * A lease that ends more than lease_ms from now must come from a wrong clock, so it
+ * counts as expired. */
 static int may_acquire(
     struct lease *l, const struct lease_row *row, int64_t now_ms)
 {

@@ -1,24 +1,26 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The lease: one relay per destination sends, and the others stand by.
+ * The lease ensures that only one relay per destination sends.  That relay is the
+ * owner, and the others stand by.  These functions run on the engine's thread.
  *
- * outbox_dest names the owner, its epoch and its deadline.  A takeover raises
- * the epoch in a FULL commit before the relay connects.  Every transaction of
- * the owner first compares the epoch, so a replaced owner writes nothing.
+ * The table outbox_dest stores the owner, its epoch and the time at which its lease
+ * expires.  To spare the flash, the owner renews the lease only while messages wait
+ * and a standby exists.
  *
- * A standby takes over:
- * - at once, if the owner is dead.  The lock files show that (lease_locks.h).
- *   If the lock files cannot be used, outbox_dest must name no owner, or an
- *   owner from another boot;
- * - if the owner is alive but hung: its deadline has passed, and messages have
- *   waited for a whole lease without a cursor moving.
+ * A standby takes over in two cases:
+ * - The owner is dead.  The lock files show that at once (lease_locks.h).  If they
+ *   cannot be used, the owner counts as dead only if outbox_dest names no owner, or
+ *   an owner from another boot.
+ * - The owner is alive but hung.  That is so if its lease has expired, and messages
+ *   have waited for lease_ms while no cursor has moved.
  *
- * To spare the flash, the owner renews its deadline only while messages wait and a
- * standby exists.  These functions run on the engine's thread.
+ * To take over, a relay locks the lock file, raises the epoch in a synced commit,
+ * and then connects.  If it raised the epoch before locking, two relays that start
+ * together could both send.
  *
- * A relay takes the lock file before it raises the epoch.  Otherwise two starting
- * relays could both send.  Comparing epochs stops only database writes, not a
- * PUBLISH.  So an owner that was suspended and replaced can still send duplicates.
+ * Every transaction of the owner first checks that the epoch is unchanged, so a
+ * replaced owner writes nothing.  That check cannot stop a PUBLISH.  So an owner
+ * that was suspended and replaced can still send duplicates.
  */
 #ifndef POSTBAG_SRC_LEASE_H
 #define POSTBAG_SRC_LEASE_H
@@ -32,9 +34,11 @@
 struct lease_watch {
     /* The lease's epoch at the last check; -1 before the first check. */
     int64_t epoch;
-    int64_t acked; /* the sum of the cursors at the last check */
-    /* The time since which messages have waited while no cursor has moved, or 0 if
-     * it is unknown. */
+    /* The sum of the cursors at the last check.  If the sum changes, the owner has
+     * made progress. */
+    int64_t acked;
+    /* When the current stall began, or 0 if that is unknown.  In a stall, messages
+     * wait but no cursor moves. */
     int64_t stalled_ms;
 };
 
@@ -46,14 +50,16 @@ struct lease {
     uint8_t owner[16], boot[16];
     uint32_t lease_ms;
     /* An optional callback that runs in the transaction which acquires the lease.
-     * It lets the new owner write without a second transaction, for which a busy
-     * application might never release the write lock. */
+     * It lets the new owner make its first writes while it has the write lock.  A
+     * second transaction might never get that lock from a busy application. */
     int (*on_acquire)(void *arg);
     void *arg;
 
     int is_owner;
-    int is_standby;   /* another relay was found to be the owner */
-    int has_stood_by; /* this relay was a standby at some time */
+    int is_standby; /* another relay was found to be the owner */
+    /* Set if this relay has ever been a standby.  It may then inherit the receipt
+     * options of the previous owner. */
+    int has_stood_by;
     /* Set if this relay failed to start after it acquired the lease, and
      * outbox_dest still names it as the owner. */
     int is_unused;

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * For each lane, the purge finds the highest seq that may be deleted, and then
- * deletes from the low end, at most max_rows in all.  Urgent lanes are read
- * through their index.  The bulk lane scans the log itself, and skips urgent
- * rows.  The housekeeper and the tools call it, each on the thread of its
- * connection.
+ * Deletes settled rows from the log; purge_store.h has the rules.
+ *
+ * For each lane, the purge finds the highest seq that may be deleted.  It then
+ * deletes rows from the oldest on, at most max_rows for all lanes together.  Urgent
+ * rows are found through their index.  Bulk rows have no index, so they are found
+ * by scanning the log.
+ *
+ * The housekeeper and the tools call this code, each on the thread that uses its
+ * database connection.
  */
 #include "outbox/purge_store.h"
 
@@ -16,7 +20,7 @@
 enum {
     LANES = 4,
     FEW = 8, /* the most rows that one DELETE removes */
-    /* outbox_acks entries read per step and destination */
+    /* The most entries of outbox_acks that one step reads for each destination. */
     ENTRIES = 256
 };
 
@@ -193,9 +197,10 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
 
     if (limit <= p->from[lane])
         return POSTBAG_OK;
-    /* Ask for another call if the budget is used up, or if keep_ms is set.  With
-     * keep_ms, `limit` covers only the oldest entries of outbox_acks, so more rows
-     * may be old enough to delete. */
+    /* Ask for another call if this call has already deleted max_rows rows, or if
+     * keep_ms is set.  With keep_ms, `limit` was computed from only the oldest
+     * entries of outbox_acks.  So rows beyond `limit` may be old enough to delete
+     * too. */
     p->more = p->more || p->keep_ms > 0 || budget <= 0;
     if (budget <= 0)
         return POSTBAG_OK;
@@ -212,8 +217,9 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
     return delete_times(db, p, lane);
 }
 
-/* Deletes the running totals of bytes in outbox_sum that precede the oldest row of
- * the log.  The newest of those totals stays, because later sums start from it. */
+/* Deletes the entries of outbox_sum that are no longer needed.  Each entry is a
+ * running total of the bytes put up to a seq.  Of the entries up to the log's
+ * oldest row, only the newest is kept, because later sums start from it. */
 static int delete_sums(struct db *db, struct purge *p)
 {
     int err = SQL_RUN(db,

@@ -11,8 +11,9 @@
 #define ID(name) POSTBAG_PROBLEM_##name,
 const uint8_t postbag__loss_ids[] = {POSTBAG_LOSS_MAP(ID)};
 
-/* Positions in the stored JSON array.  It starts with the time of saving, followed
- * by a count and an age for each kind of loss. */
+/* The loss counts are stored as a JSON array of numbers, and these are its indexes.
+ * The first three numbers say when the array was saved.  A pair follows for each
+ * kind of loss: the count, and the age of the latest such loss. */
 enum { WALL_MS, MONO_MS, BOOT, PAIRS, NUMBERS = PAIRS + 2 * LOSS_TOTALS };
 enum { MAX_AGE_S = 1 << 29 };
 
@@ -63,8 +64,9 @@ int postbag__losses_read(struct db *db, const char *dest,
         " WHERE dest = ?1 AND reason IN ('limit', 'dead_overflow', 'detached')",
         SQL_TEXT(dest));
     if (err == 1 && drops->count != (uint32_t)postbag__col_i64(&s, 0)) {
-        /* The saved totals do not include these drops yet.  So their age must be
-         * computed from the wall-clock time that was recorded with them. */
+        /* The saved count differs from outbox_lost, so it does not include the
+         * latest drops yet.  Take the count from outbox_lost instead, and compute
+         * the age of the latest drop from the wall-clock time in that table. */
         then = (struct moment){.wall_ms = postbag__col_i64(&s, 1)};
         drops->count = (uint32_t)postbag__col_i64(&s, 0);
         drops->last_s = time_of(&then, 0, now);

@@ -71,16 +71,18 @@ struct job {
 };
 
 /*
- * Appends a marker row to a log that has lost its newest rows.  The next put
- * gets the seq after the newest row, so without the marker it would get a seq
- * that is known to be used.  The marker's seq is above all such seqs, and leaves
- * a gap for at least one lost row.  The marker is addressed to no destination.
- * Its topic and payload are unique, since the application may have a UNIQUE
- * index on them.
+ * Appends a marker row to a log that has lost its newest rows.  A put takes the seq
+ * after the log's newest row, so without the marker it would reuse the seq of a
+ * lost row.
  *
- * Lost rows with even higher seqs may have been sent, and those seqs will be
- * reused.  To keep the old and new messages apart, the same commit changes the
- * stream id.
+ * The marker's seq is above every seq that is known to have been used, and leaves a
+ * gap for at least one lost row.  The marker is addressed to no destination.  Its
+ * topic and payload are unique, since the application may have a UNIQUE index on
+ * them.
+ *
+ * There may have been lost rows with even higher seqs, of which no trace is left.
+ * They may have been sent, and their seqs will be reused.  So the same commit
+ * changes the stream id, which keeps the old and new messages apart.
  */
 static int mark_end(struct job *j)
 {
@@ -173,10 +175,12 @@ static int count_owed(struct db *db, const char *dest, int64_t *out)
 }
 
 /*
- * Adds to *n the number of rows that outbox_owed has lost.  That table keeps
- * formerly held messages until the back end confirms them.  The connection
- * j->reader still sees the table as before the rebuild, and can count its rows
- * through the index.
+ * Adds to *n the number of rows that the table outbox_owed has lost.  That table
+ * keeps formerly held messages until the back end confirms them.
+ *
+ * The loss is the difference between the row counts before and after the rebuild.
+ * The count from before comes from the connection j->reader.  It still sees the
+ * damaged table, and can count the rows through the table's index.
  */
 static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
 {
@@ -191,10 +195,10 @@ static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
     return err;
 }
 
-/* Records the lost unconfirmed messages of one destination in outbox_lost.  The
- * ledger has already counted them as delivered, and now also counts them as
- * `dropped`.  They are added to `replayed` as well, so that the ledger balances
- * although it counts them twice. */
+/* Records in outbox_lost that unconfirmed messages of this destination were lost.
+ * The ledger has already counted them as delivered, and now counts them as
+ * `dropped` too.  Counting them twice would unbalance the ledger.  To make up for
+ * that, they are also added to `replayed`, as if they had been queued again. */
 static int record_unconfirmed(
     struct job *j, const char *dest, struct ledger_fix *fix)
 {

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * VACUUM renumbers the rows of a table that has neither a primary key nor an
- * index, which breaks whatever refers to them, such as a full-text index.  So
- * each such table gets an empty index for the duration of the vacuum.  An index
- * that a power cut leaves behind does no harm, and the next vacuum drops it.
+ * Runs VACUUM without changing the rowids of the application's tables.
+ *
+ * VACUUM renumbers the rows of a table that has neither a primary key nor an index.
+ * That breaks whatever refers to those rows, such as a full-text index.  To prevent
+ * the renumbering, each such table gets an empty index for the duration of the
+ * vacuum.  An index that a power cut leaves behind does no harm, and the next
+ * vacuum drops it.
  */
 #include "recovery/vacuum.h"
 

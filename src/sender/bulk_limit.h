@@ -21,17 +21,20 @@ struct bulk_limit {
      * link's queue is empty.  This is the shortest PUBACK delay since the last such
      * pause. */
     uint32_t trip_ms;
-    /* Size of the first packet in the current measurement of trip_ms.  0 until that
-     * packet is answered. */
+    /* The size of the first packet that was answered in the current measurement of
+     * trip_ms, or 0 if there is none yet.  If later packets are much smaller, the
+     * round trip is measured again. */
     uint32_t trip_packet;
     /* The shortest round trip that the transport reported; 0 if unknown. */
     uint32_t path_ms;
-    /* Size of a packet in flight that alone exceeds `bytes`, or 0. */
+    /* The size of a packet in flight that is larger than the whole limit `bytes`,
+     * or 0.  That packet is not counted against the limit. */
     uint32_t large;
     /* Set once packets have queued up on the link.  From then on, the limit grows
      * only slowly. */
     int has_queued;
-    /* Bulk pauses until the link's queue is empty, to measure the round trip. */
+    /* Set while bulk pauses to let the link's queue empty, so that the round trip
+     * can be measured. */
     int is_draining;
     /* Set if the last measurement gave a far longer round trip than the one before.
      * The measurement is then repeated. */
@@ -62,10 +65,11 @@ static inline void bulk_limit_release(struct bulk_limit *b, uint32_t packet)
         b->large = 0;
 }
 
-/* Returns 1 if another bulk packet may be sent.  Two packets may be in flight
- * whatever their size.  With only one, the link would idle until its PUBACK
- * arrives.  The exception is a measurement of the round trip (is_draining), which
- * allows only one packet. */
+/* Returns 1 if another bulk packet may be sent.
+ *
+ * Two packets may normally be in flight whatever their size, because with only one
+ * the link would be idle until the PUBACK arrives.  While the round trip is being
+ * measured (is_draining), only one packet may be in flight. */
 static inline int bulk_limit_allows(
     const struct bulk_limit *b, const struct window *w)
 {

@@ -432,8 +432,9 @@ void postbag__cursor_settle(
     start_save_timer(c);
 }
 
-/* A lane remembers only one range of dropped rows in RAM.  If this row cannot
- * join that range, the cursor is saved first. */
+/* Until its cursor is saved, a lane keeps its dropped rows in RAM as a single range
+ * of seqs.  If this row cannot join that range, the cursor is saved first, so that
+ * a new range can begin. */
 int postbag__cursor_drop(
     struct cursor *c, int lane, struct entry *e, enum outcome why)
 {
@@ -483,9 +484,9 @@ static int add_scanned(struct cursor *c, struct lane *l,
     return is_held < 0 ? is_held : POSTBAG_OK;
 }
 
-/* Returns 1 if the scan should wait until the lane's list of next rows is half
- * empty.  The scan waits only if batching is on.  Reading a few rows at a time
- * would then produce small batches. */
+/* Returns 1 if the scan should wait until the lane's look-ahead is half empty.
+ * This applies only if batching is on.  Without the wait, the scan would read a few
+ * rows at a time, and the batches would be small. */
 static int awaits_room(const struct cursor *c, struct lane *l)
 {
     return c->ctx->config->batch_max > 1 && l->count > l->size / 2 &&
@@ -511,8 +512,9 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
     struct lane *l = &c->lanes[lane];
     uint32_t limit = l->size - l->count;
     uint32_t rows = 0;
-    /* Seq of a row for another destination, which must be reserved before it is
-     * passed. */
+    /* The scan stops at a row that is for another destination and is not reserved
+     * yet, because a row must be reserved before it is passed.  This is the seq of
+     * that row, or 0. */
     int64_t unreserved = 0;
     struct scanned row;
     struct scan scan;

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.12 to 1.3.16: a write to a dead socket raises
- * SIGPIPE, which can end the process that hosts us (issues 1346, 1386).
+ * Workaround for Paho 1.3.12 to 1.3.16: a write to a dead socket raises SIGPIPE,
+ * which can end the process that hosts us (issues 1346, 1386).
  *
- * Paho writes without MSG_NOSIGNAL.  Instead it sets the signal to be ignored,
- * once, at the first connection of the process.  The application may want to
- * handle the signal, and we never change its disposition.  So we block it on
- * the threads that write.  Paho's threads inherit the mask (threads.c).  Our
- * thread blocks it while it destroys a handle, which writes a DISCONNECT.  The
- * signal stays pending on the thread that wrote, so we consume it before we
- * restore our mask.
+ * Paho writes without MSG_NOSIGNAL.  Instead it sets SIGPIPE to be ignored, but
+ * only once, at the first connection of the process.  The application may want to
+ * handle SIGPIPE itself, so we never change the signal's disposition.
+ *
+ * Instead we block SIGPIPE on the threads that write:
+ * - Paho's threads inherit a signal mask that blocks it (threads.c).
+ * - Our own thread blocks it while destroying a Paho handle, because that writes a
+ *   DISCONNECT.  A blocked SIGPIPE stays pending on the thread that wrote.  So we
+ *   consume it before we restore the thread's signal mask.
  */
 #include <errno.h>
 #include <time.h>

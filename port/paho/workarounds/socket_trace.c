@@ -2,18 +2,19 @@
 /*
  * Workaround for Paho 1.3.12 to 1.3.16: no call returns a handle's socket.
  *
- * Paho acknowledges an incoming message whatever its callback returns.  So a
- * message that we cannot store would be lost.  To stop its PUBACK, we need to shut
- * down the socket.
+ * We need the socket for an incoming message that we cannot store.  Paho
+ * acknowledges a message whatever our callback returns, so the message would be
+ * lost.  We prevent its PUBACK by shutting down the socket.
  *
- * So we read the descriptor from Paho's trace.  At the level PROTOCOL it logs
- * "<date> <time> <fd> <client id> <- CONNACK rc: 0" and then calls onSuccess on
- * the same thread, without releasing its mutex.  The last descriptor logged on
- * this thread thus belongs to the handle whose onSuccess is running.
+ * We find the socket's descriptor in Paho's trace.  At the level PROTOCOL, Paho
+ * logs "<date> <time> <fd> <client id> <- CONNACK rc: 0".  It then calls onSuccess
+ * on the same thread, without releasing its mutex.  So inside onSuccess, the last
+ * descriptor that was logged on this thread belongs to that handle.
  *
- * The trace level and callback are per process and cannot be read back, so setting
- * ours overwrites the application's for good.  Ours are set only while a transport
- * connects, and on a connection that has withheld a PUBACK (withhold.c).
+ * A process has only one trace level and one trace callback, and Paho offers no way
+ * to read them.  So we overwrite the application's settings, and cannot restore
+ * them.  Our trace is on only while a transport connects, and during a connection
+ * that has withheld a PUBACK (withhold.c).
  */
 #include <stdlib.h>
 #include <string.h>
@@ -29,11 +30,13 @@ static _Thread_local void (*listener)(void);
 static pthread_mutex_t list_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct paho *traced; /* linked by next_traced */
 
-/* If this trace line shows that a transport has sent its CONNECT, measures the
- * round trip of that transport's TCP handshake.  Without TLS, this line is the
- * only sign that the handshake is done.  The line is matched by client ID, and two
- * transports may share one.  So the result may be wrong, and is used only for
- * timeouts. */
+/* Checks whether this trace line shows that a transport has sent its CONNECT.  If
+ * so, its TCP handshake is done, and this records the handshake's round trip.
+ * Without TLS, we have no other sign that the handshake is done.
+ *
+ * The transport is found by the client ID in the line.  Two transports may share a
+ * client ID, so the recorded round trip may be wrong.  It is therefore used only
+ * for timeouts. */
 static void note_connect(const char *text)
 {
     pthread_mutex_lock(&list_lock);

@@ -171,7 +171,8 @@ static void test_end_to_end(struct doctor *d)
         probe_steps(&d->steps, d->brokers, 1);
     else
         relay_steps(&d->steps, r);
-    /* The result of the steps replaces that of the earlier login test. */
+    /* Forget the result of the earlier login test.  The end-to-end steps have a
+     * result of their own for the login. */
     d->is_refused = 0;
 }
 

@@ -75,9 +75,10 @@ static int read_status(struct served *d, struct postbag_status *out)
     return CLI_OK;
 }
 
-/* The number of delivered messages is the higher of two counts.  This engine's
- * own count is more recent, but the database's count includes what another relay
- * delivers.  After an error, the previous counts are returned. */
+/* Both this engine and the database count the delivered messages, and the higher
+ * count is used.  The engine's count is more recent, but only the database's count
+ * includes the deliveries of another relay.  After an error, the result of the
+ * previous call is returned. */
 struct served_count served_count(struct served *d)
 {
     struct postbag_status s = {.struct_size = sizeof(s)};

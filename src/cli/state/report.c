@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The database lags behind the relay.  The relay reserves messages before it sends
- * them, and saves their delivery up to ack_delay_ms after the PUBACK.  All that
- * time, the database calls them "sending" and counts them as pending.  The relay's
- * state file says how many are in flight and how many are delivered, but not
- * which ones, and it can be a second older than the database.
+ * Reads the state of each destination for the commands that report it.  The state
+ * comes from two sources, and neither is complete:
+ * - The database lags behind the relay.  It calls a message "sending", and counts
+ *   it as pending, from its reservation until the relay saves its delivery.  That
+ *   save can come up to ack_delay_ms after the PUBACK.
+ * - The relay's state file says how many messages are in flight and how many are
+ *   delivered, but not which ones.  It can be a second older than the database.
  *
  * The first part of this file combines the two sources.  The second reads them.
  */
@@ -55,11 +57,12 @@ int64_t report_unsaved(const struct report *r)
 {
     const struct live *l = &r->live;
     int64_t put_since = r->reserved.new_bulk + r->reserved.new_urgent;
-    /* l->unsaved counts the deliveries that the relay had not yet saved when it
-     * wrote its state file.  The count is stale if the relay has saved them
-     * since.  There are two signs of that.  Either the time of the planned save
-     * has passed, or too few of the messages from before the file are still
-     * pending. */
+    /* l->unsaved counts the messages that were delivered, but still pending in the
+     * database, when the relay wrote its state file.  The count is stale if the
+     * relay has saved those deliveries since then.  Two signs show that:
+     * - The time at which the relay planned to save has passed.
+     * - The count exceeds the number of pending messages that are older than the
+     *   state file. */
     int is_stale = when_boot_ms() >= l->save_ms ||
                    l->unsaved > r->status.pending - put_since;
 
@@ -116,14 +119,15 @@ static int waits_for_batch(const struct report *r)
         return 0;
     if (has_bulk_in_flight || has_unsent_urgent || !has_unsent_bulk)
         return 0;
-    /* Finally, check that no unsent bulk message is overdue.  None is overdue if
-     * due_age_ms is 0.  A larger due_age_ms is ignored in two cases, in which it
-     * belongs to a message that is already sent:
-     * - It belongs to the previous batch, whose delivery is not yet saved.  We
-     *   assume so if some unsaved deliveries are bulk and there is no backlog.
-     * - It belongs to an urgent message, which is due as soon as it is put.  We
-     *   assume so if an urgent message is reserved, and even the oldest message
-     *   has waited no longer than batch_wait_ms. */
+    /* Finally, check that no unsent bulk message is overdue.  due_age_ms says how
+     * long the oldest pending message has been due, so 0 passes the check.  A
+     * larger value passes too if that message is probably already sent:
+     * - The message may be part of the previous batch, whose delivery is not yet
+     *   saved.  We assume so if some unsaved deliveries are bulk and there is no
+     *   backlog.
+     * - The message may be urgent, and so was due as soon as it was put.  We assume
+     *   so if an urgent message is reserved, and no message has waited longer than
+     *   batch_wait_ms. */
     int is_age_of_last_batch = unsaved > urgent && is_all_reserved(r);
     int is_age_of_urgent =
         urgent + new_urgent > 0 && r->status.oldest_age_ms <= l->batch_wait_ms;
@@ -165,7 +169,8 @@ struct postbag_status report_shown_status(const struct report *r)
      * message. */
     if (unsaved == 0 || s.held > 0)
         return s;
-    /* Show the oldest undelivered message instead, if its put time is plausible. */
+    /* The oldest pending message may already be delivered.  So show the put time of
+     * the oldest undelivered message instead, if that time is plausible. */
     int is_plausible = s.oldest_ms > 0 && undelivered_ms > s.oldest_ms &&
                        undelivered_ms - s.oldest_ms <= s.oldest_age_ms;
     if (s.pending == 0) {
@@ -321,9 +326,10 @@ static int read_due_ages(struct survey *s, struct report *r)
         l->stats.bulk_began_s, l->stats.bulk_waits != 0, l->batch_wait_ms);
     if (bulk_ms == r->status.oldest_age_ms)
         return POSTBAG_OK;
-    /* bulk_ms assumes that the oldest message is bulk, and excludes its
-     * deliberate delay.  An urgent message has no such delay.  So it may have
-     * been due for longer than bulk_ms, even if it is younger. */
+    /* bulk_ms is how long the oldest message has been due, assuming that it is bulk
+     * and so was delayed on purpose.  An urgent message is never delayed.  So a
+     * younger urgent message may have been due for longer.  Take the greater of the
+     * two times. */
     int err = postbag_admin_backlog(s->admin, r->dest, &b);
     r->due_age_ms = greater(b.urgent_age_ms, bulk_ms);
     return err;
@@ -495,10 +501,11 @@ static void find_delivered(struct report *r, const struct reserved_rows *rows)
     int64_t delivered = report_unsaved(r);
     int64_t others = rows->count - delivered;
     int64_t in_flight = r->live.stats.in_flight;
-    /* While a backlog drains, the state file's count of delivered messages is out
-     * of date at once.  So the count is used in only two cases.  In the first,
-     * the undelivered messages (`others`) are few and all in flight.  In the
-     * second, they wait for a fuller batch. */
+    /* Decide whether the state file's count of delivered messages can be trusted.
+     * While a backlog drains, that count goes out of date immediately.  So it is
+     * used in only two cases:
+     * - The undelivered messages (`others`) are few, and all of them are in flight.
+     * - The undelivered messages wait for a fuller batch. */
     int has_bulk_backlog = !is_all_reserved(r) && r->reserved.bulk != 0;
     int keeps_up =
         others <= in_flight && in_flight < delivered && !has_bulk_backlog;
@@ -506,10 +513,10 @@ static void find_delivered(struct report *r, const struct reserved_rows *rows)
         delivered > 0 && others >= 0 && (keeps_up || waits_for_batch(r));
     int64_t newer_in_lane[REPORT_LANES] = {0};
 
-    /* Walk from the newest message to the oldest.  In each lane, skip the
-     * `in_doubt` newest messages.  The next one is the newest that is certainly
-     * delivered.  Each skipped message overwrites oldest_undelivered_ms, which
-     * therefore ends with the oldest of them. */
+    /* Walk from the newest message to the oldest.  In each lane, the newest
+     * `in_doubt` messages may be undelivered, and the message before them is
+     * certainly delivered.  Each message in doubt overwrites oldest_undelivered_ms,
+     * so that field ends up with the put time of the oldest one. */
     for (int i = rows->count - 1; i >= 0; i--) {
         const struct reserved_row *row = &rows->at[i];
         /* How many of this lane's newest messages may be undelivered.  Urgent

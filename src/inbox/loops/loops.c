@@ -17,14 +17,17 @@ enum {
     TRIM_EVERY = 256
 };
 
-/* The key in outbox_meta of a message that is expected to come back as a command.
- * ?1 is the hash of consumer and topic, and ?2 a serial number. */
+/* An "echo" is a message that one of our handlers has put, and that is expected to
+ * come back as a command.  Each echo is recorded in outbox_meta under ECHO_KEY.  ?1
+ * is the hash of the consumer and the topic, and ?2 is a serial number. */
 #define ROUTE_KEY "'" META_ECHO "' || hex(substr(?1, 1, 8))"
 #define ECHO_KEY ROUTE_KEY " || printf('%012d', ?2)"
-/* The value that records such an expected message (an "echo") is a blob of fixed
- * fields.  They are the message's id, the hash of its payload, a digit that says
- * whether the loop limit is exceeded, and the number of the first echo in its
- * chain. */
+/* An echo's record is a blob with these fields:
+ * - the message's id;
+ * - the hash of its payload;
+ * - a digit that says whether inbox_loop_limit is exceeded;
+ * - the serial number of the first echo in its chain.  In a chain, each echo was
+ *   put by the handler of the one before. */
 #define ECHO_ID "lower(hex(substr(value, 1, 16)))"
 #define ECHO_PAYLOAD "substr(value, 17, 32)"
 #define ECHO_IS_LOOP "CAST(substr(value, 49, 1) AS INTEGER)"
@@ -60,9 +63,9 @@ static void hash_column(struct stmt *s, int col, uint8_t out[SHA256_BYTES])
 
 /* ---- a command is received --------------------------------------------- */
 
-/* The stored value is the budget (10 digits), followed by the filter.  Whenever a
- * value is written, the entries of consumers without rows in the inbox are
- * deleted. */
+/* The consumer's entry in outbox_meta is `budget` as 10 digits, followed by the
+ * consumer's filter.  Whenever an entry changes, this also cleans up: it deletes
+ * the entries of all consumers that have no rows in the inbox. */
 int postbag__loops_register(
     struct db *db, const struct consumer *who, uint32_t budget)
 {
@@ -122,9 +125,9 @@ void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
 
 /* ---- finding a command's origin ---------------------------------------- */
 
-/* Looks for the record that says that one of our handlers put this command.  The
- * columns of `command` are consumer, topic, payload, id, and whether the payload
- * contains "specversion". */
+/* Finds out whether one of our own handlers put this command, by searching the
+ * recorded echoes.  `command` has five columns: consumer, topic, payload, id, and
+ * whether the payload contains "specversion". */
 static int find_echo(struct db *db, struct stmt *command, struct echo *out)
 {
     /* A command is normally matched by its id.  It is also matched by its payload
@@ -160,8 +163,8 @@ static int find_echo(struct db *db, struct stmt *command, struct echo *out)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* Usually none of our messages is expected to come back.  The query then returns
- * no row, so nothing needs to be hashed. */
+/* Usually no echo is recorded at all.  The EXISTS clause then makes the query
+ * return no row, which saves hashing the command. */
 int postbag__loops_trace(struct db *db, int64_t arrival, struct echo *out)
 {
     struct stmt command;
@@ -256,8 +259,9 @@ static int record_echo(
         SQL_INT(cause->serial != 0 ? cause->chain : e.serial));
 }
 
-/* Records the messages from first_seq on that will come back as commands: once
- * for each consumer whose filter matches. */
+/* Records an echo for each message that will come back as a command.  Only messages
+ * with a seq of at least first_seq are examined.  A message gets one echo for each
+ * consumer whose filter matches its topic. */
 static int record_echoes(
     struct db *db, const struct echo *cause, int64_t first_seq)
 {

@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See json_event.h.  Headers become attributes of the event.  An attribute's name
- * has only a-z and 0-9, and a few attributes must have a value of a certain type.
- * A header that breaks these rules keeps its value and gets a new name.  The new
- * name consists of the old name's letters and digits, in lower case.  If that is
- * taken or invalid, an "x" is put in front.  If that fails too, a number is
- * appended.
+ * Builds the JSON event for a message; see json_event.h.
+ *
+ * The message's headers become attributes of the event.  An attribute's name may
+ * contain only a-z and 0-9, and a few attributes must have a value of a certain
+ * type.  A header that breaks these rules keeps its value and gets a new name.
+ *
+ * The new name is the first of these that is valid and unused.  The examples are
+ * for a header named "Door-Id".
+ * - The old name's letters and digits, in lower case: "doorid".
+ * - The same with an "x" in front: "xdoorid".
+ * - The same with an "x" in front and a number appended: "xdoorid2".
  */
 #include "sender/envelope/json_event.h"
 
@@ -35,13 +40,15 @@
 /* Columns of select_headers. */
 enum { COL_NAME, COL_TEXT, COL_IS_RESERVED, COL_JSON };
 
-/* The names in use: a hash set with linear probing. */
+/* The attribute names that the event already uses, so that a renamed header gets a
+ * different one.  This is a hash set with linear probing. */
 struct names {
     struct arena text;
     /* Each slot is 1 + a name's offset in `text`, or 0 if it is free. */
     size_t *slots;
     size_t size;
-    unsigned long number; /* the last number appended to a name */
+    /* The last number that was appended to a name to make it unique. */
+    unsigned long number;
 };
 
 /* ---- valid attribute names ---- */
@@ -118,7 +125,8 @@ static size_t spell(struct names *n, const char *name, unsigned attempt)
     char number[24];
 
     for (; *name != '\0'; name++) {
-        /* Converts a letter to lower case, and keeps a digit. */
+        /* Setting bit 0x20 turns a letter into lower case, and leaves a digit
+         * unchanged. */
         char lower = (char)(*name | 0x20);
 
         if (strchr(LOWER UPPER DIGITS, *name) != NULL)
@@ -433,12 +441,13 @@ static int take_event(
     return POSTBAG_OK;
 }
 
-/* Builds the event with one SQL statement.  json_patch('{}', ...) removes the
- * members that are null.  Headers such as response_topic lose their underscores,
- * since attribute names have only letters and digits.  Headers are read with
- * json_each, because a JSON path would miss some.  It finds only the first of
- * several members with the same name, and it cannot find a name that contains an
- * escape. */
+/* Builds the event with one SQL statement.  Some notes on that statement:
+ * - json_patch('{}', ...) removes the members that are null.
+ * - Headers such as response_topic lose their underscores, since attribute names
+ *   have only letters and digits.
+ * - Headers are read with json_each, because a JSON path would miss some.  A path
+ *   finds only the first of several members with the same name, and cannot find a
+ *   name that contains an escape. */
 int postbag__json_event_build(const struct json_event *j, const struct row *row,
     const struct attributes *a, const struct moment *now,
     struct postbag_frame *out)

@@ -13,11 +13,13 @@
 
 struct discards {
     struct discard_summary requests;
-    /* Set if the stored discard requests may have changed, so that they must be
-     * read again.  An operator can add a request only while a row is held.  So
-     * this is 0 while there are no held rows and no requests. */
+    /* Set if the stored discard requests may change, so that they must be read
+     * again from time to time.  It is 0 while there are no requests and no held
+     * rows, because an operator can add a request only while a row is held. */
     int may_change;
-    uint32_t refreshes; /* held->refreshes when the requests were last read */
+    /* The value of the counter held->refreshes when the requests were last read.
+     * They are read again only after that counter has changed. */
+    uint32_t refreshes;
     /* The search for matching held rows starts after this seq.  The rows up to
      * it are finished. */
     int64_t held_after;

@@ -40,10 +40,10 @@ static int is_due(const struct receipt *row, int64_t now_us)
            (row->state == RECEIPT_MISSING && row->due_us <= now_us);
 }
 
-/* Returns 1 if the next request for receipts (the "question") may list this row.
- * A due row may always be listed.  Other rows may fill spare room, but only if
- * the last question had room for all rows.  Otherwise they could displace later
- * rows for ever. */
+/* Returns 1 if the next question (the request for receipts) may list this row.  A
+ * row that is due may always be listed.  A row that is not due may be listed only
+ * if the last question had room for all rows.  Otherwise such rows could fill every
+ * question, and later rows would never be listed. */
 static int may_ask(
     const struct question *q, const struct receipt *row, int64_t now_us)
 {
@@ -51,10 +51,10 @@ static int may_ask(
            (row->state <= RECEIPT_LOST && !q->was_truncated);
 }
 
-/* Returns the index of the first unconfirmed row to ask the consumer about.
- * That is normally 0.  But if the last question had no room for all rows, it is
- * the row that has been due longest.  Otherwise a backlog could fill every
- * question, and alarms would never be asked about. */
+/* Returns the index of the unconfirmed row with which the next question begins.
+ * That is normally 0.  But if the last question was too small for all rows, the
+ * next one begins with the row that has been due longest.  If it always began at 0,
+ * a backlog could fill every question and leave no room for alarms. */
 static size_t find_first(const struct question *q, int64_t now_us)
 {
     const struct unconfirmed_list *u = q->list;
@@ -283,9 +283,10 @@ void postbag__question_close(struct question *q)
         postbag__free(atomic_exchange(&q->arrivals[i], NULL));
 }
 
-/* The consumer's answer was probably lost with the last connection, so ask again
- * at once.  But if the question may have caused the disconnect, keep the
- * backoff, so that messages can be sent in between. */
+/* On a new connection, repeat the question at once, because the consumer's answer
+ * was probably lost with the old connection.  The exception is a question that may
+ * itself have caused the disconnect.  It keeps its backoff, so that messages can be
+ * sent before it is repeated. */
 void postbag__question_link_up(struct question *q)
 {
     if (!q->was_cut) {
@@ -305,8 +306,9 @@ void postbag__question_settle(struct question *q, const struct settled *result)
         log_failure(q, postbag_reason_text(result->reason, 0));
 }
 
-/* The question has a PUBACK timeout of its own only while no message is in
- * flight.  Otherwise the timeout of those messages detects a dead connection. */
+/* The question needs its own PUBACK timeout only while no outbox message is in
+ * flight.  If messages are in flight, their timeout already detects a dead
+ * connection. */
 int64_t postbag__question_timeout(const struct question *q)
 {
     const struct flow *flow = q->transmit->flow;
