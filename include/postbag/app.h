@@ -49,12 +49,14 @@ struct postbag_app_config {
  * Open or create the database and start the engine.  The broker need not be
  * reachable.  The cause of a failure is logged.
  * @param out     release it with postbag_app_close(); NULL on failure
- * @param uri     of the broker, as for postbag_paho_new()
- * @param device  unique in your fleet.  Unless config says otherwise, it is the
- *                client ID, and the source is `/gateways/DEVICE`.  Commands use
- *                the client ID with `-commands` appended.
+ * @param uri     the broker's URI, as for postbag_paho_new()
+ * @param device  a name that is unique in your fleet.  By default, it is the MQTT
+ *                client ID, and the messages' `source` is `/gateways/DEVICE`.
+ *                The connection that receives commands has the same client ID
+ *                with `-commands` appended.
  * @param config  optional; copied
- * @return as postbag_open(); ESTATE, or the result of setup
+ * @return as postbag_open(); also ESTATE, or the error that your setup function
+ *         returned
  * @note Blocks like postbag_open().
  */
 POSTBAG_API POSTBAG_CHECK int postbag_app_open(struct postbag_app **out,
@@ -62,19 +64,22 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_open(struct postbag_app **out,
     const struct postbag_app_config *config);
 
 /**
- * Like postbag_app_open(), with the settings of a configuration file of
- * `postbag relay` (docs/configuration.md).  Errors and warnings are those of
- * `postbag relay --check`, and are logged.  `[forward]`, `exec` and a `*` in
- * `db` are refused.
+ * Like postbag_app_open(), but reads the settings from a configuration file in the
+ * format of `postbag relay` (docs/configuration.md).  It logs the same errors and
+ * warnings as `postbag relay --check`.  The file must not have a `[forward]`
+ * section, the key `exec`, or a `*` in the key `db`.
  *
- * Your setup function can give a `[consumer NAME]` section a handler with
- * postbag_app_on().  The commands of the other sections wait until you pull
- * them.  But if setup calls postbag_on() or postbag_on_slow(), those other
- * sections are ignored, so that they do not collect copies of commands that
- * nobody handles.
+ * Your setup function decides what happens to each `[consumer NAME]` section:
+ * - If it calls postbag_app_on() for the section, the given handler gets the
+ *   commands.
+ * - The other sections collect their commands until you pull them.
+ * - But if it calls postbag_on() or postbag_on_slow(), those other sections are
+ *   ignored.  They would otherwise collect copies of commands that nobody handles.
+ *
  * @param out     release it with postbag_app_close(); NULL on failure
- * @param config  optional; copied.  Its structs may set callbacks and the port.
- *                Options come from the file alone; setting one is an error.
+ * @param config  optional; copied.  Its structs may set only callbacks and the
+ *                port.  Setting an option there is an error, because all options
+ *                come from the file.
  * @return as postbag_app_open(); ENOTFOUND or EIO (the file cannot be read)
  * @note Any thread.  Blocks like postbag_open().
  */

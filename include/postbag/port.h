@@ -74,18 +74,22 @@ struct postbag_port {
     /** A random (version 4) UUID. */
     int (*uuid)(void *ctx, uint8_t out[16]);
 
-    /** Create an event for one thread to wait on.  A wake() between two waits
-        is not lost, but several may merge into one.  A new event is unset.
-        wake_free and gate_free must accept NULL. */
+    /** Create an event for one thread to wait on.  A new event is not signalled.  A
+        wake() between two waits is not lost, but several may merge into one.  The
+        functions that free an event or a gate, wake_free and gate_free, must accept
+        NULL. */
     int (*wake_new)(void *ctx, struct postbag_wake **out);
     void (*wake_free)(void *ctx, struct postbag_wake *w);
-    /** OPTIONAL.  Watch the file at `path`, which need not exist yet: any write
-        to it ends a wait on `w` with POSTBAG_FILE_CHANGED.  This replaces an
-        earlier watch.  The watch must still work after the file is deleted or
-        renamed, and lost notifications count as a change.  Do not open the
-        file, because closing a database descriptor drops SQLite's locks.  If
-        this function fails, the caller polls instead.  It is not called while a
-        thread waits on `w`. */
+    /** OPTIONAL.  Watch the file at `path`, in place of any file that `w` watched
+        before.  Any write to it must end a wait on `w` with POSTBAG_FILE_CHANGED.
+        If notifications were lost, report a change too.
+
+        The file need not exist yet, and the watch must still work after the file is
+        deleted or renamed.  Do not open the file, because closing a descriptor of a
+        database drops SQLite's locks.
+
+        This function is not called while a thread waits on `w`.  If it fails,
+        Postbag polls instead. */
     int (*wake_watch)(void *ctx, struct postbag_wake *w, const char *path);
     /** Signal the event.  Must not block. */
     void (*wake)(void *ctx, struct postbag_wake *w);
@@ -103,7 +107,7 @@ struct postbag_port {
         passed.  On a timeout, remove the caller from the gate's queue and
         return POSTBAG_EBUSY. */
     int (*gate_enter)(void *ctx, struct postbag_gate *g, int64_t until_us);
-    /** Release the gate.  Any thread may do so for the holder. */
+    /** Release the gate.  The caller need not be the thread that acquired it. */
     void (*gate_leave)(void *ctx, struct postbag_gate *g);
 
     /** Start a thread that calls `run`.  OPTIONAL: this and thread_join may be
@@ -116,10 +120,10 @@ struct postbag_port {
     /** Wait for run to return, then free the thread. */
     void (*thread_join)(void *ctx, struct postbag_thread *t);
 
-    /** Lock a small Postbag file (never a database) exclusively.  A second lock
-        must fail even within this process.  The lock ends when the process
-        dies.  Returns POSTBAG_EBUSY at once if it is held.  Closing another
-        descriptor must not end the lock.  The file is never deleted. */
+    /** Take an exclusive lock on a small Postbag file (never a database).  If the
+        lock is already held, even by this process, return POSTBAG_EBUSY at once.
+        The lock must end when the process dies, but not when another descriptor of
+        the file is closed.  The file is never deleted. */
     int (*lock_file)(void *ctx, const char *path, struct postbag_lock **out);
     void (*unlock_file)(void *ctx, struct postbag_lock *l);
     /** Replace a file's content atomically, creating the last directory of path
@@ -127,15 +131,15 @@ struct postbag_port {
         file. */
     int (*replace_file)(
         void *ctx, const char *path, const void *buf, size_t len);
-    /** Return POSTBAG_ESTORAGE if path, which need not exist, cannot hold a WAL
-        database because it is on a network file system.  Return POSTBAG_ESTATE
-        if it is a file that is mounted without its folder.  Follows
-        symlinks. */
+    /** Check that `path` is a safe place for a WAL database.  The file need not
+        exist, and symlinks are followed.  Return POSTBAG_ESTORAGE if it is on a
+        network file system.  Return POSTBAG_ESTATE if the file is a mount point of
+        its own, as when a container mounts it without its folder. */
     int (*storage_check)(void *ctx, const char *path);
-    /** OPTIONAL, together with machine_id and file_id; Postbag uses the three
-        to detect a copied database.  Read up to `size` bytes from the start of
-        a small Postbag file (never a database).  Returns POSTBAG_ENOTFOUND if
-        there is no such file. */
+    /** OPTIONAL.  Read up to `size` bytes from the start of a small Postbag file
+        (never a database).  Returns POSTBAG_ENOTFOUND if there is no such file.
+        Postbag detects a copied database only if the port has all three of
+        read_file, machine_id and file_id. */
     int (*read_file)(
         void *ctx, const char *path, void *buf, size_t size, size_t *len_out);
     /** 16 persistent bytes unique to this machine, or POSTBAG_ENOTFOUND. */
@@ -175,27 +179,31 @@ struct postbag_port {
     /** OPTIONAL.  Return a number that identifies this process.  A forked child
         must get a different number. */
     int64_t (*process_id)(void *ctx);
-    /** OPTIONAL, together with guard_check and guard_free, for systems where a
-        process can lose SQLite's file locks.  Create a *guard*, which keeps
-        other processes from deleting the WAL of the database at `path`.  SQLite
-        has that database open until after guard_free.  Set `*out` to NULL if no
-        guard is possible.  Return POSTBAG_ESTORAGE if the WAL has already been
-        deleted. */
+    /** OPTIONAL, together with guard_check and guard_free.  They are for systems
+        where a process can lose SQLite's file locks.
+
+        Create a *guard*, which keeps other processes from deleting the WAL of the
+        database at `path`.  SQLite keeps that database open for as long as the
+        guard exists.  Set `*out` to NULL if no guard is possible.  Return
+        POSTBAG_ESTORAGE if the WAL has already been deleted. */
     int (*guard_new)(void *ctx, const char *path, struct postbag_guard **out);
-    /** Check before each commit that SQLite still has its files and locks.
-        Return POSTBAG_ESTORAGE if they are lost for good.  In a write
-        transaction, `version` is not NULL, and points to a word that each
-        commit changes.  If the write lock was lost, compare that word with
-        `expected`.  If they are equal, nobody has committed meanwhile, so take
-        the lock again.  If they differ, return POSTBAG_EBUSY. */
+    /** Called before each commit, to check that SQLite still has its files and
+        locks.  Return POSTBAG_ESTORAGE if they are lost for good.
+
+        In a write transaction, `version` is not NULL, and points to a number that
+        changes with each commit.  Use it if the write lock was lost:
+        - If `*version` equals `expected`, nobody has committed meanwhile, so take
+          the lock again.
+        - Otherwise return POSTBAG_EBUSY. */
     int (*guard_check)(void *ctx, struct postbag_guard *g,
         const volatile uint32_t *version, uint32_t expected);
     void (*guard_free)(void *ctx, struct postbag_guard *g);
-    /** OPTIONAL.  Called with 1 before the application's code for a command
-        runs (its handler or its `slow` function), and with 0 afterwards.  Both
-        calls are made on the thread that runs that code.  If that is a
-        POSTBAG_WORKER_THREAD, it should meanwhile block only the signals that
-        the application blocks.  If the application created the thread, do
+    /** OPTIONAL.  Lets the port adjust the signal mask while the application's code
+        handles a command.  Called with 1 before the handler or its `slow` function
+        runs, and with 0 afterwards, on the same thread.
+
+        Between the two calls, a POSTBAG_WORKER_THREAD should block only the signals
+        that the application blocks.  On a thread that the application created, do
         nothing. */
     void (*in_handler)(void *ctx, int is_inside);
     /** OPTIONAL.  Resize the *spare file*, which lies beside the database at
@@ -203,15 +211,15 @@ struct postbag_port {
         a negative size changes nothing.  Allocate the blocks without writing
         them.  Return the file's size afterwards, also after a failure. */
     int64_t (*resize_spare)(void *ctx, const char *path, int64_t bytes);
-    /** OPTIONAL.  Get a file's size, without opening the file.  SQLite gets the
-        size with stat(), which since Linux 6.13 makes the next write to the
-        file more expensive.  Provide this function on systems that have such a
-        cost. */
+    /** OPTIONAL.  Get a file's size, without opening the file or reading its
+        timestamps.  Provide this function on systems where stat(), which SQLite
+        would otherwise use, has a cost.  Since Linux 6.13, a stat() makes the next
+        write to the file also update the inode's timestamps. */
     int (*file_size)(void *ctx, const char *path, int64_t *out);
-    /** OPTIONAL, and used only together with is_copy_on_write.  Create the -shm
-        file of the database at `path` so that it is overwritten in place, if
-        the file system can do that.  An existing -shm file may be opened and
-        emptied only if is_unused is nonzero. */
+    /** OPTIONAL.  Called only if is_copy_on_write returns 1 for `path`.  Create the
+        database's -shm file with copy-on-write turned off, if the file system
+        allows that.  If the -shm file exists already, you may open and empty it
+        only if is_unused is nonzero. */
     void (*prepare_shm)(void *ctx, const char *path, int is_unused);
 };
 

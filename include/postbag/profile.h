@@ -1,3 +1,4 @@
 /* SPDX-License-Identifier: MIT */
-/* Kept for compatibility. */
+/* This header remains so that programs which include it still compile.  Its
+ * declarations are now in postbag/transport.h. */
 #include "postbag/transport.h"

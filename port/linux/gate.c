@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The gate is a fair lock: threads get it in the order of their arrival.
+ * Implements the gate, a fair lock: threads get it in the order of their arrival.
+ * Any thread may call these functions.
  *
  *     holder -> first waiter -> ... -> last waiter
  *
  * A thread that leaves hands the gate directly to the first waiter, even before
- * that wakes up.  So a thread that enters again at once goes to the end of the
- * queue.  The queue is empty whenever the gate is free.
+ * that waiter wakes up.  So if the leaving thread enters again at once, it goes to
+ * the end of the queue.  The queue is empty whenever the gate is free.
  *
- * A struct waiter is on its thread's stack.  It is signalled under the mutex,
- * so that the thread cannot have returned yet.
- *
- * Any thread may call these functions.
+ * Each struct waiter is on the stack of its waiting thread.  It is signalled only
+ * while the mutex is held.  Otherwise the waiting thread could return first, and
+ * the struct would be gone.
  */
 #include <pthread.h>
 #include <stdbool.h>
@@ -88,7 +88,8 @@ static void sleep_for(
     left_us += at.tv_nsec / 1000 + 1;
     at.tv_sec += (time_t)(left_us / 1000000);
     at.tv_nsec = (long)(left_us % 1000000) * 1000;
-    /* The result is not needed: the caller checks `holds` and the clock. */
+    /* The result is not needed, because the caller checks for itself whether it now
+     * has the gate, or has timed out. */
     (void)pthread_cond_timedwait(&me->called, &g->mutex, &at);
 }
 

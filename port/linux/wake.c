@@ -79,10 +79,12 @@ void postbag__linux_wake(void *ctx, struct postbag_wake *w)
     (void)put;
 }
 
-/* Clears a pending wake-up, and returns true if there was one.  The eventfd must
- * be read before has_rung is cleared.  Otherwise a wake() could come between the
- * two steps.  The read would consume its write to the eventfd and leave has_rung
- * set, so later calls of wake() would write nothing. */
+/* Clears a pending wake-up, and returns true if there was one.
+ *
+ * The eventfd must be read before has_rung is cleared.  In the opposite order, a
+ * wake() between the two steps would set has_rung and write to the eventfd, and our
+ * read would consume that write.  has_rung would stay set, so later calls of wake()
+ * would not write, and would wake nobody. */
 static bool silence(struct postbag_wake *w, bool is_readable)
 {
     uint64_t rings;

@@ -67,7 +67,8 @@ static int on_key_password(char *out, int size, int is_writing, void *ctx)
 
 /* ---- the trust store ----------------------------------------------------- */
 
-/* Returns the number of certificates added, or -1. */
+/* Adds the CA certificates in `found` to the trust store.  Returns how many were
+ * added, or -1 after an error. */
 static int add_authorities(X509_STORE *store, const STACK_OF(X509_INFO) * found)
 {
     int added = 0;
@@ -207,10 +208,12 @@ static unsigned can_sign(EVP_PKEY *key)
     return is_signed;
 }
 
-/* Parses a private key in PEM form.  For a key in a TPM, parsing does not check the
- * password: the TPM checks it only when it signs.  So a password that has not
- * worked before is tested here by making a signature.  If it is wrong,
- * tls_key_guard.c prevents further tries, because they would lock the TPM. */
+/* Parses a private key in PEM form, and checks its password.
+ *
+ * For a key in a TPM, parsing succeeds with any password, because the TPM checks
+ * the password only when it signs.  So a password that has not worked before is
+ * tested by making a signature.  tls_key_guard.c keeps a wrong password from being
+ * tried again, because repeated failures would lock the TPM. */
 static int parse_key(struct key_attempt *a, struct postbag_fault *why)
 {
     BIO *bio = BIO_new_mem_buf(a->source, (int)a->source_len);
@@ -251,8 +254,9 @@ static int load_chain(
     return err;
 }
 
-/* Checks that the private key belongs to our certificate.  For a pkcs11: URI,
- * a->path is NULL: the URI may hold the PIN, so the error must not show it. */
+/* Checks that the private key belongs to our certificate.  If key_file is a pkcs11:
+ * URI, a->path is NULL and the error omits the URI, because it may contain the
+ * PIN. */
 static int check_key(
     const struct tls *s, const struct key_attempt *a, struct postbag_fault *why)
 {

@@ -3,10 +3,12 @@
  * Resumes TLS sessions, which saves sending both certificate chains.  A transport
  * keeps the last session of each broker in memory.
  *
- * A resumed handshake checks no certificate.  So a session is offered only if our
- * credentials are unchanged and unexpired, and the broker's chain passes the
- * current trust store.  After a day, a full handshake lets the broker check our
- * certificate again.
+ * In a resumed handshake, neither side checks a certificate.  So we try to resume
+ * only if all of these are true:
+ * - Our credentials are unchanged, and our certificate has not expired.
+ * - The broker's stored chain is still valid under the current trust store.
+ * - The last full handshake was less than a day ago.  This lets the broker check
+ *   our certificate again each day.
  */
 #include <openssl/err.h>
 #include <stdlib.h>
@@ -104,9 +106,10 @@ void postbag__paho_session_prepare(struct paho *t)
     (void)ERR_pop_to_mark();
 }
 
-/* OpenSSL calls this with each new TLS session, which we store for the next
- * attempt.  OpenSSL invalidates a connection's session object when the connection
- * breaks.  So we store a copy, and give each attempt a copy of that. */
+/* OpenSSL calls this with each new TLS session, and we store it for the next
+ * attempt.  When a connection breaks, OpenSSL invalidates the session object that
+ * it used.  So the stored object is never shared with a connection: it is a copy,
+ * and each attempt gets a further copy. */
 static int on_session(SSL *ssl, SSL_SESSION *session)
 {
     struct tls_session *kept = postbag__paho_tls_of(ssl)->session;
@@ -122,7 +125,8 @@ static int on_session(SSL *ssl, SSL_SESSION *session)
 
 void postbag__paho_session_offer(SSL *ssl, struct tls_session *kept)
 {
-    /* Changing the context is safe, because no other connection uses it. */
+    /* The calls below change settings of the SSL_CTX.  That is safe, because no
+     * other connection uses this SSL_CTX. */
     SSL_CTX *context = SSL_get_SSL_CTX(ssl);
     SSL_SESSION *copy = kept->last != NULL ? SSL_SESSION_dup(kept->last) : NULL;
     (void)SSL_CTX_set_session_cache_mode(

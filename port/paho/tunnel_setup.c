@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Opening the two ends of a tunnel, on its thread. */
+/* Opens the two ends of a tunnel: the connection from Paho, and the connection to
+ * the broker.  Runs on the tunnel's thread. */
 #include <errno.h>
 #include <netdb.h>
 #include <poll.h>
@@ -9,8 +10,9 @@
 
 #include "tunnel_state.h"
 
-/* is_own_client searches the descriptors below this number.  Paho's socket got the
- * lowest free number, so it should be among them. */
+/* is_own_client looks for Paho's socket among the descriptors below this number.
+ * That should be enough, because a new socket always gets the lowest free
+ * number. */
 #define DESCRIPTOR_MAX 65536
 
 static unsigned fail_with(struct tunnel *n, const char *what, int error)

@@ -52,8 +52,10 @@ struct tunnel {
     int wake; /* an eventfd that wakes the tunnel's thread to stop it */
     struct sockaddr_in local;
     char address[sizeof("127.0.0.1:65535")];
-    /* Paho was told that this tunnel is its HTTP proxy, to override http_proxy in
-     * the environment. */
+    /* Set if Paho treats this tunnel as its HTTP proxy, so the tunnel must first
+     * answer Paho's proxy request.  We arrange that if the environment names a
+     * proxy, because Paho would otherwise connect to that proxy instead of the
+     * tunnel. */
     unsigned is_paho_proxy;
 
     /* Only the tunnel's thread uses these. */
@@ -82,9 +84,9 @@ unsigned postbag__paho_stream_wait(const struct tunnel *n, struct stream *s);
 unsigned postbag__paho_tunnel_fail(struct tunnel *n, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Defined in tunnel_setup.c.  The first accepts Paho's connection to the tunnel,
- * and the second connects to the broker.  Both block, and return 0 if they fail
- * or the tunnel is stopped. */
+/* Defined in tunnel_setup.c.  postbag__paho_tunnel_accept accepts Paho's connection
+ * to the tunnel, and postbag__paho_tunnel_connect connects to the broker.  Both
+ * block, and return 0 if they fail or the tunnel is stopped. */
 unsigned postbag__paho_tunnel_accept(struct tunnel *n);
 unsigned postbag__paho_tunnel_connect(struct tunnel *n);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Public structs only ever grow at their end, so two versions of a struct agree up
- * to the smaller struct_size. */
+/* Copies public structs between the library and a program that may have been built
+ * for another release.  These structs only ever grow at their end, so both sides
+ * agree on the layout up to the smaller struct_size. */
 #include "base/abi.h"
 
 #include <string.h>

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Members are written in the order given (RFC 8259), and duplicate names are not
- * removed.  Threads may use these functions at once, on separate objects. */
+/* Builds the text of a JSON object (RFC 8259); see jsonobject.h.  Members are
+ * written in the order given, and duplicate names are not removed.  Several threads
+ * may use these functions at once, each on its own object. */
 #include "base/jsonobject.h"
 
 #include <stdio.h>

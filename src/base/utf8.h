@@ -12,8 +12,9 @@ int postbag__utf8_is_valid(const char *text, size_t len);
 /* Returns the length of the first character in bytes, or 0 if that character is
  * malformed, a control character or invisible. */
 size_t postbag__utf8_printable(const char *text);
-/* Copies at most size - 1 bytes, cut between characters.  Malformed bytes and
- * those of control or invisible characters become '?'. */
+/* Copies `text` to `out` in a form that is safe to show.  Each byte of a malformed,
+ * control or invisible character becomes '?'.  A text longer than size - 1 bytes is
+ * truncated, but never inside a character. */
 void postbag__printable(char *out, size_t size, const char *text);
 
 #endif

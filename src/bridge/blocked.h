@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The topics that a local broker has refused as not authorized, called blocked
- * topics.  The state is in memory only, and belongs to the thread of one [forward]
- * section.
+ * Tracks the *blocked* topics: those that a local broker has refused as not
+ * authorized.  The inbox rows of a blocked topic wait unsent.  The caller scans the
+ * inbox in order, and asks this module what to do with each row.
  *
- * The inbox rows of a blocked topic wait unsent.  In each round of probes, the
- * topic's oldest row is sent.  If that row is refused, a later row follows at once
- * as a second probe.  It shows whether the broker refuses the topic or only the
- * first message.  Any accepted row unblocks the topic.
+ * In each round of probes, the oldest row of each blocked topic is sent.  If the
+ * broker refuses that row, a later row follows at once as a second probe.  The
+ * second probe shows whether the broker refuses the whole topic, or only the first
+ * message.  Any accepted row unblocks the topic.
  *
- * The caller scans the inbox in order, and asks what to do with each row.
+ * The state is in memory only, and belongs to the thread of one [forward] section.
  */
 #ifndef POSTBAG_SRC_BRIDGE_BLOCKED_H
 #define POSTBAG_SRC_BRIDGE_BLOCKED_H
@@ -32,7 +32,9 @@ struct blocked_topic {
     int64_t second_until_ms; /* the second probe may be sent until this time */
     /* The arrival number of the accepted row that unblocked the topic. */
     int64_t accepted;
-    /* The value of `accepts` in struct blocked when the topic became blocked. */
+    /* The value of `accepts` in struct blocked when this topic became blocked.  If
+     * that counter has risen since, the broker accepts other topics.  Only then may
+     * this topic's rows be made dead to free space in a full inbox. */
     uint64_t accepts;
 };
 
@@ -41,8 +43,11 @@ struct blocked {
     struct blocked_topic *topics; /* sorted by hash */
     size_t count;
     int is_probing;
-    uint32_t rounds;  /* rounds of probes since the list was last empty */
-    uint64_t accepts; /* accepted rows of all topics */
+    /* The rounds of probes since the list was last empty.  The backoff between
+     * rounds grows with this number. */
+    uint32_t rounds;
+    /* The number of rows that the broker has accepted, on any topic. */
+    uint64_t accepts;
 };
 
 enum blocked_action {
@@ -58,10 +63,11 @@ enum blocked_action {
  * name. */
 enum blocked_action blocked_action(const struct blocked *b, uint64_t topic,
     int64_t arrival, int64_t now_ms, int is_inbox_full);
-/* Has the broker accepted a later row of this topic? */
+/* Returns 1 if this row's topic was unblocked by a row that arrived later.  The
+ * broker then accepts the topic, so a refusal concerns only this row. */
 int blocked_is_overtaken(
     const struct blocked *b, uint64_t topic, int64_t arrival);
-/* Is this the first refused row of its topic? */
+/* Returns 1 if this is the oldest refused row of its topic. */
 int blocked_is_oldest(const struct blocked *b, uint64_t topic, int64_t arrival);
 
 /* Records that the broker refused this row as not authorized, and blocks its

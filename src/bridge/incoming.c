@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Stores messages from the remote broker in the inbox, as commands of the consumer
- * forward/NAME.  A row has the headers postbag.retain and postbag.text.  It also
- * has a header "N:name" for each user property, where N is the property's position
- * in the message. */
+/* Stores messages from the remote broker in the inbox, where they wait to be
+ * forwarded to a local broker.  Each row is a command for the consumer
+ * forward/NAME, where NAME is the name of the [forward] section.
+ *
+ * A row's headers keep the rest of the MQTT message:
+ *   postbag.retain  the RETAIN flag
+ *   postbag.text    whether the payload is marked as text
+ *   N:name          the user property `name`, which was at position N */
 #include "bridge/incoming.h"
 
 #include <string.h>
@@ -27,10 +31,13 @@ static char *make_headers(
     return postbag__jsonobject_end(&json);
 }
 
-/* Adds the message to the inbox.  is_replay is set for a retained value that the
- * broker repeated after a SUBSCRIBE.  We may have forwarded that value ourselves,
- * and it then has the property by which we detect loops.  That property is removed,
- * so that the value can be forwarded to the remote broker again. */
+/* Adds the message to the inbox.  Set is_replay for a retained value that the
+ * broker repeated after a SUBSCRIBE.
+ *
+ * Such a value may be one that we once forwarded to the remote broker.  It then
+ * carries the user property by which we recognize our own messages.  The property
+ * is left out of the row.  Otherwise it would stop us from forwarding the value to
+ * the remote broker again. */
 static int add_row(
     struct store *s, const struct crossing *c, int is_replay, int retain)
 {
@@ -56,8 +63,9 @@ static int add_row(
 }
 
 /* Handles a message from the remote broker for one [forward] section, and adds an
- * inbox row if the message must be forwarded.  Sets the bit 1 << action in
- * *actions, for the enum retained_action that was taken. */
+ * inbox row if the message must be forwarded.  The action that was taken is an enum
+ * retained_action.  To report it, this function sets the bit 1 << action in
+ * *actions. */
 static int cross(struct bridge_context *ctx, const struct crossing *c,
     const struct arrival *a, unsigned *actions)
 {
@@ -83,17 +91,17 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
         *actions |= 1u << action;
     if (err != POSTBAG_OK || action != RETAINED_CROSS)
         return err;
-    /* Wake the thread that publishes the row.  It cannot look for the row too
-     * early, because it needs the database's mutex, which we hold until the
-     * commit. */
+    /* Wake the thread that publishes the row.  It is safe to do that before the
+     * commit: the thread needs the database's mutex to look for the row, and we
+     * hold that mutex until we have committed. */
     c->route->local.has_new_rows = 1;
     wake_link(ctx, c->route);
     return retain ? records_note_stored(ctx, c) : POSTBAG_OK;
 }
 
-/* Call this when the remote broker has gone back to an older retained value.  Its
- * other values may be old too, so the retained values of all local brokers are
- * forwarded again. */
+/* Forwards the retained values of all local brokers to the remote broker again.
+ * Call this when the remote broker has gone back to an older retained value on one
+ * topic, because its other topics may be out of date too. */
 static int resend(struct bridge_context *ctx)
 {
     int result = 0;
@@ -112,10 +120,10 @@ static int resend(struct bridge_context *ctx)
     return result < 0 ? result : POSTBAG_OK;
 }
 
-/* Stores which retained value the remote broker now has on this topic.  `actions`
- * has a bit for each enum retained_action that a [forward] section took.  After
- * RETAINED_WAIT nothing is stored, because the value will be compared again
- * later. */
+/* Stores which retained value the remote broker now has on the topic of `f`.
+ * `actions` has a bit for each enum retained_action that a [forward] section took.
+ * If a section chose RETAINED_WAIT, nothing is stored, because the value will be
+ * fetched and compared again later. */
 static int record(
     struct bridge_context *ctx, const struct postbag_frame *f, unsigned actions)
 {
@@ -148,7 +156,9 @@ int incoming_store(struct bridge_context *ctx, const struct arrival *a)
         err = topic != NULL ? cross(ctx, &c, a, &actions)
                             : store_no_memory(&ctx->store);
         postbag__free(topic);
-        /* Go on, so that the other [forward] sections still get the message. */
+        /* If the message can never be stored for this [forward] section, remember
+         * the error but continue.  The other sections must still get the
+         * message. */
         if (intake_is_permanent(err)) {
             loss = err;
             err = POSTBAG_OK;
@@ -305,9 +315,10 @@ int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
 
 /* ---- finishing --------------------------------------------------------- */
 
-/* Deletes the row, because a forwarded message has no id that must be remembered.
- * The exception is the inbox's newest row, which is only marked as done.  If it
- * were deleted, its arrival number would be used again. */
+/* Removes an inbox row after it was forwarded.  Unlike a normal command, a
+ * forwarded message has no id to remember, so its row can be deleted.  But the
+ * inbox's newest row is only marked as done.  If it were deleted, its arrival
+ * number would be used again. */
 int incoming_finish(struct bridge_context *ctx, const struct route *r,
     int64_t arrival, int64_t *kept)
 {

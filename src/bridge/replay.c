@@ -6,9 +6,10 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
-/* A slot of the hash table of topics is 0 if it is empty.  Otherwise its high bits
- * are the tag, a part of the topic's hash.  Its low bits count the topic's
- * retained messages since the last SUBACK. */
+/* The layout of a slot in the hash table of topics.  An empty slot is 0.  In a used
+ * slot, the high bits are a part of the topic's hash, called the tag.  The low bits
+ * count the retained messages that have arrived on that topic since the last
+ * SUBACK. */
 enum {
     COUNT_BITS = 3,
     COUNT_MASK = 7,
@@ -18,8 +19,9 @@ enum {
     SLOTS_MAX = 1 << 18
 };
 
-/* These times depend on whether the broker marks the retained values that it sends
- * after a SUBSCRIBE (the replay) with a Subscription Identifier. */
+/* Time limits for a replay: the retained values that a broker sends after a
+ * SUBSCRIBE.  The MARKED limits are for a broker that marks these values with our
+ * Subscription Identifier.  The UNMARKED limits are for other brokers. */
 enum {
     /* The replay counts as over after a silence of this length. */
     MARKED_QUIET_US = 200000,
@@ -156,8 +158,9 @@ static enum origin guess_unmarked(struct replay *r,
 {
     int has_id = (hints & POSTBAG_HINT_HAS_ID) != 0;
 
-    /* This broker sets a Subscription Identifier on all messages except the
-     * retained values that it repeats after a SUBSCRIBE. */
+    /* We have seen that this broker leaves the Subscription Identifier off replayed
+     * values, and sets it on other messages.  This message has none, so it is a
+     * replayed value. */
     if (r->omits_ids && r->has_ids && !has_id)
         return ORIGIN_REPLAY;
     /* The last connection ended while the broker was still sending its retained
@@ -166,18 +169,18 @@ static enum origin guess_unmarked(struct replay *r,
         return ORIGIN_UNSURE;
     if (!is_open || !r->is_expected)
         return ORIGIN_NEW;
-    /* In two cases, a missing Subscription Identifier does not show that the
-     * message is an old value.  Either the SUBACK has not arrived yet, or the
-     * broker supports no identifiers (POSTBAG_HINT_NEW_ONLY). */
+    /* The code below takes a missing Subscription Identifier as the sign of a
+     * replayed value.  That sign is unreliable before the SUBACK, and with a broker
+     * that supports no identifiers (POSTBAG_HINT_NEW_ONLY). */
     if ((hints & POSTBAG_HINT_ANSWERED) == 0 ||
         (hints & POSTBAG_HINT_NEW_ONLY) != 0)
         return ORIGIN_UNSURE;
     r->omits_ids |= !has_id && !r->was_marked;
     if (r->omits_ids)
         return has_id ? ORIGIN_NEW : ORIGIN_REPLAY;
-    /* EMQX marks only some of the retained values that it repeats.  So right
-     * after a reconnect to an existing session, an unmarked message may be either
-     * new or repeated. */
+    /* If the broker marks replayed values, an unmarked message is normally new.
+     * But EMQX marks only some of them.  So stay unsure during the first replay
+     * after a reconnect to an existing session. */
     int follows_outage = r->is_first && r->has_session;
     return r->was_marked && !follows_outage ? ORIGIN_NEW : ORIGIN_UNSURE;
 }
@@ -188,8 +191,9 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     int is_old = (hints & POSTBAG_HINT_OLD_ID) != 0;
     int is_marked = (hints & POSTBAG_HINT_REPLAY) != 0;
     int has_id = (hints & POSTBAG_HINT_HAS_ID) != 0;
-    /* Count the message only if the broker first sent it after the SUBACK, for the
-     * current subscription. */
+    /* The count of a topic's messages is used below to tell new messages from
+     * replayed ones.  It includes only messages that the broker first sent after
+     * the SUBACK, for the current subscription. */
     int is_counted = !is_old && !f->dup && (hints & POSTBAG_HINT_ANSWERED) != 0;
 
     if (!f->retain || f->payload_len == 0)
@@ -207,9 +211,10 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     if (!is_marked && (is_surplus || (earlier == RULED_OUT && has_id)))
         return ORIGIN_NEW;
     r->was_marked |= is_marked;
-    /* This message may be new even if it is marked as repeated.  The transport
-     * subscribes with two SUBSCRIBE packets, and a message that is published
-     * between the two also gets that mark. */
+    /* The topic has had all its replayed values, so this message may be new
+     * although it is marked as replayed.  The transport subscribes with two
+     * SUBSCRIBE packets, and a new message that is published between the two also
+     * gets the mark. */
     if (has_id && is_surplus)
         return ORIGIN_UNSURE;
     if (is_marked)
@@ -217,11 +222,14 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     return guess_unmarked(r, f, hints, is_open && !is_old);
 }
 
-/* The replay is the phase in which the broker sends its retained values.  It ends
- * after a silence, so an arriving message can prolong it.  Returns for how long
- * after the SUBSCRIBE this kind of message may do so.  Messages that were queued
- * in the broker's session prolong it, because they arrive before the retained
- * values.  New messages do not, or the replay might never end. */
+/* Returns for how long after the SUBSCRIBE a message of this kind keeps the replay
+ * going.  The replay ends after a silence, and such a message restarts the wait for
+ * that silence.
+ * - A replayed value restarts it.
+ * - So does a message that was queued in the broker's session, because the replayed
+ *   values come only after those messages.
+ * - A new message does not.  Otherwise steady traffic could prolong the replay for
+ *   ever. */
 static int64_t prolongs_us(
     const struct replay *r, unsigned hints, enum origin origin)
 {
@@ -242,8 +250,8 @@ enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
      * not mark those values. */
     int is_open = at_us - r->round_trip_us - UNMARKED_QUIET_US < r->active_us;
 
-    /* The message arrived before our latest SUBSCRIBE and waited in our queue, so
-     * it belongs to the previous subscription. */
+    /* If the message arrived before our latest SUBSCRIBE and has only waited in our
+     * queue, it belongs to the previous subscription. */
     if (at_us < r->asked_us)
         hints |= POSTBAG_HINT_OLD_ID;
     enum origin origin = classify(r, f, hints, filters, is_open);

@@ -9,9 +9,10 @@
 #include "engine/postbag.h"
 #include "schema/meta_keys.h"
 
-/* How long to wait for SQLite's write lock, in total and per try.  This is a
- * compromise.  A long wait may stall Paho's other connections.  Giving up costs a
- * reconnect, or loses the message if it has QoS 0. */
+/* How long to wait for SQLite's write lock: WAIT_MS in total, and TRY_MS per try.
+ * The total is a compromise.  A longer wait could stall Paho's other connections.
+ * A shorter one would give up more often, which costs a reconnect, or loses the
+ * message if it has QoS 0. */
 enum { WAIT_MS = 2000, TRY_MS = 150 };
 
 static int open_database(struct store *s, const struct postbag_config *c)

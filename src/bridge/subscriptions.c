@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Implements subscriptions.h.  A session's filters are stored as a text in
- * outbox_meta.  Its first line is 1 if a subscription may lack No Local
- * (may_echo), and otherwise 0.  The filters follow, one per line, newest first.
- * Release 0.2.0 stores a single filter under another key.  That key is kept up to
- * date, in case of a downgrade.
+ * Implements subscriptions.h.
+ *
+ * The filters of each broker session are stored as one text in outbox_meta:
+ * - The first line is the flag may_echo, as 1 or 0.  It is 1 if the broker may send
+ *   our own messages back, because a subscription may lack the MQTT option No
+ *   Local.
+ * - Each further line is a filter, newest first.
+ *
+ * Release 0.2.0 stores a single filter under another key.  We keep that key up to
+ * date too, in case the user goes back to that release.
  */
 #include "bridge/subscriptions.h"
 
@@ -39,8 +44,8 @@ static int add_rules(struct subscriptions *s, const struct rules *rules)
 }
 
 /* Adds the filters that the current rules want, and moves them to the front of the
- * list.  Unless the rules have changed, each filter keeps its count of unanswered
- * SUBSCRIBEs. */
+ * list.  If the rules have changed, the list is cleared first.  Otherwise each
+ * filter keeps its state, such as how many SUBSCRIBEs for it went unanswered. */
 static int add_wanted(struct subscriptions *s)
 {
     const struct routes *all = &s->ctx->routes;
@@ -63,8 +68,8 @@ static int add_wanted(struct subscriptions *s)
         if (f.is_stale)
             continue;
         f.qos0 = routes_count(all, s->broker, side, RULE_STORES, f.text) == 0;
-        /* A shared subscription cannot have No Local, so our own messages may come
-         * back. */
+        /* The broker may send our own messages back on a shared subscription
+         * ($share/...), because MQTT forbids the option No Local there. */
         peer_of(s->ctx, s->broker)->may_echo |=
             postbag__filter_topics(f.text) != f.text;
         set->list[i] = set->list[s->wanted];
@@ -181,13 +186,16 @@ static int save(const struct subscriptions *s, const char *session)
     return err;
 }
 
-/* Warns if a filter has moved here from another [forward] section.  The messages
- * that the broker queued for that section's session are then lost.
+/* Warns if a filter has moved to this [forward] section from another one.  The
+ * warning is needed because each section has its own session at the broker.
+ * Messages that the broker queued for the old session are lost.
  *
- * A filter counts as moved if two things hold.  This session has not stored it
- * yet.  And the other sessions that have stored it outnumber the other sections
- * that still want it.  Call this before save(), which stores the filter for this
- * session. */
+ * A filter counts as moved if both of these are true:
+ * - It is not yet stored for this session.
+ * - It is stored for more other sessions than there are other sections that still
+ *   want it.
+ *
+ * Call this before save(), which stores the filter for this session. */
 static void report_moved_filter(
     const struct subscriptions *s, const char *session)
 {
@@ -272,8 +280,8 @@ void subscriptions_check_expiry(struct subscriptions *s)
             name_of(s), (unsigned long)granted_s);
 }
 
-/* Handles the broker's answer for one filter.  A refusal or a grant of only QoS 0
- * is logged only if it differs from the previous answer. */
+/* Handles the broker's answer for one filter.  It logs a refusal, or a grant of
+ * only QoS 0, unless the previous answer was the same. */
 static void take_answer(void *arg, struct session_filter *f, int reason)
 {
     const struct subscriptions *s = arg;

@@ -130,9 +130,9 @@ static int connect_reader(struct db *db, const char *path, const char *query)
 {
     int err;
 
-    /* With single_process, even a reader opens read-write.  On a read-only handle
-     * the VFS unix-excl would exclude no other process, and would create a -shm
-     * file. */
+    /* With single_process, even a reader opens the file read-write.  That option
+     * relies on the VFS unix-excl, which locks other processes out and needs no
+     * -shm file.  The VFS does this only for a read-write handle. */
     err = open_name(db, path, query,
         (db->traits & DB_SINGLE) != 0 ? SQLITE_OPEN_READWRITE
                                       : SQLITE_OPEN_READONLY);
@@ -165,14 +165,13 @@ unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding)
 
 /* ---- opening ---- */
 
-/* The busy handler.  SQLite's own handler sleeps up to 100 ms, and so rarely
- * gets the lock from a writer that commits without pause.  This one sleeps for
- * a random 0.2 to 1 ms.
- *
- * Such a writer frees the lock for only a few microseconds between commits.  To
- * hit that gap within a short timeout, the handler tries in bursts, about every
- * 10 us.  It sleeps between bursts, so that the writer can run even on a single
- * CPU. */
+/* The busy handler.  It replaces SQLite's own, which sleeps for up to 100 ms and so
+ * rarely gets the lock from a writer that commits without pause.  Such a writer
+ * frees the lock for only a few microseconds between commits.
+ * - With a long timeout, this handler tries again after a random 0.2 to 1 ms.
+ * - With a short timeout, that would give too few tries.  The handler then makes
+ *   bursts of tries, one try per 10 us on average.  It sleeps between the bursts,
+ *   so that the writer can run even on a single CPU. */
 static int wait_for_lock(void *arg, int tries)
 {
     struct db *db = arg;
@@ -211,10 +210,10 @@ static int check_encoding(struct db *db)
         "the database encoding must be UTF-8");
 }
 
-/* Sets *out to 1 if the database belongs to some other program.  Such a
- * database has no outbox.  It will not get one either, because the mode is not
- * DB_CREATE or because our table names are taken.  The caller leaves its
- * journal mode alone, and the schema check refuses it later. */
+/* Sets *out to 1 if the database belongs to some other program.  That is the case
+ * if it has no outbox and will not get one: either the mode is not DB_CREATE, or
+ * our table names are already taken.  The caller does not switch such a database to
+ * WAL mode.  The schema check refuses it later. */
 static int is_foreign(struct db *db, enum db_open_mode mode, int *out)
 {
     int64_t ours = 0;
@@ -279,9 +278,9 @@ static int join_wal(struct db *db, const struct postbag_port *port)
             " the two needs exclusive access (single_process or vacuum)");
     if (err != POSTBAG_OK)
         return err;
-    /* Try to take the exclusive lock.  Success proves that no other connection
-       uses the -shm file.  SQLite makes the same test when it closes a
-       connection. */
+    /* prepare_shm may empty the -shm file only if no other connection uses it.  To
+     * find that out, try to take the exclusive lock, which succeeds only if we are
+     * alone.  SQLite makes the same test when it closes a connection. */
     if (may_prepare_shm(db, port)) {
         rc = file->pMethods->xLock(file, SQLITE_LOCK_EXCLUSIVE);
         port->prepare_shm(port->ctx, postbag__db_path(db), rc == SQLITE_OK);
@@ -344,14 +343,16 @@ static int configure(struct db *db, const struct postbag_port *port,
      * exclusive lock and keeps it. */
     err = mode == DB_ALONE ? postbag__exec(db, "PRAGMA locking_mode=EXCLUSIVE")
                            : POSTBAG_OK;
-    /* Allocate the -shm file before the first read, which may have to rebuild
-     * the WAL index. */
+    /* Allocate the disk blocks of the -shm file before the first read.  That read
+     * may rebuild the WAL index in the memory-mapped file, and a missing block
+     * would raise SIGBUS on a full disk. */
     if (err == POSTBAG_OK && port != NULL && postbag__db_is_wal(db))
         err = join_wal(db, port);
-    /* Trust the schema.  Otherwise SQLite would report it as "malformed" if it
-       calls a function of the application or, in some versions, a JSON
-       function.  Turn mmap off, because it would turn an I/O error into a
-       SIGBUS. */
+    /* trusted_schema is on because the schema may call functions of the
+     * application.  Without it, SQLite would report such a schema as "malformed".
+     * Some versions do that even for JSON functions.
+     *
+     * mmap is off, because it would turn an I/O error into a SIGBUS. */
     if (err == POSTBAG_OK)
         err = postbag__exec(db, "PRAGMA trusted_schema=ON;"
                                 "PRAGMA cache_size=-64;"
@@ -375,15 +376,15 @@ static int configure(struct db *db, const struct postbag_port *port,
         err = postbag__exec(db, sync == DB_FULL ? "PRAGMA synchronous=FULL"
                                                 : "PRAGMA synchronous=NORMAL");
     db->sync = sync;
-    /* Stop SQLite from deleting the -wal and -shm files when the connection
-     * closes.  postbag__close_and_clear_wal invalidates the WAL's frames
-     * instead. */
+    /* Keep the -wal and -shm files when the connection closes.  SQLite would
+     * normally delete them.  postbag__close_and_clear_wal discards the WAL's
+     * content, but leaves the file at its size. */
     (void)sqlite3_file_control(
         db->handle, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);
     if (err != POSTBAG_OK || port == NULL)
         return err;
-    /* Read once, so that SQLite opens a new WAL before postbag__guard_open looks at
-     * the files. */
+    /* postbag__guard_open needs the WAL to be open.  After a switch to WAL mode,
+     * SQLite opens it only at the next read, so read something now. */
     err = postbag__exec(db, "PRAGMA schema_version");
     return err == POSTBAG_OK ? postbag__guard_open(db, port) : err;
 }
@@ -411,11 +412,14 @@ static int explain_open(
     return err;
 }
 
-/* Shrinks the spare file, which holds disk space in reserve, and returns 1 if
- * that freed space.  An open may need space for the -shm file: SQLite frees
- * that file's blocks at the first open or the last close, and another program
- * may take them.  If root has used the file system's reserved blocks, the freed
- * space refills those first, so many calls may be needed. */
+/* Shrinks the spare file, so that an open can succeed on a full disk.  Returns 1 if
+ * the file has shrunk.
+ *
+ * Even an existing database may need space to open.  SQLite frees the blocks of the
+ * -shm file at the first open or the last close, and another program may take them.
+ *
+ * Many calls may be needed.  If root has used up the blocks that the file system
+ * reserves for it, the freed space first goes back to that reserve. */
 static int free_spare_space(struct db *db, const struct postbag_port *port)
 {
     const char *path;
@@ -498,8 +502,9 @@ int postbag__db_open(struct db *db, const char *path, unsigned how,
 static int tolerate_corruption(struct db *db)
 {
     (void)sqlite3_extended_result_codes(db->handle, 1);
-    /* With writable_schema, a truncated file or one bad schema row does not make
-     * the whole database unreadable. */
+    /* Turn writable_schema on, because it makes SQLite tolerate a truncated file or
+     * a bad schema row.  Otherwise either would make the whole database
+     * unreadable. */
     return postbag__exec(db, "PRAGMA trusted_schema=ON;PRAGMA mmap_size=0;"
                              "PRAGMA writable_schema=ON");
 }
@@ -536,10 +541,11 @@ static int lacks_side_file(struct db *db, const char *end)
 }
 
 /*
- * Returns the URI query for reading a copied database that lacks its -wal or
- * -shm file.  Returns NULL for any other file.  The copy can be read without a
- * -shm file in EXCLUSIVE locking mode, where SQLite keeps the WAL index in
- * memory.
+ * Returns the URI query with which to read a WAL database that was copied without
+ * its -wal or -shm file.  Returns NULL for any other database.
+ *
+ * The caller must also set the EXCLUSIVE locking mode.  In that mode SQLite keeps
+ * the WAL index in memory, and so needs no -shm file.
  */
 static const char *query_of_copy(const char *path)
 {
@@ -592,8 +598,9 @@ void postbag__db_close(struct db *db)
         return;
     postbag__db_give_back(db);
     if (db->owned && db->handle != NULL) {
-        /* If no read has happened, SQLite has not opened the WAL and will not
-         * unmap the -shm file itself. */
+        /* Unmap the -shm file, which we may have mapped while opening.  SQLite
+         * unmaps it only if it has opened the WAL, which happens at the first
+         * read. */
         postbag__shm_forget(db);
         postbag__close_and_clear_wal(db);
     }

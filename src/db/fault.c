@@ -76,9 +76,9 @@ static int error_of(int extended, const char *text)
     }
 }
 
-/* Returns 1 if an I/O error was caused by a full disk or quota.  SQLite's code
- * names only the operation that failed, so this checks errno.  A failed sync does
- * not count, because the state of the disk is then unknown. */
+/* Returns 1 if an I/O error was caused by a full disk or quota.  This checks errno,
+ * because SQLite's code names only the operation that failed.  For a failed sync it
+ * always returns 0, because it is then unknown what has reached the disk. */
 static int is_out_of_space(struct db *db, int extended)
 {
     int cause = db->handle == NULL ? 0 : sqlite3_system_errno(db->handle);
@@ -143,7 +143,8 @@ int postbag__db_last(struct db *db)
  * works them out.  It cannot rely on sqlite3_system_errno, which some failures,
  * such as a failed COMMIT, do not set. */
 
-/* SQLite's unix VFS allows paths of up to 512 bytes. */
+/* The size of a path buffer.  It is enough for any path that SQLite's unix VFS
+ * accepts (512 bytes), plus a suffix such as "-wal". */
 enum { PATH_BYTES = 600 };
 
 struct reason {
@@ -180,10 +181,12 @@ static int access_error(const char *path)
     return is_allowed ? 0 : errno;
 }
 
-/* Looks for a file of the database that cannot be accessed.  For a missing file, it
- * checks the directory instead.  Returns 1 if it finds such a file, and sets
- * r->path and r->errnum.  SQLite's own errno is unreliable after a failed open,
- * because it may come from a second, read-only attempt. */
+/* Finds out which of the database's files caused a failed open, by testing the
+ * access to each.  If a file is missing, its directory is tested instead.  Returns
+ * 1 and sets r->path and r->errnum if a test fails.
+ *
+ * SQLite's own errno cannot be used for this.  After a failed open, it may come
+ * from a second attempt in read-only mode. */
 static int find_refused(struct reason *r, int skip_database)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};
@@ -244,8 +247,8 @@ static void find_failed(struct reason *r, struct db *db, int code, int errnum)
 {
     set_path(r, is_about_shm(code) ? "-shm" : "");
     r->errnum = errnum;
-    /* A full disk is not the only cause of SQLITE_FULL: max_page_count is
-     * another. */
+    /* Report an errno for SQLITE_FULL only if it is ENOSPC.  SQLite also returns
+     * this code when max_page_count is reached, and errno is then unrelated. */
     if (code == SQLITE_FULL) {
         r->errnum = errnum == ENOSPC ? errnum : 0;
         return;

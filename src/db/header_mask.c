@@ -14,9 +14,10 @@ struct mask {
     int drops_freelist;
 };
 
-/* Replaces SQLite's xRead method.  In the data read from page 1, it zeroes the
- * auto-vacuum fields, and optionally the freelist fields.  It recognizes page 1 by
- * its magic string, because that page has no fixed offset in the WAL. */
+/* Replaces SQLite's xRead method, to change what SQLite sees in the database header
+ * on page 1.  The auto-vacuum fields read as zero.  With drops_freelist, the
+ * freelist fields do too.  Page 1 is recognized by its magic string, because it has
+ * no fixed offset in the WAL. */
 static int read_masked(sqlite3_file *file, void *to, int len, sqlite3_int64 at)
 {
     static const char magic[] = FORMAT_MAGIC;
@@ -41,7 +42,9 @@ int postbag__with_masked_header(
         {.file = postbag__db_file(db)}, {.file = postbag__db_wal(db)}};
     int err;
 
-    (void)sqlite3_db_release_memory(db->handle); /* empties the cache */
+    /* Empty the page cache, so that SQLite reads page 1 again, through
+     * read_masked. */
+    (void)sqlite3_db_release_memory(db->handle);
     for (struct mask *m = masks; m < masks + 2 && m->file != NULL; m++) {
         m->real = m->file->pMethods;
         m->methods = *m->real;

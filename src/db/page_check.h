@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* Checks the B-trees and the freelist of a whole file, even if its schema needs
- * functions or collations that only the application has.  The rows' constraints are
- * not checked.
+/* Checks the B-trees and the freelist of a database file for damage.  This works
+ * even if the schema needs functions or collations that only the application has.
+ * The rows' constraints are not checked.
  *
- * PRAGMA quick_check skips the freelist if a view or a virtual table happens to
- * come first in SQLite's hash table, and no SQL lists the free pages.  So this
- * module runs two checks and records which pages each one reads.  Checking
- * sqlite_schema alone walks the freelist, which reveals the free pages.  If the
- * check of all tables then reads one of those, the freelist is damaged. */
+ * PRAGMA quick_check alone is not enough.  It skips the freelist if a view or a
+ * virtual table happens to come first in SQLite's internal list of tables.  So this
+ * module runs quick_check twice, and watches which pages SQLite reads:
+ * 1. It checks only sqlite_schema.  SQLite then walks the freelist, which tells
+ *    us the free pages.  No SQL statement could list them.
+ * 2. It checks all tables.  If SQLite now reads one of the free pages, a table
+ *    uses that page, so the freelist is damaged. */
 #ifndef POSTBAG_SRC_DB_PAGE_CHECK_H
 #define POSTBAG_SRC_DB_PAGE_CHECK_H
 
@@ -17,13 +19,14 @@ struct page_check {
     /* Called for each finding; may be NULL.  A nonzero result ends the check. */
     int (*finding)(void *ctx, const char *text);
     void *ctx;
-    /* If set, the check takes the write lock and removes the views from the
-     * schema, in a transaction that it rolls back.  Without views, PRAGMA
-     * quick_check covers the freelist, which works even in an encrypted file. */
+    /* If set, the check uses another method, which works even for an encrypted
+     * file.  It removes the views from the schema, so that PRAGMA quick_check does
+     * not skip the freelist.  This takes the write lock, and is rolled back
+     * afterwards. */
     int hides_views;
     /* The fields below are the results. */
-    /* Set if the freelist is damaged, and also if other damage ended the check
-     * early. */
+    /* Set if the freelist is damaged or may be damaged.  For example, other damage
+     * may have ended the check before it reached the freelist. */
     int is_freelist_damaged;
     /* The freelist could not be followed, as in an encrypted file. */
     int is_freelist_unread;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See watch.h. Runs on the engine's thread. */
+/* Detects commits of other connections; see watch.h.  Runs on the engine's
+ * thread. */
 #include "db/watch.h"
 
 #include <string.h>
@@ -17,11 +18,12 @@ void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms)
     w->db = db;
 }
 
-/* Schedules the next poll.  After a write to the -wal file, polls are frequent
- * until PRAGMA data_version changes, which shows that the commit is visible.
- * `moved` reports that change.  If this step also saw a write to the file, the
- * caller passes 0, because that write may belong to a later commit that is not
- * visible yet. */
+/* Schedules the next poll of PRAGMA data_version.  After a write to the -wal file,
+ * polls are frequent until the commit becomes visible.
+ *
+ * Set `moved` to end the frequent polls, because data_version has changed.  Leave
+ * it 0 if the same step also saw a new write to the -wal file.  That write may
+ * belong to a later commit, which is not visible yet. */
 static void plan(struct watch *w, int64_t now_us, int moved)
 {
     if (moved)

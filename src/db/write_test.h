@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Finds out whether puts can be written, without wearing idle storage.
+ * Finds out whether the database can still be written.  To spare the flash, it
+ * makes a test commit only after a sign of trouble.
  *
- * A write can fail because of a quota, a file size limit or a failed sync.  It
- * then leaves a frame after the WAL's last commit.  But a large rollback leaves
- * such a frame too.  So when such a frame appears, a test commit finds out whether
- * writes really fail.  Without such a frame, nothing is written.
+ * That sign is an uncommitted frame at the end of the WAL.  A write leaves such a
+ * frame if it fails because of a quota, a file size limit or a failed sync.  But a
+ * large rollback leaves one too.  The test commit tells the two cases apart.
  */
 #ifndef POSTBAG_SRC_DB_WRITE_TEST_H
 #define POSTBAG_SRC_DB_WRITE_TEST_H
@@ -23,9 +23,9 @@ POSTBAG_CHECK int postbag__test_access(
 uint32_t postbag__uncommitted_frame(struct db *db);
 
 /*
- * Makes a small durable commit as a test.  If is_retry is 0, it first checks under
- * the write lock that the WAL still has an uncommitted frame, and skips the test if
- * not.
+ * Makes a small durable commit, to test whether writes succeed.  If is_retry is
+ * set, the commit is always made.  Otherwise it is made only if the WAL still ends
+ * with an uncommitted frame once the write lock is taken.
  */
 POSTBAG_CHECK int postbag__test_commit(
     struct db *db, struct shared *shared, int is_retry);

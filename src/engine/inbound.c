@@ -44,8 +44,8 @@ void postbag__inbound_poll(struct inbound *in, int64_t now_us)
 
     if (in->receiver != NULL)
         in->ops->step(in, change, now_us);
-    /* A planned disconnect can happen at once, because a connection that only
-     * receives waits for no PUBACK. */
+    /* If the connection only receives, complete a planned disconnect at once.  Such
+     * a connection has no PUBACKs to wait for. */
     if (!is_shared && l->is_leaving)
         postbag__link_leave(l, now_us);
 }

@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The live state holds the facts that the relay knows and the database does not.
- * They are key=value lines in a small file on a RAM disk.  The file is written
- * at most once a second, and only if something has changed.  If the engine has a
- * thread, a second thread writes the file, so that a hung file system does not
+ * Writes the relay's state file, with the facts that the relay knows and the
+ * database does not.  It is a small file of key=value lines, normally on a RAM
+ * disk.  base/live_path.h builds its path.
+ *
+ * The file is written at most once a second, and only if something has changed.  If
+ * it is in RAM, where writes cause no wear, it is also rewritten regularly as a
+ * heartbeat.  The engine does not wake up just for a heartbeat.  If the engine has
+ * a thread, a second thread does the writing, so that a hung file system does not
  * stop delivery.
  *
- * If the file really is in RAM, it is also rewritten regularly without a change,
- * as a heartbeat.  The engine does not wake up just for that.
+ * A reader may trust the file only if its key `boot` names the current boot, and
+ * the relay still holds its lock.
  *
- * The file (base/live_path.h) is valid only if its `boot` is current and the
- * relay's lock is held.  It has the values of live_values.h and of stats.h.  A
- * histogram is written as its sum in milliseconds, followed by its buckets.  A
- * problem is written as its count and its last_s.
+ * live_values.h and stats.h list the values.  A histogram is written as its sum in
+ * milliseconds, followed by its buckets.  A problem is written as its count,
+ * followed by the time when it last occurred (last_s).
  */
 #ifndef POSTBAG_SRC_LIVE_H
 #define POSTBAG_SRC_LIVE_H
@@ -50,13 +53,15 @@ struct live {
     char path[320];
     char text[LIVE_BYTES], last[LIVE_BYTES];
     char boot[33];
-    int64_t next_us;    /* earliest time for the next write */
-    uint32_t rate_from; /* the delivered count at the time rate_us */
+    int64_t next_us; /* earliest time for the next write */
+    /* The number of delivered messages when the current measurement of the delivery
+     * rate began. */
+    uint32_t rate_from;
     int64_t rate_us;    /* when the current measurement of the rate began */
     int64_t rate_milli; /* messages per 1000 s; -1 until measured */
     int is_off;
-    /* The longest time between two engine steps.  Set it after
-     * postbag__live_open. */
+    /* The longest time between two engine steps.  The state file uses it to tell
+     * readers how late a heartbeat may be.  Set it after postbag__live_open. */
     uint32_t poll_ms;
     int64_t heartbeat_us; /* when to rewrite the file even if nothing changed */
 
@@ -80,10 +85,11 @@ POSTBAG_CHECK int postbag__live_open(struct live *l,
  * for a write that is in progress. */
 void postbag__live_start(struct live *l);
 void postbag__live_stop(struct live *l);
-/* Writes the state file if a write is due and the facts have changed.  After an
- * error it only logs a warning and pauses for a minute, because a read-only /run
- * must not stop the relay.  This function sets facts->rate_delivered_milli
- * itself. */
+/* Writes the state file if a write is due and the facts have changed.  It also
+ * measures the delivery rate, and stores it in facts->rate_delivered_milli.
+ *
+ * An error, such as a read-only /run, must not stop the relay.  So it is only
+ * logged, and the next write is tried a minute later. */
 void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     struct live_facts *facts);
 /* Lets the next postbag__live_step write the file without the usual pause. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Internal access to the public handle. */
+/* Defines struct postbag, the engine's handle, which is opaque in the public
+ * API. */
 #ifndef POSTBAG_SRC_POSTBAG_H
 #define POSTBAG_SRC_POSTBAG_H
 
@@ -14,13 +15,19 @@ struct postbag {
     const char *db_path;     /* absolute; borrowed from the engine */
     struct loss_mark losses; /* earlier losses, which postbag_drain ignores */
     struct postbag_thread *thread;
-    struct postbag_wake *nap; /* never signalled: for short sleeps */
+    /* An event that is never signalled.  Waiting on it is a way to sleep
+     * briefly. */
+    struct postbag_wake *nap;
     struct burst burst;
     int is_prepared; /* the inbox is open; no consumer can be added */
     int is_running;
-    int is_drained;      /* the last stop left nothing in flight or unsaved */
-    atomic_uint due_s;   /* when the thread's next or current step is due */
-    atomic_int is_owner; /* the lease was held after the thread's last step */
+    int is_drained; /* the last stop left nothing in flight or unsaved */
+    /* When the engine thread's next or current step is due.  postbag_late_s uses it
+     * to tell how late that thread is. */
+    atomic_uint due_s;
+    /* Whether the engine held the lease after its last step.  postbag_is_owner
+     * reads it from other threads. */
+    atomic_int is_owner;
     atomic_int stop;
     int64_t stop_us; /* a stop waits for PUBACKs until this time */
     struct postbag_config config;

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Frees space when the disk runs out.  The least valuable data is deleted first:
+ * Frees space when the disk runs out.  This runs in each engine that holds its
+ * lease.  It deletes only the following data, the least valuable first:
  *
- *   1. delivered messages (maintenance/purger.h)
- *   2. expired messages (also deleted when the outbox nears a size limit)
- *   3. the copies of replies that are kept to answer a repeated command
- *   4. dead messages and dead commands, if a kind takes over 1/8 of the database
- *   5. with drop_oldest, the oldest bulk messages
- *
- * Nothing else is deleted.  This runs in each engine that holds its lease.
+ *   1. Delivered messages (maintenance/purger.h).
+ *   2. Expired messages.  They are also deleted if the outbox nears a size limit.
+ *   3. The copies of replies that are kept to answer a repeated command.
+ *   4. Dead messages, if they take more than 1/8 of the database.  The same rule
+ *      applies separately to dead commands.
+ *   5. With drop_oldest, the oldest bulk messages.
  */
 #ifndef POSTBAG_SRC_ENGINE_RECLAIM_H
 #define POSTBAG_SRC_ENGINE_RECLAIM_H

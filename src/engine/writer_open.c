@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Implements postbag_writer_open.  This function belongs to the engine's code
- * because it connects a writer to an engine.  The rest of the writer
- * (outbox/writer.c) does not depend on the engine, only on struct shared. */
+/* Implements postbag_writer_open.  It is in engine/ because it connects a writer to
+ * an engine, and so must know the engine's handle.  The rest of the writer
+ * (outbox/writer.c) knows only struct shared. */
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/topicfilter.h"

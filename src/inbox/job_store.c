@@ -6,9 +6,9 @@
 #include "inbox/template.h"
 #include "mqtt/service.h"
 
-/* An AWS job that the service no longer lists is marked with expires_ms = 1, so
- * that it expires at once.  A real lifetime is a whole number of seconds, so it
- * cannot be mistaken for this mark. */
+/* These fragments serve to withdraw AWS jobs that the service no longer lists.  A
+ * withdrawn job is marked with expires_ms = 1, so that it expires at once.  A real
+ * lifetime is a whole number of seconds, so it cannot be mistaken for this mark. */
 #define DUE_JOBS \
     " WHERE consumer = ?1 AND state IN ('due', 'deferred') AND topic = ?4"
 #define IS_NEXT "(?5 AND source = ?2 AND id = ?3)"
@@ -16,8 +16,9 @@
 int postbag__jobs_withdraw_others(
     struct db *db, const struct inbox_arrival *a, int has_id)
 {
-    /* If this job was marked as no longer listed, remove the mark.  The mark can be
-     * wrong, because an old message that was delivered again may have caused it. */
+    /* The announced job is still wanted, so remove its mark if it was withdrawn
+     * earlier.  That can have happened by mistake, when the broker delivered an old
+     * announcement again. */
     int err = SQL_RUN(db,
         "UPDATE main.inbox SET expires_ms = NULL" DUE_JOBS " AND " IS_NEXT
         " AND expires_ms = 1",
@@ -43,9 +44,9 @@ int postbag__job_name_execution(struct db *db, struct stmt *s,
         m->payload == NULL)
         return POSTBAG_OK;
     job = postbag__topic_segment(m->topic, rule->job_level, &len);
-    /* The query returns a row only if the command's id has the form JOB/NUMBER or
-     * JOB/NUMBER/...  The option `identity` can give the id another form.  The
-     * message then stays unchanged. */
+    /* Read the execution number from the command's id, which normally has the form
+     * JOB/NUMBER or JOB/NUMBER/MORE.  The option `identity` can give the id another
+     * form.  The query then returns no row, and the message stays unchanged. */
     err = SQL_SELECT(db, s,
         "SELECT json_insert(?1, '$.executionNumber', n)"
         " FROM (SELECT CAST(substr(?2, length(?3) + 2) AS INTEGER) AS n)"

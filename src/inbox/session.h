@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Keeps the subscriptions in the broker's session in step with the consumers.
+ * Makes the subscriptions in the broker's session match the consumers' filters.
+ * Runs on the engine's thread.
  *
- * Each connection subscribes to the consumers' filters and unsubscribes from
- * those of earlier runs.  A filter that the broker refuses is reported and
- * requested again with backoff; the other filters are not affected.  A session
- * that was lost or shortened is reported.  Runs on the engine's thread.
+ * Each connection subscribes to the current filters, and unsubscribes from filters
+ * that only an earlier run used.  If the broker refuses a filter, that is reported,
+ * and the filter is requested again after a backoff.  The other filters are not
+ * affected.
+ *
+ * The module also reports if the broker has lost the session, or keeps it for a
+ * shorter time than we asked for.
  */
 #ifndef POSTBAG_SRC_SESSION_H
 #define POSTBAG_SRC_SESSION_H
@@ -29,10 +33,11 @@ struct session {
 
     struct session_filters filters;
 
-    /* The number of the connection whose last command could not be stored, or 0. */
+    /* If the last command could not be stored, this is the generation (link.h) of
+     * the connection on which it came.  Otherwise it is 0. */
     atomic_uint refused_generation;
-    /* The time at which the link stopped having subscriptions.  It is 0 while
-     * the link is subscribed or turned off. */
+    /* Since when the link has been unable to receive commands, for the status
+     * report.  It is 0 while the link is subscribed or turned off. */
     int64_t down_us;
 
     int has_connected;
@@ -49,7 +54,8 @@ struct session {
     int64_t names_us;
 };
 
-/* Record that a QoS 1 command was stored, or refused with err.  Any thread. */
+/* Records the result of storing a QoS 1 command: `err` is POSTBAG_OK or the error.
+ * Any thread may call this. */
 void postbag__session_note_command(
     struct session *s, uint32_t generation, int err);
 /* Call after each step of the link, with that step's result. */

@@ -40,11 +40,14 @@ struct worker;
 POSTBAG_CHECK int postbag__worker_open(struct worker **out,
     const struct inbox_config *c, struct postbag_fault *why);
 /*
- * Handle one command if one is due.
- * did_out       1: a handler ran, or a command was dead-lettered
- * next_us_out   when to call again at the latest, in the port's mono_us
- * Returns OK.  After EBUSY, EIO, ENOSPC, ENOMEM or ECORRUPT the command is
- * unchanged, and calls do nothing until *next_us_out.
+ * Handles one command, if one is due.
+ *
+ * *did_out is set to 1 if a handler ran or a command was dead-lettered.
+ * *next_us_out is set to the time, on the port's mono_us clock, by which this
+ * function must be called again.
+ *
+ * Returns OK or an error.  After EBUSY, EIO, ENOSPC, ENOMEM or ECORRUPT, the
+ * command is unchanged, and further calls do nothing until *next_us_out.
  */
 POSTBAG_CHECK int postbag__worker_run_one(
     struct worker *w, int *did_out, int64_t *next_us_out);

@@ -18,8 +18,8 @@ struct alarm {
 POSTBAG_CHECK int postbag__alarm_init(
     struct alarm *a, struct db *db, const struct postbag_config *config);
 
-/* Call it outside a transaction.  did_change: the database was written since the
- * last step. */
+/* Checks the outbox's fill level if a check is due.  Call it outside a transaction.
+ * Set did_change if the database was written since the last step. */
 POSTBAG_CHECK int postbag__alarm_step(
     struct alarm *a, int64_t now_us, int did_change);
 int64_t postbag__alarm_deadline(const struct alarm *a);

@@ -38,9 +38,9 @@ static int64_t at_most_after(const struct detach *d, int64_t wait_us)
     return after_us != 0 && after_us < wait_us ? after_us : wait_us;
 }
 
-/* Saves the detach options in the database.  If that fails, it is retried later and
- * no error is returned.  On a full disk, an error here would prevent the detach
- * that frees space. */
+/* Saves the detach options in the database.  A failure is not returned, and the
+ * save is retried later.  On a full disk, returning the error would prevent the
+ * very detach that frees space. */
 static void store_options(struct detach *d)
 {
     d->are_options_stored =
@@ -86,11 +86,13 @@ static int find_over_bytes(struct detach *d)
     return take_other(d, &s, found);
 }
 
-/* Finds a destination that lags behind ours by a row older than detach_after_s.  In
- * each lane, the query checks the oldest row between that destination's cursor (t)
- * and ours (m).  Even a row for a third destination counts, because the lagging
- * cursor keeps it in the log.  An unknown age counts as 0.  The literal "priority >
- * 0" makes SQLite use the index of urgent rows. */
+/* Finds a destination that has fallen behind by more than detach_after_s.  It is
+ * behind by the age of the oldest row that our cursor (m in the query) has passed
+ * and its cursor (t) has not.  Each lane is checked.
+ * - A row counts even if it is addressed to a third destination, because the
+ *   lagging cursor still keeps it in the log.
+ * - A row of unknown age counts as new.
+ * - The redundant "priority > 0" makes SQLite use the index of urgent rows. */
 static int find_over_age(struct detach *d, int64_t now_us)
 {
     const struct lease *l = d->lease;
@@ -212,7 +214,8 @@ static int pass(struct jump *j, struct lane *l, const struct scanned *row)
     l->gain.rows++;
     l->gain.bytes += row->bytes;
     j->rows++;
-    /* With drop_oldest, stop at this row if enough is freed. */
+    /* For drop_oldest, only a part of the backlog is dropped.  Stop at this row if
+     * enough rows and bytes have been freed. */
     if (d->is_partial) {
         d->lag.rows--;
         d->lag.bytes -= row->bytes;
@@ -254,10 +257,10 @@ static int pass_rows(struct jump *j, int lane)
     return err < 0 ? err : record(j);
 }
 
-/* Moves the other destination's cursor in one lane.  That lane's unconfirmed
- * messages would block the purge, so they are made dead letters first.  The move is
- * also recorded in outbox_acks, which tells the purge when keep_s has passed for
- * these rows. */
+/* Moves the other destination's cursor forward in one lane.  The lane's unconfirmed
+ * messages are first made dead letters, because they would keep the purge from
+ * deleting rows.  The time of the move is recorded in outbox_acks, so that the
+ * purge can delete the rows keep_s later. */
 static int jump_lane(struct jump *j, int lane)
 {
     struct lane *l = &j->lanes[lane];
@@ -303,9 +306,11 @@ static int jump(struct jump *j)
 /* ---- steps ---- */
 
 /* Detaches one batch of rows.  Returns 1 if it has committed, 0 if there was
- * nothing to do, or an error.  The first batch searches for the slow destination
- * again, because its relay may have advanced since the search outside the
- * transaction. */
+ * nothing to do, or an error.
+ *
+ * The caller found the slow destination outside a transaction, and that
+ * destination's relay may have caught up since.  So the first batch repeats the
+ * search inside its transaction. */
 static int run_batch(struct detach *d, struct jump *j, int64_t now_us)
 {
     int err = postbag__lease_begin(d->lease, DB_FULL);
@@ -357,8 +362,8 @@ static int detach_some(struct detach *d, int is_partial, int64_t now_us)
 }
 
 /* With overflow = drop_oldest, drops the oldest bulk rows of a destination that
- * lags far behind ours.  The lag grows only when our own cursors advance.  They do
- * not advance while this relay is idle, so the check needs no timer. */
+ * lags far behind ours.  An idle relay need not wake up for this check.  The lag
+ * grows only when our own cursors advance, and the relay is then awake anyway. */
 static int follow_limits(struct detach *d, int64_t now_us)
 {
     d->is_lag_due = d->lag.can_occur;

@@ -1,16 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Detects a database that was restored from a backup, copied or cloned.
+ * Detects a database that was restored from a backup, copied or cloned.  Such a
+ * database may use a seq a second time.  It therefore gets a new stream id, so that
+ * no value of the `sequence` attribute names two messages.  Nothing else in it is
+ * changed.
  *
- * Such a database looks normal from the inside, so it is compared with a separate
- * file, <db>-witness.  The machine id and file id that the database records are
- * checked too.  On a mismatch the database gets a new stream id, so that no value
- * of the `sequence` attribute names two messages.  Nothing else changes.  Runs on
- * the engine's thread.
+ * There are two checks:
+ * - The database's stream id and newest seq are compared with those in a separate
+ *   file, <db>-witness.  That file is written only after a WAL sync.  So a power
+ *   cut cannot leave the database older than the file, which would look like a
+ *   restore.
+ * - The current machine id and file id (inode number) are compared with the
+ *   recorded ones.  A new file id at the same path does not count as a copy,
+ *   because some file systems renumber inodes at each mount.
  *
- * A changed inode number alone does not prove a copy, since some file systems
- * renumber inodes at each mount.  The witness file is written after a WAL sync, so
- * it is never ahead of the database.
+ * Runs on the engine's thread.
  */
 #ifndef POSTBAG_SRC_WITNESS_H
 #define POSTBAG_SRC_WITNESS_H
@@ -28,8 +32,12 @@ struct witness_note {
     uint8_t machine[16]; /* hash of the machine id; all zeros if unknown */
     /* The database file's id, which survives a rename. 0 if unknown. */
     uint64_t file;
-    uint64_t path;  /* hash of the path */
-    int64_t newest; /* the newest seq that was known to be on disk */
+    /* A hash of the database's path.  A new path together with a new file id
+     * reveals a copy. */
+    uint64_t path;
+    /* The newest seq that was known to be on disk.  A database that ends before it
+     * has lost rows. */
+    int64_t newest;
 };
 
 enum witness_verdict {
@@ -52,8 +60,9 @@ struct file_witness {
     struct witness_note current;
     int64_t next_us; /* earliest time to write that file again */
     int is_failure_logged;
-    /* The value of `newest` in <db>-witness at the last time that the file matched
-     * the database. */
+    /* The seq that <db>-witness had at the last check, or 0 if that file did not
+     * match the database.  No lower seq is written to the file, because a damaged
+     * log can report too low a value. */
     int64_t noted;
     /* The database had lost rows when it was opened, and that is not reported
        yet. */
@@ -70,7 +79,8 @@ POSTBAG_CHECK int postbag__witness_open(struct file_witness *w, struct db *db,
  * lacks rows that the relay has seen. */
 POSTBAG_CHECK int postbag__witness_recheck(
     struct file_witness *w, int is_older);
-/* Returns 1, once, if the database had lost rows when it was opened. */
+/* Returns 1 if the check at opening found that the database had lost rows.  Later
+ * calls return 0, so that the loss is reported only once. */
 int postbag__witness_take_loss(struct file_witness *w);
 void postbag__witness_close(struct file_witness *w);
 

@@ -1,31 +1,37 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Keeps a transport connected to one of its servers, with jittered backoff.
+ * Keeps a transport connected to one of its servers, and reconnects after a
+ * failure.  A link failure never counts as a failed attempt of a message.
  *
  *     WAITING --next_try--> CONNECTING --up--> UP
  *        ^                      |              |
  *        +---- lost, timeout, fail, leave -----+
  *
- * Events and hints come from any thread and only set flags.  Each attempt has a
- * generation number, so events of an earlier one are ignored.  Everything else
- * runs on the engine thread.  A link failure never counts against a message.
+ * Any thread may report a transport event or a network hint, which only sets a
+ * flag.  Everything else runs on the engine thread.  Each connection attempt has a
+ * number, its generation, so that late events of an earlier attempt can be ignored.
  *
- * Delays use full jitter, since plain doubling would keep a fleet in step after a
- * power cut.  The backoff resets after a stable connection.  A connection that has
- * sent a message counts as stable only after a PUBACK.  An idle connection needs
- * no PUBACK, because a quiet device would otherwise back off further with each
- * outage.
+ * The backoff is a random time below a limit that doubles with each failure.
+ * Without the randomness, a whole fleet would retry at the same moments after a
+ * power cut.
  *
- * - A redirect is followed at once, but only once in a row.
- * - A stable connection that breaks is retried at the same server, because the
- *   fault is probably local. "Session taken over" neither resets the backoff
- *   nor changes the server.
+ * A *stable* connection resets the backoff.  It must have lasted for stable_ms.  If
+ * it has sent anything, it must also have had an acknowledgement.  An idle
+ * connection needs none, or a quiet device would back off further with each outage.
+ *
+ * Special cases:
+ * - A redirect is followed at once, unless the previous one was too.
+ * - If a stable connection breaks, the same server is tried again, because the
+ *   fault is probably local.
+ * - After "Session taken over", the link keeps its server, and the backoff is not
+ *   reset.
  * - A network hint or a clock change ends a wait early.  The first wait after the
  *   start is an exception: after a power cut, a whole fleet gets these events at
  *   the same time, and would connect all at once.
- * - A hint that the network is gone lasts for reconnect_cap_ms at most, since
- *   the opposite hint may be lost.
- * - A planned reconnect waits for open PUBACKs, and counts as no failure.
+ * - A hint that the network is gone stops attempts for reconnect_cap_ms at most,
+ *   because the hint that it is back may get lost.
+ * - A planned reconnect first waits for outstanding PUBACKs.  It does not count as
+ *   a failure.
  */
 #ifndef POSTBAG_SRC_LINK_H
 #define POSTBAG_SRC_LINK_H
@@ -60,8 +66,8 @@ struct link {
     struct postbag_transport *transport;
     const struct postbag_transport_events *events;
     struct link_options options;
-    /* An optional callback.  At LINK_OPENING it may change `options`, and at
-     * LINK_OPENED it may lower the limits in `info`. */
+    /* An optional callback for each enum link_phase.  At LINK_OPENING it may change
+     * `options`.  At LINK_OPENED it may lower the broker's limits in `info`. */
     void (*observe)(void *arg, enum link_phase phase);
     void *observer;
     int sends_early; /* messages need not wait for a SUBACK */
@@ -77,24 +83,38 @@ struct link {
     /* No attempt is made before this time, because the network was reported
      * gone. */
     int64_t hold_us;
-    int holds;        /* how often that wait for the network has been logged */
-    int64_t clock_ms; /* wall clock minus monotonic clock */
-    int64_t up_us;    /* when the connection came up */
+    /* How often the current wait for the network has been logged.  It is logged at
+     * most twice. */
+    int holds;
+    /* The wall clock minus the monotonic clock.  A jump in this difference shows
+     * that the wall clock has been set. */
+    int64_t clock_ms;
+    int64_t up_us; /* when the connection came up */
     /* The link is waiting for its first attempt since the start. */
     int is_first;
-    int is_hasty; /* the last redirect was followed without delay */
-    /* The last attempt ended with EAGAIN, and was retried without delay. */
+    /* Set if the last redirect was followed without delay.  The next one must then
+     * wait for a backoff, because redirects may form a loop. */
+    int is_hasty;
+    /* Set if the last attempt ended with EAGAIN and was retried at once.  A second
+     * EAGAIN in a row counts as a normal failure. */
     int has_learned;
     int is_leaving; /* planned disconnect: send nothing new */
     /* The application asked for this reconnect.  The link then stays with the
      * current server, instead of returning to the first one in the list. */
     int is_renewing;
-    int64_t suback_us;      /* deadline for the SUBACK; 0 if none is awaited */
-    int is_subscribed;      /* the initial subscriptions are answered */
-    unsigned seen_arrivals; /* the value of `arrivals` when suback_us was set */
-    int proved;             /* this connection got a PUBACK or its SUBACKs */
-    int was_used; /* this connection has sent a message or a SUBSCRIBE */
-    /* Close without DISCONNECT, so that the broker sends the will. */
+    int64_t suback_us; /* deadline for the SUBACK; 0 if none is awaited */
+    int is_subscribed; /* the initial subscriptions are answered */
+    /* The value of `arrivals` when the SUBACK timer started.  If messages have
+     * arrived since, the timer restarts instead of timing out. */
+    unsigned seen_arrivals;
+    /* This connection has had a PUBACK or its SUBACKs, which proves that it
+     * works. */
+    int proved;
+    /* This connection has sent a message or a SUBSCRIBE.  It then counts as stable
+     * only if `proved` is set. */
+    int was_used;
+    /* If set, the connection is closed without a DISCONNECT, so that the broker
+     * publishes the last will. */
     unsigned owes_will;
     /* Totals since the start.  `ends` counts failed attempts and lost
      * connections, and includes `refusals` and `timeouts`. */
@@ -104,14 +124,22 @@ struct link {
     char error[280];           /* text of the last failure */
     int error_code;            /* code of the last failure, for the log */
 
-    const struct link *sibling; /* the engine's other link, or NULL */
+    /* The engine's other link, or NULL.  Its round-trip time helps to judge how
+     * long a connection attempt of this link may wait for an answer. */
+    const struct link *sibling;
     struct postbag_path path;
-    int64_t inspected_us; /* when path was read */
-    int64_t attempt_us;   /* when the last attempt began */
-    /* Time from the start of that attempt to its CONNACK. */
+    /* When `path` was last read from the transport. */
+    int64_t inspected_us;
+    int64_t attempt_us; /* when the last attempt began */
+    /* The time from the start of the last successful attempt to its CONNACK.  The
+     * sender uses it as a first estimate of the link's speed. */
     int64_t handshake_us;
-    int is_outage; /* the network ended the last connection, not the broker */
-    uint64_t seen_bytes; /* bytes received when suback_us was set */
+    /* Set if the network, not the broker, ended the last connection.  The backoff
+     * is then capped at outage_retry_ms. */
+    int is_outage;
+    /* The bytes received when the SUBACK timer started.  If enough data has arrived
+     * since, the timer restarts instead of timing out. */
+    uint64_t seen_bytes;
     /* Network events, such as POSTBAG_ROUTE_ADDED, that are to be handled at
      * news_us. */
     unsigned news;
@@ -138,9 +166,10 @@ void postbag__link_init(struct link *l, const struct postbag_port *port,
     const struct log *log, struct postbag_transport *transport,
     const struct postbag_transport_events *events,
     const struct link_options *options);
-/* Returns 1 while a link that uses start_jitter_ms is still starting: it waits for
- * its first attempt, makes that attempt, or is on its first connection.  Returns 0
- * after any failure, and while the network is reported gone. */
+/* Returns 1 while the link is in its start-up, which start_jitter_ms may prolong.
+ * The health report does not count that time as an outage.  The start-up ends with
+ * the first failure or reconnect.  Always returns 0 without start_jitter_ms, and
+ * while the network is reported gone. */
 int postbag__link_is_starting(const struct link *l, int64_t now_us);
 /* Starts the link.  Its first attempt comes after a random part of
  * start_jitter_ms. */
@@ -148,13 +177,15 @@ void postbag__link_start(struct link *l, int64_t now_us);
 /* Does whatever is due: connects, or handles events and timeouts.  When it returns
  * LINK_WENT_DOWN, the transport has reported a result for every send. */
 enum link_change postbag__link_step(struct link *l, int64_t now_us);
-/* Records changes of the network.  `reasons` is the result of the port's `wait`;
- * its other bits are ignored. */
+/* Tells the link about changes of the network, such as a new route.  Pass the
+ * result of the port's `wait` as `reasons`.  Bits that do not concern the network
+ * are ignored. */
 void postbag__link_note_network(
     struct link *l, int64_t now_us, unsigned reasons);
-/* Refresh l->path from the transport. */
+/* Asks the transport for the state of the network path, such as its round-trip
+ * time, and stores it in l->path. */
 void postbag__link_inspect(struct link *l, int64_t now_us);
-/* When to step again. */
+/* Returns when postbag__link_step must be called again. */
 int64_t postbag__link_deadline(const struct link *l);
 /* Abort the connection, log why and back off. */
 void postbag__link_fail(struct link *l, int64_t now_us, const char *why);
@@ -176,9 +207,9 @@ void postbag__link_update(struct link *l, int64_t now_us,
 /* Turn the link off, with a DISCONNECT unless owes_will is set. */
 void postbag__link_stop(struct link *l);
 
-/* Returns 1 if messages may be sent now.  They normally wait for a pending SUBACK.
- * If a subscription and a message were pending together and the broker hung up, we
- * could not tell which of them was the cause. */
+/* Returns 1 if messages may be sent now.  Unless sends_early is set, they wait
+ * until a SUBSCRIBE is answered.  Otherwise, if the broker hung up, we could not
+ * tell whether the subscription or a message was the cause. */
 static inline int postbag__link_may_send(const struct link *l)
 {
     return l->state == LINK_UP && !l->is_leaving &&

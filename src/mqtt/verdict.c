@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Real brokers also send codes that the standard does not list for the packet,
- * such as mosquitto's PUBACK 0x95.  So an unknown code is always treated as a
- * temporary failure.
+ * Decides how to react to the reason code in a PUBACK, CONNACK or DISCONNECT.
+ *
+ * A code that is not listed here counts as a temporary failure.  Such codes must be
+ * expected, because real brokers go beyond the standard.  For example, mosquitto
+ * sends 0x95 in a PUBACK, where the standard does not allow it.
  */
 #include "mqtt/verdict.h"
 

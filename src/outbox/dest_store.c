@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Every change to a destination commits with synchronous = FULL, because programs
- * rely on the change being durable.  The engine's thread and the command-line tool
- * call these functions, each on its own connection.
+ * Stores changes to destinations, such as adding or removing one.  Every change
+ * commits with synchronous = FULL, because programs rely on it being durable.  The
+ * engine's thread and the command-line tool call these functions, each on its own
+ * connection.
  */
 #include "outbox/dest_store.h"
 
@@ -43,10 +44,10 @@ int postbag__dest_from(const char *word, enum postbag_from *out)
 /* ---- adding ---- */
 
 /*
- * Adds a destination that gets only future messages.  Its ledger counts all
- * earlier rows and bytes as passed.  The number of earlier rows equals the
- * newest seq.  The bulk lane gets the whole count, since only the sum over the
- * lanes matters.
+ * Adds a destination that gets only future messages.  To balance its ledger, all
+ * earlier rows and bytes are counted as passed.  Seqs are consecutive, so the
+ * newest seq is the number of those rows.  The whole count is stored in the bulk
+ * lane, since only the sum over the lanes matters.
  */
 static int add_from_now(struct db *db, const char *name)
 {

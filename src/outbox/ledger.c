@@ -66,9 +66,13 @@ static int release_held(const struct dest *dest)
 
 /* The rows and bytes that the counters do not account for. */
 struct deficit {
-    /* Missing from the log.  Negative if a cursor was moved back. */
+    /* The rows and bytes that are missing from the log.  The values are negative if
+     * the log has more pending rows than expected, because a cursor was moved
+     * back. */
     int64_t rows, bytes;
-    int64_t held;       /* rows that have left outbox_held uncounted */
+    /* The number of rows that are gone from outbox_held, but were never counted as
+     * delivered or dropped. */
+    int64_t held;
     int64_t put, acked; /* the newest seq, and the bulk lane's cursor */
 };
 

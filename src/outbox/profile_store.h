@@ -20,8 +20,9 @@ enum { POSTBAG__ENVELOPE_BYTES = 1024 };
 POSTBAG_CHECK int postbag__profile_read(
     struct db *db, const char *dest, const struct postbag_profile **out);
 
-/* Sets the profile in a transaction of its own, unless it is already set.
- * EINVAL: the destination's name cannot be used in SQL. */
+/* Stores `p` as the destination's profile, in a transaction of its own.  Does
+ * nothing if that same profile is stored already.  Returns EINVAL if the
+ * destination's name contains quotes or is longer than 64 bytes. */
 POSTBAG_CHECK int postbag__profile_set(
     struct db *db, const char *dest, const struct postbag_profile *p);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The options under which a destination's unconfirmed messages were sent.  They
- * are stored, because they determine which delivered rows need a receipt. */
+/* Stores in the database the receipt options under which a destination's messages
+ * were sent.  A later relay may be configured differently, and needs the stored
+ * options to know which of the delivered rows need a receipt. */
 #ifndef POSTBAG_SRC_OUTBOX_RECEIPT_OPTIONS_H
 #define POSTBAG_SRC_OUTBOX_RECEIPT_OPTIONS_H
 
@@ -22,10 +23,10 @@ enum {
     RECEIPT_OPTIONS_CURRENT
 };
 
-/* Selects the option `source` from the stored receipt options of destination ?1.
- * It yields a row only if ?3 is true and release 0.3.0 stored the options.  That
- * release does not update the history of sources (see sources.h), so only these
- * options tell which source it used. */
+/* A query for the value of the option `source` that release 0.3.0 used for
+ * destination ?1.  That release does not update the history of sources (sources.h),
+ * so the value is read from its stored receipt options.  The query yields no row if
+ * ?3 is false, or if a later release stored the options. */
 #define RECEIPT_OPTIONS_OLD_SOURCE \
     "SELECT json_extract(value, '$.source') FROM outbox_meta" \
     " WHERE ?3 AND key = '" META_RECEIPTS "' || ?1" \
@@ -36,9 +37,11 @@ enum {
 POSTBAG_CHECK int postbag__receipt_options_read(struct db *db, const char *dest,
     struct arena *texts, struct receipt_options *out);
 /* Stores the options.  Call it after postbag__receipt_on, in a transaction from
- * postbag__lease_begin.  If is_current is 0, a later read returns
- * RECEIPT_OPTIONS_STALE.  Such options are useful only to a relay that takes its
- * receipt settings from the database (receipt_inherit). */
+ * postbag__lease_begin.
+ *
+ * If is_current is 0, a later read returns RECEIPT_OPTIONS_STALE.  Stale options
+ * are still stored for the sake of receipt_inherit, with which a relay takes its
+ * receipt settings from the database. */
 POSTBAG_CHECK int postbag__receipt_options_write(struct db *db,
     const char *dest, const struct receipt_options *o, int is_current);
 

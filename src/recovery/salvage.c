@@ -90,9 +90,9 @@ static int copy_ours(struct salvage *s)
 }
 
 /*
- * Copies the operator's requests to discard topics.  A request applies only
- * under the stream id with which it was made.  So if the salvage changes that
- * id, the messages that the request covers are not discarded.
+ * Copies the operator's requests to discard the messages of a topic.  Each request
+ * is valid only for the stream id under which it was made.  If the salvage assigns
+ * a new stream id, the copied requests have no effect.
  */
 static int copy_discards(struct salvage *s)
 {
@@ -108,10 +108,12 @@ static int copy_discards(struct salvage *s)
 /* ---- receipts ---- */
 
 /*
- * Makes the unconfirmed messages pending or held again, so that they are sent
- * once more.  This is needed because the new database has no receipt tables
- * until a relay switches receipts on again.  If a lane's row of outbox_receipt
- * is lost, none of that lane's messages counts as confirmed.
+ * Makes the unconfirmed messages pending or held again, so that they are sent once
+ * more.  They cannot stay unconfirmed, because the receipt tables are later dropped
+ * from the new database (remove_receipts).
+ *
+ * If a lane's row of outbox_receipt is lost, all messages of that lane are treated
+ * as unconfirmed.
  */
 static int copy_receipts(struct salvage *s)
 {
@@ -142,9 +144,9 @@ static int copy_receipts(struct salvage *s)
         " FROM outbox_owed");
 }
 
-/* Drops the receipt tables from the new database.  This must run after the
- * application's tables are copied.  That step copies every old table that the new
- * database lacks, so it would copy the receipt tables again. */
+/* Drops the receipt tables from the new database.  This must run after
+ * postbag__salvage_application.  That function copies every old table that the new
+ * database lacks, so it would bring the receipt tables back. */
 static int remove_receipts(struct salvage *s)
 {
     return postbag__has_receipts(s->to) ? postbag__receipt_schema_remove(s->to)
@@ -153,8 +155,8 @@ static int remove_receipts(struct salvage *s)
 
 /* ---- options ---- */
 
-/* Options are read by key, which can miss damage elsewhere in outbox_meta.  This
- * scans the whole table in order to report such damage. */
+/* Scans all of outbox_meta, only to report any damage in it.  The other steps read
+ * single keys of that table, and could miss the damage. */
 static int scan_options(struct salvage *s)
 {
     return postbag__salvage_aside(s, "outbox_meta", "options");
@@ -261,10 +263,12 @@ static int sweep(struct salvage *s)
 }
 
 /*
- * If the log has lost its last rows, new rows reuse their seqs.  This step keeps
- * those new rows from counting as overtaken by a lost retained message.  It must
- * run after the application's tables are copied, because outbox_overtaken is copied
- * with them.
+ * Keeps new messages from wrongly losing their RETAIN flag.  A message loses it if
+ * outbox_overtaken has a higher seq for its topic.  If the log has lost its last
+ * rows, new rows reuse their seqs, so this step lowers the entries that point
+ * beyond the log's end.
+ *
+ * It must run after postbag__salvage_application, which copies outbox_overtaken.
  */
 static int limit_overtaken(struct salvage *s)
 {
@@ -289,9 +293,9 @@ static int copy_all(struct salvage *s)
 }
 
 /* Restores limits and profiles, and removes the new database's "unfinished" mark.
- * It checkpoints before and after removing the mark.  The checkpoints make the
- * database file complete by itself, because someone may move it to the relay's path
- * without its WAL. */
+ * Someone may move the database file to the relay's path without its WAL.  So this
+ * checkpoints before and after removing the mark, which makes the file complete by
+ * itself. */
 static int finish(struct salvage *s)
 {
     static const char settle[] = "PRAGMA main.wal_checkpoint(TRUNCATE)";

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Copies the application's schema and rows.  The old sqlite_schema may be
- * damaged like any other table, so it is first salvaged into a separate
- * database, where the application's names cannot clash with ours.  Ordinary
- * tables are copied first.  Virtual tables follow, since they store their rows
- * in ordinary ones.  Indexes, triggers and views come last.
+ * Copies the application's schema and rows from a damaged database to a new one.
+ *
+ * The old sqlite_schema may be damaged like any other table.  So its entries are
+ * first salvaged into the table `lines` of a separate database.  That database
+ * keeps our working tables apart from the application's, whose names could be the
+ * same.
+ *
+ * Ordinary tables are copied first.  Virtual tables follow, since they store their
+ * rows in ordinary ones.  Indexes, triggers and views come last.
  */
 #include "recovery/salvage_application.h"
 
@@ -27,8 +31,8 @@ static const char virtual_tables[] =
     "= 'table' AND sql LIKE 'CREATE VIRTUAL %' ORDER BY rowid";
 static const char others[] = "SELECT type, name, sql" PLAIN
                              "IN ('index', 'trigger', 'view') ORDER BY rowid";
-/* Selects the name and definition of each of SQLite's own tables that the old
- * database has. */
+/* Finds out which of SQLite's internal tables, such as sqlite_stat1, the old
+ * database has.  For each, it selects the name and a CREATE statement. */
 static const char internal_tables[] =
     "SELECT 'table', column1, 'CREATE TABLE IF NOT EXISTS ' || column1"
     " || column2 FROM (VALUES ('sqlite_sequence', '(name,seq)'),"
@@ -43,8 +47,9 @@ static const char no_lines[] =
     " AND (sql LIKE 'CREATE %' OR sql IS NULL AND type = 'index'), 0)";
 
 /*
- * Is this one of Postbag's objects? Triggers have their own namespace, so a
- * trigger's name is compared only with those of other triggers.
+ * Returns 1 if this name belongs to one of Postbag's own schema objects.  Triggers
+ * have their own namespace, so a trigger's name is compared only with those of
+ * other triggers.
  */
 static int is_ours(struct salvage *s, const char *kind, const char *name)
 {
@@ -75,10 +80,12 @@ static int copy_opaque(struct salvage *s, const struct line *l, int *whole_out)
                : POSTBAG_ENOTFOUND;
 }
 
-/* Creates an object in the new database and, for a table, copies its rows.  This
- * fails if the definition needs a collation or function that only the application
- * has.  In that case, the stored data is copied without evaluating the
- * definition.  If that fails too, the object is reported as left out. */
+/* Creates an object in the new database and, for a table, copies its rows.
+ *
+ * The CREATE statement fails if it needs a collation or function that only the
+ * application has.  The table or index is then copied as it is stored, without
+ * evaluating its definition.  If that is impossible too, the object is reported as
+ * left out. */
 static int create(struct salvage *s, const struct line *l, int *whole_out)
 {
     /* l->sql comes from the damaged file, so other text may follow the CREATE

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Makes our salvaged tables consistent with each other.
+ * Makes Postbag's salvaged tables consistent with each other.
  *
- * The counters are recomputed.  Only the old count of delivered messages is
- * carried over, and it is reduced if it exceeds what the other counts leave.
- * All remaining settled rows count as passed, even rows that had been dropped,
- * unless they are held or recorded as lost.
+ * The ledger's counters are recomputed from the salvaged rows.  A settled row is
+ * counted in the first of these ways that applies:
+ * - as held, if it is in outbox_held;
+ * - as dropped, if the new outbox_lost records it;
+ * - as delivered, until the old database's count of deliveries is used up;
+ * - as passed.  This can include rows that had in fact been dropped.
  *
- * A missing cursor restarts at the destination's first row.  So messages may be
- * sent again, with the same ids.
+ * If a cursor is lost, it restarts at the destination's first row.  Messages may
+ * then be sent again, with the same ids.
  */
 #include "recovery/salvage_ledger.h"
 
@@ -37,9 +39,10 @@
     "EXISTS (SELECT 1 FROM outbox_held e WHERE e.dest = outbox_held.dest" \
     " AND e.key = outbox_held.key AND e.priority = outbox_held.priority" \
     " AND e.seq < outbox_held.seq AND e.state <> 'dead')"
-/* These two subqueries are for an UPDATE of outbox_cursor.  They add up all
- * lanes of a destination, because lane 0 gets the counters of the whole
- * destination.  ABOVE sums over the pending rows, and HELD counts held rows. */
+/* Subqueries for the UPDATE that stores a whole destination's counters in the
+ * cursor of lane 0.  Both cover all lanes of that destination.
+ * - ABOVE(what) sums `what` over the pending rows, which are above the cursors.
+ * - HELD(which) counts the held rows that meet the condition `which`. */
 #define ABOVE(what) \
     "ifnull((SELECT sum(" what ") FROM outbox_cursor c JOIN outbox o" \
     " ON o.priority = c.lane AND o.seq > c.acked" \
@@ -247,11 +250,12 @@ static int read_known(struct salvage *s)
     return err;
 }
 
-/* Adds the seqs that are missing from the log to temp.gone, as lost.  Seqs are
- * consecutive, so a missing one was lost unless it is recorded as dropped.  Seqs
- * up to `floor` are ignored, because they may have been settled and purged.
- * `floor` comes from the cursors.  If a cursor is lost, `floor` is raised to at
- * least the log's first stored seq. */
+/* Finds the rows that the log has lost, and adds their seq ranges to temp.gone.
+ * Seqs are consecutive, so each gap is a loss, with two exceptions:
+ * - Seqs that the old database had recorded as dropped.
+ * - Seqs up to `floor` in the query, which may have been settled and purged.
+ *   `floor` is computed from the cursors.  If a cursor is lost, it is at least the
+ *   log's first stored seq. */
 static int find_gaps(struct salvage *s)
 {
     int err = read_known(s);
@@ -316,8 +320,10 @@ static int note_each(
 }
 
 /*
- * Records the part of each lost range that the destination may not have
- * received. Rows that are still in the log or held are not counted.
+ * Records a destination's losses in outbox_lost.  Of each lost seq range, it takes
+ * the part above the destination's lowest cursor, because that part may not have
+ * been delivered.  A row does not count as lost if it is still in the log or in
+ * outbox_held.
  */
 static int note_lost_log_rows(struct salvage *s, const struct dest *d)
 {
@@ -354,10 +360,12 @@ static int note_lost_held_rows(struct salvage *s, const struct dest *d)
     return note_each(s, d, &x, found);
 }
 
-/* Carries one entry of the old outbox_lost over to the new database.  The current
- * row of `old` has the entry's lo, hi, n, reason and at_ms.  The new entry covers
- * only those dropped rows that are still in the log.  Without an entry, `postbag
- * ls` would show them as published. */
+/* Carries one entry of the old outbox_lost over to the new database.  `old` is
+ * positioned on that entry, with the columns lo, hi, n, reason and at_ms.
+ *
+ * The entry is needed for dropped rows that are still in the log, because `postbag
+ * ls` would otherwise show them as published.  So the new entry covers only those
+ * rows. */
 static int keep_drop(struct salvage *s, const struct dest *d, struct stmt *old)
 {
     const char *reason = postbag__col_string(old, 3);
@@ -420,9 +428,9 @@ static int note_lost_of(struct salvage *s, const char *dest)
                              : err;
 }
 
-/* If the salvage has lost messages, saves a notice so that `postbag check`
- * warns for a day.  The notice has a wall-clock time, but no time since
- * boot. */
+/* If the salvage has lost messages, saves a notice so that `postbag check` warns
+ * for a day.  The notice is dated by the wall clock only, so its boot id and its
+ * time since boot are left empty. */
 static int report_loss(struct salvage *s)
 {
     int found = SQL_FIND(s->to,

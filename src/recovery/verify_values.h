@@ -8,9 +8,9 @@
 POSTBAG_CHECK int postbag__verify_values(
     struct db *db, const struct postbag_verify *v);
 
-/* Writes an SQL condition to `sql`, a buffer of VERIFY_NO_MESSAGE bytes.  The
- * condition is true for a row of outbox or outbox_held that is an invalid
- * message.  Evaluating it raises an error if the row's headers are not JSON. */
+/* postbag__verify_no_message writes an SQL condition that finds invalid messages in
+ * outbox or outbox_held.  The buffer `sql` must have VERIFY_NO_MESSAGE bytes.  The
+ * condition raises an SQL error for a row whose headers are not JSON. */
 enum { VERIFY_NO_MESSAGE = 3000 };
 void postbag__verify_no_message(char sql[VERIFY_NO_MESSAGE]);
 

@@ -1,16 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The statements that drop unsent rows from the log, in their order: count the
- * rows for every destination, record them in outbox_lost, delete them.  Stored
- * triggers contain these texts, so they must not change.
+ * The SQL statements that drop unsent rows from the log.  Stored triggers contain
+ * these texts, so they must not change.  The statements run in this order:
+ * 1. Count the rows in the ledger of every destination.
+ * 2. Record them in outbox_lost.
+ * 3. Delete them.
  *
- * `rows` is a condition on o, a row of the log.  It must select the same rows
- * in each statement, whatever the earlier ones have changed.  It may select
- * only rows that no destination has reserved for sending (and so none has
- * settled), and never the newest row.
+ * The argument `rows` is the SQL condition that selects the rows to drop.  In it,
+ * `o` is a row of the log.  The condition must obey three rules:
+ * - It selects the same rows in each statement, whatever the earlier statements
+ *   have changed.
+ * - It selects no row that a destination has reserved for sending.  That also
+ *   excludes all settled rows.
+ * - It never selects the newest row.
  *
- * CROSS JOIN makes SQLite find the few rows first.  Otherwise it builds an
- * index of the whole log for one statement.
+ * The statements use CROSS JOIN to make SQLite look up the few selected rows first.
+ * Otherwise it would build a temporary index of the whole log.
  */
 #ifndef POSTBAG_SRC_DROP_SQL_H
 #define POSTBAG_SRC_DROP_SQL_H
@@ -21,10 +26,11 @@
 
 /*
  * Counts the dropped rows as settled in each destination's cursor for `lane`.
- * Their bytes are counted too, except for rows that are newer than the last total
- * in outbox_sum.  No total includes those rows yet, so deleting them removes their
- * bytes from the bytes put.  To keep the ledger balanced, the settled bytes must
- * omit them too.
+ *
+ * A row's bytes are counted as settled only if a running total in outbox_sum
+ * includes the row.  Newer rows are added up from the log itself
+ * (POSTBAG__BYTES_PUT).  Deleting such a row lowers the total of bytes put, so also
+ * counting its bytes as settled would unbalance the ledger.
  */
 #define DROP_COUNT(rows, lane) \
     "UPDATE outbox_cursor SET" \

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SQL that is part of the stored schema and also of queries, which must agree
- * with it.  The texts are part of the database format: do not change them.
+ * SQL fragments that are used both in the stored schema and in queries, so that the
+ * two agree.  The texts are part of the database format: do not change them.
  */
 #ifndef POSTBAG_SRC_FRAGMENTS_H
 #define POSTBAG_SRC_FRAGMENTS_H
@@ -99,8 +99,10 @@ enum { POSTBAG__LOST_MOST = 1000 };
  * - Entries that are not `exact`.  They hold only totals.
  * - Entries with the reason "limit".  Rows dropped for that reason are deleted at
  *   once, so a row that is still stored cannot be one of them.
- * The view outbox_status does not exclude the second kind.  So
- * postbag__lost_correct fixes the entries that would mislead the view.
+ *
+ * The view outbox_status uses the _IN_VIEW variant below.  There, a "limit" entry
+ * does match a bulk row, and could show it as dropped by mistake.
+ * postbag__lost_correct repairs such entries.
  */
 #define POSTBAG__LOST_COVERS_ROW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact AND l.reason <> 'limit')"
@@ -140,10 +142,10 @@ enum { POSTBAG__LOST_MOST = 1000 };
     "coalesce(h.attempts, (SELECT k.attempts" POSTBAG__OF_ROW_LATE \
     ", o.seq <= c.sent_hi AND NOT " POSTBAG__ROW_IS_PASSED ")"
 
-/* A GLOB pattern that matches a text with a control character, on which a
- * broker may disconnect, as mosquitto does (MQTT 5, 1.5.4).  The pattern is
- * *[U+01-U+1F U+7F-U+9F]*.  It is built by a single char() call, because a
- * trigger evaluates it at each put. */
+/* A GLOB pattern that finds control characters, U+01 to U+1F and U+7F to U+9F,
+ * anywhere in a text.  A broker may disconnect if it gets one (MQTT 5, 1.5.4), as
+ * mosquitto does.  A trigger evaluates the pattern at each put, so for speed it is
+ * built by a single char() call. */
 #define POSTBAG__CONTROL_PATTERN "char(42, 91, 1, 45, 31, 127, 45, 159, 93, 42)"
 
 /* The name of the trigger that refuses puts by plain SQL while the file system

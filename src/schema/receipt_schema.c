@@ -52,11 +52,14 @@ static const char add[] =
     " END;"
 
     /*
-     * If a relay without receipts runs on this database, the rows that it
-     * settles stay unconfirmed.  No limit counts them, so they could fill the
-     * disk.  The next two triggers count those rows, and pause the destination
-     * when they reach max_rows or max_bytes.  Such a relay is recognized because
-     * its lease epoch differs from the epoch in outbox_receipt.
+     * The next two triggers keep a relay that does not use receipts from filling
+     * the disk.  The rows that such a relay settles stay unconfirmed, so they are
+     * not purged, and no size limit counts them.  The first trigger counts those
+     * rows.  The second pauses the destination when they reach max_rows or
+     * max_bytes.
+     *
+     * Such a relay does not update the epoch in outbox_receipt.  So the trigger
+     * recognizes it by that epoch differing from the lease's.
      */
     "CREATE TRIGGER outbox_receipt_extra AFTER UPDATE OF acked ON outbox_cursor"
     " BEGIN UPDATE outbox_receipt SET"
@@ -95,8 +98,9 @@ static const char drop[] =
     " WHERE key = '" META_SCHEMA_OLDEST "' AND NOT EXISTS"
     " (SELECT 1 FROM outbox_meta WHERE key = '" META_SCHEMA_FILLED "')";
 
-/* Checks for one of our columns.  The table's name alone would prove nothing,
- * since an application may have its own table named outbox_receipt. */
+/* Returns 1 if the receipt tables exist.  It looks for one of our columns, not just
+ * for the table, since an application may have its own table named
+ * outbox_receipt. */
 int postbag__has_receipts(struct db *db)
 {
     return postbag__has_column(db, "outbox_receipt", "purge_upto");

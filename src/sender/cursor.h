@@ -1,23 +1,26 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The cursor of each lane, and its *look-ahead*: the list in RAM of the next
- * rows after the cursor (outbox/lane.h).
+ * Tracks how far each lane has been sent.  A lane has a cursor, up to which all its
+ * rows are settled.  It also has a *look-ahead*: the list in RAM of the next rows
+ * after the cursor (outbox/lane.h).
  *
- * All rows of a lane up to its cursor are settled.  The cursor moves in RAM, in
- * postbag__cursor_settle, and is saved after ack_batch rows or ack_delay_ms.
- * That bounds both the flash writes and the duplicates after a crash.  Settled
- * rows count towards max_rows and max_bytes until the save, so a save is also
- * due when they reach a quarter of either limit.  A save is not synced, so a
- * power cut can undo several.  Cursors and crash marks (crash_marks.h) commit
- * together.  Between two saves, a lane sends at most 2 * window + 1 new rows, or
- * more with batches.
+ * The cursor moves in RAM, in postbag__cursor_settle.  Frequent saves would wear
+ * the flash, and rare ones would mean many duplicates after a crash.  So it is
+ * saved:
+ * - after ack_batch rows or ack_delay_ms;
+ * - when the settled but unsaved rows reach a quarter of max_rows or max_bytes,
+ *   because they count towards those limits until the save.
  *
- * The *reservation* (sent_hi) is the seq up to which a lane's rows are reserved.
- * It is raised and committed before any row above it is sent, dropped or passed.
- * SQL triggers drop and count only the rows above it.  So the relay and a trigger
- * never settle the same row.
- * - A probe may send a row beyond the look-ahead (retry/pass.c).  It settles
- *   nothing, so it needs no reservation.
+ * Between two saves, a lane sends at most 2 * window + 1 new rows, or more with
+ * batches.  A save is not synced, so a power cut can undo several saves.  The crash
+ * marks (crash_marks.h) are saved in the same commit.
+ *
+ * The *reservation* (sent_hi) keeps the relay and the SQL triggers from settling
+ * the same row.  It is a seq in each lane.  Triggers drop only rows above it.
+ * Before the relay sends, drops or passes a row above it, the relay raises it and
+ * commits.  There are three special cases:
+ * - A probe may send a row beyond the look-ahead (retry/pass.c) without reserving
+ *   it, because such a probe settles nothing.
  * - While the link is down, the reservation is lowered, so that the triggers can
  *   drop more rows.
  * - With receipts, the reservation is synced before bulk is sent.  Otherwise a
@@ -40,7 +43,8 @@ struct cursor {
     struct flow *flow;
 
     int64_t newest; /* highest seq of the log at the last refresh */
-    /* When a cursor first moved after the last save; 0 if none has. */
+    /* When a cursor first moved after the last save, or 0 if none has moved.  The
+     * next save is due ack_delay_ms after this time. */
     int64_t unsaved_us;
     /* The highest bulk seq whose reservation is known to be synced to disk. */
     int64_t synced_hi;
@@ -51,9 +55,9 @@ struct cursor {
     int is_stalled[POSTBAG__LANES]; /* the lane waits for receipts */
     struct lane lanes[POSTBAG__LANES];
     struct crash_marks marks;
-    /* The highest seq in outbox_overtaken.  That table lists the retained messages
-     * that have overtaken older ones on their topic.  A row with a higher seq need
-     * not be looked up there. */
+    /* The highest seq in outbox_overtaken, which lists the retained messages that
+     * have overtaken older ones on their topic.  It saves queries: a row with a
+     * higher seq cannot have been overtaken. */
     int64_t overtaken_to;
 };
 
@@ -65,20 +69,22 @@ POSTBAG_CHECK int postbag__cursor_begin(struct cursor *c);
 void postbag__cursor_abandon(struct cursor *c);
 void postbag__cursor_set_offline(struct cursor *c, int is_offline);
 void postbag__cursor_set_stalled(struct cursor *c, int lane, int is_stalled);
-/* Does the log have unsettled rows? */
+/* Returns 1 if the log has unsettled rows. */
 int postbag__cursor_has_backlog(const struct cursor *c);
-/* Returns the seq up to which all lanes are settled.  With only_saved, rows that a
- * crash would bring back do not count as settled. */
+/* Returns the seq up to which all lanes are settled.  If only_saved is set,
+ * progress that is not yet saved in the database is ignored. */
 int64_t postbag__cursor_passed(const struct cursor *c, int only_saved);
 
 /* Reads the lane's next rows from the log into its list in RAM, the look-ahead.
  * `newest_held` is the highest seq in outbox_held. */
 POSTBAG_CHECK int postbag__cursor_scan(
     struct cursor *c, int lane, int64_t newest_held);
-/* Call before a reserved row is sent.  Syncs the WAL if necessary, so that a power
- * cut cannot undo the transaction that put the row.  With receipts, the row's
- * reservation is synced too.  If a power cut undid the reservation, drop_oldest
- * could drop the row while it is still unconfirmed. */
+/* Call this before a reserved row is sent.  It syncs the WAL if necessary, so that
+ * a power cut cannot undo the put of a message that has been sent.
+ *
+ * With receipts, it also makes sure that a bulk row's reservation is synced.
+ * Otherwise a power cut could undo the reservation, and drop_oldest could then drop
+ * the row while it is unconfirmed. */
 POSTBAG_CHECK int postbag__cursor_sync(struct cursor *c, int lane, int64_t seq);
 /* Reserves the lane's rows up to seq for sending.  Commits only if seq is not
  * reserved yet. */

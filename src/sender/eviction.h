@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Deletes messages to make room; engine/reclaim.h decides when.  Each call is
- * one short step, with at most `most` rows.  It returns 1 if another step should
- * follow, 0 if there is nothing to do now, or an error.
+ * Deletes messages to make room.  engine/reclaim.h decides when.
+ *
+ * Each call of these functions is short, and deletes no more rows than its argument
+ * `most`.  It returns 1 if another call should follow, 0 if there is nothing to do
+ * now, or an error.
  */
 #ifndef POSTBAG_SRC_SENDER_EVICTION_H
 #define POSTBAG_SRC_SENDER_EVICTION_H

@@ -1,25 +1,30 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Limits the size of the held queue.
+ * Limits the size of the held queue, in one of two ways.
  *
- * If the user has set held_max_rows or held_max_bytes, those are the limit, and
- * new messages stay in the log when it is reached.
+ * If the user has set held_max_rows or held_max_bytes, the limit is fixed.  When
+ * the queue reaches it, new messages stay in the log.
  *
- * Otherwise the queue has a share of the disk: three quarters of the sum of its
- * own size and the free space.  The share is at least an eighth of the disk or 16
- * MiB, whichever is less.  The options max_rows and max_bytes can lower the share,
- * at most down to the defaults of held_max_rows and held_max_bytes.  When the
- * queue exceeds its share, refused messages are dropped (retry/pass.c).  If they
- * may not be dropped, those defaults stop the queue's growth.
+ * Otherwise the queue may fill a *share* of the disk:
+ * - The share is three quarters of the space that the queue could use, which is its
+ *   own size plus the free space.
+ * - On a nearly full disk it is still 16 MiB, or an eighth of the disk if that is
+ *   less.
+ * - The options max_rows and max_bytes also limit the queue, but never to less than
+ *   10,000 rows or 16 MiB.  These are the defaults of held_max_rows and
+ *   held_max_bytes.
+ *
+ * When the queue exceeds its share, refused messages are dropped (retry/pass.c).
+ * If dropping is not allowed, those two defaults act as a fixed limit instead.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_LIMIT_H
 #define POSTBAG_SRC_SENDER_HELD_LIMIT_H
 
 #include "sender/context.h"
 
-/* A held queue of up to this many rows counts as small.  Rows enter and leave a
- * small queue with one commit each, and such a queue is assumed to fit on any
- * disk. */
+/* A held queue of up to this many rows counts as small.  A small queue is assumed
+ * to fit on any disk.  Its rows are added and removed one per commit, instead of in
+ * groups. */
 enum { HELD_FEW = 100 };
 
 struct held_limit {
@@ -32,15 +37,17 @@ struct held_limit {
      * space is unknown.  The defaults stand in for the limits that the user has
      * not set. */
     int is_fixed;
-    /* The queue is far from full.  With fixed limits, it is below half of them.
-     * Otherwise it is very small, or takes less than an eighth of the space that
-     * it could use. */
+    /* Set if the queue is far from full, so that rows may be moved into it freely.
+     * With fixed limits, the queue must be below half of them.  With a share of the
+     * disk, it must be very small, or take less than an eighth of the space that it
+     * could use. */
     int is_ample;
-    /* The number of rows by which the queue exceeds its share of the disk.  It
-     * rises above 0 only when the queue grows.  So no row is dropped merely
+    /* The number of rows to drop because the queue exceeds its share of the disk.
+     * It stays 0 until the queue itself grows, so that no row is dropped merely
      * because other files fill the disk. */
     int64_t excess;
-    int64_t measured_rows; /* held and dead rows at the last update */
+    /* The number of held and dead rows at the last update, to detect growth. */
+    int64_t measured_rows;
 };
 
 /* Recomputes the limits.  Set `drops_excess` if the caller drops the rows that
@@ -49,11 +56,12 @@ struct held_limit {
 POSTBAG_CHECK int postbag__held_limit_update(struct held_limit *l,
     struct sender_context *ctx, const struct held_stats *held,
     int drops_excess);
-/* May one more row be held?  Bulk rows may fill only 7/8 of a limit, so that
- * urgent rows still find room. */
+/* Returns 1 if a queue with these rows and bytes has room for one more row.  Bulk
+ * rows may fill only 7/8 of a limit, so that urgent rows still find room. */
 int postbag__held_limit_allows(
     const struct held_limit *l, int64_t rows, int64_t bytes, int is_bulk);
-/* Sets is_reached.  Returns 1 if that has changed. */
+/* Updates l->is_reached for a queue with these rows and bytes.  Returns 1 if the
+ * flag has changed. */
 int postbag__held_limit_watch(
     struct held_limit *l, int64_t rows, int64_t bytes);
 

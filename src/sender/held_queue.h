@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The held queue (table outbox_held) has copies of the rows that the cursor has
- * passed although they are not delivered.  Such a row waits for a retry, waits
- * behind an older row of its key, or is a dead letter.  When the queue is full,
- * new messages stay in the log.
+ * The held queue (table outbox_held) lets the cursor move past rows that are not
+ * delivered, by keeping copies of them.  Such a row waits for a retry, waits behind
+ * an older row of its key, or is a dead letter.  A message that an operator replays
+ * is a held row too.  When the queue is full, new messages stay in the log.
  *
- * A commit that delivers, drops or dead-letters a row is synced (DB_FULL), because
- * it lets the next row of the key be sent.  After each commit, the queue's state
- * is read again ("refreshed").  An SQL trigger chooses the key's next row.  It
- * takes the oldest message and not the one that was held first, because after a
- * crash rows can enter the queue out of order.  A message that an operator replays
- * is a held row too, and follows the same rules.
+ * When a held row is delivered, dropped or made dead, an SQL trigger releases the
+ * next row of its key.  The trigger chooses the oldest message.  That need not be
+ * the one that was held first, because after a crash rows can enter the queue out
+ * of order.  The commit is synced (DB_FULL), so that a power cut cannot undo it
+ * after the released row has been sent.
+ *
+ * struct held_queue caches the table's state.  That state is read again
+ * ("refreshed") after each commit.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_QUEUE_H
 #define POSTBAG_SRC_SENDER_HELD_QUEUE_H
@@ -32,19 +34,23 @@ struct held_queue {
 
     struct held_stats stats;
     struct held_limit limit;
-    /* Rows that exceed the queue's share of the disk are dropped. */
+    /* Set if rows are to be dropped when the queue exceeds its share of the
+     * disk. */
     int drops_excess;
     /* Seqs of rows that the broker has accepted, but that are still in the
      * table. */
     int64_t delivered[HELD_GROUP];
     int delivered_count;
-    int64_t delivered_us; /* when the first of those was acknowledged */
+    /* When the first row in `delivered` was acknowledged.  The deadline for
+     * removing those rows from the table counts from this time. */
+    int64_t delivered_us;
     /* When the next retry is due; INT64_MAX if there is none. */
     int64_t retry_ms;
     /* When the next dead letter is requeued; INT64_MAX if none will be. */
     int64_t requeue_ms;
     int is_stale; /* the queue's state must be read from the database again */
-    /* Counts those reads, so that other modules can notice one. */
+    /* Counts how often the state was read from the database.  Other modules compare
+     * it with an earlier value to notice that the state may have changed. */
     uint32_t refreshes;
     /* Set if there may be dead letters to drop because of the dead_max_* limits. */
     int may_trim;
@@ -79,11 +85,12 @@ struct due postbag__held_queue_backoff(
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e);
 enum hold_kind {
-    HOLD_DUE,         /* the row may be sent at once */
-    HOLD_RETRY,       /* the row is retried after a backoff */
-    HOLD_PARKED,      /* waits until a probe succeeds */
-    HOLD_BEHIND,      /* waits for an older row of its key */
-    HOLD_DEAD,        /* this kind and all later ones make a dead letter */
+    HOLD_DUE,    /* the row may be sent at once */
+    HOLD_RETRY,  /* the row is retried after a backoff */
+    HOLD_PARKED, /* waits until a probe succeeds */
+    HOLD_BEHIND, /* waits for an older row of its key */
+    /* A dead letter.  Code relies on the dead kinds being last in this enum. */
+    HOLD_DEAD,
     HOLD_DEAD_FOR_NOW /* dead, but requeued after dead_requeue_s */
 };
 /* Settles the row by copying it to the queue. */
@@ -92,24 +99,26 @@ POSTBAG_CHECK int postbag__held_queue_add(struct held_queue *h, int lane,
 /* Copies the row in the caller's transaction, but does not settle it. */
 POSTBAG_CHECK int postbag__held_queue_copy(struct held_queue *h, int lane,
     const struct entry *e, enum hold_kind kind, const char *error);
-/* Call at a clean stop.  An unsettled row keeps the cursor from passing later rows
- * that are already delivered, and those would be sent again after the restart.  So
- * this moves such unsettled rows to the held queue, as far as there is room. */
+/* Call this at a clean stop, to avoid duplicates after the restart.  The cursor
+ * cannot pass an unsettled row, so delivered rows after that row would be sent
+ * again.  This function moves such unsettled rows to the held queue, as far as
+ * there is room. */
 POSTBAG_CHECK int postbag__held_queue_add_overtaken(struct held_queue *h);
 
 /* ---- held rows ---- */
 
-/* Returns 1 if this held row must stay in the table for now.  That is so while it
- * is in flight, and while it is ahead of the saved cursor.  In the second case, a
- * crash would make the relay find the row in the log again, and a removed row
- * would be counted twice. */
+/* Returns 1 if this held row must not be removed yet.  There are two reasons:
+ * - The row was sent, and its result is not stored yet.
+ * - The saved cursor has not passed the row.  After a crash, the relay would find
+ *   the row in the log again, and would count it a second time. */
 int postbag__held_queue_is_pinned(
     const struct held_queue *h, int lane, int64_t seq);
 /* Fetches the lane's next due row, skipping the first `skip`.  Returns 1, 0 if
  * there is none, or an error. */
 POSTBAG_CHECK int postbag__held_queue_next(
     struct held_queue *h, const struct turn *t, int64_t skip, struct row *out);
-/* After a step has tried the due rows: find when to try again. */
+/* Computes h->retry_ms, the time of the next retry.  Call it after a step has tried
+ * the rows that were due. */
 POSTBAG_CHECK int postbag__held_queue_plan(
     struct held_queue *h, int64_t now_us);
 /* Call when a held row is delivered.  Removes the row now, or leaves it for
@@ -137,7 +146,8 @@ POSTBAG_CHECK int postbag__held_queue_remove(
 
 /* ---- dead letters ---- */
 
-/* Call after committing a dead letter. */
+/* Call this after committing a dead letter.  It reports the dead letter, and
+ * refreshes the queue's state. */
 void postbag__held_queue_note_dead(struct held_queue *h, const char *error);
 POSTBAG_CHECK int postbag__held_queue_requeue(
     struct held_queue *h, int64_t now_us);

@@ -3,20 +3,24 @@
  * Workarounds for faults in how Paho creates and destroys client handles.  The
  * faults were seen in 1.3.12, and the workarounds are used with every version.
  *
- * A handle that lost its connection keeps acknowledgements, queued commands and
- * packet IDs that would mix with the next session, and it leaks (issues 1383,
- * 1406, 1615).  So each attempt gets a new handle.
+ * Each connection attempt gets a new handle.  A handle that has lost its connection
+ * leaks memory.  It also keeps old acknowledgements, queued commands and packet
+ * IDs, which would get mixed into the next session (Paho issues 1383, 1406, 1615).
  *
- * When a process destroys its last handle, Paho stops its threads and releases
- * its mutex meanwhile.  A connect at that moment would rely on threads that are
- * ending.  The receive thread can also crash (issues 1219, 1669).  So handles
- * are created and destroyed under one lock, and never within a callback.
+ * Handles are created and destroyed under one lock, and never within a callback.
+ * When a process destroys its last handle, Paho stops its threads, and unlocks its
+ * own mutex while it does.  A connect at that moment would rely on threads that are
+ * ending.  Paho's receive thread can also crash (Paho issues 1219, 1669).
  *
- * Some leaks remain.  Each start of Paho's TLS variant takes an OpenSSL ex_data
- * index, 56 bytes, even for tcp://.  Over 500 connections the resident size
- * grew by 0 to 92 bytes each over TCP, 51 to 240 with mutual TLS, and 40 in a
- * build without TLS (a bare Paho program: 90 to 98, and 8 without TLS).
- * test_paho_long checks this; the engine's backoff keeps reconnects rare.
+ * Some small leaks remain.  For example, each time Paho's TLS build starts up, it
+ * allocates an OpenSSL ex_data index of 56 bytes, even for tcp://.  The engine's
+ * backoff keeps reconnects rare, and test_paho_long checks the growth.  Measured
+ * over 500 connections, the resident size grew by this much per connection:
+ *
+ *                        Postbag          a bare Paho program
+ *   TCP                  0 to 92 bytes    90 to 98 bytes
+ *   mutual TLS           51 to 240 bytes
+ *   build without TLS    40 bytes         8 bytes
  */
 #include "workarounds.h"
 

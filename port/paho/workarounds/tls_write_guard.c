@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.12 to 1.3.16, which free memory twice after a failed
- * write.  write_guard.c describes the fault.  This file handles TLS connections, by
- * hiding the failure from Paho.
+ * Hides failed writes on TLS connections from Paho.  This is a workaround for Paho
+ * 1.3.12 to 1.3.16, which free memory twice after a failed write.  write_guard.c
+ * describes that fault.
  *
- * Hiding the failure also preserves an error message.  With TLS 1.3, a broker
- * rejects our certificate only after our side of the handshake is done.  It sends
- * an alert and hangs up, so the write of CONNECT can fail.  If Paho saw that
- * failure, it would give up without reading the alert.
+ * Hiding the failure also lets us learn why a broker has rejected our certificate.
+ * With TLS 1.3, the broker does that only after our side of the handshake is done.
+ * It sends an alert with the reason and hangs up, so our write of CONNECT can fail.
+ * If Paho saw that failure, it would give up without reading the alert.
  */
 #include <openssl/err.h>
 #include <sys/socket.h>
@@ -52,16 +52,18 @@ static long on_write_block(BIO *bio, int what, const char *data, size_t len,
 }
 
 /*
- * Makes Paho's next write, which must have `len` bytes, send `bytes` instead.
- * Returns 1 on success.
+ * Arranges that `bytes` are sent in place of the data of Paho's next write.  That
+ * write must also be `len` bytes long.  Returns 1 on success.
  *
- * We write `bytes` and pretend that the socket would block, so OpenSSL keeps them
- * as an encrypted record.  OpenSSL then treats Paho's write of the same length as a
- * retry of ours: it sends the kept record, and never reads Paho's bytes.
+ * We pass `bytes` to OpenSSL, and pretend that the socket would block.  OpenSSL
+ * then keeps them as an encrypted record, and expects a retry.  It takes Paho's
+ * next write for that retry: it sends the kept record, and never reads Paho's data.
  *
- * This fails if Paho has an unfinished write, because OpenSSL refuses a retry from
- * a different buffer.  It is not tried while a handshake message is pending,
- * because OpenSSL would keep that message instead of our record.
+ * The function returns 0 in two cases:
+ * - Paho has an unfinished write.  OpenSSL then refuses our write, as a retry from
+ *   the wrong buffer.
+ * - A handshake message is pending.  OpenSSL would keep that message instead of our
+ *   record.
  */
 int postbag__paho_tls_replace_write(
     struct paho *t, const void *bytes, size_t len)

@@ -21,9 +21,12 @@ void stderr_queue_stop(void);
  * thread may call this. */
 bool stderr_queue_add(const char *text, size_t len);
 /* Wait briefly until the queued lines are written, so that a crash right afterwards
- * does not lose them.  All calls together wait at most one second per minute.
- * After a timeout, further calls return at once; they wait again only after the
- * queue has become empty.  Only one thread may call this at a time. */
+ * does not lose them.  Only one thread may call this at a time.
+ *
+ * Two rules keep a blocked stderr from slowing the caller down:
+ * - All calls together wait for at most one second per minute.
+ * - After a wait has timed out, calls return at once until the queue has been
+ *   emptied. */
 void stderr_queue_sync(void);
 
 #endif

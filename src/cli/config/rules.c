@@ -122,10 +122,11 @@ static const char *parse(struct span line, struct parsed *out)
         return "has a QoS other than 0, 1 or 2";
     out->is_qos0 = !has_qos || *words[at].text == '0';
     at += has_qos;
-    /* Without a QoS, a mistyped direction could be mistaken for a prefix.  To catch
-     * that, a line without a QoS must give either two prefixes or none.  If the
-     * line has no direction either, its first prefix must be empty or end in a
-     * slash. */
+    /* The remaining words are the prefixes.  On a line without a QoS, a mistyped
+     * direction would be taken for a prefix.  Two rules catch that mistake:
+     * - Such a line must have either two prefixes or none.
+     * - If it has no direction either, its first prefix must be empty or end in a
+     *   slash. */
     if (count - at > 2 ||
         (!has_qos && at < count &&
             (count - at != 2 || (at == 1 && !looks_like_prefix(words[at])))))

@@ -14,10 +14,10 @@ int notify(const char *text);
  * Returns -1 if the watchdog is off. */
 int notify_watchdog_ms(void);
 
-/* Say whether the main thread is waiting for consumers' `exec` programs to end.
- * While it waits, the threads that run those programs send WATCHDOG=1 in its
- * place.  Each program has a time limit, so the watchdog still detects a
- * hang. */
+/* Call this with 1 when the main thread starts to wait for the consumers' `exec`
+ * programs to end, and with 0 afterwards.  During that wait, the threads that run
+ * those programs send WATCHDOG=1 instead of the main thread.  This cannot hide a
+ * hang for long, because each program has a time limit. */
 void notify_set_waiting(int is_waiting);
 /* A thread that runs an `exec` program calls this, as often as it likes.  It
  * sends WATCHDOG=1 if that is due and notify_set_waiting(1) is in effect. */

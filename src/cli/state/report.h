@@ -18,8 +18,9 @@ struct reserved {
     /* The numbers of reserved messages that the relay had seen when it wrote
      * that file. */
     int64_t bulk, urgent;
-    /* The numbers of reserved messages that were put in the last 3 s and are newer
-     * than the relay's state file. */
+    /* The numbers of reserved messages that were put after the relay wrote its
+     * state file, and within the last 3 s.  They are used to estimate how many more
+     * messages are in flight than that file says. */
     int64_t new_bulk, new_urgent;
     /* For each lane, the highest seq that is certainly delivered, or 0. */
     int64_t delivered_to[REPORT_LANES];

@@ -1,47 +1,51 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Identifies a command: its source, its id and a hash of its content.
+ * Identifies a command, so that the inbox can recognize a redelivery.  The identity
+ * is the command's source, its id and a hash of its content.
  *
  *   search.c            searches a frame for the id, and hashes the content
  *   event.c             reads the attributes of a structured CloudEvent
  *   identity_options.c  parses the options; pure, and linked by every engine
  *
- * Option identity lists the locations to search for the id, in order:
- *   cloudevents  both user properties `id` and `source`; or these members of
- *                the payload if its type is application/cloudevents+json
+ * The option `identity` lists the locations that are searched for the id, in order.
+ * An empty value does not count as an id.  The possible locations are:
+ *   cloudevents  the user properties `id` and `source`, if both exist; or those
+ *                members of a payload of type application/cloudevents+json
  *   id           user property `id`
  *   correlation  MQTT 5 correlation data
  *   json:PATH    a string or integer in a JSON payload
  *   topic:N      the N-th level of the topic
  *   query:NAME   a parameter of the URL query that ends the topic
  *   {...}/{...}  several of these, as a template (inbox/template.h)
- * An empty value does not count as an id.  If the payload has both the id and a
- * member `source`, that member is the source.  Otherwise the source is the user
- * property `source`, or "" if there is none.
  *
- * If no location has an id, the search is repeated with the attributes of a
- * structured event added as user properties (event.h).  This search comes last, so
- * that a command keeps the id under which an earlier release stored it.  Trace ids
- * and `correlationid` are never used, because many commands share them.
+ * A consumer can have its own list, which replaces the option.  For other
+ * consumers, a cloud service's rule can add one location.  That location is
+ * searched first if the option has its default value, and otherwise last.
  *
- * A consumer's own list replaces the option `identity`.  Without such a list, a
- * cloud service's rule can add one location.  That location is searched first if
- * the option has its default value, and otherwise last.
+ * If no id is found, the search is repeated.  This time, the attributes of a
+ * structured event count as user properties too (event.h).  They are not used in
+ * the first search, so that a command keeps the id under which an earlier release
+ * stored it.  Trace ids and `correlationid` are never used, because many commands
+ * share them.
  *
- * For a command without an id, option no_identity decides:
- *   dead         found is 0; the id is a hash of topic and payload, so that a
- *                redelivery still makes no second row
- *   hash         the same id, but found is 1
- *   unprotected  16 random bytes
+ * If there is still no id, the option no_identity decides:
+ *   dead         The id is a hash of topic and payload, so that a redelivery
+ *                adds no second row.  `found` in struct identity is 0.
+ *   hash         The id is that same hash, but `found` is 1.
+ *   unprotected  The id is 16 random bytes.
+ *
+ * The source is the payload's member `source`, if it has one and the id came from
+ * the payload too.  Otherwise it is the user property `source`, or else "".
  *
  * The *content hash* covers topic, payload and content type.  If the id is the
  * correlation data, it also covers the response topic, because two requesters may
- * use the same number.
+ * use the same correlation data.
  *
- * The inbox stores the *stable hash*, which equals the content hash except in two
- * cases.  For a structured event with an id, it omits the attributes that change
- * between deliveries.  And a cloud service's rule can leave parts out.  Rows that
- * release 0.1.0 stored have the content hash.
+ * The inbox stores a variant of it, the *stable hash*.  That omits:
+ * - for a structured event with an id, the attributes that change between
+ *   deliveries;
+ * - any parts that a cloud service's rule excludes.
+ * Release 0.1.0 stored the content hash instead.
  *
  * Only one thread at a time may use an identifier.
  */
@@ -96,11 +100,14 @@ POSTBAG_CHECK int postbag__identify(
  * the event's attributes are added as user properties. */
 const struct postbag_frame *postbag__identified_frame(
     const struct identifier *i);
-/* Expand a template (template.h) with values from the frame. */
+/* Expands the template `text` (template.h) with values from the frame that was last
+ * passed to postbag__identify. */
 POSTBAG_CHECK int postbag__identifier_expand(
     struct identifier *i, const char *text, char out[TEMPLATE_RESULT_SIZE]);
-/* Returns 1 if the last identified frame, with its topic replaced by `topic`, has
- * the content hash `hash`. */
+/* Compares a stored command with the frame that was last passed to
+ * postbag__identify.  Returns 1 if the stored `hash` equals that frame's content
+ * hash or stable hash.  Both are computed with `topic` in place of the frame's
+ * topic, because a repeated request may have a new request number in its topic. */
 int postbag__identity_matches(const struct identifier *i, const char *topic,
     const uint8_t hash[SHA256_BYTES]);
 
@@ -114,13 +121,13 @@ const char *postbag__frame_property(
  * stored as a blob. */
 void postbag__identity_set_id(
     struct identity *to, const void *bytes, size_t len, int is_text);
-/* Writes a text for the user that says where an id was found, and which option
- * selects another location.  `place` is the field of that name in struct
- * identity. */
+/* Writes an explanation for the user: where the command's id was found, and which
+ * option selects another location.  Pass the field `place` of struct identity. */
 void postbag__identity_origin(
     char out[IDENTITY_ORIGIN_SIZE], const char *place);
-/* Derives the id under which a command is stored if it reuses a known id with
- * other content.  The same id and content always give the same result. */
+/* Derives a new id for a command that has the id of a stored command, but different
+ * content.  The command is stored under the new id.  The same id and content always
+ * give the same new id. */
 void postbag__identity_derive(
     const struct identity *from, struct identity *out);
 

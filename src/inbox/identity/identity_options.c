@@ -17,7 +17,8 @@ static int has_prefix(const char *word, size_t len, const char *name)
     return len > strlen(name) && memcmp(word, name, strlen(name)) == 0;
 }
 
-/* Returns the number (1 to 999), or 0 if the text is invalid. */
+/* Parses the N of the location topic:N.  Returns that number (1 to 999), or 0 if
+ * the text is invalid. */
 static uint32_t parse_segment(const char *digits, size_t len)
 {
     uint32_t n = 0;
@@ -115,7 +116,8 @@ int postbag__id_field_parse(struct id_location *p, const char *word, size_t len)
     return 1;
 }
 
-/* A template_lookup for validation. It gives each valid field a dummy value. */
+/* A template_lookup that only validates a template's fields.  It gives each valid
+ * field a dummy value. */
 static int check_field(
     void *ctx, const char *name, size_t len, char value[TEMPLATE_VALUE_SIZE])
 {

@@ -1,27 +1,30 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Ends feedback loops: a handler publishes to a topic that a consumer
- * subscribes to, the message comes back as a command, and so on.
+ * Ends feedback loops.  In such a loop, a handler publishes to a topic that a
+ * consumer subscribes to.  The message comes back as a command, the handler
+ * publishes again, and so on.
  *
- * Programs may send commands to themselves on purpose, so such a message is
- * handled like any other, but it is traced.  If a handler puts a message that one
- * of our own filters matches, the handler's transaction records it in outbox_meta.
- * When the message comes back, it is recognised by its id or payload, whatever the
- * envelope.  The commands that descend from one such message are a chain.  Each
- * command that extends the chain uses some of the chain's budget, which is
- * inbox_loop_limit.  A message beyond the budget is still published, but it is
- * dead-lettered when it comes back.
+ * A program may also send commands to itself on purpose.  So such commands are
+ * handled normally, up to a limit:
+ * 1. A handler puts a message that one of our own filters matches.  The handler's
+ *    transaction records that message, an *echo*, in outbox_meta.
+ * 2. When the echo comes back, it is recognised by its id or its payload.
+ * 3. Its handler may put further echoes.  All echoes that descend from the first
+ *    one form a *chain*.  Each command that extends the chain uses some of the
+ *    chain's budget, which is inbox_loop_limit.
+ * 4. Once the budget is spent, an echo is still published, but it is dead-lettered
+ *    when it comes back.
  *
- * Nothing is written for handlers that publish to other topics, and messages that
- * are put outside handlers are never limited.  These keys of outbox_meta are used,
- * and the number of each kind is bounded:
+ * Messages on other topics cause no extra writes.  Messages that are put outside a
+ * handler are never limited.
+ *
+ * The module stores a bounded number of these keys in outbox_meta:
  *
  *   consumer:*  the filter of each consumer, for workers in any process
  *   echo:*      the messages that are expected back
  *   echo#*      how much of its budget each chain has used
  *
- * loops.c has all of the code.  Calls that write are part of the caller's
- * transaction.
+ * Functions that write do so in the caller's transaction.
  */
 #ifndef POSTBAG_SRC_INBOX_LOOPS_H
 #define POSTBAG_SRC_INBOX_LOOPS_H
@@ -42,7 +45,8 @@
 /* Counts our own messages that come back.  Start with all zeros. */
 struct echo_counter {
     uint32_t count;
-    int64_t end_us; /* of the current period */
+    /* When the current counting period ends, and `count` starts again from 0. */
+    int64_t end_us;
 };
 
 /* Stores the consumer's filter, so that workers in any process can tell which of
@@ -74,10 +78,12 @@ POSTBAG_CHECK int postbag__loops_trace(
     struct db *db, int64_t arrival, struct echo *out);
 /* Call before the handler, to get the lowest seq that its messages can have. */
 POSTBAG_CHECK int postbag__loops_next_seq(struct db *db, int64_t *out);
-/* Call this when a command is finished.  Its handler put the messages from
- * first_seq on, or none if first_seq is 0.  This function records those that will
- * come back as commands, to detect feedback loops.  `cause` is the finished
- * command's own echo, whose record is deleted. */
+/* Call this when a command is finished.  It records which of the handler's messages
+ * will come back as commands, so that a feedback loop can be detected.
+ * - first_seq is the seq from postbag__loops_next_seq, or 0 if the handler put
+ *   nothing.
+ * - `cause` is the result of postbag__loops_trace for the finished command.  If
+ *   that command was an echo, its record is deleted. */
 POSTBAG_CHECK int postbag__loops_note_finished(
     struct db *db, const struct echo *cause, int64_t first_seq);
 

@@ -28,7 +28,8 @@ struct attributes {
 struct json_event {
     struct db *db;
     const struct postbag_profile *profile;
-    struct arena *text;    /* receives the object */
+    /* Receives the encoded JSON event. */
+    struct arena *text;
     struct arena *renamed; /* receives the headers, if some need a new name */
 };
 

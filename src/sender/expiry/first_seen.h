@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Estimates the age of rows that have no usable timestamp, from the time when
- * the relay first saw them.  This module does no I/O.
+ * Estimates the age of rows that have no usable timestamp, from the time when the
+ * relay first saw them.  This module does no I/O.
  *
  * The relay keeps a list of *marks*, which are stored in outbox_seen.  Each mark
- * says that the rows up to a seq existed at a certain time.  A row's age is
- * counted from the oldest mark that includes the row.
+ * says that the rows up to a seq existed at a certain time.  A row's age is counted
+ * from the oldest mark that includes the row.
  *
- * When the list is full, the mark whose loss changes the ages least is removed.
- * So a row may seem younger than it is, but never older.  With 64 marks, a row
- * that expires after a day can be dropped late by a quarter of its age.
+ * When the list is full, one mark is removed: the one that matters least for the
+ * ages.  Its rows then count from the next mark.  So a row may seem younger than it
+ * is, and expire late, but it never expires early.  For example, with 64 marks, a
+ * row with a TTL of one day can be dropped late by a quarter of its age.
  */
 #ifndef POSTBAG_SRC_FIRST_SEEN_H
 #define POSTBAG_SRC_FIRST_SEEN_H
@@ -41,9 +42,9 @@ struct live_rows {
  * newest mark was removed. */
 int postbag__first_seen_forget(
     struct first_seen *s, const struct live_rows *live);
-/* Corrects the wall-clock time of the first-seen marks that this boot made
- * before the clock was set, so that later boots can use them.  Returns 1 if any
- * changed. */
+/* Corrects the wall-clock time of marks that were made in this boot, before the
+ * clock was set.  A later boot needs that time to compute ages.  Returns 1 if any
+ * mark has changed. */
 int postbag__first_seen_fix_clock(
     struct first_seen *s, const struct moment *now);
 /* Returns the highest seq that was recorded as seen in this boot, or 0. */

@@ -20,7 +20,8 @@ int postbag__receipts_lost_lanes(const struct receipts *r)
     return lanes;
 }
 
-/* The lane's oldest lost row, if the window allows a resend; else NULL. */
+/* Returns the lane's oldest row that the consumer lacks.  Returns NULL if there is
+ * none, or if the lane's receipt window has no room for a resend. */
 static struct receipt *next_lost(struct receipts *r, int lane)
 {
     const struct lane_receipts *sums = &r->list.lanes[lane];
@@ -39,9 +40,9 @@ static struct receipt *next_lost(struct receipts *r, int lane)
  * Makes the row a dead letter if it was resent too often.  Returns 1 if it did, 0
  * if the row may be resent, or an error.
  *
- * A row becomes dead only after the saved cursor has passed it.  Otherwise, after
- * a crash, the relay would find it among the held rows, and would not count its
- * earlier delivery.
+ * The row is not made dead until the saved cursor has passed it, because that save
+ * counts its first delivery.  If the relay crashed before the save, it would find
+ * the row already in outbox_held, and would never count that delivery.
  */
 static int give_up(struct receipts *r, struct receipt *lost)
 {
@@ -64,8 +65,8 @@ static int give_up(struct receipts *r, struct receipt *lost)
     return 1;
 }
 
-/* Gives up a lost row without sending it again.  `state` says why, and is
- * RECEIPT_DONE or a later value of the enum. */
+/* Gives up a lost row without sending it again.  `state` is the reason:
+ * RECEIPT_DONE, RECEIPT_EXPIRED, RECEIPT_REPLACED or RECEIPT_DAMAGED. */
 static void lapse(
     struct receipts *r, struct receipt *lost, enum receipt_state state)
 {
@@ -121,8 +122,8 @@ static int fetch_lost(const struct receipts *r, const struct turn *t,
 
     if (row->is_damaged)
         return RECEIPT_DAMAGED;
-    /* If the row is gone, a rebuild of the damaged table has recorded its loss
-     * already. */
+    /* A row can be missing if its table was damaged and has been rebuilt.  The
+     * rebuild has recorded the loss, so nothing is left to do. */
     if (found <= 0)
         return found < 0 ? found : RECEIPT_DONE;
     found = row->coalesces ? postbag__receipt_is_replaced(&ctx->dest, seq) : 0;
@@ -158,7 +159,8 @@ int postbag__receipts_resend(struct receipts *r, const struct turn *t)
     if (admission != ATTEMPT_PROCEED)
         return admission;
     row.is_replay = 1;
-    /* The resent row must not replace a newer retained value. */
+    /* Clear RETAIN, so that this old message cannot replace a newer retained value
+     * at the broker. */
     row.retain = 0;
     err = postbag__transmit_row(r->transmit, t, &row, 0, 0);
     if (postbag__flow_defers(r->flow, t, err))
@@ -168,8 +170,8 @@ int postbag__receipts_resend(struct receipts *r, const struct turn *t)
     note_resending(r, lost);
     if (err == POSTBAG_OK)
         return ATTEMPT_SENT;
-    /* The row could not be sent.  Treat that like a resend that the broker
-     * refused. */
+    /* The row could not be sent.  Count it as resent all the same, so that it waits
+     * for a receipt again, as it would after the broker refused it. */
     postbag__receipts_resent(r, row.seq);
     return ATTEMPT_SETTLED;
 }

@@ -17,10 +17,11 @@ static struct receipt_options own_options(
         .window = ctx->config->receipt_window};
 }
 
-/* Switches receipts on in the database, and stores the receipt options.  The
- * previous relay may have used receipts without storing its options, as release
- * 0.2.0 does.  Then any delivered but unconfirmed row may need a receipt.  In that
- * case the stored options are flagged as not current, until
+/* Switches receipts on in the database, and stores the receipt options.
+ *
+ * The previous relay may have used receipts without storing its options, as release
+ * 0.2.0 does.  It is then unknown which of its unconfirmed rows need a receipt.  To
+ * record that, the options are stored as stale.  They become current when
  * postbag__receipt_setup_change has handled those rows. */
 static int write_start(struct sender_context *ctx, struct streams *streams,
     int64_t confirmed[POSTBAG__LANES])

@@ -17,16 +17,18 @@
 #include "outbox/streams.h"
 #include "sender/context.h"
 
-/* Call this after acquiring the lease.  If receipts are on, it fills `streams` and
- * `confirmed` and returns 1.  It does the same if they are off in the configuration
- * but still on in the database.  Otherwise it returns 0 or an error. */
+/* Call this after acquiring the lease.  Returns 1 if receipts are in use, 0 if not,
+ * or an error.  They are in use if they are on in the configuration, or still on in
+ * the database.  In that case, this function fills `streams` and `confirmed`. */
 POSTBAG_CHECK int postbag__receipt_setup_begin(struct sender_context *ctx,
     struct streams *streams, int64_t confirmed[POSTBAG__LANES]);
-/* Changes from the stored receipt options to the configured ones, by one
- * transaction per call.  No message may be sent until change->is_done is set.  Call
- * it only once per engine step, so that checkpoints and the purge can run in
- * between.  For each lane, it sets `confirmed` to the seq up to which the lane is
- * now confirmed. */
+/* Does one transaction of the change from the stored receipt options to the
+ * configured ones.  It sets `confirmed` to the seq up to which each lane is now
+ * confirmed.
+ *
+ * Call it until change->is_done is set, and send no message meanwhile.  Call it
+ * only once per engine step, so that checkpoints and the purge can run in
+ * between. */
 POSTBAG_CHECK int postbag__receipt_setup_change(struct sender_context *ctx,
     struct receipt_change *change, int64_t confirmed[POSTBAG__LANES]);
 
