@@ -5,9 +5,11 @@
  * consumer, pulling, and requests that do not arrive over MQTT.
  *
  * Some of these calls run in your transaction.  If such a call returns EIO,
- * ENOSPC or ENOMEM, SQLite may have rolled the transaction back.  After a plain
- * BEGIN, the first call that writes waits for the write lock, up to the
- * connection's busy timeout.
+ * ENOSPC or ENOMEM, SQLite may have rolled the transaction back.
+ *
+ * A plain BEGIN, unlike BEGIN IMMEDIATE, does not take the write lock.  The
+ * first call that writes then waits for that lock, up to the connection's busy
+ * timeout.
  */
 #ifndef POSTBAG_INBOX_H
 #define POSTBAG_INBOX_H
@@ -27,9 +29,10 @@ extern "C" {
  * writer or connection that you opened for this thread.
  *
  * The slow part must be idempotent (docs/commands.md); the command's source and
- * ID are the same in each run.  It runs again on every retry, and no handler
- * follows if:
- * - the process exits in between;
+ * ID are the same in each run.  It runs again on every retry.
+ *
+ * After the slow part, the handler is skipped in these cases:
+ * - the process exits before the handler starts;
  * - the write lock stays busy for about 10 s or storage fails, in which case
  *   the command is retried without counting an attempt;
  * - the command was meanwhile discarded, handled by another process, or put
@@ -51,9 +54,10 @@ typedef enum postbag_outcome (*postbag_slow_part)(
  *
  * The consumer's thread takes one command at a time and calls the handler
  * directly after the slow part, so ctx needs no lock unless consumers share it.
- * The handler may be skipped.  So free what a slow part has left in ctx during
- * the next slow part, or after postbag_close().  Expiry is checked only before
- * the slow part.
+ * A command's expiry is checked only before the slow part.
+ *
+ * The handler may be skipped, so do not rely on it to free what the slow part
+ * has left in ctx.  Free that in the next slow part, or after postbag_close().
  * @param slow     runs outside any transaction
  * @param handler  must be quick: all other writers wait
  * @param ctx      passed to both; borrowed until postbag_close()
@@ -72,11 +76,13 @@ POSTBAG_API size_t postbag_consumer_count(const struct postbag *p);
 /* ---- Replies after outside work ----------------------------------------- */
 
 /**
- * Like postbag_reply(), for a command whose work a rollback would not undo.  If
- * the outbox is full, the reply is stored outside the outbox, in the open
- * transaction.  An engine queues such a *kept reply* when there is room.  Its
- * ttl_ms counts from now.  Kept replies count against inbox_max_rows and
- * inbox_max_bytes.
+ * Like postbag_reply(), but it also succeeds when the outbox is full.  Use it
+ * if a rollback would not undo the command's work.
+ *
+ * If the outbox is full, the reply is stored in another table, in the open
+ * transaction.  An engine moves this *kept reply* to the outbox when there is
+ * room.  The reply's ttl_ms counts from this call.  Kept replies count against
+ * inbox_max_rows and inbox_max_bytes.
  * @return as postbag_reply(), but never EFULL.  After EREFUSED, the reply is
  *         still stored for a repeat of the command.
  */
@@ -154,12 +160,12 @@ struct postbag_consumer_options {
     /** Overrides the option max_attempts; 0 keeps the option's value.  Setting
         this field for a consumer without a handler is an error. */
     uint32_t max_attempts;
-    /** Set this to nonzero if every run of the slow part (postbag_on_slow())
-        must count as an attempt.  Each run is then counted on disk before it
-        starts, so with max_attempts 1 it runs at most once.  If the result
-        cannot be committed, the consumer waits and calls only the handler
-        again, with the same ctx.  That handler should use
-        postbag_reply_or_keep(). */
+    /** Set this to nonzero if the slow part (postbag_on_slow()) has an effect
+        outside the database.  Every run of the slow part is then counted as an
+        attempt, on disk, before it starts.  So with max_attempts 1, it runs at
+        most once.  If the result cannot be committed, the slow part is not
+        repeated.  Instead the consumer waits, and calls the handler again with
+        the same ctx.  That handler should use postbag_reply_or_keep(). */
     uint32_t has_outside_effect;
     /** An optional lock around each command.  Set both functions or neither.
         They are called with the consumer's ctx, on its thread.  The consumer
@@ -247,8 +253,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_inbox_next(struct postbag_writer *w,
     const char *consumer, struct postbag_command *out);
 
 /**
- * Mark a command as done, in the open transaction that holds its effect.  With
- * `synchronous` below FULL, a power cut may undo both together.
+ * Mark a command as done.  Call it in the open transaction that makes the
+ * command's changes.  With `synchronous` below FULL, a power cut may undo that
+ * transaction, including the done mark.
  * @param arrival  the command's arrival number.  A command that waits for its
  *                 retry time is accepted too.
  * @return POSTBAG_OK, ENOTXN, ENOTFOUND (already done or dead: roll back),
@@ -272,18 +279,18 @@ struct postbag_put_off {
 };
 
 /**
- * Count an attempt and postpone the command with full-jitter backoff, or
- * dead-letter it after the last attempt.  Uses its own transaction, so roll
- * back first.  If how->reason is NULL, no reply is sent, even with option
- * reply_dead.
+ * Count a failed attempt, and postpone the command by a random backoff.  After
+ * the last attempt, the command becomes dead instead.  This call uses its own
+ * transaction, so roll yours back first.  If how->reason is NULL, no reply is
+ * sent, even with option reply_dead.
  *
- * A crash does not count as an attempt for a pulled command.  If a command
- * might crash the process, or several processes pull for one consumer, call
- * this before the slow work.  Until the retry time nobody gets the command or
- * later ones of its key, but postbag_inbox_done() still accepts it.  Each
- * attempt is then counted before it runs.  So a command that keeps crashing
- * becomes dead when the count reaches max_attempts, and that last attempt does
- * not run.
+ * You can also call this before you start on a command.  Do so if the command
+ * might crash the process, or if several processes pull for one consumer:
+ * - The attempt is then counted even after a crash, which otherwise does not
+ *   count for a pulled command.  A command that keeps crashing becomes dead at
+ *   the call that reaches max_attempts, so that last attempt does not run.
+ * - Until the retry time, nobody gets the command or later ones of its key.
+ *   You can still finish it with postbag_inbox_done().
  * @param how          copied; NULL: defaults
  * @param is_dead_out  optional; 1 if the command is now dead
  * @return POSTBAG_OK, ESTATE (a transaction is open), ENOTFOUND (not due),
@@ -316,9 +323,9 @@ enum { POSTBAG_RESULT_MAX = 65536 };
 /** A request, identified by consumer, source and ID. */
 struct postbag_request {
     size_t struct_size;
-    /** A name of 1..64 bytes within which the IDs are unique, such as one name
-        per channel and client.  Do not reuse a consumer name of
-        postbag_on(). */
+    /** A name of 1..64 bytes for the scope in which the IDs are unique.  For
+        example, use one name for each channel and client.  It must differ from
+        the consumer names that you pass to postbag_on(). */
     const char *consumer;
     /** The issuer of the ID, at most 255 bytes; NULL means "". */
     const char *source;
@@ -380,20 +387,23 @@ struct postbag_claim {
  *     return postbag_end(w, failed);
  * }
  * @endcode
- * If the effect is external, commit the claim before it and finish in a second
- * transaction.  In between, repeats see IN_PROGRESS, also after a crash.  So at
- * startup, before you serve requests, list the unfinished claims
- * (docs/commands.md), ask the external system, and finish them.
+ * If the effect is outside the database, use two transactions.  Commit the
+ * claim, do the work, and then commit postbag_inbox_finish().  Between the two
+ * commits, a repeat gets IN_PROGRESS.  A crash can leave a claim in that state.
+ * So at startup, before you serve requests, list the unfinished claims
+ * (docs/commands.md).  Ask the external system what became of each, and finish
+ * it.
  *
- * Commit after DONE and IN_PROGRESS too.  That commit counts the repeat.  With
- * `synchronous` FULL it also makes the first request's commit durable, in case
- * that was not synced.  Below FULL, a power cut may undo the effect, the claim
- * and the result together, even after you have answered.
+ * Commit even after DONE or IN_PROGRESS, so that the repeat is counted.  With
+ * `synchronous` FULL, this also syncs the first request's commit, in case that
+ * was not synced.  Below FULL, a power cut may undo the effect, the claim and
+ * the result together, even after you have answered.
  *
  * Unfinished claims and commands count against inbox_max_rows (100000 until an
  * engine sets it).  At that limit, new claims are refused but repeats are not.
- * A running relay deletes finished claims after inbox_keep_s, or oldest first
- * beyond inbox_done_max_rows.  A repeat after that is NEW.
+ * A running relay deletes a finished claim after inbox_keep_s.  If there are
+ * more than inbox_done_max_rows, it deletes the oldest sooner.  A repeat of a
+ * deleted claim is NEW.
  * @param r  copied
  * @return POSTBAG_OK, or with nothing claimed: ENOTXN, EINVAL (the fault names
  *         the field), EFULL (the transaction stays open), EVERSION, EBUSY, EIO,

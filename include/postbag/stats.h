@@ -3,10 +3,13 @@
  * @file
  * Monitoring: outbox pressure, a watchdog check, counters and backlog.
  *
- * An engine's counters are in its memory: use postbag_stats(), or its live
- * state file from other processes.  The backlog is in the database: use the
- * admin calls here and in admin.h, whose rules apply.  `postbag metrics` prints
- * all of it for Prometheus.
+ * An engine keeps its counters in memory.  Read them with postbag_stats().
+ * Other processes can read them from the engine's live state file.
+ *
+ * The backlog is in the database.  Read it with the postbag_admin_* calls here
+ * and in admin.h.  The rules in admin.h apply to all of those calls.
+ *
+ * `postbag metrics` prints the counters and the backlog for Prometheus.
  */
 #ifndef POSTBAG_STATS_H
 #define POSTBAG_STATS_H
@@ -20,35 +23,42 @@ extern "C" {
 /* ---- Pressure ---------------------------------------------------------- */
 
 /**
- * How full the outbox is, against options max_rows, max_bytes and
- * min_free_bytes.  The `*_fill` fields are in per mille, rounded down, and are
- * 0 without a limit.  For rows_fill and bytes_fill, 1000 is seven eighths of
- * the limit, which is the part that priority 0 may use.  Below 1000 every put
- * is accepted.  From 1000 on only urgent puts are accepted, and only while rows
- * < max_rows and bytes < max_bytes.
+ * How full the outbox is, compared with the options max_rows, max_bytes and
+ * min_free_bytes.  The `*_fill` fields are in per mille, rounded down.  They
+ * are 0 if there is no limit.
+ *
+ * Priority 0 may use only seven eighths of max_rows and max_bytes, and
+ * rows_fill and bytes_fill reach 1000 at that point.  Below 1000, these limits
+ * refuse no put.  From 1000 on, only urgent puts are accepted, until the full
+ * limit is reached.
  */
 struct postbag_pressure {
     size_t struct_size;
     /** Pending messages of the slowest destination, excluding held ones. */
     int64_t rows;
-    int64_t bytes;     /**< the size of their topics and payloads */
-    int64_t max_rows;  /**< as stored in the database; 0: no limit */
-    int64_t max_bytes; /**< as stored in the database; 0: no limit */
+    int64_t bytes; /**< the size of their topics and payloads */
+    /** The option max_rows, as stored in the database; 0: no limit. */
+    int64_t max_rows;
+    /** The option max_bytes, as stored in the database; 0: no limit. */
+    int64_t max_bytes;
     int64_t rows_fill;
     int64_t bytes_fill;
     /** The age of the oldest pending message, or 0 if there is none.  It is
         measured by the time since boot, or by the wall clock across a
         reboot. */
     int64_t oldest_age_ms;
-    /** The space for new rows, or -1 if unknown.  It is the free space that an
-        unprivileged process may use, plus the database's free pages.  On a
-        copy-on-write file system, the free pages are not added.  A safety
-        margin is also subtracted there, unless the database's free pages add up
-        to that margin. */
+    /** The space for new rows, or -1 if unknown.  Normally this is the disk
+        space that an unprivileged process may use, plus the database's free
+        pages.  On a copy-on-write file system, it is that disk space minus a
+        safety margin.  There, the database's free pages only reduce the
+        margin. */
     int64_t free_bytes;
-    int64_t size_bytes;     /**< the total size of the file system */
-    int64_t min_free_bytes; /**< as stored in the database */
-    int64_t free_fill;      /**< 1000 * min_free_bytes / free_bytes */
+    int64_t size_bytes; /**< the total size of the file system */
+    /** The option min_free_bytes, as stored in the database. */
+    int64_t min_free_bytes;
+    /** 1000 * min_free_bytes / free_bytes, but with a reserve of up to 1 MiB
+        for urgent messages added to min_free_bytes. */
+    int64_t free_fill;
 };
 
 /**
@@ -64,7 +74,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_pressure(
 /**
  * Levels for postbag_config::on_pressure, in percent.  They apply to the
  * highest of rows_fill, bytes_fill and free_fill in struct postbag_pressure.
- * The callback runs when that value reaches a level, or falls 5 % below it.
+ * The callback runs when that value rises to a level, and again when it has
+ * fallen 5 % below that level.
  */
 enum postbag_pressure_level {
     POSTBAG_PRESSURE_NONE = 0,
@@ -77,10 +88,11 @@ enum postbag_pressure_level {
 /* ---- The engine -------------------------------------------------------- */
 
 /**
- * For a watchdog, return how long the engine's thread has been in one step, or
- * how overdue its next step is.  Nothing else reveals a step that hangs on
- * storage.  Steps can be slow, so use a threshold of minutes.
- * @return seconds; 0 if it is on time, no thread runs, or p is NULL
+ * Return how late the engine's thread is, for use in a watchdog.  During a
+ * step, this is how long the step has been running.  Between steps, it is how
+ * long the next step is overdue.  Only this call reveals a step that hangs on
+ * storage.  A healthy step can be slow too, so use a threshold of minutes.
+ * @return seconds; 0 if the thread is on time, no thread runs, or p is NULL
  * @note Any thread.  Does not block.
  */
 POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
@@ -121,13 +133,16 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(bulk_began_s, "seconds since boot when bulk last resumed; 0: never")
 
 /**
- * X(name, kind, severity, meaning): problems of a running relay.  Each is a
- * struct postbag_problem in struct postbag_stats and a key in the relay's live
- * state file.  Add new rows at the end.
- * - kind: COUNTER (how often it happened) or STATE (how many there are now)
- * - severity: what `postbag check` reports while a STATE is nonzero, or for
- *   POSTBAG_PROBLEM_RECENT_S after a COUNTER rose: OK, WARNING or CRITICAL.
- *   The rows of #POSTBAG_LOSS_MAP are reported for longer.
+ * Calls X(name, kind, severity, meaning) for each problem that a running relay
+ * can report.  Each problem is a struct postbag_problem in struct
+ * postbag_stats, and a key in the relay's live state file.  Add new rows at the
+ * end.
+ * - kind: a COUNTER says how often the problem has happened.  A STATE says how
+ *   many cases of it exist now.
+ * - severity: OK, WARNING or CRITICAL, as reported by `postbag check`.  A STATE
+ *   is reported while it is nonzero.  A COUNTER is reported for
+ *   POSTBAG_PROBLEM_RECENT_S seconds after it last rose, or for longer if it is
+ *   in #POSTBAG_LOSS_MAP.
  */
 #define POSTBAG_PROBLEM_MAP(X) \
     X(no_subscribers, COUNTER, OK, \
@@ -200,10 +215,10 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
 #define POSTBAG_PROBLEM_RECENT_S 900
 
 /**
- * X(name): the problems that count certain or possible losses.  The database
- * stores their totals in this order, and postbag_admin_losses() reads them.
- * Each problem is reported for POSTBAG_LOSS_RECENT_S seconds after its count
- * last rose.
+ * Calls X(name) for each problem that counts certain or possible losses.  The
+ * database stores their totals in this order, and postbag_admin_losses() reads
+ * them.  Each of these problems is reported for POSTBAG_LOSS_RECENT_S seconds
+ * after its count last rose.
  */
 #define POSTBAG_LOSS_MAP(X) \
     X(limit_drops) \
@@ -218,11 +233,12 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
 #define POSTBAG_LOSS_RECENT_S 86400
 
 /**
- * Calls X(name, warning, critical) for each value that `postbag check`, the
- * metrics and the health message watch besides #POSTBAG_PROBLEM_MAP.  `warning`
- * and `critical` are the thresholds from which the value is reported with that
- * severity; 0 means never.  Ages are in seconds, `wal` is in bytes and
- * `pressure` is per mille.
+ * Calls X(name, warning, critical) for each monitored value that is not in
+ * #POSTBAG_PROBLEM_MAP.  `postbag check`, the metrics and the health message
+ * watch these values.  A value is reported as a warning once it reaches
+ * `warning`, and as critical once it reaches `critical`.  A threshold of 0 is
+ * turned off.  Ages are in seconds, `wal` is in bytes and `pressure` is per
+ * mille.
  */
 #define POSTBAG_FINDING_MAP(X) \
     X(database, 0, 1) \
@@ -353,10 +369,13 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_backlog(
     struct postbag_admin *a, const char *dest, struct postbag_backlog *out);
 
 /**
- * Read a destination's stored totals for the problems in #POSTBAG_LOSS_MAP,
- * which include earlier runs.  The other fields of `out` are 0.  An engine
- * saves the totals within about a minute.  For a loss before this boot, last_s
- * wraps around, so compute its age by a uint32_t subtraction.
+ * Read a destination's stored totals for the problems in #POSTBAG_LOSS_MAP.
+ * The totals include earlier runs of the relay.  An engine saves them within
+ * about a minute of a loss.  The other fields of `out` are 0.
+ *
+ * To get the age of a loss, subtract last_s from the seconds since boot, as
+ * uint32_t.  That also works for a loss before this boot, whose last_s has
+ * wrapped around below 0.
  * @return POSTBAG_OK, EINVAL (NULL), EVERSION, EBUSY, EIO, ENOSPC, ENOMEM,
  *         ECORRUPT
  */
@@ -380,8 +399,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_consumers(struct postbag_admin *a,
 
 /**
  * Tell whether a consumer is known.  It is known if it has inbox rows, or if an
- * engine registered it at that engine's latest start.  Starts without any
- * consumers are ignored.
+ * engine registered it the last time that engine started with any consumers.
  * @return POSTBAG_OK, ENOTFOUND (the fault lists the known ones), EINVAL
  *         (NULL), EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
  */

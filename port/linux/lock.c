@@ -2,14 +2,15 @@
 /*
  * Locks on Postbag's own lock files.  Any thread may call these functions.
  *
- * These are open-file-description locks, which belong to one descriptor.  So
- * two holders in one process exclude each other, and closing another descriptor
- * of the file does not drop them.  The kernel releases them with the last copy
- * of the descriptor.  A child that was forked without exec keeps a copy while
- * it lives.
+ * These are open-file-description locks, which belong to a descriptor and not
+ * to a process.  This has three effects:
+ * - Two holders in one process exclude each other.
+ * - Closing another descriptor of the same file does not release the lock.
+ * - The kernel releases the lock only when all copies of the descriptor are
+ *   closed.  A child that was forked without exec keeps a copy until it exits.
  *
- * The file is not deleted on unlock.  Otherwise one process could hold the lock
- * of the old file, and another that of a new one.
+ * Unlocking does not delete the file.  If it did, one process could lock the
+ * deleted file while another locks a new file of the same name.
  */
 #include <fcntl.h>
 #include <stdlib.h>

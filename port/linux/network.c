@@ -16,8 +16,9 @@
 #define SUSPEND_US 5000000
 #define READS_MAX 64
 
-/* The total time in suspend since boot.  It is never overestimated, even if the
- * thread is stopped between the two clock readings. */
+/* Returns the total time that the system has been suspended since boot.  If
+ * this thread is delayed between the two clock readings, the result is too low.
+ * It is never too high, so a delay is not mistaken for a suspend. */
 static int64_t suspended_us(void)
 {
     int64_t boot_us = postbag__linux_mono_us(NULL);
@@ -27,8 +28,9 @@ static int64_t suspended_us(void)
     return boot_us - (int64_t)awake.tv_sec * 1000000 - awake.tv_nsec / 1000;
 }
 
-/* Arms a timer that never expires.  The kernel cancels it when the clock is set or
- * the system resumes, and that makes the descriptor readable. */
+/* Arms a timer that serves only to notice the end of a suspend.  It never
+ * expires.  But the kernel cancels it when the system resumes or the clock is
+ * set, and that makes its descriptor readable. */
 static void arm(const struct network *n)
 {
     static const struct itimerspec never;

@@ -2,10 +2,11 @@
 /*
  * Decides whether a file system is in RAM.  Any thread may call this.
  *
- * The type from statfs is not enough.  An overlay reports the sizes of its upper
- * layer but not that layer's type, and a file system on zram looks like any other.
- * So this code looks for a mount that is known to be in RAM and reports the same
- * sizes.
+ * The file system type from statfs is not enough, in two cases:
+ * - An overlay hides the type of its upper layer, and reports only its sizes.
+ * - A file system on zram has the same type as one on a disk.
+ * So this code searches the mounts for one that is known to be in RAM and has
+ * the same sizes as the file system in question.
  */
 #include <mntent.h>
 #include <stdatomic.h>
@@ -36,8 +37,9 @@ static int is_on_ram_mount(const struct statfs *fs, const struct mntent *m)
     if (!(is_ram_disk || (is_tmpfs && is_overlay(fs))) ||
         statfs(m->mnt_dir, &other) != 0 || other.f_blocks != fs->f_blocks)
         return 0;
-    /* A later mount may hide this tmpfs, so also check the type that statfs has
-     * reported. */
+    /* A later mount on the same folder may hide this tmpfs, and statfs then
+     * describes that other mount.  So check that statfs has reported a
+     * tmpfs. */
     if (is_tmpfs)
         return (uint32_t)other.f_type == TMPFS && other.f_files == fs->f_files;
     /* A disk partition can have the same size as this RAM disk, so also compare the
@@ -72,10 +74,12 @@ int64_t postbag__linux_ram_bytes(void)
     return sysinfo(&info) == 0 ? (int64_t)info.totalram * info.mem_unit : 0;
 }
 
-/* Guesses from an overlay's sizes whether its upper layer is in RAM.  A guess is
- * needed if an initramfs or a container's host has mounted that layer, because this
- * process then cannot see the mount.  A ramfs reports no blocks.  A tmpfs reserves
- * no blocks, and by default has one inode for every two pages of RAM. */
+/* Guesses from an overlay's statfs figures whether its upper layer is in RAM.
+ * We must guess if an initramfs or a container's host has mounted that layer,
+ * because this process cannot see such a mount.  The signs are:
+ * - A ramfs reports a size of 0 blocks.
+ * - A tmpfs reserves no blocks for root, and by default has one inode for every
+ *   two pages of RAM. */
 static int has_figures_of_ram(const struct statfs *fs)
 {
     int64_t ram = postbag__linux_ram_bytes();

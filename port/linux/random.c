@@ -28,15 +28,17 @@ int postbag__linux_random(void *ctx, void *buf, size_t len)
 }
 
 /*
- * Generates a random UUID.  Two library quirks could give two messages the same id,
- * and the receiver would drop one as a duplicate:
+ * Generates a random UUID.  If two messages got the same id, the receiver would
+ * drop one as a duplicate.  So this function avoids two library quirks:
  * - A statically linked Paho (1.3.12 and older) silently replaces uuid_generate
- *   with its own, seeded with the current second.  So call uuid_generate_random.
- * - Without kernel entropy, libuuid waits a second and then seeds from the time and
- *   the process ID.  These are equal across a fleet that boots in 1970.  So wait
- *   for entropy first.
+ *   with its own version, which is seeded with the current second.  So we call
+ *   uuid_generate_random instead.
+ * - If the kernel has no entropy yet, libuuid waits a second and then seeds
+ *   from the time and the process ID.  Devices that all boot with their clocks
+ *   at 1970 would get the same seed.  So we wait for entropy first.
  *
- * libuuid 2.38 reseeds random(3), which changes the application's sequence.
+ * There is one side effect: libuuid 2.38 reseeds random(3), so the application
+ * gets different numbers from that function.
  */
 int postbag__linux_uuid(void *ctx, uint8_t out[16])
 {

@@ -2,13 +2,16 @@
 /*
  * Starts and joins threads.
  *
- * A worker is a thread that runs the application's command handlers.  It gets the
- * stack size and priority of an application thread, but no real-time policy.
+ * A worker is a thread that runs the application's command handlers.  It gets
+ * the stack size and priority of an application thread, but no real-time
+ * policy.
  *
- * All other threads get SCHED_BATCH and a nice value.  SCHED_IDLE is never used: a
- * preempted thread that holds SQLite's write lock blocks the firmware, so it must
- * get some CPU time at any load.  If a sandbox refuses the lower priority, the
- * thread keeps the priority that it inherited.
+ * All other threads get a lower priority: SCHED_BATCH and a nice value.  If a
+ * sandbox forbids that, they keep the priority that they inherited.
+ *
+ * SCHED_IDLE is never used, because such a thread may get no CPU time under
+ * load.  If it held SQLite's write lock at that moment, it would block the
+ * firmware.
  */
 #include <pthread.h>
 #include <sched.h>
@@ -24,7 +27,7 @@
 #include "signals.h"
 
 #define STACK_BYTES ((size_t)256 * 1024)
-/* The usual value of `ulimit -s`. */
+/* The usual stack size on Linux (`ulimit -s`). */
 #define USUAL_BYTES ((size_t)8 * 1024 * 1024)
 #define GUARD_BYTES ((size_t)64 * 1024) /* a multiple of the page size */
 
@@ -36,7 +39,8 @@ struct postbag_thread {
     char name[16]; /* the kernel's limit, including the NUL */
     pid_t starter;
     sigset_t starter_mask;
-    /* The stack and guard pages of a thread that runs handlers, else NULL. */
+    /* For a thread that runs handlers, the memory of its stack and guard pages.
+     * NULL for other threads. */
     char *mapping;
     size_t mapping_bytes;
 };

@@ -14,7 +14,8 @@
 
 #include "paho_transport.h"
 
-/* 1220 bytes fit the minimum MTU of IPv6, and 536 bytes fit that of IPv4. */
+/* The steps by which the TCP segment size is reduced.  A segment of 1220 bytes
+ * fits the minimum MTU of IPv6, and one of 536 bytes fits that of IPv4. */
 enum { STEP_FULL, STEP_SMALL, STEP_SMALLEST };
 static const int segment_bytes[] = {[STEP_SMALL] = 1220, [STEP_SMALLEST] = 536};
 
@@ -23,11 +24,13 @@ static unsigned is_loopback(const char *address)
     return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
 }
 
-/* Chooses the next connection's TCP segment size from how this connection ended.
- * The choice can be wrong, because an outage or a hung broker can look like a
- * network that drops large packets.  STEP_SMALL adds under 1 % of traffic, so later
- * connections keep it.  STEP_SMALLEST adds 6 %, so it is chosen only after a clear
- * stall, and only for one connection. */
+/* Chooses the next connection's TCP segment size, depending on how this
+ * connection ended.  A smaller size may be chosen needlessly, because an outage
+ * or a hung broker can look like a network that drops large packets.  So the
+ * cost of each size decides how it is used:
+ * - STEP_SMALL adds less than 1 % of traffic, so later connections keep it.
+ * - STEP_SMALLEST adds 6 %, so it is used only after a clear stall, and only
+ *   for one connection. */
 void postbag__paho_segments_plan(struct paho *t, enum ending ending)
 {
     struct server *s = t->hop;

@@ -15,9 +15,11 @@ void postbag__paho_socket_no_delay(int fd)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 }
 
-/* An ICMP message received while connecting stays in the error queue, and poll
-   then reports POLLERR for the life of a healthy connection (seen on Linux
-   6.18).  So drain the queue and ask the socket for its real error. */
+/* Returns 1 if the socket has no real error.  POLLERR alone does not prove one.
+ * An ICMP message that arrives during the connect stays in the socket's error
+ * queue, and poll then keeps reporting POLLERR for a healthy connection (seen
+ * on Linux 6.18).  So this empties that queue, and then asks the socket for its
+ * error. */
 int postbag__paho_socket_is_alive(int fd)
 {
     char control[512];

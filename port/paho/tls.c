@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The TLS handshake of a connection attempt: apply the name to check, the trust
- * store, the client certificate, ALPN and PSK, and record the result.
+ * Configures the TLS handshake of a connection attempt, and records its result.
+ * The settings are the broker's expected name, the trust store, the client
+ * certificate, ALPN and PSK.
  *
- * Paho is told to verify the certificate chain, but gets no trust store, not even
- * the system's.  We configure the SSL object ourselves, when
- * workarounds/tls_hook.c calls us, and we set the trust store last.  If that call
- * never comes or a setting fails, there is no trust store.  The handshake then
- * fails, so CONNECT and its password are never sent.
+ * workarounds/tls_hook.c calls this module with Paho's SSL object, and we apply
+ * the settings to that object ourselves.
+ *
+ * If that call never comes or a setting fails, the handshake must fail too, so
+ * that CONNECT and its password are never sent.  To ensure this, Paho is told
+ * to verify the certificate chain but gets no trust store, not even the
+ * system's.  We set the trust store only after all other settings have
+ * succeeded.
  */
 #include <openssl/err.h>
 #include <stdlib.h>

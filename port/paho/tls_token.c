@@ -83,10 +83,10 @@ static EVP_PKEY *first_key(struct key_attempt *a)
     return key;
 }
 
-/* Returns 1 if the token accepted the PIN of an earlier load.  pkcs11-provider
- * reports no error for a wrong PIN or for a missing key, so those two cases
- * look alike.  To tell them apart, this loads the key again without a PIN.  The
- * provider asks for the PIN again only if the earlier login failed. */
+/* Returns 1 if the token accepted the PIN in an earlier attempt to load the
+ * key.  This tells a wrong PIN from a missing key, because pkcs11-provider
+ * reports no error for either.  The function loads the key again, without a
+ * PIN.  The provider asks for a PIN only if the earlier login failed. */
 static unsigned is_logged_in(const char *uri)
 {
     struct key_attempt without_pin = {.source = uri};
@@ -159,8 +159,9 @@ int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why)
     unsigned has_provider = try_provider(a, &pin);
     unsigned has_engine = 0;
 #ifdef POSTBAG_WITH_ENGINE
-    /* Once the provider has reached the token in this process, libp11's ENGINE is
-     * never tried. */
+    /* libp11's ENGINE is only a fallback.  It is not tried once the provider
+     * has found the token in this process, as shown by a key, a PIN prompt or a
+     * PIN error. */
     static unsigned has_reached;
     has_reached |= a->key != NULL || a->is_asked || pin != 0;
     if (!has_reached)

@@ -37,9 +37,9 @@ int postbag__requeue(struct db *db, const char *dest, int64_t seq,
 /* ---- discard ---- */
 
 /* Finds the held row to discard, by `id`, or by *seq if `id` is NULL.  Returns
- * EAGAIN if the saved cursor has not passed the row yet.  If such a row were
- * discarded, a restarted relay would still send it from the log.  It would then
- * count both as dropped and as delivered. */
+ * EAGAIN if the saved cursor has not passed the row yet.  Such a row must not
+ * be discarded, because a restarted relay would still send it from the log.
+ * The message would then count both as dropped and as delivered. */
 static int find_discardable(
     struct db *db, const char *dest, const struct postbag_id *id, int64_t *seq)
 {
@@ -64,8 +64,8 @@ static int find_discardable(
     return POSTBAG_OK;
 }
 
-/* Records the row in outbox_lost, counts it as dropped and releases the next
- * row of its key. */
+/* Removes the held row, records it in outbox_lost, and counts it as dropped.
+ * The next held row with the same key can then be sent. */
 int postbag__discard(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, int64_t wall_ms)
 {

@@ -21,9 +21,10 @@ POSTBAG_CHECK int postbag__requeue(struct db *db, const char *dest, int64_t seq,
 POSTBAG_CHECK int postbag__discard(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, int64_t wall_ms);
 /*
- * Queues settled rows again. which->dest is required, and a bound of 0 means
- * unbounded. *count_out gets the number of rows queued. *next_out gets the seq
- * of the first row that is left for a later call, or 0.
+ * Queues the settled rows that `which` selects, so that they are sent again.
+ * which->dest is required.  A seq or time limit of 0 in `which` means no limit.
+ * *count_out gets the number of rows queued.  *next_out gets the seq of the
+ * first row that is left for a later call, or 0.
  */
 POSTBAG_CHECK int postbag__replay(struct db *db,
     const struct postbag_replay *which, int64_t wall_ms, int64_t *count_out,

@@ -60,8 +60,8 @@ static int take_u32(
         after_name(o));
 }
 
-/* Replaces the caller's string in *value by a copy that we own.  After an error,
- * *value is set to NULL.  Otherwise our cleanup would free the caller's
+/* Replaces the caller's string in *value by a copy that we own.  After an
+ * error, *value is set to NULL, so that our cleanup does not free the caller's
  * string. */
 static int take_str(
     const struct option *o, const char **value, struct postbag_fault *why)
@@ -107,9 +107,10 @@ const char *postbag__config_default(const char *name)
     return after_name(find(name));
 }
 
-/* Checks that the options which end up in messages or topics are valid MQTT text.
- * A broker disconnects on a control character (MQTT 5, 1.5.4), so every message
- * would become a dead letter. */
+/* Checks that the options which end up in messages or topics are valid MQTT
+ * text.  A broker disconnects when it receives a control character (MQTT 5,
+ * 1.5.4).  So one such character in an option would turn every message into a
+ * dead letter. */
 static int check_texts(
     const struct postbag_config *c, struct postbag_fault *why)
 {

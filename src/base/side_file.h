@@ -1,9 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* Handles the small files that belong to a database: the lock files, the file that
- * detects a restored database, and the relay's state file.  Like SQLite's -wal and
- * -shm files they get the owner and mode of the database, so that a run as root
- * does not lock the service out.  An error fills *why, which may be NULL, with the
- * path and the system's reason.  Any thread may call these functions. */
+/*
+ * Handles the small files that belong to a database: the lock files, the file
+ * that detects a restored database, and the relay's state file.
+ *
+ * These files get the owner and mode of the database, as SQLite's -wal and -shm
+ * files do.  Otherwise a command run as root could create a file that the
+ * service cannot open.
+ *
+ * After an error, *why has the path and the operating system's reason.  `why`
+ * may be NULL.  Any thread may call these functions.
+ */
 #ifndef POSTBAG_SRC_SIDE_FILE_H
 #define POSTBAG_SRC_SIDE_FILE_H
 

@@ -8,10 +8,11 @@
 #include "base/mem.h"
 #include "postbag/postbag.h"
 
-/* After a refused probe, a later row of the topic is sent as a second probe, but
- * only within this time.  The time is long enough for a reconnect.  It is kept
- * short because the ACL might be corrected between the two probes, and the second
- * would then be delivered ahead of older rows. */
+/* After the broker has refused a probe, a later row of the same topic is sent
+ * as a second probe.  This is the time limit for sending it, and is long enough
+ * for a reconnect.  A longer limit would risk the order of the rows: if the ACL
+ * were corrected between the two probes, the second probe would be delivered
+ * ahead of older rows. */
 enum { SECOND_PROBE_MS = 5000 };
 
 /* Returns the topic's index in the sorted list, or the index at which to insert
@@ -134,8 +135,9 @@ void blocked_end_scan(struct blocked *b)
     for (size_t i = 0; i < b->count; i++) {
         struct blocked_topic *t = &b->topics[i];
 
-        /* No later row was left for a second probe, so the next round starts again
-         * with the oldest rows. */
+        /* If a second probe is still planned, this scan found no later row to
+         * use for it.  Cancel it, so that the next round starts again with the
+         * topic's oldest rows. */
         if (t->second_until_ms != 0)
             t->second_until_ms = t->tried = 0;
         if (t->is_blocked && !(t->needs_probe && b->is_probing))

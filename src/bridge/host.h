@@ -32,8 +32,9 @@ static inline int64_t host_ms(const struct host *h)
     return host_us(h) / 1000;
 }
 
-/* Call this before the engine stops for a restart.  If we have the lease, it then
- * counts as ours during the restart. */
+/* Call this before the engine stops for a restart.  If this relay has the
+ * lease, host_has_lease keeps returning 1 during the restart, so forwarding
+ * goes on. */
 void host_expect_restart(struct host *h);
 /* Sets the engine.  Pass NULL before the engine is closed. */
 void host_set_engine(struct host *h, struct postbag *engine);
@@ -42,9 +43,9 @@ void host_set_engine(struct host *h, struct postbag *engine);
 int host_has_lease(struct host *h);
 void host_wake(struct host *h);
 void host_count(struct host *h, enum postbag_problem_id id, int change);
-/* Reports whether the caller's forwarding is blocked, in the metric
- * forwards_blocked.  *is_blocked remembers the caller's last report, so that only
- * a change is counted. */
+/* Updates the metric forwards_blocked.  `value` says whether the caller's
+ * forwarding is blocked now.  *is_blocked keeps the caller's previous value, so
+ * that the metric changes only when the value does. */
 void host_set_blocked(struct host *h, int *is_blocked, int value);
 
 /* `log_name` is the line's prefix, such as "forward site". */

@@ -1,19 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An intake receives the messages of one connection and stores them in groups,
- * with one transaction and one sync per group.  A PUBACK is sent only after that
- * sync.
+ * An intake receives the messages of one connection and stores them.  It stores
+ * them in groups, with one transaction and one sync per group.  A PUBACK is
+ * sent only after that sync.
  *
- * If the transport can defer PUBACKs, its callback only queues each message, and
- * the thread that calls intake_step stores them.  Otherwise the callback stores
- * each message itself.
+ * If the transport can defer PUBACKs, its callback only queues each message,
+ * and the thread that calls intake_step stores them.  Otherwise the callback
+ * stores each message itself.
  *
- * Once a QoS 1 message cannot be stored, the intake is refusing: it acknowledges
- * no later message.  The broker keeps them all, and sends them again on the next
- * connection.
+ * If a QoS 1 message cannot be stored, the intake stops acknowledging messages
+ * (is_refusing).  The broker keeps that message and all later ones, and sends
+ * them again on the next connection.
  *
- * After a group, the intake waits a moment for more messages, and longer after a
- * large group, because each commit rewrites whole pages.
+ * Each commit rewrites whole pages, so fewer and larger groups write less.  The
+ * intake therefore waits a moment after each group, to collect more messages.
+ * The larger the last group was, the longer it waits.
  */
 #ifndef POSTBAG_SRC_BRIDGE_INTAKE_H
 #define POSTBAG_SRC_BRIDGE_INTAKE_H
@@ -51,10 +52,15 @@ enum stored {
     DROPPED_UNMATCHED /* no rule matches */
 };
 
-/* Stores one received message, in the open transaction.  Returns an `enum stored`,
- * or an error that the store's db.fault describes.  A permanent error (see
- * intake_is_permanent) may leave writes behind.  After any other error, the
- * function must either have written nothing or have ended the transaction. */
+/*
+ * A callback that stores one received message, in the open transaction.  It
+ * returns an `enum stored`, or an error that it describes in the store's
+ * db.fault.
+ *
+ * After a permanent error (see intake_is_permanent), it may leave partial
+ * writes in the transaction.  After any other error, it must have written
+ * nothing, or else have ended the transaction.
+ */
 typedef int intake_sink(void *arg, const struct arrival *a);
 /* Returns 1 if this error means that the message can never be stored.  Such a
  * message is acknowledged and dropped.  Without the acknowledgement, the broker
@@ -143,9 +149,9 @@ void intake_end(struct intake *in);
 int64_t intake_stored_until_us(struct intake *in);
 /* Returns the error that keeps messages from being stored. */
 struct postbag_fault intake_refusal(struct intake *in);
-/* Tests whether the message in in->refused could be stored now.  The trial is
- * rolled back.  Also returns 1 if there is no such message, or if it can never be
- * stored. */
+/* Returns 1 if the message in in->refused could be stored now.  To find out, it
+ * stores the message and rolls back.  It also returns 1 if no message was
+ * refused, or if waiting is useless because the message can never be stored. */
 int intake_has_room(struct intake *in);
 
 #endif

@@ -16,8 +16,9 @@
 #define IS_IN_INBOX \
     "EXISTS (SELECT 1 FROM inbox WHERE arrival = -" CARRIER \
     " AND state IN ('due', 'dead'))"
-/* The key in outbox_meta that has the arrival number of a topic's newest inbox row
- * with RETAIN.  ?1 and ?2 are the hashes of the inbox consumer and the topic. */
+/* SQL expression for a key of outbox_meta.  Its value is the arrival number of
+ * a topic's newest inbox row with RETAIN.  ?1 is the hash of the inbox
+ * consumer, and ?2 is the hash of the topic. */
 #define IN_KEY "printf('" META_RETAIN_IN "%016x%016x', ?1, ?2)"
 #define AFTER_ALL_ROWS \
     RETAIN_VALUE( \
@@ -44,17 +45,19 @@ struct key {
  * decimal, and then `replaced` in hex if there is an earlier value. */
 struct record {
     int exists;
-    /* The payload's hash.  It is 0, for unknown, in some records that release
-     * 0.3.0 wrote. */
+    /* The hash of the payload.  Some records written by release 0.3.0 have 0
+     * here, which means that the payload is unknown. */
     uint32_t payload;
-    /* A hash of the payload and of where it is forwarded to.  It is 0 if the
-     * value must be forwarded again. */
+    /* A hash of the payload and of where it is forwarded to.  It shows whether
+     * a repeated value has already been forwarded to the same place.  0 means
+     * that the value must be forwarded again. */
     uint32_t way;
     /* The row that forwards the value.  For an outbox row this is LANES * seq +
      * lane.  For an inbox row it is the negated arrival number.  It is 0 if there
      * is no row. */
     int64_t carrier;
-    /* The hashes of two earlier payloads on this topic.  replaced[0] is the last
+    /* The hashes of two earlier payloads on this topic, to recognize an
+     * outdated value if the broker sends it again.  replaced[0] is the last
      * payload that is known to have reached the broker.  replaced[1] is the
      * payload that was recorded just before the current one. */
     uint32_t replaced[2];
@@ -166,9 +169,10 @@ static int originates_at(const struct route *broker, int64_t carrier)
     return broker != NULL ? carrier > 0 : carrier <= 0;
 }
 
-/* Stores the record of a broker's retained value.  An empty value deletes the
- * record instead.  But if we are forwarding that empty value to this broker, the
- * record stays until records_sweep finds that it has arrived. */
+/* Stores the record of a broker's retained value.  An empty value clears the
+ * retained value, so it deletes the record.  The exception is an empty value
+ * that we are forwarding to this broker.  Its record is stored, and
+ * records_sweep deletes it once the value has arrived. */
 static int save(struct bridge_context *ctx, struct route *broker,
     const char *topic, const struct record *r)
 {
@@ -240,9 +244,10 @@ static struct route *broker_at(const struct crossing *c, enum side side)
     return side == LOCAL ? c->route : NULL;
 }
 
-/* Is a retained value of this topic still on its way to the broker that sent `c`?
- * Used when we have no record of that broker's value, as after a rule was added.
- * Returns 1, 0 or an error. */
+/* Returns 1 if we are still forwarding a retained value on the topic of `c` to
+ * the broker that sent `c`.  Otherwise returns 0 or an error.  This is used
+ * when we have no record of that broker's value, for example because the
+ * forwarding rule is new. */
 static int has_unrecorded_row(
     struct bridge_context *ctx, const struct crossing *c, int target_state)
 {
@@ -276,8 +281,8 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
         f->is_awaited = found;
     }
     int has_own_value = r.exists && originates_at(target, r.carrier);
-    /* With the option retain = no, a local value never replaces the remote
-     * broker's retained value. */
+    /* With the option retain = no, local values are forwarded without RETAIN.
+     * So the two brokers can have different retained values. */
     int stays_local = to == LOCAL && !c->route->options.retain;
     int may_conflict = f->value == VALUE_SAME || has_own_value || stays_local;
     if (!may_conflict || !routes_take(&ctx->routes, c->route, to, c->topic[to]))
@@ -308,14 +313,14 @@ static void compare_earlier(struct bridge_context *ctx,
 {
     struct route *broker = broker_at(c, c->from);
     const struct replay *replay = &peer_of(ctx, broker)->replay;
-    /* We may have no record of the value that the broker had before ours.  If the
-     * broker also does not show which messages are repeated, then any message may
-     * be that old value. */
+    /* The message may be the value that the broker had before we sent ours.  We
+     * must assume so if we have no hash of that old value, and the broker does
+     * not mark the values that it repeats after a SUBSCRIBE. */
     int may_be_replaced = r->replaced[0] == 0 && !replay->has_ids &&
                           !replay->was_marked && !c->frame->dup;
-    /* The outbox row with our value may have been in outbox_held when we
-     * subscribed.  A cursor moves past a held row although it is undelivered.  So
-     * the cursors cannot prove that our value had reached the broker by then. */
+    /* Our value may not have reached the remote broker when we subscribed, even
+     * if the cursor had passed its outbox row.  The row may have been held, and
+     * a cursor passes held rows before they are delivered. */
     int may_be_held = broker == NULL && r->carrier > 0 &&
                       r->carrier / LANES >= ctx->remote.first_held;
 
@@ -333,9 +338,9 @@ static void compare_earlier(struct bridge_context *ctx,
 
     int sends_unmarked = broker != NULL ? !broker->options.mark_incoming
                                         : ctx->store.options.is_raw;
-    /* r->replaced records only two earlier values.  If those two differ, we may
-     * have sent further values between them.  This message may be one of these
-     * unrecorded values. */
+    /* r->replaced has the hashes of only two earlier values.  If those two
+     * differ, we may have sent more values between them, of which we have no
+     * record.  This message may be one of those values. */
     int has_unnamed_values = facts->is_awaited && replay->has_session &&
                              r->replaced[0] != r->replaced[1];
     facts->may_be_ours = sends_unmarked && !replay->was_marked &&
@@ -356,16 +361,19 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
 
     if (state < 0)
         return state;
-    /* Ignore the recorded value if the outbox dropped it on its way to the remote
-     * broker, and the local broker may have lost it too. */
+    /* The record is void if the remote broker never got its value because the
+     * outbox dropped the row, and the value is marked to be forwarded again
+     * (`way` is 0).  A message then does not count as a change from that
+     * value. */
     int is_void = broker == NULL && state == LOST && r.way == 0;
     int is_same = r.payload == now.payload || r.payload == 0 || is_void;
     if (r.exists)
         facts->value = is_same ? VALUE_SAME : VALUE_CHANGED;
     facts->expects_ours = r.exists && !originates_at(broker, r.carrier);
-    /* For a local broker, a negative `carrier` means that our value was still in
-     * the inbox at the SUBSCRIBE.  Otherwise records_prepare would have reset it
-     * to 0. */
+    /* is_awaited means that our value had not reached the broker when we
+     * subscribed.  For a local broker, a negative `carrier` shows this.  Before
+     * each SUBSCRIBE, records_prepare resets `carrier` to 0 for the values that
+     * have arrived. */
     facts->is_awaited =
         broker != NULL ? r.carrier < 0 : state != ARRIVED && !is_void;
     compare_earlier(ctx, c, &r, now.payload, facts);
@@ -432,9 +440,10 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker)
 
 /* ---- recording forwarded values ---- */
 
-/* Returns the enum carrier_state of the row `carrier`, or an error.  While the
- * broker is sending its retained values after a SUBSCRIBE, this is the state at
- * that SUBSCRIBE, because the values date from then. */
+/* Returns the enum carrier_state of the row `carrier`, or an error.  Normally
+ * this is the current state.  But while the broker is sending its retained
+ * values after a SUBSCRIBE, it is the state at the time of that SUBSCRIBE.  The
+ * values that the broker sends date from that time too. */
 static int state_for_replay(
     struct bridge_context *ctx, struct route *broker, int64_t carrier)
 {
@@ -489,24 +498,26 @@ static int note_sent(
     " AND state IN ('due', 'deferred') AND arrival <= value) AND NOT EXISTS " \
     "(SELECT 1 FROM inbox WHERE consumer = ?3" \
     " AND state = 'dead' AND arrival <= value)"
-/* The start of a DELETE that examines the four keys after `key`.  The caller
- * appends a condition that matches obsolete entries.  This DELETE runs whenever
- * an entry is written, so obsolete entries disappear gradually.  The keys are
- * hashes, so the four keys are a random sample. */
+/* The start of a DELETE that removes a few obsolete entries from outbox_meta.
+ * It examines only the four keys after `key`.  Keys are hashes, so these four
+ * are a random sample.  The caller appends the condition that matches an
+ * obsolete entry.  The DELETE runs whenever an entry is written, so obsolete
+ * entries disappear gradually. */
 #define DELETE_AFTER(key, end) \
     "DELETE FROM outbox_meta WHERE key IN (SELECT key FROM outbox_meta" \
     " WHERE key > " key " AND key < " end " ORDER BY key LIMIT 4)"
 
 /*
- * The next two functions record a topic's newest row with RETAIN.
- * note_newest_out does so for the outbox, and note_newest_in for the inbox.
+ * The next two functions record which row is a topic's newest one with RETAIN.
+ * note_newest_out records an outbox row, and note_newest_in an inbox row.
  *
- * Rows of the same topic may be waiting for a retry in the opposite direction.
- * Their values are older, so both functions make those rows lose RETAIN.
+ * An older value of the same topic may be travelling in the opposite direction,
+ * and waiting for a retry.  It must not replace the new retained value.  So
+ * both functions also arrange that such a row is sent without RETAIN.
  *
- * An inbox row normally counts as a retry if `attempts` is above 0.  But that
- * column stays 0 if the broker refuses the row's topic.  So while the broker
- * refuses any topic, every inbox row counts as a retry.
+ * An inbox row waits for a retry if its column `attempts` is above 0.  But that
+ * column stays 0 if the local broker refuses the row's topic.  So while that
+ * broker refuses any topic, every inbox row is treated as waiting for a retry.
  */
 static int note_newest_out(
     struct store *s, const struct crossing *c, int64_t seq)
@@ -589,10 +600,11 @@ int records_note_seen(struct bridge_context *ctx, struct route *broker,
     return err == POSTBAG_OK ? save(ctx, broker, f->topic, &r) : err;
 }
 
-/* This row counts as overtaken if its topic has a newer row with RETAIN, and one
- * of two conditions holds.  Either this row is a retry, or the newer row is no
- * longer due.  The second case occurs, for example, when this row was
- * requeued. */
+/* The inbox row `arrival` counts as overtaken if its topic has a newer row with
+ * RETAIN that may have been published first.  That is possible in two cases:
+ * - The row `arrival` is being retried.
+ * - The newer row is no longer due.  This happens, for example, if the row
+ *   `arrival` was requeued. */
 int records_is_overtaken(struct store *s, const struct route *r,
     const char *topic, int64_t arrival, int is_retry)
 {
@@ -644,9 +656,9 @@ static int end_change(struct store *s, int how, int err)
                 s, result, SQL_RUN(&(s)->db, change rows, SQL_TEXT(text))); \
     } while (0)
 
-/* Deletes all keys of outbox_meta with this prefix if there are more than
- * RECORDS_MAX.  If they record a broker's retained values, the only cost is that
- * those values are forwarded again. */
+/* If more than RECORDS_MAX keys of outbox_meta have this prefix, deletes all of
+ * them.  Losing the records of a broker's retained values does little harm:
+ * those values are only forwarded again. */
 static int enforce_limit(struct store *s, const char *prefix)
 {
     int found = SQL_FIND(&s->db,
@@ -698,10 +710,10 @@ int records_prepare(struct bridge_context *ctx, struct route *broker)
     return found < 0 ? found : enforce_limit(s, all.text);
 }
 
-/* Returns 1 if the record in `row` is obsolete.  A record is obsolete if its
- * retained value was deleted, or if the broker did not send that value after our
- * SUBSCRIBE.  Returns 0 while our own message may still be on its way to the
- * broker, and also after an error. */
+/* Returns 1 if the record in `row` is obsolete, because the broker has no
+ * retained value on its topic any more.  Either the value was cleared, or the
+ * broker did not send it after our SUBSCRIBE.  Returns 0 while a value from us
+ * may still be on its way to the broker.  Also returns 0 after an error. */
 static int is_obsolete(struct bridge_context *ctx, struct route *broker,
     struct stmt *row, int *has_more)
 {
@@ -789,9 +801,10 @@ static int save_list(struct store *s, const char *list)
     return store_end(s, err);
 }
 
-/* Stores the list of brokers that this relay forwards for.  Each destination has
- * its own list, because the relay of another destination may also forward.  That
- * relay's list keeps us from deleting its records of retained values. */
+/* Stores the list of brokers that this relay forwards for.
+ * records_sweep_orphans deletes the records of brokers that are on no list.
+ * Each destination has its own list, so that one relay does not delete the
+ * records of another. */
 static int list_brokers(struct bridge_context *ctx)
 {
     struct store *s = &ctx->store;
@@ -846,9 +859,9 @@ int records_sweep_orphans(struct bridge_context *ctx)
             " substr(key, 18, 16))"
             " AND NOT " IS_IN_INBOX,
             META_FORWARD_RETAINED);
-    /* Delete each entry that names a topic's newest row with RETAIN, once no
-     * older row is left.  The first statement does this for the outbox, and the
-     * second for the inbox. */
+    /* outbox_meta has an entry for each topic's newest row with RETAIN.  Delete
+     * the entries that are obsolete because no older row is left.  The first
+     * statement does this for the outbox, and the second for the inbox. */
     if (result >= 0)
         CHANGE(result, s, "DELETE FROM outbox_meta", WITH_PREFIX OUT_ENDED,
             META_RETAIN_OUT);

@@ -1,22 +1,26 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * A replay is the retained values that a broker sends after a SUBSCRIBE.  This
- * module follows the replay on one connection: which messages belong to it, when
- * it is over, and which topics it had.  It does no I/O.
+ * module follows the replay on one connection.  It decides which messages
+ * belong to the replay and when the replay is over, and it lists the replay's
+ * topics.  It does no I/O.
  *
- * MQTT marks neither a replay nor its end.  The transport uses a Subscription
- * Identifier to mark replayed messages, but some brokers omit or replace that
- * identifier.  What holds for every broker is that a replay comes soon after the
- * SUBACK, and has one message per topic and filter.
+ * MQTT does not say which messages belong to a replay, or when a replay ends.
+ * So the transport subscribes with a Subscription Identifier that marks the
+ * replayed messages.  Some brokers omit or replace that identifier.  For those
+ * we rely on two facts: a replay comes soon after the SUBACK, and it has at
+ * most one message for each topic and matching filter.
  *
- * Two cases stay ambiguous:
- * - A late or redelivered part of a replay can be mistaken for a new message.
- * - The transport sends two SUBSCRIBE packets.  A new message that reaches the
- *   broker between them is marked as replayed.  We notice that mistake only if the
- *   replay has already had a message on that topic.
+ * Two mistakes remain possible:
+ * - A replayed message that is late or redelivered can be taken for a new one.
+ * - A new message can be taken for a replayed one.  The transport subscribes
+ *   with two SUBSCRIBE packets, and a message that reaches the broker between
+ *   them gets the mark too.  We notice this only if the replay has already had
+ *   a message on that topic.
  *
- * An MQTT 5 broker without Subscription Identifiers replays only to a new
- * subscription, and may send one copy for each overlapping filter.
+ * If an MQTT 5 broker does not support Subscription Identifiers, it sends a
+ * replay only for a new subscription.  It may then send a value once for each
+ * filter that matches.
  */
 #ifndef POSTBAG_SRC_BRIDGE_REPLAY_H
 #define POSTBAG_SRC_BRIDGE_REPLAY_H
@@ -43,8 +47,8 @@ struct replay {
     int is_first; /* this is the connection's first SUBSCRIBE */
     /* This SUBSCRIBE may make the broker send retained values. */
     int is_expected;
-    /* Set if the session was resumed, so the broker should still have its retained
-     * values. */
+    /* Set if the broker resumed our session.  It has then kept its state, which
+     * should include its retained values. */
     int has_session;
     /* Set if `topics` is complete: the broker has retained values only on the
      * topics in that table. */
@@ -53,8 +57,8 @@ struct replay {
     /* When the SUBACK or the latest replayed message came; INT64_MAX before the
      * SUBACK. */
     int64_t active_us;
-    /* A hash table of the topics seen.  The low bits of a slot count that topic's
-     * messages. */
+    /* A hash table of the topics on which retained messages have arrived.  The
+     * low bits of each entry count that topic's messages. */
     uint32_t *topics;
     size_t size, used;
 };
@@ -76,10 +80,15 @@ int64_t replay_end_us(const struct replay *r);
 enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int64_t at_us);
 
-/* In both functions, `topic` is the result of hash_text for a topic.
- * replay_rule_out notes that we expect no replayed value on that topic.
- * replay_lacks returns 1 if the replay is finished and had no value on that
- * topic. */
+/*
+ * In both functions, `topic` is the result of hash_text for a topic.
+ *
+ * replay_rule_out notes that the broker should have no retained value on the
+ * topic, so the replay should not include one.
+ *
+ * replay_lacks returns 1 if the replay had no value on the topic.  Call it
+ * after the replay has finished.
+ */
 void replay_rule_out(struct replay *r, uint64_t topic);
 int replay_lacks(const struct replay *r, uint64_t topic);
 /* Frees the table of topics.  replay_lacks then returns 0 for every topic. */

@@ -63,10 +63,14 @@ static const struct rule *find(
     return plain;
 }
 
-/* Returns 1 if the option `exclude` blocks this message, which comes from the
- * remote broker.  If `exclude` covers the whole filter of an `in` rule, it is
- * ignored for that rule.  So a user can exclude command topics from a wide `out`
- * rule, and still receive them through an `in` rule. */
+/*
+ * Returns 1 if the option `exclude` blocks this message, which comes from the
+ * remote broker.
+ *
+ * An `in` rule ignores `exclude` if that option would block every topic of the
+ * rule.  For example, a user can exclude "cmd/#" to keep commands out of a wide
+ * `out` rule.  An `in` rule for "cmd/#" still receives them.
+ */
 static int is_excluded_on_way_in(const struct rules *r, const struct rule *rule,
     const char *topic, const struct mapping *to)
 {

@@ -23,8 +23,8 @@ enum flag_kind {
 
 /* How a flag is described for one command. */
 struct flag_use {
-    /* The value's placeholder in the help, such as "NAME".  The shells complete
-     * FILE, OUT and DIR as paths. */
+    /* The placeholder for the flag's value in the help, such as "NAME".  If it
+     * is FILE, OUT or DIR, shell completion offers paths. */
     const char *value;
     /* The allowed values (at least two), written as "a, b, c".  NULL allows any
      * value. */

@@ -33,8 +33,9 @@ static int run(
         help_command(command);
     else
         code = command->run(&args);
-    /* A failed command has already printed its error.  But with CLI_UNSOUND, the
-     * findings went to stdout, so go on and check that they were written. */
+    /* A failed command has already printed its error, so return.  The exception
+     * is CLI_UNSOUND: that command has printed its findings to stdout, so check
+     * below that this output was written. */
     if (code != CLI_OK && code != CLI_UNSOUND)
         return code;
     if (fflush(stdout) != 0)
@@ -190,8 +191,9 @@ static int match(const struct command *command, int argc, char **argv)
     return word != NULL && strcmp(argv[2], word) == 0 ? 2 : 0;
 }
 
-/* Remove help, --help or -h from before or between the words of the command's
- * name.  getopt handles later ones.  Returns whether one was found. */
+/* Removes a request for help (help, --help or -h) that stands before or inside
+ * the command's name, as in `postbag dead --help ls`.  getopt handles one that
+ * follows the name.  Returns 1 if there was such a request. */
 static int take_help(int *argc, char **argv)
 {
     for (int i = 1; i < *argc && i <= 2; i++) {

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Stores the option sector_padding in the database.  The stored option cannot
- * switch padding on for a connection: SQLite decides on padding when it opens
- * the WAL, which is before the option can be read.
+ * Sector padding protects a commit from a power cut during the next write.
+ *
+ * SQLite pads the commits of a connection that was opened with the option
+ * sector_padding.  The option is also stored in the database, so that other
+ * connections can learn that padding is wanted.  They learn it too late to
+ * switch SQLite's padding on, because SQLite decides that when it opens the
+ * WAL.  So a writer on such a connection adds a filler commit instead.
  */
 #ifndef POSTBAG_SRC_DB_PADDING_H
 #define POSTBAG_SRC_DB_PADDING_H
@@ -18,9 +22,10 @@ POSTBAG_CHECK int postbag__padding_store(struct db *db);
  * left to later checks. */
 POSTBAG_CHECK int postbag__padding_is_missing(struct db *db);
 
-/* Makes a filler commit after a real commit, to fill the real one's last
- * sector.  A power cut may destroy the filler without harm.  A failure of the
- * filler is ignored, since the real commit has succeeded. */
+/* Makes a filler commit after a real commit, so that the next write does not
+ * touch the real commit's last sector.  If a power cut destroys the filler, no
+ * data is lost.  A failure to write the filler is ignored, since the real
+ * commit has succeeded. */
 void postbag__padding_commit(struct db *db);
 
 #endif

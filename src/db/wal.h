@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The write-ahead log and its index, the -shm file.  Both are reached only
- * through SQLite's own handles: closing another descriptor of a database file
- * would drop SQLite's locks.
+ * Functions for SQLite's write-ahead log (WAL) and its index, the -shm file.
+ * They use only SQLite's own file handles.  If we opened one of the database's
+ * files ourselves, closing it would release SQLite's locks on that file.
  */
 #ifndef POSTBAG_SRC_DB_WAL_H
 #define POSTBAG_SRC_DB_WAL_H
@@ -66,10 +66,12 @@ static inline int64_t db_header_bytes(int64_t bytes, int64_t page_size)
 }
 
 /*
- * The database file is kept larger than its pages need. Otherwise the WAL could
- * take all free space, and the checkpoint that would shrink it could never run.
- * In the functions below, file_bytes is the target size of the file. If it is
- * 0, the target is DB_AHEAD_BYTES beyond the pages.
+ * The database file is kept larger than its pages need, so that a checkpoint
+ * has room to copy the WAL into it.  Otherwise the WAL could take all free disk
+ * space.  No checkpoint could then complete, so the WAL could never shrink.
+ *
+ * In the functions below, file_bytes is the target size of the database file.
+ * If it is 0, the target is the size of the pages plus DB_AHEAD_BYTES.
  */
 enum { DB_AHEAD_BYTES = 256 * 1024 };
 /* The size of the database file; 0 if it is unknown. */
@@ -88,42 +90,56 @@ POSTBAG_CHECK int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
 /* Grows the file to at least `bytes`, if there is space and no checkpoint
  * runs. */
 void postbag__db_grow_to(struct db *db, int64_t bytes);
-/* Call these two functions before and after a checkpoint on the connection
- * `checkpoints`, so that the database file keeps its preallocated space.  If the
- * checkpoint copied the whole WAL, pass *keep_out as `keep`; the file is then
- * cut to that size.  Otherwise pass 0.  `db` must hold the write lock
- * throughout.  If another writer enlarged the database meanwhile, the checkpoint
- * could double the file's size. */
+/*
+ * These two functions keep a checkpoint from truncating the space that is
+ * preallocated in the database file.  `checkpoints` is the connection that runs
+ * the checkpoint.
+ *
+ * Call the first function before the checkpoint, and the second after it.  If
+ * the checkpoint copied the whole WAL, pass *keep_out as `keep`, and the file
+ * is cut to that size.  Otherwise pass 0.
+ *
+ * `db` must hold the write lock throughout.  Otherwise another writer could
+ * enlarge the database, and the checkpoint could then double the file's size.
+ */
 POSTBAG_CHECK int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out);
 void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep);
-/* Checks that there is enough space, in the files or on the disk, and returns
- * ENOSPC if not.  Space is needed for the open transaction's writes, a row of
- * `bytes`, and a margin that lets the relay send the backlog.  SQLite itself
- * commits whatever fits into the WAL.  If that data did not also fit into the
- * database file, every later checkpoint would fail, and soon every write too. */
+/*
+ * Returns ENOSPC unless the database's files and the disk have space for all of
+ * these:
+ * - the writes of the open transaction,
+ * - a new row of `bytes`,
+ * - a margin that lets the relay send the backlog.
+ *
+ * This check is needed because SQLite commits whatever fits into the WAL.  If
+ * that data did not also fit into the database file, every later checkpoint
+ * would fail, and soon every write too.
+ */
 POSTBAG_CHECK int postbag__db_check_room(
     struct db *db, const struct postbag_port *port, int64_t bytes);
 /* Like postbag__db_check_room, but for a row that the relay writes in order to send
  * the backlog.  Such a row may use the margin. */
 POSTBAG_CHECK int postbag__db_check_room_to_drain(
     struct db *db, const struct postbag_port *port, int64_t bytes);
-/* Frames written since the WAL last restarted, committed or not; 0 without a
- * WAL.  An estimate, because writers keep running. */
+/* Reads the number of frames written since the WAL last restarted, including
+ * uncommitted ones.  It is 0 if there is no WAL.  The number is an estimate,
+ * because other connections may be writing. */
 POSTBAG_CHECK int postbag__wal_frames(struct db *db, int64_t *out);
-/* Returns 1 if no WAL frame follows the last visible commit, which means that no
- * commit is under way.  Returns 0 if a frame follows, or if it cannot tell.
- * Without db->guard, it can never tell. */
+/* Returns 1 if the WAL ends with the last visible commit, which means that no
+ * other commit is under way.  Returns 0 if more frames follow, or if the answer
+ * is unknown.  It is always unknown unless db->guard has the WAL's index. */
 int postbag__wal_ends_with_commit(struct db *db);
 
 /* Allocates all disk blocks that the -shm file needs for a WAL of `frames`
- * frames, or returns ENOSPC.  SQLite extends that file by writing only one byte
- * in every 4096.  That leaves holes if the file system's blocks are smaller.
- * The file is memory-mapped, so writing to a hole on a full disk raises
- * SIGBUS. */
+ * frames, or returns ENOSPC.  This prevents a SIGBUS on a full disk.  SQLite
+ * extends the -shm file by writing only one byte in every 4096, which leaves
+ * holes if the file system's blocks are smaller.  The file is memory-mapped, so
+ * a write to a hole raises SIGBUS if no block is free. */
 POSTBAG_CHECK int postbag__shm_back(
     struct db *db, const struct postbag_port *port, int64_t frames);
-/* Unmaps the -shm file before a close, if SQLite never opened the WAL. */
+/* Call this before closing the connection.  If SQLite never opened the WAL,
+ * this unmaps the -shm file, which SQLite would leave mapped. */
 void postbag__shm_forget(struct db *db);
 
 #endif

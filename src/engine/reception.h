@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The part of the inbound side that depends on the inbox: it receives commands and
- * runs the steps of their MQTT session.  The engine calls it only through struct
- * inbound_ops, so a program without consumers does not link it.
+ * Receives commands into the inbox, and runs the steps of the MQTT session that
+ * brings them.  The engine calls this code only through struct inbound_ops, so
+ * that a program without consumers need not link it.
  */
 #ifndef POSTBAG_SRC_RECEPTION_H
 #define POSTBAG_SRC_RECEPTION_H

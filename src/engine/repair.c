@@ -41,9 +41,10 @@ static void log_change(struct repair *r, int64_t now_us)
         what[r->ctx->lease->anchor.change]);
 }
 
-/* Releases the lease if it is our own, or if it came with another device's
- * database.  If it stayed owned, the relay would assume a crash of the previous
- * owner when it acquires the lease again. */
+/* Releases the lease if this relay owns it, or if it was taken under another
+ * boot id, as in a database from another device.  A lease that still has an
+ * owner looks as if that owner had crashed.  Releasing it keeps the relay from
+ * assuming a crash when it acquires the lease again. */
 static int free_lease(const struct lease *l)
 {
     return SQL_RUN(l->db,
@@ -69,8 +70,8 @@ static int fix_tables(struct repair *r)
     return err;
 }
 
-/* Sets up a database that was restored or edited while the relay ran, as opening
- * the engine would have done. */
+/* Prepares a database that was restored or edited while the relay ran.  This
+ * repeats the setup that is done when the engine opens. */
 static int adopt_database(struct repair *r)
 {
     struct anchor *anchor = &r->ctx->lease->anchor;
@@ -81,9 +82,10 @@ static int adopt_database(struct repair *r)
             postbag__witness_recheck(r->witness, anchor->change == ANCHOR_LOG);
     if (err != POSTBAG_OK)
         return err;
-    /* The database now has a new stream id if it needed one.  Lower the change to
-     * ANCHOR_CURSORS, so that a retry after a failure below does not replace the
-     * stream id again. */
+    /* The database now has a new stream id if it needed one.  If a step below
+     * fails, this function runs again, and must not replace the stream id a
+     * second time.  So from now on, record only that the cursors have
+     * changed. */
     postbag__anchor_set_change(anchor, ANCHOR_CURSORS);
     err = postbag__settings_restore(r->settings);
     return err == POSTBAG_OK ? fix_tables(r) : err;
@@ -140,13 +142,15 @@ static int is_unbalanced(const struct lease *lease)
     return 1;
 }
 
-/* Looks for missing outbox rows.  Each seq that the lanes have scanned should
- * belong to a settled or a waiting message.  If there are too few such messages,
- * this sets r->has_gap.
+/*
+ * Looks for outbox rows that have vanished.  Each seq that the lanes have
+ * scanned should belong to a settled or a waiting message.  If there are fewer
+ * such messages than seqs, this sets r->has_gap.
  *
- * A gap also appears briefly after another connection has dropped rows, until a
- * save of the cursors reads the ledger again.  So this returns 1 only if the gap
- * remains after a cursor has been saved beyond it. */
+ * A gap can be harmless.  When another connection drops rows, our copy of the
+ * ledger is out of date until the next save of the cursors.  So this returns 1
+ * only if the gap is still there after a cursor beyond it has been saved.
+ */
 static int check_for_gap(struct repair *r)
 {
     const struct anchor *anchor = &r->ctx->lease->anchor;
@@ -214,8 +218,9 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
         check_for_gap(r) || is_unbalanced(r->ctx->lease), now_us);
     if (check->due_us == 0 || now_us < check->due_us)
         return POSTBAG_OK;
-    /* Save the cursors before the repair, so that it does not count delivered
-     * messages as lost.  The save may fail because of the damage. */
+    /* Save the cursors first, or the repair would count delivered messages as
+     * lost.  The damage may make this save fail, and the repair then runs
+     * anyway. */
     if (r->ctx->lease->is_owner)
         err = postbag__sender_save(r->sender, now_us, 1);
     if (err == POSTBAG_EBUSY) {

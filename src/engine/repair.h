@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Keeps the relay going when the database is restored or edited under it
- * (outbox/anchor.h) or is damaged (recovery/recovery.h).  Engine thread.
+ * Keeps the relay working when its database is damaged (recovery/recovery.h),
+ * or is restored or edited while the relay runs (outbox/anchor.h).  Call these
+ * functions on the engine's thread.
  */
 #ifndef POSTBAG_SRC_REPAIR_H
 #define POSTBAG_SRC_REPAIR_H
@@ -13,7 +14,7 @@
 #include "recovery/recovery.h"
 #include "sender/sender.h"
 
-/* The owner sets the fields from ctx to witness, and zeroes the rest. */
+/* The caller sets the fields from `ctx` to `witness`, and zeroes the rest. */
 struct repair {
     const struct engine_context *ctx;
     const struct settings *settings;
@@ -34,9 +35,10 @@ struct repair {
 POSTBAG_CHECK int postbag__repair_reload(struct repair *r, int64_t now_us);
 /* Schedules a check for damage.  Call it when SQLite has reported corruption. */
 void postbag__repair_schedule(struct repair *r, int64_t now_us);
-/* Counts a restore in the metrics, once, if the engine found at its start that
- * the database had been restored.  Each step of the engine calls this.  The
- * shutdown calls it too, because an engine can stop before its first step. */
+/* If the engine found at its start that the database had been restored, this
+ * counts the restore in the metrics.  Further calls do nothing.  Each step of
+ * the engine calls it.  So does the shutdown, because an engine can stop before
+ * its first step. */
 void postbag__repair_count_restore(struct repair *r, int64_t now_us);
 /* Checks for damage and missing rows if that is due, and rebuilds damaged
  * tables. */

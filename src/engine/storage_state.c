@@ -8,7 +8,8 @@ enum {
     WRITE_TEST_US = 4 * 1000000,
     MAX_COMMIT_PAUSE_US = 600 * 1000000,
     LOG_US = 10 * 1000000,
-    /* Corruption is permanent, so log and retry less often. */
+    /* Corruption does not go away by itself, so it is logged and retried less
+     * often than other errors. */
     LOG_DAMAGE_US = 60 * 1000000,
     MAX_DAMAGE_PAUSE_US = 5 * 1000000
 };
@@ -41,9 +42,11 @@ static int write_error(const struct storage_state *s)
     return s->access_error != POSTBAG_OK ? s->access_error : s->commit_error;
 }
 
-/* Makes a test commit if the WAL suggests that a commit has failed, or if the last
- * test failed.  Returns 1 if the test fails.  The pause before the next test
- * doubles after each failure, because even a failed commit can wear the flash. */
+/* Tests whether commits work, by making one.  The test runs if the WAL ends
+ * with uncommitted frames, which suggests a failed commit.  It is repeated
+ * until it succeeds.  Returns 1 if the test fails.  The pause before the next
+ * test doubles after each failure, because even a failed commit can wear the
+ * flash. */
 static int test_commit(struct storage_state *s, int64_t now_us)
 {
     struct db *db = s->ctx->db;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Decides when failing writes count as a stall.  A single failure is normal, so
- * it is no stall: every commit of another program locks the database briefly,
- * and on a full disk some writes fail while others succeed.  This module does no
- * I/O.
+ * Decides when writes have been failing for long enough to report a stall.  A
+ * single failure is normal.  Every commit of another program locks the database
+ * briefly, and on a full disk some writes fail while others succeed.  This
+ * module does no I/O.
  */
 #ifndef POSTBAG_SRC_WRITE_STALL_H
 #define POSTBAG_SRC_WRITE_STALL_H
@@ -29,7 +29,8 @@ enum write_stall_change {
 enum write_stall_change postbag__write_stall_note(
     struct write_stall *s, int64_t now_us, int err, int wrote);
 
-/* "locked", "full" or "failing" during a reported stall; otherwise "". */
+/* Returns the cause of the reported stall: "locked", "full" or "failing".
+ * Returns "" if no stall is reported. */
 const char *postbag__write_stall_name(const struct write_stall *s);
 
 #endif

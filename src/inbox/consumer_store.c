@@ -11,8 +11,8 @@
 
 #define SAVED_NAMES "SELECT j.key AS name" CONSUMER_KINDS
 
-/* Stores the JSON object *j in outbox_meta if it has changed, and frees it.  An
- * empty object is written only if the key already has a value. */
+/* Stores the JSON object *j in outbox_meta if it differs from the stored one,
+ * and frees *j.  A missing key counts as an empty object. */
 static int save_if_changed(
     struct lease *lease, const char *prefix, struct jsonobject *j)
 {

@@ -17,9 +17,9 @@
 
 enum order_rule { ORDER_ACCEPT, ORDER_REFUSE, ORDER_DEFER };
 
-/* What to do with a command whose version skips ahead, repeats or goes back.  The
- * rules come from the version_* options, or are a consumer's own.  All zeros
- * accepts every version. */
+/* What to do with a command whose version skips ahead, repeats or goes back.
+ * The rules come from the version_* options, unless a consumer has its own.  A
+ * struct of all zeros accepts every version. */
 struct order_rules {
     enum order_rule gap; /* only this rule may be ORDER_DEFER */
     enum order_rule repeat;
@@ -51,7 +51,8 @@ struct consumer {
     void (*unlock)(void *ctx);
 };
 
-/* All zeros is the empty list.  Consumers that have a `slow` function come last. */
+/* The list of consumers.  A struct of all zeros is an empty list.  Consumers
+ * that have a `slow` function come last in the list. */
 struct consumers {
     struct consumer *list;
     size_t count;

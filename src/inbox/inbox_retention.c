@@ -26,10 +26,12 @@ struct range {
     int64_t to;
 };
 
-/* Binds the parameters of the SQL fragments below.  ?1 is the boot id, and ?2 is
- * CLOCK_BOOTTIME.  ?3 is the wall clock, or 0 if it is not set.  A wall-clock time
- * below ?4 means that the clock was not set.  ?5 and ?6 are the range of
- * arrivals. */
+/* Binds the parameters of the SQL fragments below:
+ *   ?1      the boot id
+ *   ?2      the time since boot (CLOCK_BOOTTIME)
+ *   ?3      the wall clock, or 0 if it is not set
+ *   ?4      the earliest time that a clock can show once it is set
+ *   ?5, ?6  the range of arrival numbers */
 #define RANGE_ARGS(r, now) \
     SQL_BLOB((now).boot, sizeof((now).boot)), SQL_INT((now).mono_ms), \
         SQL_INT((now).wall_ms < POSTBAG_CLOCK_IS_SET_MS ? 0 : (now).wall_ms), \
@@ -44,8 +46,8 @@ struct range {
 /* The row was done before the clock was set, and the clock is set now. */
 #define UNDATED "(?3 > 0 AND " DONE_MS " < ?4)"
 
-/* Reduce the result of SQL_FIND to OK or an error.  A query that returns no row
- * leaves its outputs at 0. */
+/* Reduces the result of SQL_FIND to OK or an error.  Finding no row counts as
+ * OK; the query's outputs then stay 0. */
 static int error_of(int found)
 {
     return found < 0 ? found : POSTBAG_OK;
@@ -166,9 +168,9 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     return POSTBAG_OK;
 }
 
-/* A stored reply is needed only to answer a repeated command, so it may be
- * deleted at any age.  A result from postbag_inbox_finish is the application's
- * data, so it stays for keep_ms. */
+/* The column `result` has one of two things.  A stored reply is needed only to
+ * answer a repeated command, so it may be deleted at any age.  A result from
+ * postbag_inbox_finish is the application's data, so it stays for keep_ms. */
 int postbag__inbox_find_result(struct db *db, const struct inbox_purge *p,
     int64_t after, int64_t *arrival_out)
 {
@@ -220,11 +222,14 @@ int postbag__inbox_cap_dead(
     return err;
 }
 
-/* The number of commands that are dead or deleted: all arrivals minus the open and
- * the done ones.  It serves to avoid counting the dead commands, which is slow
- * because inbox_sum has no counter for them.  Their number cannot grow by more than
- * ENDED does.  So they are counted again only when ENDED has grown enough that they
- * could exceed their limit. */
+/*
+ * SQL for the number of commands that are dead or deleted: all arrivals minus
+ * the open and the done ones.
+ *
+ * This number is quick to read, whereas counting the dead commands is slow.
+ * Each new dead command raises it by one.  So the dead commands are counted
+ * only when ENDED has risen so far that they could exceed their limit.
+ */
 #define ENDED \
     "(SELECT max(arrival) FROM main.inbox) - total(open_rows + done_rows)" \
     " FROM main.inbox_sum"

@@ -23,14 +23,17 @@ struct inbox_retention_options {
 
 /* The progress of a sweep over the done rows.  Start with all zeros. */
 struct inbox_sweep {
-    int64_t from;   /* continue after this arrival */
-    int64_t excess; /* done rows still beyond done_max_rows */
-    /* Rows that the last batch deleted before keep_s had passed. */
+    int64_t from; /* continue after this arrival */
+    /* The number of done rows that must still be deleted to meet
+     * done_max_rows. */
+    int64_t excess;
+    /* The number of rows that the last batch deleted early, to meet
+     * done_max_rows. */
     int64_t forgotten;
     int64_t youngest_ms; /* the age of the youngest of those rows */
 };
 
-/* The owner sets the fields from db to options, and zeroes the rest. */
+/* The caller sets the fields from `db` to `options`, and zeroes the rest. */
 struct inbox_retention {
     struct db *db;
     struct shared *shared;
@@ -38,10 +41,13 @@ struct inbox_retention {
     const uint8_t *boot;
     struct inbox_retention_options options;
     int64_t next_us; /* the earliest time for the next batch */
-    int is_due;      /* the database has changed, or a limit is exceeded */
+    /* Set if a batch is needed, because the database has changed or a limit is
+     * exceeded. */
+    int is_due;
     struct inbox_sweep sweep;
     /* `dead` is the number of dead commands at the last count.  `ended` is the
-       number of dead or deleted commands at that time. */
+     * number of dead or deleted commands at that time.  Together they tell when
+     * the dead commands must be counted again. */
     int64_t dead, ended;
     int has_logged_forgotten;
     int64_t discarded; /* dead commands discarded and not yet logged */
@@ -73,15 +79,18 @@ struct inbox_purge {
 
 /*
  * Examines the next batch of rows, and deletes the commands that have certainly
- * been done for longer than keep_ms.  If a command was done in the current
- * boot, a jump of the wall clock does not change its age.  A command that was
- * done before the clock was set gets its date when the clock is set.  If such a
- * command is from an earlier boot, it gets the current time as its date.
+ * been done for longer than keep_ms.
  *
- * With more than done_max_rows done commands, the sweep restarts and deletes the
- * oldest, whatever their age.  inbox_sum.forgotten counts those.
+ * If a command was done in the current boot, a jump of the wall clock does not
+ * change its age.  If it was done before the clock was set, its time is
+ * corrected once the clock is set.  For an earlier boot the true time is
+ * unknown, so the current time is used.
  *
- * *more_out is 0 when the sweep has reached the end and will start again.
+ * If there are more than done_max_rows done commands, the oldest are deleted,
+ * whatever their age.  The column inbox_sum.forgotten counts these.
+ *
+ * *more_out is 0 if the sweep has reached the end.  The next call then starts
+ * again at the oldest row.
  */
 POSTBAG_CHECK int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     const struct inbox_purge *p, int64_t *deleted_out, int *more_out);

@@ -218,7 +218,8 @@ int postbag__qos0_accept(struct qos0_queue *q, struct receiver *r,
     return err;
 }
 
-/* One command per step, so that sending goes on between the commits. */
+/* Stores at most one queued command, so that the engine can send messages
+ * between the commits. */
 void postbag__qos0_step(
     struct qos0_queue *q, struct receiver *r, int64_t now_us)
 {

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Stores incoming commands.  A command is acknowledged only after it is on disk.
- * duplicates.h tells new commands from redelivered ones.
+ * Stores incoming commands.  A command is acknowledged only after it is on
+ * disk.  duplicates.h tells new commands from redelivered ones.
  *
  * postbag__receiver_accept runs on the transport's callback thread, one call at
- * a time, with its own database connection.  It first takes its turn in a queue
- * with this process's other writers.  Without that queue, a worker that commits
- * without a pause could keep it from ever writing.  Then it waits for SQLite's
- * lock.  Both waits together last at most accept_ms, because the transport may
- * hold a lock of its own during the callback.
+ * a time, with its own database connection.  It waits twice before it writes:
+ * 1. It queues with this process's other writers.  Without that queue, a worker
+ *    thread that commits nonstop could shut it out forever.
+ * 2. It waits for SQLite's write lock.
+ * Both waits together last at most accept_ms, because the transport may hold
+ * one of its own locks during the callback.
  *
- * The broker redelivers a command until it is acknowledged.  So a command that
- * can never be handled is stored as dead and acknowledged.  Likewise, a
- * duplicate command is acknowledged even if its reply cannot be queued.
+ * The broker redelivers a command until it is acknowledged.  To end the
+ * redeliveries, a command that can never be handled is stored as dead and
+ * acknowledged.  For the same reason, a duplicate command is acknowledged even
+ * if its reply cannot be queued.
  */
 #ifndef POSTBAG_SRC_RECEIVER_H
 #define POSTBAG_SRC_RECEIVER_H
@@ -52,12 +54,16 @@ POSTBAG_CHECK int postbag__receiver_open(struct receiver **out,
 POSTBAG_CHECK int postbag__receiver_accept(
     struct receiver *r, uint32_t generation, const struct postbag_frame *f);
 
-/* qos0_queue.c calls these two parts of postbag__receiver_accept separately, from
- * one thread at a time.
+/*
+ * These are the two halves of postbag__receiver_accept, for qos0_queue.c.  Call
+ * them from one thread at a time.
  *
- * postbag__receiver_store stores a message, and waits up to wait_ms for the lock.
- * If it fails, later messages are still accepted.  postbag__receiver_refuse
- * records that a message is not acknowledged, and returns err. */
+ * postbag__receiver_store stores a message, and waits up to wait_ms for the
+ * write lock.  A failure does not affect later messages.
+ *
+ * postbag__receiver_refuse records that a message is not acknowledged, so that
+ * later messages of the same connection are refused too.  It returns err.
+ */
 POSTBAG_CHECK int postbag__receiver_store(
     struct receiver *r, const struct postbag_frame *f, uint32_t wait_ms);
 int postbag__receiver_refuse(struct receiver *r, uint32_t generation,
@@ -69,7 +75,8 @@ int postbag__receiver_refuse(struct receiver *r, uint32_t generation,
 int64_t postbag__receiver_log(struct receiver *r, int64_t now_us);
 /* Copies the counters.  Any thread may call this. */
 void postbag__receiver_counts(struct receiver *r, struct receiver_counts *out);
-/* Call only when no more events can arrive.  Accepts NULL. */
+/* Call this only when the transport can deliver no more events.  `r` may be
+ * NULL. */
 void postbag__receiver_close(struct receiver *r);
 
 #endif

@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tells whether a retained command was seen before.
+ * Recognizes a retained command that was received before, so that it does not
+ * run again.
  *
- * The broker sends a retained message again, with the RETAIN flag, at every
- * SUBSCRIBE and for as long as it keeps it, which may be longer than the inbox
- * keeps its id.  A message that is published while we are subscribed arrives
- * without the flag, so any command may turn out to be retained.  Two bounded
- * sets of keys in outbox_meta remember such commands:
+ * The broker sends a retained message again after every SUBSCRIBE, with the
+ * RETAIN flag.  It may still do so after the inbox has purged the command's id.
+ * So two sets of keys in outbox_meta, both limited in size, remember commands
+ * for longer:
  *
  *   retained:*  for each consumer and topic, the last message with the flag
  *   purged:*    short hashes of the commands last purged from the inbox
  *
- * Only messages with the RETAIN flag are looked up in these keys.  Every call is
- * part of the caller's write transaction.
+ * The second set includes commands that arrived without the flag.  A retained
+ * message lacks the flag if it is published while we are subscribed, so any
+ * command may come back as a retained one.
+ *
+ * Only messages with the RETAIN flag are looked up in these keys.  Every call
+ * is part of the caller's write transaction.
  */
 #ifndef POSTBAG_SRC_RETAINED_H
 #define POSTBAG_SRC_RETAINED_H
@@ -24,9 +28,9 @@
 
 enum { RETAINED_TOPICS_MAX = 4096, RETAINED_PURGED_MAX = 32768 };
 
-/* Records a message that has the RETAIN flag.  *is_known is set if the consumer
- * has received the message before.  If it is not set, the message can still be a
- * duplicate of a row in the inbox. */
+/* Records a message that has the RETAIN flag.  Sets *is_known to 1 if the keys
+ * in outbox_meta show that the consumer has received it before.  Otherwise the
+ * message may still be a duplicate of a row in the inbox. */
 POSTBAG_CHECK int postbag__retained_note(struct db *db,
     const struct postbag_port *port, const char *consumer,
     const struct postbag_frame *f, const struct identity *identity,
@@ -36,8 +40,8 @@ POSTBAG_CHECK int postbag__retained_note(struct db *db,
 POSTBAG_CHECK int postbag__retained_has_topic(
     struct db *db, const char *consumer, const char *topic);
 
-/* The first RETURNING columns of a DELETE from the inbox, as
- * postbag__retained_note_purged expects them. */
+/* A DELETE from the inbox must begin its RETURNING clause with these columns,
+ * if its rows are passed to postbag__retained_note_purged. */
 #define POSTBAG__RETAINED_COLUMNS \
     "arrival, consumer, source, id, content_hash, topic NOT NULL"
 enum { RETAINED_COLUMN_COUNT = 6 };

@@ -92,14 +92,16 @@ static int copy(struct checkpointer *c, int *left_out)
 }
 
 /*
- * Runs a checkpoint and renews the pin, the read transaction that guards against
- * the WAL-reset bug.
+ * Runs a checkpoint and renews the pin, the read transaction that guards
+ * against the WAL-reset bug.
  *
- * Another program's checkpoint that began before the last WAL restart still works
- * with the old WAL's header.  Our old pin keeps that checkpoint from copying
- * anything, but a new pin might let it copy.  So the old pin is released only
- * after a checkpoint of ours has succeeded, which shows that no other is running.
- * A checkpoint that begins later sees the current WAL.
+ * The order of the two matters.  Another program may still be running a
+ * checkpoint that began before the WAL last restarted, and so uses an outdated
+ * WAL header.  That checkpoint must copy nothing.  Our old pin ensures this,
+ * but a new pin might not.
+ *
+ * Only one checkpoint can run at a time.  So once ours has succeeded, no
+ * outdated one is running, and the old pin can be released.
  */
 static int copy_and_move_pin(struct checkpointer *c, int *left_out)
 {

@@ -17,8 +17,9 @@ enum {
     LOCK_US = 5 * 1000 * 1000,
     RETRY_US = 1000 * 1000,
     FIRST_FULL_RETRY_US = 10 * 1000,
-    /* After a job has failed, the failure is reported for this long.  This time
-     * exceeds every pause before a retry. */
+    /* After a job has failed, the failure is reported for this long.  That is
+     * longer than any pause before a retry, so a job that keeps failing is
+     * reported without a break. */
     FAILING_US = 7 * 1000 * 1000,
     /* Once the WAL has more than URGENT_WAL * checkpoint_frames frames, the
      * checkpoint waits for the write lock. */
@@ -73,10 +74,10 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     return err;
 }
 
-/* Moves the space that is preallocated in the database file to the spare file, a
- * placeholder beside the database.  This keeps the space reserved after the relay
- * has stopped.  Otherwise the next checkpoint would truncate the database file,
- * and the WAL could take the freed space. */
+/* Called when the relay stops.  Frees the space that is preallocated in the
+ * database file, and reserves it in the spare file instead.  In the database
+ * file the space would not stay reserved: another program's checkpoint would
+ * truncate the file, and the WAL could then take the space. */
 static int move_share_to_spare(struct housekeeper *h)
 {
     int err = postbag__turn_take(h->db, h->shared, TURN_GATE_MS, TURN_POLL_MS);
@@ -190,8 +191,9 @@ static int free_some_pages(struct housekeeper *h)
     return postbag__turn_end(h->db, h->shared, err);
 }
 
-/* Gives free pages back to the file system after a drain.  This needs incremental
- * auto-vacuum, and is skipped if postbag_prepare has set the file sizes. */
+/* Gives the database's free pages back to the file system after a backlog has
+ * been sent.  This works only with incremental auto-vacuum.  It is skipped if
+ * postbag_prepare has fixed the sizes of the files. */
 static int shrink(struct housekeeper *h, int64_t now_us)
 {
     int was_shrinking = h->is_shrinking;
@@ -219,8 +221,8 @@ static int shrink(struct housekeeper *h, int64_t now_us)
     return note_resize(h, was_shrinking);
 }
 
-/* Runs one job.  is_due says that the database or the free space has changed, or
- * that this is a retry. */
+/* Runs one job.  is_due is set if the database or the free space has changed,
+ * or if this is a retry. */
 static int run_job(
     struct housekeeper *h, enum housekeeper_job job, int64_t now_us, int is_due)
 {
@@ -275,9 +277,11 @@ static int must_wait(int job, const struct housekeeper_news *news)
            (news->is_damaged || news->needs_wal);
 }
 
-/* Sets the time of a job's retry.  The pause after ENOSPC starts short and then
- * doubles, for two reasons.  ENOSPC often means only that the WAL was full, which
- * the next checkpoint fixes.  And puts may be refused until the job has run. */
+/* Sets the time of a job's retry.  After ENOSPC, the pause starts short and
+ * then doubles.  The first retry comes soon for two reasons:
+ * - ENOSPC often means only that the WAL was full, which the next checkpoint
+ *   fixes.
+ * - Puts may be refused until the job has run. */
 static void plan_retry(
     struct housekeeper *h, int job, int64_t now_us, int result)
 {

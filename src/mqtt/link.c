@@ -11,7 +11,7 @@
 #include "base/utf8.h"
 
 enum {
-    /* The backoff's base is at least this after a failure that quick retries
+    /* The smallest base for the backoff after a failure that quick retries
      * cannot cure. */
     SLOW_MS = 60000,
     /* If the wall clock jumps by more than this, it counts as having been set. */
@@ -23,8 +23,8 @@ enum {
     BLIND_ATTEMPT_MS = 10000,
     LONGEST_ATTEMPT_MS = 600000,
     SUBACK_MS = 30000,
-    /* Incoming data that is slower than one byte per this many milliseconds may
-     * consist only of ping replies. */
+    /* Incoming data counts as progress only if it is faster than one byte per
+     * this many milliseconds.  Slower data may be nothing but ping replies. */
     PING_MS_PER_BYTE = 16,
     INSPECT_US = 2000000,
     /* The wait before acting on a network change, since such changes come in
@@ -148,10 +148,10 @@ static int64_t next_try(const struct link *l)
     return at_us > l->hold_us ? at_us : l->hold_us;
 }
 
-/* Ends the wait for the next attempt.  The random wait before the very first
- * attempt is not ended, because it spreads out devices that regain power
- * together.  Those devices also get their network and their clock at the same
- * moment, so they would otherwise all connect at once. */
+/* Ends the wait for the next attempt, unless it is the very first attempt.  The
+ * random wait before that one spreads out devices that regain power together.
+ * Such devices also get their network and their clock at the same moment.  If
+ * those events ended the wait, the devices would all connect at once. */
 static void retry_now(struct link *l, int64_t now_us)
 {
     if (!l->is_first && l->next_us > now_us)
@@ -159,9 +159,9 @@ static void retry_now(struct link *l, int64_t now_us)
 }
 
 /* Pauses connection attempts after a hint that the network is gone.  Each such
- * hint extends the pause, but only the first two are logged.  The pause ends
- * after reconnect_cap_ms, because the hint that the network is back may get
- * lost. */
+ * hint extends the pause, but only the first two are logged.  The pause lasts
+ * at most reconnect_cap_ms from the last hint, because we may never be told
+ * that the network is back. */
 static void pause_attempts(struct link *l, int64_t now_us)
 {
     if (now_us >= l->hold_us)
@@ -253,16 +253,20 @@ static void back_off(struct link *l, int64_t now_us)
     l->ends++;
     l->is_rejected |= is_slow(l->verdict);
     l->refusals += l->error_code == POSTBAG_EREFUSED;
-    /* A session takeover does not reset the backoff.  Otherwise two devices with
-     * the same client id would disconnect each other quickly for ever. */
+    /* Do not reset the backoff if another client has taken over our session.
+     * Otherwise two devices with the same client id would keep disconnecting
+     * each other in quick succession. */
     if (was_stable && !is_taken)
         l->failures = 0;
     if (l->failures < 1000)
         l->failures++;
-    /* a session takeover is not this server's fault */
+    /* Move on to the next server after a redirect or an unstable connection.
+     * But stay if another client took over our session, which is not the
+     * server's fault. */
     if (is_elsewhere || (!was_stable && !is_taken))
         l->server++;
-    /* follow a redirect at once, but not two in a row: they may form a loop */
+    /* Follow a redirect at once.  But wait before a second redirect in a row,
+     * because the redirects may form a loop. */
     l->is_hasty = is_elsewhere && !l->is_hasty;
     l->has_learned = 0;
     wait_until(
@@ -329,8 +333,9 @@ static void connect_now(struct link *l, int64_t now_us)
     postbag__early_tries_take(&l->early, now_us);
     l->verdict = LINK_AGAIN;
     l->generation++;
-    /* Skip a generation whose low 16 bits are 0.  Tokens keep only those bits,
-     * and 0 means "no connection". */
+    /* Skip a generation whose low 16 bits are 0.  The token that identifies a
+     * sent message has only those 16 bits of the generation, and there 0 means
+     * "no connection". */
     if ((l->generation & 0xffffu) == 0)
         l->generation++;
     c.generation = l->generation;
@@ -551,7 +556,7 @@ void postbag__link_note_network(
     reasons &= POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED | POSTBAG_RESUMED;
     if (reasons == 0)
         return;
-    /* The random part of the delay is at most about a second. */
+    /* Wait for further changes, plus a random time of up to about a second. */
     if (l->news == 0 || l->state < LINK_CONNECTING)
         l->news_us = now_us + SETTLE_US + (random_bits(l) >> 12);
     l->news |= reasons;
@@ -618,7 +623,8 @@ static void begin_to_leave(struct link *l, int64_t now_us)
     l->next_us = now_us + LEAVE_US;
 }
 
-/* Handle postbag_reconnect.  A running attempt or disconnect is left alone. */
+/* Handles a call of postbag_reconnect.  A connection attempt or a disconnect
+ * that is already under way is not interrupted. */
 static void take_renewal(struct link *l, int64_t now_us)
 {
     if (atomic_exchange(&l->renew, 0) == 0)

@@ -28,8 +28,8 @@ static const struct postbag_profile profiles[] = {
         /* For AWS Basic Ingest, this prefix and the rule name after it do not
          * count towards the topic limits. */
         .uncounted = "$aws/rules/",
-        /* AWS limits only the payload.  Limiting the whole packet is on the safe
-         * side. */
+        /* AWS has this limit for the payload only.  We apply it to the whole
+         * packet, which is slightly stricter. */
         .max_packet = 128 * 1024,
         .max_inflight = 100, /* unacknowledged publishes of a client */
         .min_keepalive_s = 30,
@@ -43,13 +43,15 @@ static const struct postbag_profile profiles[] = {
         .max_packet = 256 * 1024,
         /* Azure's idle timeout, divided by MQTT's keep-alive factor of 1.5. */
         .max_keepalive_s = 1177,
-        .no_mqtt5 = 1,       /* MQTT 5 was only a preview */
+        /* IoT Hub supported MQTT 5 only as a preview. */
+        .no_mqtt5 = 1,
         .one_connection = 1, /* a second connection ends the first */
     },
     {
         .name = "eventgrid",
         .max_topic = 256,
-        .max_slashes = 14, /* 15 segments, since May 2025; 8 before */
+        /* That is 15 topic levels.  Before May 2025, the limit was 8 levels. */
+        .max_slashes = 14,
         .max_packet = 512 * 1024,
         .max_retained = 64 * 1024,
         .max_inflight = 1000,
@@ -65,15 +67,15 @@ static const struct postbag_profile profiles[] = {
         .max_packet = 64 * 1024,
         /* The most messages that the server queues while a device logs in. */
         .max_inflight = 100,
-        /* The server's option max_concurrent_sessions_per_device limits a device's
-         * connections. */
+        /* The server limits the number of connections per device, with its
+         * option max_concurrent_sessions_per_device. */
         .one_connection = 1,
     },
 };
 
-/* The first matching rule applies.  A rule whose profile is NULL applies in every
- * profile.  So it also works if we publish to a local broker that bridges to the
- * cloud service. */
+/* The first matching rule applies.  A rule whose profile is NULL applies in
+ * every profile.  That matters if we reach a cloud service's topics through a
+ * local broker, which bridges them to the service. */
 static const struct topic_rule rules[] = {
     /* AWS Basic Ingest accepts any payload format, unlike the other $aws topics. */
     {"aws", "$aws/rules/#", .no_retain = 1},

@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
+ * Queries for coalescing, which run on the engine's thread.  Replaced rows are
+ * also deleted by an SQL trigger, which runs in the application's transaction.
+ *
  * The indexes for coalescing contain only rows that have `coalesce` set, so
- * other rows cost nothing extra.  The trigger that deletes replaced rows runs in
- * the application's transaction.  These queries run on the engine's thread.
+ * other rows cost nothing extra.
  */
 #include "outbox/coalesce_store.h"
 
-/* SQL condition: coalescing may replace the held row h.  A row that an operator
- * has replayed has only `replay` set, and must not be replaced.  A row that was
- * queued again for lack of a receipt has both `replay` and `revived` set, and
- * may be replaced. */
+/* SQL condition: coalescing may replace the held row h.  Two kinds of held rows
+ * have `replay` set:
+ * - A row that an operator has replayed.  It must not be replaced.
+ * - A row that was queued again for lack of a receipt.  It also has `revived`
+ *   set, and may be replaced. */
 #define MAY_REPLACE " AND (NOT h.replay OR h.revived)"
 /* SQL condition: the held row waits to be sent.  The comparison with 'dead' is a
  * separate term, so that SQLite uses the partial index outbox_held_alike. */

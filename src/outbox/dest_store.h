@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Adds, removes and pauses destinations.  Each destination has its own ledger.  The
- * ledger's counts are correct as soon as the destination is added, and are removed
- * with it.
+ * Adds, removes and pauses destinations.  Each destination has its own ledger.
+ * Adding a destination also creates its ledger, with the correct counts.
+ * Removing the destination deletes its ledger.
  */
 #ifndef POSTBAG_SRC_DEST_STORE_H
 #define POSTBAG_SRC_DEST_STORE_H

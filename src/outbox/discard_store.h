@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An operator's requests to discard the messages of a topic that the broker
- * refuses.  Only the relay may settle rows of the log.  So the command-line tool
- * stores a request in the optional table outbox_discard.  The relay carries the
- * request out (sender/expiry/), and then deletes it.
+ * Stores an operator's requests to discard the messages of a topic that the
+ * broker refuses.
  *
- * A request covers its topic's rows up to a seq, except delivered messages that
- * were queued again.  A request is void once the log has another stream id,
- * because seqs may then be used again.
+ * The command-line tool cannot discard them itself, because only the relay may
+ * settle rows of the log.  So the tool stores a request in the optional table
+ * outbox_discard.  The relay carries the request out (sender/expiry/), and then
+ * deletes it.
+ *
+ * A request names a topic and a seq, and covers that topic's rows up to that
+ * seq.  It does not cover messages that were delivered and then queued again.
+ * A request becomes void if the log gets a new stream id, because the same seqs
+ * may then belong to other messages.
  */
 #ifndef POSTBAG_SRC_OUTBOX_DISCARD_STORE_H
 #define POSTBAG_SRC_OUTBOX_DISCARD_STORE_H
@@ -25,7 +29,9 @@
 struct discard_plan {
     const char *parent; /* discard only this topic and its subtopics */
     int64_t upto;       /* discard up to this seq, the newest in the log */
-    int64_t rows;       /* waiting, held or dead rows of refused topics */
+    /* The number of rows to discard: waiting, held or dead rows of refused
+     * topics. */
+    int64_t rows;
 };
 
 /* Counts the rows that a discard would drop, and sets plan->upto and plan->rows.
@@ -67,10 +73,11 @@ POSTBAG_CHECK int postbag__discard_covers(const struct dest *d, int64_t seq);
  * *seq and *lane.  Rows above their lane's saved cursor are skipped. */
 POSTBAG_CHECK int postbag__discard_next_held(
     const struct dest *d, int64_t upto, int64_t *seq, int64_t *lane);
-/* Is every row up to the seq `upto` at or below its lane's saved cursor? */
+/* Returns 1 if the saved cursors have passed all rows up to the seq `upto`. */
 POSTBAG_CHECK int postbag__discard_is_passed(
     const struct dest *d, int64_t upto);
-/* Deletes the requests, unless they have changed since `known` was loaded. */
+/* Deletes the destination's discard requests.  If they have changed since
+ * `known` was loaded, all stay, so that a new request is not lost. */
 POSTBAG_CHECK int postbag__discard_finish(
     const struct dest *d, const struct discard_summary *known);
 

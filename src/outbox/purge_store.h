@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The purge deletes settled rows from the old end of the log.
+ * The purge deletes settled rows from the old end of the log.  A row can be
+ * deleted once the cursor of its lane has passed it for every destination.
+ * With receipts, the row must also be confirmed.
  *
- * A row is deleted when the cursor of its lane has passed it for every
- * destination.  With receipts, the row must also be confirmed.  The newest row
- * always stays, because it marks the end of the log.  The table outbox_sum has
- * running totals of the bytes that were put.  Rows above its newest total stay
- * too, because the next total must count them.  Held rows are copies, and are not
- * affected.
+ * Two kinds of rows always stay:
+ * - The newest row, because it marks the end of the log.
+ * - Rows that outbox_sum does not include yet.  That table has running totals
+ *   of the bytes that were put, and its next total is computed from these rows.
+ *
+ * The purge does not affect held rows, which are copies in another table.
  */
 #ifndef POSTBAG_SRC_PURGE_STORE_H
 #define POSTBAG_SRC_PURGE_STORE_H
@@ -16,10 +18,11 @@
 #include "db/db.h"
 
 struct purge {
-    /* The caller sets these.  A settled row stays for keep_ms after it was
-     * settled, as recorded in outbox_acks.  It also stays while its seq is within
-     * keep_rows of the last settled row of its lane.  If both are 0, it is deleted
-     * at once. */
+    /* The caller sets the next four fields.  keep_ms and keep_rows delay the
+     * deletion of a settled row.  The row stays for keep_ms after it was
+     * settled (outbox_acks records when).  It also stays while its seq is
+     * within keep_rows of the last settled row of its lane.  If both are 0,
+     * there is no delay. */
     int64_t keep_ms;
     int64_t keep_rows;
     uint32_t max_rows; /* maximum number of rows that one call examines */
@@ -27,9 +30,10 @@ struct purge {
      * outbox_sum.  Set this flag to write a new total first, so that those rows
      * can be deleted too. */
     int takes_newest;
-    /* For each lane, the seq up to which its rows are already deleted.  Zero it at
-     * first, and keep it between calls.  The next search starts there, so it need
-     * not skip the remaining old rows of other lanes again. */
+    /* For each lane, the seq up to which its rows are already deleted.  Zero it
+     * at first, and keep it between calls.  The next search for that lane
+     * starts there.  Otherwise each search would step over the old rows of
+     * other lanes again. */
     int64_t from[4];
     /* The fields below are the results of the last call. */
     int64_t deleted;
@@ -38,8 +42,9 @@ struct purge {
 };
 
 /* Deletes up to p->max_rows settled rows from the log, in the caller's write
- * transaction.  synchronous = NORMAL is enough, since a deletion that a power cut
- * undoes is simply repeated.  If the transaction rolls back, restore *p too. */
+ * transaction.  synchronous = NORMAL is enough: if a power cut undoes the
+ * deletion, it is simply repeated.  The call updates *p, so if the transaction
+ * rolls back, the caller must restore the old *p. */
 POSTBAG_CHECK int postbag__purge(
     struct db *db, struct purge *p, const struct moment *now);
 

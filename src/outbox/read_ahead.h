@@ -16,8 +16,9 @@ enum { READ_AHEAD_ROWS = 16, READ_AHEAD_BYTES = 6144 };
 
 struct read_ahead {
     int64_t last; /* the seq that was fetched last */
-    /* How many consecutive small rows, ending with `last`, were fetched in this
-     * step of the sender. */
+    /* The number of consecutive small rows that were just fetched in this step
+     * of the sender.  At most this many rows are read ahead, because reading a
+     * large row ahead is wasted work. */
     uint32_t small_rows;
     uint32_t count;
     size_t used;

@@ -46,9 +46,9 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
         last = parse(old, &since);
     else
         len = 0;
-    /* Release 0.3.0 ignores the history, and resends rows with its own source.  So
-     * if that release ran last, its source replaces the one in the history's
-     * newest entry. */
+    /* `unlisted` is set if the last relay was release 0.3.0.  That release
+     * ignored the history, and resent all rows with its configured source.  So
+     * that source was used last, whatever the history's newest entry says. */
     if (unlisted[0] != '\0')
         last = unlisted;
     int64_t upto = strcmp(last, source) != 0 && since < sent ? sent : since;
@@ -68,13 +68,14 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
     return len == 0 || out->len != len || memcmp(out->list, old, len) != 0;
 }
 
-/* Selects four columns.  The first three are the stored history of sources, the
- * highest seq that may have been sent, and the newest seq.  The fourth is set only
- * if the last relay was release 0.3.0 with receipts on, and is that relay's
- * source.
- *
- * After a crash, sent_hi may be too low, because it is not synced.  The second
- * column is then the newest seq, since any row may have been sent. */
+/* Selects the four columns that compose() needs:
+ * 0. The stored history of sources.
+ * 1. The highest seq that may have been sent.  This is normally sent_hi.  But
+ *    sent_hi is not synced, so it may be too low after a crash.  The newest seq
+ *    is used then.
+ * 2. The newest seq.
+ * 3. The source of the last relay, if that relay was release 0.3.0 with
+ *    receipts on. */
 static int select_state(struct lease *lease, struct stmt *s, int has_receipts)
 {
     return SQL_SELECT(lease->db, s,
@@ -114,9 +115,9 @@ int postbag__sources_load(
         return result;
     if (postbag__in_transaction(lease->db))
         return store(out, lease);
-    /* A changed source must be synced to disk before a message is sent with it.
-     * The sync is skipped if the history's newest entry starts at seq 0, because
-     * no message was then sent with an earlier source. */
+    /* Sync the new history to disk before a message is sent with the new
+     * source.  No sync is needed if the newest entry starts at seq 0.  In that
+     * case, no message was ever sent with another source. */
     result =
         postbag__lease_begin(lease, out->list[0] == '0' ? DB_NORMAL : DB_FULL);
     if (result != POSTBAG_OK)

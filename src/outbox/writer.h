@@ -19,24 +19,27 @@ struct postbag_writer {
     uint8_t boot[16];
     uint32_t begin_timeout_ms;
     int holds_gate;
-    int is_nested; /* the last call was a begin inside an open transaction */
+    /* Set if postbag_begin has just failed because a transaction was already
+     * open.  postbag_end must then not roll that transaction back. */
+    int is_nested;
     /* Set if command handlers use this writer.  Its transactions are then committed
      * or rolled back by the worker thread, not by the handlers. */
     int is_for_handlers;
-    /* Set if the database asks for sector padding, but SQLite does not pad this
-     * connection's commits. */
+    /* Set if the database has the option sector_padding, but SQLite does not
+     * pad this connection's commits.  postbag_commit then adds a filler
+     * commit. */
     int lacks_padding;
     /* Set while the writer moves replies from the inbox to the outbox.  These puts
      * may use all free disk space, because their data is already stored. */
     int is_draining;
     int64_t newest; /* seq of the last put of this transaction */
-    /* The seq of the first message that was put for the command being handled, or
-     * 0 if there is none. */
+    /* The seq of the first message that was put for the command being handled,
+     * or 0 if there is none.  It is used to detect feedback loops. */
     int64_t first_put;
     /* The topic filters that replies to commands may use, or NULL if none were
      * given. */
     const char *reply_topics;
-    /* The result that the last claim of a command id read from the database, or
+    /* Owns the stored result that postbag_inbox_claim last returned, or is
      * NULL. */
     void *result;
     /* Owns the strings of the last command that was pulled from the inbox. */
@@ -45,15 +48,17 @@ struct postbag_writer {
      * before the first pull. */
     struct pull_bookmarks *bookmarks;
     struct {
-        /* How many reads in a row found PRAGMA synchronous below FULL. */
+        /* The number of consecutive reads that found PRAGMA synchronous below
+         * FULL.  After enough of them, it is not read again before
+         * refresh_us. */
         unsigned low_reads;
         int64_t refresh_us;
     } level; /* limits how often PRAGMA synchronous is read */
 };
 
-/* Opens a writer on the borrowed connection `handle`.  This call does not take the
- * process's write mutex (the gate), and does not begin a transaction.  If the
- * writer is for the worker thread, that thread does both itself. */
+/* Opens a writer on the borrowed connection `handle`.  This call does not take
+ * the process's write mutex (the gate), and does not begin a transaction.  The
+ * worker thread takes those two steps itself when it uses a writer. */
 POSTBAG_CHECK int postbag__writer_open(struct postbag_writer **out,
     struct sqlite3 *handle, const struct postbag_port *port,
     struct shared *shared, struct postbag_fault *why);

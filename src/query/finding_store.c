@@ -14,13 +14,13 @@
  * the disk fills.  A larger WAL suggests that checkpoints are not working, so we
  * cannot count on getting its space back. */
 enum { USUAL_WAL_BYTES = 4 << 20 };
-/* Puts are refused while some disk space is still free (room.c).  That reserve is
- * about this size plus two maximum payloads. */
+/* Puts are refused before the disk is completely full (room.c).  The space that
+ * is still free then is about RESERVE_BYTES plus twice max_payload. */
 enum { RESERVE_BYTES = 192 * 1024 };
 
-/* Returns how full the disk is, per mille of the space that Postbag can use.
- * min_free_bytes and the reserve count as used.  The result is 1000 once bulk puts
- * are refused. */
+/* Returns how full the disk is, in per mille of the space that Postbag can use.
+ * min_free_bytes and the space kept for urgent messages count as used.  So the
+ * result reaches 1000 when bulk puts are refused. */
 static int64_t disk_fill(const struct room *r, int64_t pages, int64_t wal_bytes)
 {
     int64_t used = pages * r->page_size - r->free_page_bytes + r->bulk_floor;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Queries for the numbers from which the findings of POSTBAG_FINDING_MAP are
- * graded.  Both the admin API and the health message use them.  Call them within
- * one read transaction. */
+/* Queries for the numbers that are compared with the thresholds in
+ * POSTBAG_FINDING_MAP.  Both the admin API and the health message use these
+ * queries.  Call them within one read transaction. */
 #ifndef POSTBAG_SRC_FINDING_STORE_H
 #define POSTBAG_SRC_FINDING_STORE_H
 

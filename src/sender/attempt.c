@@ -22,9 +22,9 @@ static int restart_lane(struct sender *s, int err)
 
 /* ---- a row of the log: coalescing and key order ---- */
 
-/* Drops the older held rows that this row replaces by coalescing.  A held row
- * cannot be dropped while it is in flight or ahead of the saved cursor.  This row
- * must then wait.  Returns an attempt_result or an error. */
+/* Drops the older held rows that the row `e` replaces by coalescing.  If one of
+ * them is in flight or ahead of the saved cursor, it cannot be dropped yet, and
+ * `e` must wait.  Returns an attempt_result or an error. */
 static int drop_older_held(struct sender *s, int lane, const struct entry *e)
 {
     struct row row;
@@ -47,11 +47,14 @@ static int drop_older_held(struct sender *s, int lane, const struct entry *e)
     return found;
 }
 
-/* Applies coalescing to reserved and held rows, since the outbox's SQL trigger
- * leaves those alone.  If a newer row replaces this row, this row is dropped.
- * Otherwise the held rows that it replaces are dropped.  Rows with the same
- * `coalesce` value are sent in order, like the rows of a key, so an older value
- * never arrives after a newer one. */
+/*
+ * Applies coalescing just before the row `e` is sent.  This is needed because
+ * the outbox's SQL trigger does not drop reserved or held rows.
+ *
+ * If a newer row replaces `e`, then `e` is dropped.  Otherwise the held rows
+ * that `e` replaces are dropped.  An older value never arrives after a newer
+ * one, because rows with the same `coalesce` value are sent in order.
+ */
 static int coalesce(struct sender *s, int lane, struct entry *e)
 {
     int is_replaced = postbag__coalesce_newer(&s->ctx.dest, e->seq);

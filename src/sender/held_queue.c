@@ -12,8 +12,9 @@
 #define OLD_PLANS AWAITS_REQUEUE " AND (due_boot IS NOT ?2 OR due_ms > ?3)"
 
 enum {
-    /* An engine step is assumed to take at most this long.  So a valid retry
-     * time lies at most retry_cap_ms + STEP_MS after the step's start. */
+    /* An engine step is assumed to take at most this long.  The value is used
+     * to recognize an invalid retry time.  A valid one is at most retry_cap_ms
+     * + STEP_MS after the start of the current step. */
     STEP_MS = 60000,
     POLL_MS = 200,
     REQUEUE_ROWS = 64,
@@ -51,9 +52,10 @@ static const struct due *requeue_time(
     return out;
 }
 
-/* Restarts the dead letters' wait for their requeue (dead_requeue_s) after a
- * reboot, since the time without power is unknown.  Also restarts a wait that is
- * longer than the option now allows. */
+/* With the option dead_requeue_s, each dead letter has a time at which it is
+ * requeued.  This function restarts that wait in two cases:
+ * - The device has rebooted, so it is unknown how much time has passed.
+ * - The remaining wait is longer than the option now allows. */
 int postbag__held_queue_load(struct held_queue *h)
 {
     struct sender_context *ctx = h->ctx;
@@ -61,7 +63,8 @@ int postbag__held_queue_load(struct held_queue *h)
     int has_old_plans;
     int err;
 
-    /* The dead_max_* limits may be lower than in the last run. */
+    /* Check for excess dead letters, because the dead_max_* limits may be lower
+     * than in the last run. */
     h->may_trim = 1;
     if (requeue_time(ctx, 1, &due) == NULL)
         return POSTBAG_OK;
@@ -94,8 +97,10 @@ static void watch_limit(struct held_queue *h)
             "fewer messages are held: new ones are sent again");
 }
 
-/* The pause flag is read after the newest seq.  So if a row was put after
- * `postbag pause`, the relay never sees the row without also seeing the pause. */
+/* Reads the newest seq first, and the pause flag afterwards.  In the other
+ * order, `postbag pause` and a put could both commit between the two reads.
+ * The relay would then see the new row but not the pause, and would send the
+ * row. */
 int postbag__held_queue_refresh(struct held_queue *h)
 {
     struct sender_context *ctx = h->ctx;
@@ -143,10 +148,11 @@ void postbag__held_queue_invalidate(struct held_queue *h)
     h->is_stale = 1;
 }
 
-/* An unsaved cursor counts as work, so that the relay keeps renewing its lease.
- * A standby sees only the saved cursors, so for it the messages still wait.
- * Without the renewals, it would take this relay for hung if ack_delay_ms were
- * longer than lease_ms. */
+/* An unsaved cursor counts as work, because the relay must keep renewing its
+ * lease until the cursor is saved.  A standby sees only the saved cursors, so
+ * it believes that the messages are still waiting.  If the renewals stopped for
+ * lease_ms, the standby would conclude that this relay hangs.  That could
+ * happen if ack_delay_ms is longer than lease_ms. */
 int postbag__held_queue_has_work(const struct held_queue *h)
 {
     return h->stats.live > 0 || h->cursor->unsaved_us != 0 ||
@@ -185,13 +191,13 @@ static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
 }
 
 /*
- * Rows in flight count against the limit, because they may be refused and then be
- * held.
+ * Rows in flight count against the held queue's limit, because they may be
+ * refused and then be held.
  *
- * Even if the queue is full, the lane's first row may be sent in one case:
- * nothing is in flight, and every held row is still ahead of the cursor.  Those
- * rows cannot be sent until the cursor has passed them, so the lane would
- * otherwise be stuck.
+ * There is one exception to the limit, which keeps a lane from getting stuck.
+ * A held row cannot be retried until the cursor has passed it, and the cursor
+ * cannot move until the lane's first row is settled.  So that first row is
+ * allowed if nothing is in flight and all held rows are waiting for the cursor.
  */
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e)
@@ -251,8 +257,9 @@ int postbag__held_queue_add(struct held_queue *h, int lane, struct entry *e,
     return err;
 }
 
-/* Holds a row that later, delivered rows have overtaken.  Returns 1 if the row
- * is now settled, 0 if the held queue has no room for it, or an error. */
+/* Moves an unsettled row to the held queue, so that the cursor can pass it and
+ * the delivered rows after it.  Returns 1 if the row is now settled, 0 if the
+ * held queue has no room for it, or an error. */
 static int add_overtaken(struct held_queue *h, int lane, struct entry *e)
 {
     struct sender_context *ctx = h->ctx;
@@ -343,7 +350,8 @@ int postbag__held_queue_remove(
     if (err != POSTBAG_OK)
         return err;
     for (int i = 0; i < count && err == POSTBAG_OK; i++) {
-        /* A row that awaits its result is dropped only if it is damaged. */
+        /* A row that was sent and awaits its result must not be dropped, unless
+         * it is damaged. */
         assert(loss == NULL || strcmp(loss, "damaged") == 0 ||
                !is_unsettled(h, seqs[i]));
         err = postbag__held_remove(&h->ctx->dest, seqs[i], loss, wall_ms);
@@ -358,7 +366,8 @@ int postbag__held_queue_remove(
     return POSTBAG_OK;
 }
 
-/* After an error the rows stay in h->delivered; removing one twice does no
+/* Removes the rows that h->delivered lists from outbox_held.  After an error
+ * they stay on the list for the next try.  Removing a row twice does no
  * harm. */
 static int remove_delivered(struct held_queue *h)
 {
@@ -453,8 +462,8 @@ void postbag__held_queue_note_dead(struct held_queue *h, const char *error)
 {
     postbag__held_queue_try_refresh(h);
     postbag__delivery_log_dead(h->log, error);
-    /* The cursor has passed this row already, so the row can be dropped at once
-     * if there are too many dead letters. */
+    /* Allow a check for excess dead letters now.  The cursor has already passed
+     * this row, so it can be dropped without waiting for the next save. */
     h->may_trim = 1;
 }
 
@@ -486,9 +495,10 @@ int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
     return err;
 }
 
-/* A dead letter can be dropped only after the saved cursor has passed it, so a
- * trim may find nothing to drop.  The next trim then waits until the cursor is
- * saved again, or until may_trim is set. */
+/* Returns 1 if there are too many dead letters, and it is worth trying to drop
+ * some.  A dead letter can be dropped only after the saved cursor has passed
+ * it, so a try may drop nothing.  After such a try, this returns 0 until the
+ * cursor is saved again or may_trim is set. */
 int postbag__held_queue_must_trim(const struct held_queue *h)
 {
     return (h->may_trim || h->trim_saves != h->cursor->saves) &&

@@ -115,9 +115,9 @@ static char *copy_word(char *to, struct span word, const char *name)
 char **command_line_split(const char *line, const char *name)
 {
     struct span rest = {line, strlen(line)};
-    /* Each word takes at least two bytes of the line, counting the blank after it.
-     * Each %n takes two bytes too.  So `most` is an upper limit for the number of
-     * words, and also for the number of %n. */
+    /* `most` is an upper limit for the number of words, and also for the number
+     * of %n placeholders.  Each takes at least two bytes of the line, if a word
+     * is counted with the blank after it. */
     size_t most = rest.len / 2 + 2;
     char **words = (char **)calloc(
         1, most * (sizeof(*words) + strlen(name)) + rest.len + 1);

@@ -49,8 +49,9 @@ struct reading {
     /* The current [consumer NAME] or [forward NAME] section, or NULL. */
     struct section *named;
     struct variables *variables; /* NULL until [variables] is reached */
-    /* The number of the first line that uses "${" before any [variables] section
-     * has begun, or 0.  In such a line, nothing is expanded. */
+    /* The number of the first line that contains "${" before a [variables]
+     * section, or 0.  Nothing is expanded in such a line.  If [variables]
+     * follows later, the error message names this line. */
     int literal_use_line;
     int has_secret;
     int has_no_will; /* the file says "will_topic = none" */
@@ -571,8 +572,8 @@ static void read_file(struct reading *r)
         fail_with_errno(r, errno == ENOENT ? POSTBAG_ENOTFOUND : POSTBAG_EIO);
         return;
     }
-    /* Give stdio a buffer that we can wipe.  It would free its own buffer with the
-     * passwords still in it. */
+    /* Give stdio a buffer that we can wipe.  If stdio used its own buffer, it
+     * would free that buffer with the passwords still in it. */
     (void)setvbuf(r->file, r->buffers->stream, _IOFBF, BUFSIZ);
     take_lines(r);
     /* Wipe the buffers for variables only if they were used.  Wiping unused

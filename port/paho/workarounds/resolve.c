@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.12 to 1.3.16: it looks up names under its global
- * mutex, so a resolver that hangs would stop every connection of the process
- * (issues 690, 915, 1016).  We look names up here and give Paho addresses.
+ * Looks up host names, so that Paho is given only addresses.  This is a
+ * workaround for Paho 1.3.12 to 1.3.16, which holds its global mutex during a
+ * lookup.  A lookup that hangs would stop every connection of the process
+ * (Paho's issues 690, 915, 1016).
  *
- * getaddrinfo cannot be cancelled.  So it runs on a detached thread, at most
- * one per transport.  A caller that no longer needs the answer calls
- * resolver_forget.  A second request for the same name shares the lookup that
- * is still running.
+ * getaddrinfo cannot be cancelled, so it runs on a detached thread.  Each
+ * transport has at most one such thread.  A caller that no longer needs the
+ * answer calls resolver_forget.  A second request for the same name shares the
+ * lookup that is still running.
  *
- * The lock serializes the start and the end of a connection.  It is also held
- * while an answer is delivered, because the answer may start a connection.  A
- * disconnect takes the lock too, so no answer can start a connection after it.
- * Take this lock before any other.  It is part of the resolver, because the
- * lookup thread may outlive its transport.  The resolver is freed when both the
- * thread and the transport have ended.
+ * The resolver's lock is held while a connection is started or ended, and while
+ * an answer is delivered.  An answer may start a connection, and the lock keeps
+ * it from doing so after a disconnect.  Take this lock before any other.
+ *
+ * The lookup thread may outlive its transport.  That is why the lock is in the
+ * resolver, which is freed only when both have ended.
  */
 #include <errno.h>
 #include <netdb.h>

@@ -218,11 +218,14 @@ static void check_dest(struct check *c, const struct report *r)
     check_messages(c, r);
 }
 
-/* Returns 1 if the database is on a RAM file system, and nothing shows that the
- * user intended this.  Either of two paths can show the intent: the one given to
- * this command, or the one that a running relay uses.  The two may differ if the
- * relay runs in a container.  If the given path is relative, the current folder's
- * path is examined instead, as the shell spells it. */
+/*
+ * Returns 1 if the database is on a RAM file system, apparently by mistake.  It
+ * counts as intended if the user wrote a path in /tmp, /run or /dev/shm.
+ *
+ * Two paths are checked: the one given to this command, and the one that a
+ * running relay uses.  They may differ if the relay runs in a container.  If
+ * the given path is relative, the current folder ($PWD) is checked instead.
+ */
 static int is_in_ram_by_mistake(const struct report *r)
 {
     const char *path = r->args->words[0];
@@ -301,8 +304,8 @@ static void put_finding(const struct finding *f)
 static void put_figure(
     const char *name, int64_t value, const char *unit, const struct bounds *b)
 {
-    /* Our thresholds are the lowest bad values, but Nagios expects the highest
-     * good values.  So subtract 1. */
+    /* We report a value that reaches a threshold, but Nagios reports only a
+     * value above it.  So print each threshold minus 1. */
     (void)printf(
         " %s=%jd%s;%jd;%jd", name, value, unit, b->warn - 1, b->crit - 1);
 }
@@ -354,9 +357,9 @@ static void print_json(const struct check *c, struct json *j, const char *name)
 
 /* ---- the command ------------------------------------------------------- */
 
-/* Return the thresholds `warn` and `crit`.  A threshold that is 0 gets its default
- * from `usual`.  But if `warn` is at least usual.crit, the default for `crit` is
- * twice `warn`. */
+/* Returns the thresholds `warn` and `crit`.  A threshold that is 0 gets its
+ * default from `usual`.  If `warn` is at least the default for `crit`, that
+ * default is raised to twice `warn`, so that it stays the higher threshold. */
 static struct bounds bounds_of(int64_t warn, int64_t crit, struct bounds usual)
 {
     if (warn >= usual.crit)
@@ -451,10 +454,14 @@ static int is_overdue(int64_t at_ms)
     return at_ms > 0 && at_ms < when_boot_ms();
 }
 
-/* Whether a running relay hangs.  It hangs if it has missed a new message or one
- * of its own deadlines, and then does not rewrite its state file within
- * WATCH_MS.  This detects a hang sooner than `is_hung` in struct report, and
- * also works for a relay that does not rewrite the file periodically. */
+/*
+ * Returns 1 if a running relay hangs.  A hang is suspected if the state file
+ * shows that the relay has missed a new message or one of its own deadlines.
+ * It is confirmed if the relay does not rewrite that file within WATCH_MS.
+ *
+ * This detects a hang sooner than `is_hung` in struct report.  It also works
+ * for a relay that does not rewrite the file periodically.
+ */
 static int is_relay_hung(const struct report *r)
 {
     const struct live *l = &r->live;

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Runs a program with limits on its time and output.  It gets a session of its
- * own, three pipes and no other descriptor, and default signal handling.  It is
- * killed if the calling thread ends.  Processes that it leaves in the
- * background when it exits are neither killed nor waited for.
+ * Runs a program with limits on its time and output.
+ *
+ * The program gets its own session and default signal handling.  Its only
+ * descriptors are pipes for stdin, stdout and stderr.  It is killed if the
+ * calling thread ends.  If it exits and leaves background processes, those are
+ * neither killed nor waited for.
  */
 #ifndef POSTBAG_CLI_PROGRAM_H
 #define POSTBAG_CLI_PROGRAM_H

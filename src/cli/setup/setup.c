@@ -26,8 +26,8 @@ enum { NO_BACK_END = 100, NO_MQTT_5 };
 
 struct setup {
     struct plan plan;
-    /* The planned configuration as the relay will parse it, but always with
-     * receipts on. */
+    /* The planned configuration, parsed as the relay will parse it.  It is used
+     * to test the broker.  Receipts are always on in this copy. */
     struct config config;
     int has_color;
     int may_fall_back; /* MQTT 3.1.1 may be tried if MQTT 5 fails */
@@ -35,8 +35,9 @@ struct setup {
 
 /* ---- work that runs as the relay's user --------------------------------- */
 
-/* Runs the work as the relay's user, so that it fails where the relay would.
- * It may run in a child process, so only its exit code comes back. */
+/* Runs `work` as the relay's user, so that it has the same permissions as the
+ * relay.  That may need a child process, so `work` can pass back nothing but
+ * its exit code. */
 static int as_owner(const struct setup *s, int (*work)(const struct setup *s))
 {
     const struct owner *owner = &s->plan.owner;
@@ -78,8 +79,9 @@ static int test_broker(const struct setup *s)
     steps = (struct steps){
         .config = &s->config, .prints = 1, .has_color = s->has_color};
     probe_login(&s->config, &login);
-    /* Try MQTT 5 a second time.  A connection that closed by chance must not put
-     * the device on MQTT 3.1.1 permanently. */
+    /* Try MQTT 5 a second time before falling back.  Otherwise a connection
+     * that closed by chance would make setup configure MQTT 3.1.1
+     * permanently. */
     if (s->may_fall_back && lacks_mqtt_5(&login))
         probe_login(&s->config, &login);
     if (s->may_fall_back && lacks_mqtt_5(&login))

@@ -49,9 +49,10 @@ void live_read(struct live *out, const char *path);
 int live_find(const char *folder, const char *lease_owner, char *path,
     size_t size, char boot[33]);
 
-/* From now on, take `boot` as the id of the current boot.  It must come from a
- * relay that is known to run.  This is needed because a relay in a container can
- * see another boot id than this process.  Returns 1 if the id has changed. */
+/* Makes this process use `boot` as the id of the current boot.  This is needed
+ * because a relay in a container can see a different boot id than this process.
+ * `boot` must come from a relay that is known to be running.  Returns 1 if the
+ * id has changed. */
 int live_adopt_boot(const char *boot);
 /* Return the Linux port.  After live_adopt_boot, its boot_id function reports
  * the adopted id. */

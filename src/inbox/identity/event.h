@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The CloudEvents attributes of an incoming message, in either content mode.
+ * Reads the CloudEvents attributes of an incoming message.
  *
- * In binary mode they are MQTT 5 user properties; in structured mode, the only
- * one on MQTT 3.1.1, they are members of the JSON payload.  Reading a message
- * gives a frame that has them as user properties in both cases, so that other
- * modules need not know the mode.  The payload is never changed.
+ * CloudEvents has two content modes.  In binary mode, the attributes are MQTT 5
+ * user properties.  In structured mode, they are members of the JSON payload.
+ * MQTT 3.1.1 allows only structured mode.
  *
- * One thread at a time.
+ * This module returns a frame that has the attributes as user properties in
+ * both cases, so that other modules need not know the mode.  It never changes
+ * the payload.
+ *
+ * Only one thread at a time may use a struct event.
  */
 #ifndef POSTBAG_SRC_EVENT_H
 #define POSTBAG_SRC_EVENT_H
@@ -23,8 +26,9 @@ struct event {
      * into the original frame.  So it becomes invalid when that frame does, or at
      * the next postbag__event_read. */
     struct postbag_frame frame;
-    /* The JSON of a structured CloudEvent, without the attributes that may change
-       from one delivery to the next.  NULL for any other message. */
+    /* The JSON of a structured CloudEvent, without the attributes that may
+     * change from one delivery to the next.  It is hashed to recognize a repeat
+     * of the same command.  NULL for any other message. */
     const char *stable;
 
     struct arena text;

@@ -2,19 +2,19 @@
 /*
  * Checks the order of commands that have a key and a version.  On arrival, the
  * version is compared with the last one that the consumer accepted for that
- * key.  The consumer's rules say whether a gap, a repeat or a step back is
- * accepted or refused.  After a gap, the command may also be deferred:
+ * key.  It may skip a version (a gap), repeat the last one, or be lower (a step
+ * back).  The consumer's rules say whether each case is accepted or refused.
  *
- *     gap --> deferred --> due     the missing version has arrived, too many
- *                |                 commands wait, or the wait has timed out
- *                +-------> dead    by then it is a repeat or a step back, and
- *                                  the rules refuse that
+ * After a gap, the rules can also defer the command.  It is released when the
+ * missing version arrives, when too many commands wait, or when the wait times
+ * out.  That happens even if the rule for gaps has changed meanwhile.
  *
- * A released row gets a new arrival number, so that the commands of a key are
- * handled in the order of their versions.  Deferred rows are released like this
- * even if the rule for gaps has changed meanwhile.
+ * A released command normally becomes due.  It gets a new arrival number, so
+ * that the commands of a key are handled in the order of their versions.  It
+ * becomes dead instead if its version is by then a repeat or a step back that
+ * the rules refuse.
  *
- *   order.c     compares two versions and parses the rules; pure
+ *   order.c     compares two versions and parses the rules; does no I/O
  *   deferral.c  records each key's last version; defers and releases rows
  *
  * Calls that write are part of the caller's transaction.

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The envelope turns a row into the bytes of an MQTT message, as CloudEvents
- * 1.0 (option envelope; docs/wire-format.md).  Every attempt carries the same
- * bytes, except for the remaining TTL and the time of a row that was put before
- * the clock was set.
+ * Turns a row into the bytes of an MQTT message, in the format CloudEvents 1.0.
+ * See the option `envelope` and docs/wire-format.md.
+ *
+ * Every attempt to send a row carries the same bytes, with two exceptions:
+ * - The remaining TTL shrinks.
+ * - The event time can change if the row was put before the clock was set.
  *
  *   envelope.c    checks the row, chooses its form, and builds the user
  *                 properties for MQTT 5 (binary mode)
@@ -47,11 +49,13 @@ struct envelope {
     /* Filters for the topics that are sent without an envelope; borrowed, or
      * NULL. */
     const char *raw_topics;
-    const char *source; /* borrowed */
+    /* The option `source`; borrowed. */
+    const char *source;
     /* The broker's profile.  It is "any" until postbag__envelope_use_options is
      * called. */
     const struct postbag_profile *profile;
-    char stream[33]; /* hex id of this log */
+    /* The stream id of the log, in hex. */
+    char stream[33];
     /* With receipts, the stream id comes from this list and not from `stream`. */
     const struct streams *streams;
     struct arena text;
@@ -59,10 +63,12 @@ struct envelope {
     struct arena topic;   /* the topic to send, if it differs from the row's */
     size_t count;
     /* For a forwarded message, the number of properties that came from its
-     * headers. */
+     * headers.  Postbag adds no attribute with the same name as one of
+     * these. */
     size_t header_count;
     int is_forwarded; /* the row has the header postbag.forwarded */
-    /* The row has a header `time`, or a header `timequality`. */
+    /* Set if the row has its own header `time` or `timequality`.  Postbag then
+     * leaves out its attribute of that name. */
     int has_time, has_quality;
     ptrdiff_t response_topic, correlation;
     size_t correlation_len;
@@ -70,7 +76,8 @@ struct envelope {
         ptrdiff_t name, value;
     } pending[ENVELOPE_PROPERTIES_MAX];
     struct postbag_property properties[ENVELOPE_PROPERTIES_MAX];
-    /* The `source` for each range of seqs.  Once loaded, it overrides the field
+    /* The history of the option `source`, which says which value each seq is
+     * sent with.  Once it is loaded, it is used instead of the field
      * `source`. */
     struct sources sources;
     struct pack pack;
@@ -79,10 +86,12 @@ struct envelope {
 /* ---- one message ---- */
 
 /*
- * Build *out from *row; its pointers live until the next build.
- * @return OK; EINVAL: this row can never be sent, db->fault says why (not
- *         UTF-8, not JSON, too many headers); ENOMEM; an error of SQLite that
- *         the row is not to blame for
+ * Builds the MQTT message *out from *row.  The pointers in *out are valid until
+ * the next call.  Returns one of:
+ * - OK.
+ * - EINVAL if this row can never be sent.  db->fault says why: not UTF-8, not
+ *   JSON, or too many headers.
+ * - ENOMEM or an error of SQLite.  The row is not to blame for these.
  */
 POSTBAG_CHECK int postbag__envelope_build(struct envelope *e,
     const struct row *row, unsigned mqtt_version, const struct moment *now,
@@ -116,8 +125,9 @@ POSTBAG_CHECK int postbag__envelope_open(struct envelope *e, struct db *db);
 /* Borrows the context.  Call it again whenever ctx->config is replaced. */
 void postbag__envelope_use_options(
     struct envelope *e, const struct sender_context *ctx);
-/* Stores the option `source`, and reads the sources that older rows were put
- * under.  The caller must hold the lease. */
+/* Stores the option `source`, and reads its earlier values.  A row that may
+ * already have been sent must keep the source that it was sent with.  The
+ * caller must hold the lease. */
 POSTBAG_CHECK int postbag__envelope_load_sources(
     struct envelope *e, struct lease *lease);
 /* Sets the stream id that the attribute `sequence` begins with.  Without

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Finds a message that ends the connection (the rules are in suspicion.h) or
- * crashes the process (crash_marks.h).  Such a *suspect* is moved to the held
- * queue, where its stored error marks it as a suspect.  It is then tried alone.
- * It can become dead only if it fails on a connection that has accepted another
- * message.
+ * Finds a message that causes disconnects or crashes.  suspicion.h has the
+ * rules for disconnects, and crash_marks.h has the rules for crashes.
  *
- * A broker may also hang up because it refuses a topic.  The topic is then blocked
- * (probe.c), and none of its messages is blamed.
+ * Such a *suspect* is moved to the held queue, with an error text that marks it
+ * as a suspect.  It is then sent alone.  It can become dead only if it fails on
+ * a connection on which the broker has accepted another message.
+ *
+ * A broker may also hang up because it refuses a topic.  The topic is then
+ * blocked (probe.c), and none of its messages is blamed.
  */
 #include "sender/retry/retry.h"
 
@@ -98,9 +99,10 @@ void postbag__poison_note_answer(
 
 /* ---- after a disconnect ---- */
 
-/* If err is OK, shortens the reconnect backoff, because the suspect that caused
- * the disconnects is now set aside.  The more suspects have been set aside, the
- * longer the backoff stays, since the real cause may be the link.  Returns err. */
+/* If err is OK, shortens the reconnect backoff.  A quick reconnect should work
+ * now, because the message suspected of the disconnects is set aside.  But many
+ * suspects suggest that the link itself is at fault, so each further suspect
+ * shortens the backoff less.  Returns err. */
 static int ease_link(struct retry *r, int err)
 {
     uint32_t aside = r->poison.suspicion.set_aside;
@@ -261,15 +263,16 @@ int postbag__retry_link_ended(struct retry *r, enum suspicion_end end)
 
 /* ---- before a send ---- */
 
-/* Returns 1 if a suspect may be sent on a connection of this age.  Normally the
- * suspect waits for another message's PUBACK, which proves that the connection
- * works.  It does not wait in these cases:
+/* Returns 1 if a suspect may be sent now; age_us is the age of the connection.
+ * Normally the suspect waits for another message's PUBACK, which proves that
+ * the connection works.  It stops waiting when such a PUBACK is unlikely to
+ * come:
  * - The held queue is at its limit, so other messages cannot be sent.
- * - There is a backlog, but nothing is in flight after YOUNG_US.  The backlog then
- *   cannot be sent, for example because it waits for its key.
+ * - There is a backlog, but nothing is in flight after YOUNG_US.  The backlog
+ *   is then stuck, for example behind an older message of the same key.
  * - There is no backlog, and the connection is at least YOUNG_US old.
  * - There is no backlog, and several connections have ended while the suspect
- *   waited.  Another message may be ending each of them. */
+ *   waited.  Another message may be causing those disconnects. */
 static int may_try_suspect(struct retry *r, int64_t age_us)
 {
     if (r->poison.suspicion.was_acked || r->held->limit.is_reached)
@@ -289,9 +292,10 @@ int postbag__poison_check_held(
 
     if (found < 0)
         return found;
-    /* A crash is counted in the database before the row is sent, in case the send
-     * crashes.  If an earlier try did that and then sent nothing, the stored count
-     * is one too high.  So take the true count from the crash marks. */
+    /* The stored crash count is raised before each send, because a crash would
+     * leave no chance to raise it.  If an earlier try raised it and then sent
+     * nothing, it is one too high.  So take the true count from the crash
+     * marks. */
     if (marks->marks[MARK_HELD].seq == seq)
         out->crashes = postbag__marks_crashes(marks, MARK_HELD, seq);
     if (out->crashes - CRASHES_SUSPECT >=
