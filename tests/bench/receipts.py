@@ -17,7 +17,8 @@ CONSUMER = f"{ROOT}/boards/host/examples/backend/consumer_sqlite.py"
 SLOW_CONSUMER = f"{ROOT}/tests/support/slow_consumer.py"
 COST_MESSAGES, LOSS_MESSAGES = 20000, 5000
 PAYLOAD = 256
-PURGE_ROWS = 256  # the relay deletes only whole batches
+# The relay purges in whole batches, so this many rows may remain in the log.
+PURGE_ROWS = 256
 PATIENCE_S = 120
 CONFIG = """\
 [postbag]
@@ -46,7 +47,8 @@ class Drain(contextlib.ExitStack):
         super().__init__()
         self.has_receipts = has_receipts
         self.folder = pathlib.Path(self.enter_context(lab.empty()))
-        # In memory, so that the consumer's speed does not depend on the disk.
+        # Keep the consumer's database in memory, so that the consumer's speed
+        # does not depend on the disk.
         self.backend = pathlib.Path(self.enter_context(
             tempfile.TemporaryDirectory(dir="/dev/shm")), "backend.db")
         self.broker = self.keep(rig.DefaultBroker(self.folder))
@@ -80,10 +82,10 @@ class Drain(contextlib.ExitStack):
     def file_bytes(self):
         """Runs the relay, and returns the bytes that it wrote to the database
         and the WAL."""
-        # Tracing set_robust_list makes the run faster. strace stops a new
-        # thread at every system call until the thread makes a call that is
-        # traced. Each thread calls set_robust_list first, so tracing it ends
-        # those stops at once.
+        # Only pwrite64 is counted. set_robust_list is traced just for speed:
+        # strace stops a new thread at every system call, until the thread
+        # makes its first traced call. Every thread begins with
+        # set_robust_list, so tracing that call avoids those stops.
         self.relay("strace", "-fqy", "-s0", "--seccomp-bpf", "-o", "trace",
                    "-e", "trace=pwrite64,set_robust_list")
         return sum(map(int, re.findall(r'/db(?:-wal)?>, ""\.*, (\d+),',
@@ -96,8 +98,8 @@ class Drain(contextlib.ExitStack):
 
 
 def cost(lab, has_receipts):
-    """Drains a backlog.  Returns the bytes per message that were written to
-    the database files, and those sent over MQTT."""
+    """Drains a backlog.  Returns two costs in bytes per message: the writes to
+    the database files, and the MQTT traffic."""
     with Drain(lab, CONSUMER, has_receipts) as drain:
         proxy = CountingProxy(drain.broker.port, framed=False)
         drain.callback(proxy.close)

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Turns a seed into options and a sequence of events.
+"""Turns a seed into the plan for a checker run: its options and events.
 
-Each seed enables a random subset of the features.  A run thus has only a few
-kinds of events, so each combination of those kinds occurs often in it.
+Each seed enables only a random subset of the features.  With few kinds of
+events in a run, the same kinds meet each other often.  That makes it more
+likely to find a bug that needs a certain combination of events.
 """
 import random
 from collections import namedtuple
@@ -18,13 +19,14 @@ FAULTS = {"kill_relay": .3, "restart": .35, "kill_broker": .2, "outage": .35,
 SETUPS = {"packet_limit": .15, "forward": .2, "commands": .12,
           "second_dest": .12, "released_consumer": .5}
 HEALTHY = .06  # the share of seeds without faults
-STANDBYS = .2  # the share of seeds in which a standby takes over at each stop
-# Among the seeds in which the broker refuses messages, this share imitates a
-# wrong ACL: every refusal is "not authorized".  Those seeds unset the options
-# that limit how long a refused message waits.
+# The share of seeds in which a standby takes over whenever a relay stops.
+STANDBYS = .2
+# The probability that a run with refused messages imitates a wrong ACL.  In
+# such a run, every refusal is "not authorized", and no option limits how long
+# a refused message waits.
 ACLS = .5
-# Each run picks one of these tuples.  Each put event then takes its
-# approximate number of messages from that tuple.
+# How many messages a put event adds.  Each run picks one of these tuples.
+# Each put event then picks a number from that tuple, and varies it at random.
 COUNTS = ((1, 3, 8, 30), (1, 8, 30, 100, 300), (1, 30, 100, 300, 900),
           (8, 300, 900))
 MAX_MESSAGES = 4000
@@ -133,8 +135,9 @@ class Plan:
         self.events.append(Event(name, self._relay, values))
 
     def _until(self, feature, name, **values):
-        """Prepares the event `name`, which ends the fault `feature`.  The
-        event is added to the plan when that fault is next chosen."""
+        """Prepares the event `name`, which will end the fault `feature`. The
+        next time that the generator picks this fault, it adds this event
+        instead of starting the fault again."""
         self._endings[feature] = Event(name, self._relay, values)
 
     def _put(self):
@@ -144,9 +147,9 @@ class Plan:
         self._messages_left -= count
         by = rng.choice(("sql", "sql", "cli"))
         if count > 1 and self.features & {"forward", "commands"}:
-            # Here the relay also puts messages.  The checker needs the seqs of
-            # its own messages to tell them from the relay's.  `put --lines`
-            # does not print seqs, so use SQL.
+            # With these features, the relay itself also puts messages.  The
+            # checker recognises its own messages by their seqs, but `postbag
+            # put --lines` does not print seqs.  So put with SQL.
             by = "sql"
         self._add("put", count=count, by=by, style=rng.randrange(self._styles),
                   seed=rng.getrandbits(32))

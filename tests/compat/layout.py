@@ -17,7 +17,8 @@ import tempfile
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-FILLER = "reserved_"  # the prefix of a field that only fills padding
+# A field whose name has this prefix is unused, and only fills padding.
+FILLER = "reserved_"
 
 
 def includes(folder):

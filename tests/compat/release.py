@@ -2,21 +2,26 @@
 """Finds the saved files of past releases. Also defines a base class for tests
 that work on copies of those releases' databases.
 
-To freeze a release:
+To freeze a release, that is, to save its files for these tests:
 
-1. Give it a folder, with files produced by its own build: include.tar.gz,
-   abi.xml (abi.describe) and a firmware.c that uses its new functions.  Lists,
-   databases and wire samples hold only what the release added; the tests join
-   those of all releases.  Names of databases and samples must be unique.
-   The folder client has its clients, and a program for each.  The folder
-   backend is described in test_backend.py, and the files of `postbag setup`
-   in test_setup.py.
-2. Add it to CMakeLists.txt, test_firmware.py and test_headers.py.  Add its
-   commit to released.py, and cases to test_state.py, test_backend.py and
-   test_upgrade.py.  In test_rollback.py, add classes for the release that is
-   no longer the last.
-3. Raise the version in the top CMakeLists.txt, postbag.h and port/, so
-   that no later build reports the released one.
+1. Create a folder for the release. Use the release's own build to produce
+   these files in it:
+   - include.tar.gz, with its headers.
+   - abi.xml, written by abi.describe.
+   - firmware.c, which uses the release's new functions.
+   - Lists (*.txt), databases and wire samples. Save only what the release
+     added, because the tests combine the files of all releases. Each database
+     and sample needs a name that no other release uses.
+   - The folder `client`, with its clients and a program for each.
+   - The folder `backend`, as test_backend.py describes.
+   - The files that `postbag setup` writes, as test_setup.py describes.
+2. Add the release to the tests:
+   - Name it in CMakeLists.txt, test_firmware.py and test_headers.py.
+   - Add its commit to released.py.
+   - Add cases to test_state.py, test_backend.py and test_upgrade.py.
+   - In test_rollback.py, add classes for the release before it.
+3. Raise the version number in the top CMakeLists.txt, postbag.h and port/.
+   Otherwise later builds would report the released version.
 """
 import json
 import os
@@ -101,8 +106,9 @@ class Case(rig.Case):
 
     def pass_for_original(self):
         """Keeps Postbag from detecting that the current database is a copy.
-        Postbag compares the inode and machine id that are stored in the
-        database, so this stores the copy's inode and clears the machine id."""
+        Postbag detects a copy by the inode and machine id that are stored in
+        the database. So this function stores the copy's inode there, and
+        clears the machine id."""
         self.database().run(
             "UPDATE outbox_meta SET value = iif(key = 'file', ?, zeroblob("
             "length(value))) WHERE key IN ('file', 'machine')",

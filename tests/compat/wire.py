@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Converts a relay's messages to the form of the recorded samples of the
-releases, so that the two can be compared."""
+"""Helps to compare a relay's messages with samples that were recorded from
+past releases. It converts the messages to the samples' format."""
 import functools
 import json
 import re
@@ -8,8 +8,8 @@ import zlib
 
 import release
 
-# Stream ids differ for each copy of a database, and nonces for each request
-# for a receipt. Both are replaced by fixed text before a comparison.
+# Each copy of a database has its own stream id, and each request for a receipt
+# has its own nonce. Both are replaced by fixed text before a comparison.
 STREAM = re.compile(r"\b[0-9a-f]{32}(?=-\d{20}\b)")
 RANDOM_MEMBERS = ("stream", "nonce")
 RAW_DEFLATED = b"\xffPB\x01"
@@ -34,9 +34,13 @@ class Publish:
 
 
 def decoded(fields):
-    """Normalizes a message for comparison.  The payload is inflated, because
-    zlib versions compress differently.  Events and receipt questions are
-    parsed into the member "json", without their random parts."""
+    """Returns a message in a form that can be compared with a sample.
+
+    A compressed payload is inflated, because zlib versions compress
+    differently.  A payload with CloudEvents or a request for a receipt is
+    parsed and stored under the key "json".  Its stream id and nonce are
+    replaced by fixed text.
+    """
     fields = dict(fields)
     payload = bytes.fromhex(fields.get("payload", ""))
     if payload.startswith(RAW_DEFLATED):

@@ -84,9 +84,9 @@ static void check_span(struct span s, const char *line)
     MUST(s.text >= line && s.text + s.len <= line + strlen(line));
 }
 
-/* Passes the fuzzer's input directly to each parsing function of the INI
- * reader, as one line. In a whole file, arbitrary text would reach these
- * functions only if a valid key came before it. */
+/* Passes the fuzzer's input directly to each function that parses a value in an INI
+ * file. Fuzzing whole files would rarely reach these functions, because the input
+ * would need a valid key before the value. */
 static void check_parts(const uint8_t *data, size_t size)
 {
     size_t len = size < 256 ? size : 256;

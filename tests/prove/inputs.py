@@ -1,15 +1,16 @@
 # SPDX-License-Identifier: MIT
-"""The files that a test's result depends on, and their fingerprint.
+"""Computes a fingerprint of everything that a test's result depends on.
 
 A test depends on:
-
-- every file outside tests/, except the documents;
-- the helper files of its folder and of the folders above it, which includes
-  tests/support.  Only folders with a CMakeLists.txt count.  A helper is any
-  file that is not named test_*;
-- the programs and scripts that its command and environment name, and the
-  documents and the Python files of tests/ that those import or name;
-- the caller's variables that name other software to test with.
+- every file outside tests/, except Markdown files;
+- the helpers in its folder and in the folders above it. A helper is any file
+  that is not named test_*. A folder without a CMakeLists.txt counts as part of
+  its parent, so every test depends on tests/support;
+- the programs and scripts that appear in its command or its environment;
+- the Markdown files, and the Python files in tests/, that those scripts import
+  or mention;
+- the environment variables that select other software to test with (see
+  SOFTWARE).
 """
 import functools
 import hashlib
@@ -66,8 +67,8 @@ class Tree:
 
     def named_by(self, script):
         """Returns the Markdown and Python files that a script imports or
-        names.  If several files have a name, the one in the script's own
-        folder is preferred."""
+        mentions.  If several files have the mentioned name, the one in the
+        script's own folder is preferred."""
         data = (self.root / script).read_bytes()
         if not script.endswith(".py") and not data.startswith(b"#!"):
             return set()
@@ -95,9 +96,9 @@ class Tree:
         return found
 
     def mutant_killers(self):
-        """Returns the files of the tests that must detect deliberate bugs
-        (mutants), and the helper files of such tests. The file
-        tests/fault/mutants/list names these tests."""
+        """Returns the files that the test "mutants" depends on.  These are the
+        tests named in tests/fault/mutants/list, which must detect the mutants,
+        and all helper files that such tests may use."""
         text = (self.root / "tests/fault/mutants/list").read_text("utf-8")
         patterns = " ".join(re.findall(r"(?m)^mutant \S+ (.*)", text))
         return {name for name in self.files

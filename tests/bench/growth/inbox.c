@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Measures the cost of a command, from its arrival until the worker is idle again,
- * and of a health check, with N and 10 N stored commands. The clock is a mock. */
+/* Checks that the inbox's work stays bounded as it stores more commands. Each cost
+ * is measured with N stored commands, and again with ten times as many. The costs
+ * include a health check, and a command from its arrival until the worker is idle
+ * again. The clock is a mock. */
 #include <sqlite3.h>
 
 #include "inbox/inbox_retention.h"
@@ -14,8 +16,8 @@ enum { COMMANDS = 32, FEW = 8 };
 
 struct mix {
     const char *name;
-    /* SQL for the columns consumer, state, key and due_ms of stored command number
-     * i. */
+    /* Four SQL expressions, which give each stored command its consumer, state, key
+     * and due_ms. They can use `i`, the command's number. */
     const char *values;
     /* Whether the stored commands are done. If so, the cost of reading the status
      * must not grow with their number. */
@@ -169,9 +171,9 @@ static void run(const void *one, int rows)
     struct inbox_world *w = world_new();
     struct sqlite3 *app = tempdb_connect(&w->t.file);
 
-    /* Store commands whose ids are scattered like random ones. Store twice `rows`,
-     * so that the purge of old commands finds a full batch beyond the
-     * INBOX_KEEP_NEWEST commands that it always keeps. */
+    /* Store the commands, with ids that are scattered like random ones. Store 2 *
+     * rows of them, because the purge always keeps the newest INBOX_KEEP_NEWEST,
+     * and there must still be a full batch for it to delete. */
     sql_run(app,
         "UPDATE inbox_sum SET max_rows = 0, max_bytes = 0;"
         "INSERT INTO inbox(id, topic, payload, received_ms, due_boot, consumer,"

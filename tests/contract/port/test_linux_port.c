@@ -127,9 +127,9 @@ static int catch_alarms(void **state)
     return sigaction(SIGALRM, &action, NULL);
 }
 
-/* Returns whether a test should repeat its call, because too few SIGALRMs have
-   arrived so far.  The number of signals per call varies, because pending signals
-   merge into one while the process is not running. */
+/* Returns whether a test must repeat the call that it checks, because too few
+ * SIGALRMs have arrived so far.  One call may not be enough on a busy machine:
+ * while the process is not running, its pending signals merge into one. */
 static bool needs_more_alarms(int64_t end_us)
 {
     return atomic_load(&alarms) <= 5 && now_us() < end_us;

@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* An application, or a plugin, for test_process.py.  The environment variables
-   URI, DB and HABITS configure it.  A command's payload selects what its
-   handler does.  Each byte on standard input selects a step of the main
-   thread. */
+/*
+ * The firmware that test_process.py runs, either as a program or as a plugin. The
+ * test controls it in three ways:
+ *
+ * - The environment variables URI, DB and HABITS configure it. HABITS lists
+ *   optional behaviours, such as "realtime".
+ * - A command's payload selects what the handler does.
+ * - Each byte on standard input selects the main thread's next action.
+ */
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <pthread.h>

@@ -35,7 +35,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_puback_with_no_matching_subscribers_is_a_success)
+    test_send_succeeds_if_the_broker_reports_no_matching_subscribers)
 {
     rig_up(rig);
     rig_settle(rig, "rc=0x10", 0, POSTBAG_OK, 0);
@@ -87,7 +87,7 @@ CASE(test_refused_connection_is_reported_with_its_reason_code)
     assert_non_null(strstr(rig->r.lost_text, "0x87"));
 }
 
-CASE(test_error_for_a_refused_mqtt_version_names_the_option)
+CASE(test_error_names_the_version_option_if_the_broker_refuses_the_mqtt_version)
 {
     struct rig *rig = rig_again(state, "refuse=0x84");
     rig_lost(rig);
@@ -149,8 +149,8 @@ CASE(test_send_over_the_maximum_packet_size_returns_einval)
 }
 
 /* The packet size limit is 32 bytes. The PUBLISH needs 14 bytes for its header,
-   topic, packet id and property length. Its four properties add 2 + 5 + 4 + 7
-   bytes. So it reaches the limit even with an empty payload. */
+ * topic, packet id and property length. Its four properties add 2 + 5 + 4 + 7 = 18
+ * bytes. So it fits exactly, and one more byte in a property exceeds the limit. */
 CASE(test_every_property_counts_towards_the_packet_size)
 {
     const struct postbag_property user = {"a", "b"};
@@ -248,7 +248,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_connect_caps_receive_max_and_max_packet_but_not_session_expiry)
+    test_connect_reduces_oversized_options_to_their_largest_allowed_values)
 {
     rig->connect.session_expiry_s = UINT32_MAX;
     rig->connect.receive_max = UINT32_MAX;

@@ -10,9 +10,16 @@
 enum { TOPICS = 6, QUEUE_MAX = 1024 };
 extern const char *const topic_names[TOPICS];
 
-/* What the broker does with the Subscription Identifier when it answers a SUBSCRIBE
- * with a retained message. SENDS_NONE means that the broker sends no retained
- * messages at all. */
+/*
+ * How the broker replays, that is, sends retained messages after a SUBSCRIBE. The
+ * modes differ mainly in the Subscription Identifier that a replayed message has:
+ *
+ * - KEEPS_ID: it has an identifier, and can be recognised as a replay.
+ * - OMITS_ID: it has no identifier, although other messages have one.
+ * - REPLACES_ID: it has an identifier, and looks like a new message.
+ * - HAS_NO_IDS: no message has an identifier. Only new subscriptions get replays.
+ * - SENDS_NONE: the broker never replays.
+ */
 enum replay_mode {
     KEEPS_ID,
     OMITS_ID,
@@ -39,10 +46,12 @@ struct message {
     char sequence[64]; /* the envelope's property "sequence" */
     char mark[32];
     /* The next three fields are set only while the message is queued for the relay.
-     * `round` is the number of SUBSCRIBEs that the bridge had sent when the message
-     * was queued. */
+     * `round` is the broker's count of the bridge's SUBSCRIBEs when it queued the
+     * message. If that count has risen since, the message has an outdated
+     * Subscription Identifier. */
     unsigned round, is_replay, dup;
-    /* The transport's token, if the relay sent this message. */
+    /* If the relay sent this message: the token with which the transport reports
+     * the result of the send. */
     uint32_t token;
 };
 
@@ -74,9 +83,9 @@ struct mock_broker {
 /* Resets the transport to the closed state and returns it. Call this for each new
  * process or engine. */
 struct postbag_transport *mock_transport(struct mock_broker *b);
-/* Publishes m as another client of the broker would. If is_kept is 0, the broker
- * does not queue m for the relay. That simulates a QoS 0 message that is published
- * while the relay is offline. */
+/* Publishes m as if it came from another client of the broker. If is_kept is 0, the
+ * broker does not queue m for the relay. Use that to simulate a QoS 0 message that
+ * the relay misses while it is offline. */
 void mock_publish(struct mock_broker *b, struct message m, int is_kept);
 /* Handles up to `budget` packets each way.  Returns 1 if there were any. */
 int mock_step(struct mock_broker *b, unsigned budget);

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Runs the real bridge, engine and SQLite between two mock brokers, on a simulated
- * clock. The relay runs in a child process, which is started again after each
- * crash.
+ * Tests that forwarding between two brokers survives faults. The bridge, the engine
+ * and SQLite are real. The brokers and the clock are simulated. The relay runs in a
+ * child process, which is started again after each crash.
  *
- * An episode alternates between phases with faults (storms) and without (calms).
- * During a storm each topic has one writer, so its newest value is always known.
- * The faults are either crashes, failing statements or failing allocations.
+ * An episode alternates between "storms", which have faults, and "calms", which
+ * have none. Each episode has one kind of fault: crashes, failing SQL statements or
+ * failing allocations.
+ *
+ * During a storm, the test publishes each topic on only one of the brokers. So it
+ * always knows which value of a topic is the newest.
+ *
  * POSTBAG_TRACE=1 prints the events.
  */
 #include <sys/mman.h>
@@ -46,9 +50,10 @@ static struct world {
     int event, is_stormy, is_small, failures;
     uint32_t reloads;
     int serial, sends, sends_to[2];
-    /* The value of `serial` when a broker last lost its retained messages. To
-     * restore them, the bridge may send messages up to this serial back to the
-     * broker that they came from. */
+    /* The number of the newest message at the time when a broker last lost its
+     * retained messages. Normally the bridge must not send a message back to the
+     * broker that it came from. For messages up to this number it may, in order to
+     * restore the lost ones. */
     int restored_upto;
     struct {
         int side, is_owed;
@@ -303,8 +308,9 @@ static void lose_session(int side)
     if (w->brokers[1 - side].replay_mode < HAS_NO_IDS && below(2) == 0) {
         memset(b->retained, 0, sizeof(b->retained));
         w->restored_upto = w->serial;
-        /* Topic number `side` is the one that is forwarded only from this
-         * broker. */
+        /* Topics 0 and 1 are forwarded one way only: topic 0 from broker 0, and
+         * topic 1 from broker 1. So `side` is also the number of this broker's
+         * one-way topic. */
         publish(side, NEW_VALUE, 1, 0);
     }
     publish(topic, NEW_VALUE, 1, w->writer[topic] != side);
@@ -329,9 +335,10 @@ static void reconnect(void)
     }
 }
 
-/* Just after an outage of the broker `side`, its clients publish the unchanged
- * values of two topics again, and set a third topic back to its old value. The
- * bridge must forward all three messages. */
+/* Checks that the bridge forwards new messages even if it has seen their values
+ * before. Just after an outage of the broker `side`, the test publishes three
+ * messages on that broker. Two repeat the current value of their topic. The third
+ * sets its topic back to the value from before the outage. */
 static void change_back(int side)
 {
     enum { REPEATED = FIRST_TWO_WAY, RESTORED };
@@ -447,12 +454,12 @@ static void run_episodes(enum fault fault, unsigned few, unsigned many)
     assert_int_equal(failed, 0);
 }
 
-PLAIN_CASE(test_episodes)
+PLAIN_CASE(test_crashes_do_not_break_forwarding)
 {
     run_episodes(CRASHES, 16, 1000);
-    /* Seed 552 is a regression test. In it, the bridge publishes several
-     * values, and the broker echoes them to the bridge. The broker then resends
-     * one of the earlier values as a retained message. */
+    /* Always run seed 552, as a regression test. In that episode, the bridge
+     * publishes several values to a broker, which echoes them back. Later, that
+     * broker sends one of the older values again, as a retained message. */
     assert_true(is_traced || passes(CRASHES, 552));
 }
 
@@ -468,7 +475,8 @@ PLAIN_CASE(test_failing_allocations_do_not_break_forwarding)
 
 int main(int argc, char **argv)
 {
-    cmocka_set_test_filter(argc > 1 ? argv[1] : "test_episodes");
+    cmocka_set_test_filter(
+        argc > 1 ? argv[1] : "test_crashes_do_not_break_forwarding");
     is_traced = getenv("POSTBAG_TRACE") != NULL;
     w = mmap(NULL, sizeof(*w), PROT_READ | PROT_WRITE,
         MAP_SHARED | MAP_ANONYMOUS, -1, 0);

@@ -29,7 +29,8 @@ struct damage_trial {
     unsigned noticed;
 };
 
-/* Fails the test. In a negative control it only counts the failure. */
+/* Fails the test. But in a control, where a failure is expected, it only counts the
+ * failure in t->noticed. */
 #define TRIAL_FAILS(t, ...) \
     do { \
         if ((t)->is_control) { \

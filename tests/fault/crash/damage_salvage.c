@@ -33,10 +33,14 @@ static void assert_saved_is_sound(struct damage_trial *t)
     postbag_admin_close(a);
 }
 
-/* Returns 1 if this trial requires the salvage to save every row of the undamaged
- * pages. The salvage may lose such rows if there is a WAL. It may also lose them if
- * the damage hit a page that is needed to find rows or their delivery state
- * (is_vital). */
+/*
+ * Returns 1 if the salvage must save every row of the undamaged pages in this
+ * trial. That is not required in these cases:
+ *
+ * - The database has a WAL, or the damage is to the -wal or -shm file.
+ * - The damage hit a page that is needed to find rows or their delivery state
+ *   (is_vital).
+ */
 static int is_bound(const struct damage_trial *t)
 {
     if (t->o->wal.len != 0 || t->d.kind > DAMAGE_TRUNCATE)

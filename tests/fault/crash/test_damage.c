@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests databases with random damage (damage.h):
+ * Damages databases at random (damage.h), and checks the following:
  *
- * - The firmware, the relay, the tools and the salvage neither crash nor spin.
- * - Every published message was put, and is unchanged. The exception is bytes
- *   overwritten inside a row, which SQLite cannot detect. Those are counted.
- * - A salvage leaves the damaged file unchanged and creates a sound database with
+ * - The firmware, the relay, the tools and the salvage neither crash nor loop
+ *   endlessly.
+ * - The relay publishes only messages that were put, with unchanged content. There
+ *   is one exception: SQLite cannot detect overwritten bytes inside a row. Messages
+ *   with such damage are only counted.
+ * - A salvage leaves the damaged file unchanged. It creates a sound database with
  *   all rows from the undamaged pages.
  * - The salvaged messages are delivered with their original ids.
  *
- * POSTBAG_SEED repeats one trial. There are 200 trials, 400 with POSTBAG_FULL and
- * 6000 with POSTBAG_PROVE.
+ * There are 200 trials, 400 with POSTBAG_FULL and 6000 with POSTBAG_PROVE. Set
+ * POSTBAG_SEED to repeat one trial.
  */
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -246,10 +248,12 @@ static void begin_control(
     memset(t, 0, sizeof(*t));
     t->is_control = 1;
     t->o = t->other = o;
+    /* Draw random damage until it is to the -shm file. Such damage loses no data,
+     * so only the control's own fault can make a check fail. */
     do {
         damage_free(&t->d);
         damage_make(&t->d, o, o, &state);
-    } while (t->d.kind != DAMAGE_SHM); /* this kind of damage loses no data */
+    } while (t->d.kind != DAMAGE_SHM);
     tempdb_make(&t->w.t);
     sim_port_init(&t->w.sim);
     (void)snprintf(t->saved, sizeof(t->saved), "%s/saved", t->w.t.folder);
@@ -262,8 +266,9 @@ static void end_control(struct damage_trial *t)
     damage_free(&t->d);
 }
 
-/* Alters the expected topic of one message, so that it seems never to have been
- * put. */
+/* A control for the check of sent messages. It alters the expected topic of one
+ * message. When the relay sends that message, the check must report that it was
+ * never put. */
 PLAIN_CASE(test_check_detects_a_sent_message_that_was_never_put)
 {
     unsigned hits = 0;
@@ -285,8 +290,9 @@ PLAIN_CASE(test_check_detects_a_sent_message_that_was_never_put)
     proof_control("F19_damage", "never_put", hits, CONTROLS);
 }
 
-/* Zeroes a page without recording it as damaged. So the check of the salvage
- * still expects that page's rows, and must report them as lost. */
+/* A control for the check of the salvage. It zeroes a page but does not record the
+ * page as damaged. The check therefore expects the page's rows in the salvaged
+ * database, and must notice that they are missing. */
 PLAIN_CASE(test_check_detects_rows_that_the_salvage_lost)
 {
     unsigned hits = 0;

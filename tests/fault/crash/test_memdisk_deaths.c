@@ -52,7 +52,7 @@ static void count_death(void *ctx)
     (*(int *)ctx)++;
 }
 
-CASE(test_write_in_which_a_process_is_killed_has_no_effect)
+CASE(test_write_has_no_effect_if_the_process_is_killed_during_it)
 {
     int deaths = 0;
 

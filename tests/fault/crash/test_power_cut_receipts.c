@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests power cuts while receipts are switched on, used and switched off. Each
- * disk image must open, and must have either none of the receipt tables (schema
- * version 1) or all of them (version 2). It must still hold every message that
- * the back end has not confirmed.
+ * Tests power cuts while receipts are switched on, used and switched off. After
+ * each cut:
+ *
+ * - The database must open.
+ * - It must have either all of the receipt tables (schema version 2) or none of
+ *   them (version 1).
+ * - It must still contain every message that the back end has not confirmed.
  */
 #include "power_cut.h"
 
@@ -28,8 +31,9 @@ struct scene {
 
 /* ---- checking a disk image ---- */
 
-/* Counts the messages that a relay will still send or request a receipt for. Only
- * the unconfirmed seqs are considered: REFUSED, and those above CONFIRMED. */
+/* Counts how many of the unconfirmed messages have survived. The unconfirmed ones
+ * are seq REFUSED and all seqs above CONFIRMED. A message has survived if a relay
+ * would still send it, or ask for its receipt. */
 static int64_t count_kept(struct db *db)
 {
     int has_receipts = postbag__has_receipts(db);
@@ -192,8 +196,7 @@ static void migrate_without_transaction(struct power_cut *c)
     end(&s);
 }
 
-PLAIN_CASE(
-    test_power_cut_test_fails_if_the_migration_runs_without_a_transaction)
+PLAIN_CASE(test_check_detects_a_schema_migration_that_is_not_atomic)
 {
     power_cut_control(
         "F12_receipts", "no_transaction", migrate_without_transaction, APART);

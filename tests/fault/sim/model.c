@@ -114,21 +114,22 @@ int model_is_committed(const struct world *w, const struct message *m)
     return !m->is_rolled_back && w->model.txns[m->txn].outcome == COMMITTED;
 }
 
-/* Returns 1 if m's TTL may have run out. After a reboot, its age comes from the
- * wall clock, which may show any time. So every message with a TTL from an
- * earlier boot may have expired. */
+/* Returns 1 if m's TTL may have run out. If m has a TTL and was put in an earlier
+ * boot, that is always possible. The relay then takes m's age from the wall clock,
+ * which the simulation may set to any time. */
 int model_may_expire(const struct world *w, const struct message *m)
 {
     if (m->ttl_ms == 0)
         return 0;
-    if (m->boot == w->boot) /* the stored times are whole milliseconds */
+    /* Compute in whole milliseconds, as the database stores its times. */
+    if (m->boot == w->boot)
         return boot_ms(w) - (m->put_us - w->boot_us) / 1000 >= m->ttl_ms;
     return 1;
 }
 
-/* Returns 1 if a later message may have replaced m by coalescing. "Later" is
- * decided by seq, because a message that was put again keeps its old index in
- * b->messages. */
+/* Returns 1 if a later message may have replaced m by coalescing. "Later" means a
+ * higher seq. The index in b->messages does not show the order, because a message
+ * that is put again keeps its old index. */
 int model_may_be_replaced(const struct world *w, const struct message *m)
 {
     const struct model *b = &w->model;

@@ -60,7 +60,8 @@ static int wake_new(void *ctx, struct postbag_wake **out)
 
     *out = calloc(1, sizeof(**out));
     if (*out != NULL && p->wake == NULL)
-        /* The first wake object that a process creates is its engine's. */
+        /* Remember the engine's wake object, so that port_changed can wake the
+         * engine. It is the first one that a process creates. */
         p->wake = *out;
     return *out == NULL ? POSTBAG_ENOMEM : POSTBAG_OK;
 }

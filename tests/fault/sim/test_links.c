@@ -50,7 +50,9 @@ static void alarms_overtake_a_drain(struct radio *r)
         radio_run(r, 4000 + r->rtt_ms / 2);
         late += r->bench.r.sender->cursor.lanes[1].count > 0;
     }
-    assert_in_range(late, 0, 7); /* so the median alarm is in time */
+    /* At most 7 of the 15 alarms may be late, so the median delay is within the
+     * limit. */
+    assert_in_range(late, 0, 7);
 }
 
 /* Drains a backlog of messages with payloads of `bytes`. The throughput must be
@@ -161,9 +163,10 @@ static void outages_kill_no_message(struct radio *r)
     assert_int_equal(r->bench.r.sender->flow.delivered, 41);
 }
 
-/* With this seed, a proxy hides four outages from the relay. Each outage ends
- * before the relay reconnects. So the relay sees only that the connection broke
- * four times while the large message was in flight. */
+/* A message must not be blamed for outages that the relay cannot see. With this
+ * seed, there are four outages behind a proxy, and each ends before the relay
+ * reconnects. So the relay sees only that the connection broke four times while the
+ * large message was in flight. */
 static void hidden_outages_kill_no_message(struct radio *r)
 {
     r->rng.state = 43;
@@ -175,8 +178,8 @@ static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
     start_with_outages(
         r, rng_chance(&r->rng, 500) ? 4 * MINUTE_MS : 999 * MINUTE_MS);
     if (r->outage == OUTAGE_BEHIND_PROXY)
-        /* Switch the outages off. Behind a proxy, an outage would look the same to
-         * the relay as a late hang-up by the broker. */
+        /* Switch the outages off. Behind a proxy, the relay could not tell an
+         * outage from a disconnect that the message has caused. */
         r->down_ms = 0;
     put(r, rng_chance(&r->rng, 500) ? "poison" : "oversize", 1,
         draw(r, 200, 8));

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The whole state of an episode: the clock, the disk, the broker, the processes
- * with their firmware and relays, the reference model (model.h), and the last
- * snapshot of the database (observer.h). There is one thread, and time passes only
- * when the simulation advances it.
+ * The whole state of an episode of the simulation:
+ *
+ * - the clock, the disk and the broker;
+ * - the processes, with their firmware and relays;
+ * - the reference model of what should be stored (model.h);
+ * - the last snapshot of the database (observer.h).
+ *
+ * There is one thread, and time passes only when the simulation advances it.
  */
 #ifndef POSTBAG_SIM_WORLD_H
 #define POSTBAG_SIM_WORLD_H
@@ -31,8 +35,8 @@ struct params {
     unsigned topics;
     /* command_rate is the percentage of steps that send a command. */
     unsigned max_commands, command_rate;
-    /* On average, one in every `leaps` clock advances may last up to 5 s. The
-     * others last up to 50 ms. */
+    /* Sets how often the clock makes a long jump. It normally advances by up to 50
+     * ms at a time. With a chance of 1 in `leaps`, it advances by up to 5 s. */
     uint32_t leaps;
     int64_t most_messages;
     uint32_t batch; /* the most messages that one step puts */
@@ -46,15 +50,17 @@ struct params {
     unsigned mqtt_version;  /* 5 is MQTT 5, and 4 is MQTT 3.1.1 */
     /* How many packets per 1000 the broker loses after it has acknowledged them. */
     unsigned loses;
-    /* The back end also confirms messages that it has not received. */
+    /* If set, the back end is faulty: it even confirms messages that it has not
+     * received. */
     int consumer_confirms_missing;
-    int has_two_connections; /* never use single_connection */
-    int starts_denied;       /* the ACL is wrong from the start */
-    /* The free space while the disk is nearly full (acl.is_disk_tight), or 0 if
-     * it never is. */
+    /* If set, the option single_connection is never switched on. */
+    int has_two_connections;
+    int starts_denied; /* the ACL is wrong from the start */
+    /* The free space that the port reports while it simulates a nearly full disk
+     * (acl.is_disk_tight). With 0, the episode never simulates that. */
     int64_t tight_bytes;
-    /* A negative control sets this function, to falsify the results before the
-     * final check. May be NULL. */
+    /* A function that corrupts the results just before the final check, or NULL. A
+     * control uses it to prove that the check can fail. */
     void (*falsify)(struct world *w);
     struct postbag_config config;
 };
@@ -79,11 +85,19 @@ struct world {
     struct memdisk *disk;
     struct file_lock locks[LOCKS];
     struct process processes[PROCESSES];
-    unsigned next_number; /* the last process id; each start takes a new one */
+    /* The process id that was assigned last. A process gets a new id each time it
+     * starts. */
+    unsigned next_number;
     struct process *running;
-    int depth;      /* number of calls into processes that have not returned */
-    int is_cutting; /* the power was cut during a call into a process */
-    int is_nested;  /* a process has preempted another */
+    /* How many calls from the simulation into a process's code are in progress. The
+     * calls nest when one process preempts another. */
+    int depth;
+    /* Set if the power was cut while a process's code was running. The reboot
+     * follows once that code has returned. */
+    int is_cutting;
+    /* Set while one process runs in the middle of another's call, that is, while it
+     * preempts the other. */
+    int is_nested;
     int64_t io_heals_us, disk_full_until_us;
     struct sqlite3 *other_program; /* another program's connection */
     int64_t other_program_until_us;
@@ -97,21 +111,26 @@ struct world {
     /* the process whose relay ran in this step, or NULL */
     struct process *stepped;
     struct process *owner; /* the process that holds the lease */
-    /* the owner's process id when it acquired the lease */
+    /* The process id that `owner` had when it acquired the lease. If its id differs
+     * now, it has restarted since then. */
     unsigned owner_number;
-    /* Nonzero if one process preempted another in this step. */
+    /* Nonzero if one process preempted another in this step. Some checks of the
+     * lease are then skipped. */
     int was_nested;
-    /* The process that acquired the lease while it preempted another process, or
-     * NULL. */
+    /* The process that acquired the lease in this step while it preempted another
+     * process, or NULL. It tells the check of the lease who the new owner is. */
     struct process *nested_owner;
-    /* Counts crashes, takeovers and other events that justify a resend. */
+    /* Counts crashes, takeovers and other events that justify sending a message
+     * again. A check compares it with its value at the message's last send. */
     uint64_t disruptions;
     int is_healed, needs_full_check;
     uint64_t sent_before_healed, waited_before_healed;
 
     uint64_t count[SIM_EVENTS];
     uint64_t steps;
-    uint64_t hash; /* hash of all lines of the trace */
+    /* A hash of the trace, to check that two runs with the same seed are
+     * identical. */
+    uint64_t hash;
     int is_traced;
     char violation[400]; /* describes the first violated invariant, or is "" */
 };
@@ -122,8 +141,8 @@ void trace_line(struct world *w, const char *format, ...)
 /* Records that an invariant is violated. */
 void violation(struct world *w, const char *rule, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Decides at random whether to inject the fault now. The caller counts it with
- * count_event(). */
+/* Decides at random whether to inject the fault now. A caller that injects the
+ * fault must count it with count_event(). */
 int should_inject(struct world *w, enum sim_event fault);
 void count_event(struct world *w, enum sim_event what);
 
@@ -138,9 +157,9 @@ const char *world_db(struct world *w);
 void world_cut(struct world *w);
 /* Makes another program open a read or write transaction for a random time. */
 void other_program_begin(struct world *w, enum sim_event fault);
-/* Ends the transaction if its time is up. */
+/* Ends the other program's transaction if its time is up. */
 void other_program_end(struct world *w);
-/* Ends the transaction at once. */
+/* Ends the other program's transaction at once. */
 void other_program_leave(struct world *w);
 /* Returns the simulated wall clock. SQLite reads it through the simulated
  * disk. */

@@ -27,9 +27,9 @@ static int64_t now_ns(void)
     return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
 }
 
-/* Replaces xUnfetch, in order to delay each checkpoint by DELAY_NS. A NULL
- * `page` asks to unmap the whole file. In this test, only a checkpoint asks for
- * that. */
+/* Replaces xUnfetch, in order to delay checkpoints by DELAY_NS. It recognises a
+ * checkpoint by a NULL `page`, which asks to unmap the whole file. Nothing else in
+ * this test asks for that. */
 static int late_unfetch(sqlite3_file *file, sqlite3_int64 offset, void *page)
 {
     int64_t end = now_ns() + DELAY_NS;

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests lock contention. For each k, another connection holds a database lock while
- * the scenario makes its k-th call to the public API. In a second variant, it holds
- * the lock during all later calls too.
+ * Tests how the public API behaves when another connection holds a database lock.
+ *
+ * Each scenario runs many times. The lock is held during its first API call in one
+ * run, during its second call in the next run, and so on. In a second variant, the
+ * lock is also held during all calls after the chosen one.
  */
 #include "fixture.h"
 
@@ -23,9 +25,9 @@ static void leave(void)
     rival = NULL;
 }
 
-/* Runs `sql` on a second connection, `rival`, to take a lock. That connection
- * stays open for speed, unless the scenario needs exclusive access
- * (SCENARIO_EXCLUSIVE). */
+/* Takes a database lock by running `sql` on a second connection, `rival`. For
+ * speed, `rival` is reused for later locks. But if the scenario needs the database
+ * to itself (SCENARIO_EXCLUSIVE), `rival` is closed whenever it holds no lock. */
 static void take(const struct torture *t, const char *sql)
 {
     if (has_lock || !testdb_exists())
@@ -49,8 +51,8 @@ static void let_go(const struct torture *t)
 
 static void before(struct torture *t)
 {
-    /* The lock of the previous call may still be held, because calls through the
-     * macro NOTE skip after(). Release it now. */
+    /* Release the lock that was taken for the previous API call. Normally after()
+     * has done so, but after() does not run for a call made with the macro NOTE. */
     let_go(t);
     if (injector_check(FAULT_LOCK, LOCK_WRITE))
         take(t, "BEGIN IMMEDIATE");

@@ -172,9 +172,9 @@ static int is_of_all_admins(int err)
 
 static int names(const struct promise *p, int err, int depth);
 
-/* Returns 1 if p inherits the error `err` from another function. That is so if p's
- * @return text mentions that function, as in "as postbag_x", and that function's
- * comment lists err. */
+/* Returns 1 if function p documents the error `err` indirectly. That is the case if
+ * its @return text refers to another function, for example with "as postbag_x", and
+ * the other function documents `err`. */
 static int others_name(const struct promise *p, int err, int depth)
 {
     const char *said = strstr(p->comment, "@return");

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Scenarios in which a broker delivers a fixed list of unusual commands, and
- * redelivers any that the engine refuses. No matter which call is made to fail,
- * each command that should run must have one effect and at most one reply. The
- * other commands must have no effect and no reply.
+ * Scenarios with unusual commands. A mock broker delivers a fixed list of commands,
+ * and redelivers any that the engine refuses.
+ *
+ * Whichever call is made to fail, the result must be the same:
+ *
+ * - A command that should run has one effect and at most one reply.
+ * - A command that should not run has no effect.
  */
 #include "scenarios.h"
 
@@ -25,7 +28,8 @@ struct request {
 struct script {
     void (*prepare)(struct torture *t); /* sets options, and opens the engine */
     const struct request *requests;
-    /* The sorted topics of the commands that must take effect. */
+    /* The topics of the commands that must take effect, sorted and separated by
+     * spaces. */
     const char *effects;
     int replies;
 };
@@ -34,7 +38,9 @@ static struct {
     struct postbag_transport_ops ops;
     size_t next; /* index of the first unacknowledged command */
     unsigned qos;
-    char echo[40]; /* id of a message to echo back, or "" */
+    /* The id of a sent message that the broker must deliver back as a command, or
+     * "". */
+    char echo[40];
     void (*deliver)(void *ctx, const struct fake_sent *s);
 } broker;
 
@@ -136,8 +142,8 @@ static enum postbag_outcome handle(
     return err == POSTBAG_OK ? POSTBAG_DONE : POSTBAG_RETRY;
 }
 
-/* A log callback. Some log lines report that the reply to a dead command could not
- * be put. This counts those lines in numbers[0]. */
+/* A log callback that counts the lost replies in t->numbers[0]. It recognises them
+ * by the log line which says that the reply to a dead command could not be put. */
 static void keep_line(void *ctx, const struct postbag_log_line *line)
 {
     struct torture *t = ctx;
@@ -230,8 +236,8 @@ static int has_lost_qos0(struct torture *t)
            stats.qos0_lost.count > 0;
 }
 
-/* Keeps the same engine running, now without faults. All commands must then have
- * their effects and replies. */
+/* Checks that the engine recovers without a restart. It runs on without faults, and
+ * must then have produced the expected effects and replies. */
 static void tear_down(struct torture *t)
 {
     const struct script *s = t->scenario->detail;
@@ -330,9 +336,11 @@ static void prepare_loop(struct torture *t)
 static const struct request loop_requests[] = {
     {.topic = "cmd/loop", .payload = "{\"id\":1}"}, {0}};
 
-/* The handler's output comes back as a command. Each identical repeat adds 8 to the
- * loop count, and inbox_loop_limit is 8. The outputs of the first two runs are
- * within that limit, but the third is not. So the handler runs three times. */
+/* Each message that the handler puts comes back as a command, which forms a loop.
+ * The first run starts the loop with a count of 0. Each later run repeats the
+ * message that it received, which adds 8. The third run brings the count to 16,
+ * above inbox_loop_limit, so its message becomes a dead command. The handler thus
+ * runs three times. */
 SCENARIO(feedback_loop, 0, .prepare = prepare_loop, .requests = loop_requests,
     .effects = "cmd/loop cmd/loop cmd/loop");
 

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Scenarios of a relay's housekeeping. Messages expire, are replaced, are refused
- * too often, or are kept for another destination. Commands arrive out of version
- * order, and are purged after a short time.
+ * Scenarios for a relay's housekeeping:
+ *
+ * - Messages expire, are replaced by newer ones, are refused too often, or wait for
+ *   a second destination.
+ * - Commands arrive with their versions out of order, and are purged after a short
+ *   time.
  */
 #include "scenarios.h"
 
@@ -29,8 +32,9 @@ static const char newer[] =
     "INSERT INTO outbox(topic, payload, key, coalesce) VALUES"
     " ('up/6', 'i', 'k4', 'e'), ('up/7', 'j', NULL, 'c')";
 
-/* Opens a relay with short retention times and low limits. No relay serves the
- * second destination, so the detach_after_* options apply to it. */
+/* Opens a relay with short retention times and low limits. The second destination
+ * has no relay, so it falls behind. The detach_after_* options then drop its
+ * backlog. */
 static void set_up_upkeep(struct torture *t)
 {
     fixture_app(t);
@@ -57,9 +61,8 @@ static int act_upkeep(struct torture *t)
     int err;
     int rest;
 
-    /* When the disk was full, the purge pauses for a while, and keeps reporting
-     * that error during the pause. So a second try first waits for the pause to
-     * end. */
+    /* After a "disk full" error, the purge pauses and keeps reporting that error.
+     * So when the scenario is retried after a fault, first let that pause pass. */
     if (t->is_retry)
         sim_pass_ms(&t->sim, BACKOFF_MS);
     err = fixture_run_ms(t, NEWER_MS);
@@ -158,8 +161,9 @@ static int run_and_work(struct torture *t, int64_t ms)
     return err;
 }
 
-/* Version 2 of key a arrives late, and version 2 of key b never arrives.
- * numbers[0] counts the acknowledged commands. */
+/* Delivers commands with versions. For key a, version 2 arrives after version 3.
+ * For key b, version 2 never arrives. t->numbers[0] counts the acknowledged
+ * commands, so that a retry continues with the next one. */
 static int act_versions(struct torture *t)
 {
     static const char *const all[][2] = {

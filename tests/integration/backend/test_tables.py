@@ -115,7 +115,7 @@ class Rules:
                               ["id2", "id7"])
         self.assertEqual(self.states(), ["waiting"] * 3 + ["rejected"])
 
-    def test_message_is_a_duplicate_only_with_same_gateway_source_and_id(self):
+    def test_duplicates_are_recognised_by_gateway_source_and_id(self):
         for _ in range(2):
             self.receive(message(1), message(2, id="id1"), bare(event(1)),
                          message(1, gateway="b'\\"), message(1, source="t"),
@@ -208,8 +208,8 @@ class Rules:
     def test_message_ids_age_only_on_days_when_their_gateway_sends_data(self):
         self.enterContext(mock.patch.object(prune, "STEP_ROWS", 4))
         self.receive(*map(message, range(1, 11)))
-        # The gateway returns after 100 days each time, but sends only its
-        # health report.
+        # Five times, the gateway is away for 100 days and then sends only a
+        # health report. The stored message ids must not age meanwhile.
         for _ in range(5):
             self.later(100 * DAY_S)
             self.receive(health())
@@ -262,7 +262,7 @@ class Rules:
             self.later(100)
         self.assertEqual(counts, [17, 16, 16, 16, 0, 0])
 
-    def test_resends_are_identical_and_stop_at_the_time_limit(self):
+    def test_command_is_resent_unchanged_until_its_time_limit(self):
         self.receive(bare(event(1)))
         self.command("one")
         first = self.due()
@@ -340,8 +340,8 @@ class Rules:
             *(("rejected", prefix + text) for text in (
                 ": no", ": 1e999", ': {"a": [1]}', ": " + "9" * 200, "")),
             ("waiting", None), ("waiting", None)])
-        # The last two replies become dead letters. One reason contains a NUL,
-        # and the other contains an unpaired UTF-16 surrogate.
+        # The last two replies become dead letters, because one has a NUL in
+        # its reason and the other an unpaired UTF-16 surrogate.
         self.assertEqual(self.count("dead"), 2)
 
     def test_gateways_are_listed_with_the_worst_problems_first(self):
@@ -458,7 +458,7 @@ class Rules:
             self.assertEqual(sizes(range(21, 51)), [2, 4, 8, 16])
         self.assertEqual(self.sql("SELECT n FROM effect"), [*range(1, 51)])
 
-    def test_gateway_stays_online_if_its_will_closely_follows_a_report(self):
+    def test_last_will_is_ignored_just_after_a_health_report(self):
         self.receive(health(), worker="1")
         self.receive(health("offline"), worker="2")
         self.assertEqual(self.count("presence WHERE online"), 1)
@@ -466,7 +466,7 @@ class Rules:
         self.receive(health("offline"), worker="2")
         self.assertEqual(self.count("presence WHERE online"), 0)
 
-    def test_restarted_worker_reports_confirmed_messages_that_it_lacks(self):
+    def test_report_names_a_gateway_whose_confirmed_messages_are_missing(self):
         def traffic(gateway, *numbers):
             return [*(message(n, gateway=gateway) for n in numbers), question(
                 [numbers[-1]] * 2, gateway=gateway, floor=numbers[-1] - 1)]
@@ -555,7 +555,7 @@ class Postgresql(Rules, unittest.TestCase):
             self.settle(reply("c0", status="rejected", reason="5 \u20ac")),
             [("rejected", r"the gateway reports: rejected: 5 \u20ac")])
 
-    def test_a_lost_connection_makes_no_dead_letter(self):
+    def test_message_is_retried_if_the_database_connection_is_lost(self):
         waits = []
 
         def handler(db, given):
@@ -566,7 +566,7 @@ class Postgresql(Rules, unittest.TestCase):
         self.assertEqual((self.sql("SELECT n FROM effect"), len(waits),
                           self.count("dead")), ([1], 1, 0))
 
-    def test_table_lock_stalls_a_worker_but_row_lock_delays_one_message(self):
+    def test_locked_row_postpones_a_message_but_a_locked_table_does_not(self):
         def handler(db, given):
             try:
                 db.execute("SET LOCAL lock_timeout = 10")
@@ -590,7 +590,7 @@ class Postgresql(Rules, unittest.TestCase):
         self.assertCountEqual(self.sql("SELECT n FROM effect"), [-1, 2, -3])
         self.assertEqual((self.count("postponed"), self.count("dead")), (1, 0))
 
-    def test_readme_example_of_in_order_keeps_the_newest_value(self):
+    def test_ordering_example_in_the_readme_keeps_the_newest_value(self):
         self.sql("CREATE TABLE setting(gateway text, key text, value bytea,"
                  " PRIMARY KEY (gateway, key))")
         example = {}
@@ -631,7 +631,7 @@ class Postgresql(Rules, unittest.TestCase):
         self.assertEqual(self.count("dead"), 1)
         self.assertEqual(self.sql("SELECT 1 FROM pg_prepared_statements"), [])
 
-    def test_adding_a_column_to_a_handlers_table_makes_no_dead_letter(self):
+    def test_handler_still_works_after_its_table_gets_a_new_column(self):
         for seq in range(1, 9):
             if seq == 8:
                 self.sql("ALTER TABLE effect ADD more text")

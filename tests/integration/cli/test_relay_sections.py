@@ -147,7 +147,7 @@ class Mistakes(ConsumerCase):
                     self.warnings("[forward a]\nuri = tcp://127.0.0.1:2\n"
                                   f"topic = {rule}\n{key}"))
 
-    def test_topic_lines_separated_by_other_keys_are_all_read(self):
+    def test_forward_section_may_have_other_options_between_its_topics(self):
         text = self.warnings("[forward a]\ntopic = one out 0\n"
                              "uri = tcp://127.0.0.1:2\ntopic = two out 0")
         for topic in ("one", "two"):

@@ -70,7 +70,7 @@ class SetupCase(RelayCase):
 
 
 class File(SetupCase):
-    def test_each_generated_file_passes_relay_check_without_a_warning(self):
+    def test_generated_configurations_cause_no_warning_when_checked(self):
         for flags in ([], ["--receipts"], ["--metered", "--receipts"]):
             with self.subTest(flags):
                 self.ini = self.path(f"{len(flags)}.ini")
@@ -96,7 +96,7 @@ class File(SetupCase):
         self.assertEqual({key for key, _ in ours ^ usual},
                          {"device", "db", "max_bytes", "inbox_max_bytes"})
 
-    def test_a_websocket_keeps_its_shorter_default_keep_alive(self):
+    def test_setup_leaves_the_keep_alive_at_its_default_for_a_websocket(self):
         for i, (url, keepalive) in enumerate((
                 ("tcp://a", "230s"), ("mqtts://a", "230s"),
                 ("ws://a/mqtt", None), ("WSS://a/mqtt", None),
@@ -154,7 +154,7 @@ class File(SetupCase):
         self.assertIn("Receipts are on", out)
         self.assertIn("\nreceipt_topics = gw/gw1/#\n", self.text())
 
-    def test_setup_for_a_fleet_writes_variables_and_creates_no_database(self):
+    def test_setup_creates_no_database_if_the_device_name_is_a_variable(self):
         out = self.setup("--name", "${device}", "--owner", "firmware",
                          "--password-file", "/${device}/${x}")
         self.assertFalse(os.path.exists(self.path("data")))
@@ -175,7 +175,7 @@ class File(SetupCase):
         self.refused(ERROR, "overwrites no file", *self.words("--name=a"))
         self.assertFalse(os.path.exists(self.path("target")))
 
-    def test_a_file_that_may_hold_a_token_is_private(self):
+    def test_configuration_file_is_private_if_it_contains_a_username(self):
         self.setup("--username", "token")
         self.assertEqual(os.stat(self.ini).st_mode & 0o777, 0o600)
 
@@ -271,7 +271,7 @@ class Database(SetupCase):
         self.assertEqual([row["id"] for row in self.json("ls", self.db)],
                          [message])
 
-    def test_setup_warns_of_a_second_writer_only_for_application_tables(self):
+    def test_setup_warns_of_a_second_writer_only_if_other_tables_exist(self):
         self.db = self.path("gw.db")
         self.assertNotIn("second writer",
                          self.run_cli(*self.words("--name=a")).err)
@@ -288,7 +288,7 @@ class Database(SetupCase):
         self.assertIn("Receipts are on", self.setup("--name", "gw1"))
         self.assertIn("\nreceipt_topics = gw/gw1/#\n", self.text())
 
-    def test_a_failed_step_leaves_no_file_and_a_second_run_works(self):
+    def test_setup_can_be_run_again_after_it_has_failed(self):
         self.db = self.write("notes.txt", "not a database " * 100)
         self.fails(ERROR, "not a database", "--name", "gw1")
         os.unlink(self.db)
@@ -393,7 +393,7 @@ class Systems(SetupCase):
             self.assertIn(f"\ndb = {db}/postbag/gateway.db\n",
                           self.on(f"{self.flash()}; {var}", "--name=a"))
 
-    def test_the_advice_names_the_init_script_of_the_system(self):
+    def test_setup_recommends_the_init_script_that_suits_the_system(self):
         for system, lines in {
             "touch /etc/inittab /etc/rc.common":
                 "openwrt/postbag.init /etc/init.d/postbag\n"

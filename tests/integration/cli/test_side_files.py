@@ -72,7 +72,7 @@ class SideFiles(ServiceUserCase):
         self.assertNotRegex(
             self.as_user("relay", "--once", "--config", self.ini), "<[34]>")
 
-    def test_a_run_as_root_repairs_a_lock_file_that_root_owns(self):
+    def test_relay_run_as_root_gives_a_lock_file_to_the_database_owner(self):
         lock = self.write("gw.db-housekeeper", "", 0o600)
         self.once(self.ini)
         self.assertEqual(access(lock), (USER, GROUP, 0o660))
@@ -95,7 +95,7 @@ class SideFiles(ServiceUserCase):
         self.assertEqual({access(path) for path in glob.glob(new + "*")},
                          {(USER, GROUP, 0o660)})
 
-    def test_failing_housekeeping_is_logged_and_reported_by_check(self):
+    def test_unwritable_lock_file_is_logged_and_reported_as_a_finding(self):
         lock = self.write("gw.db-housekeeper", "", 0o600)
         self.write("gw.db-relay2-main", "", 0o600)
         with open(self.path("log"), "w+", encoding="utf-8") as log:
@@ -151,9 +151,9 @@ class WriteAccess(ServiceUserCase):
 
     def setUp(self):
         super().setUp()
-        # Run the relay once beforehand, because a relay's very first start
-        # writes to the database while it opens it. These tests are about later
-        # starts.
+        # These tests are about a relay that has run before, so run it once
+        # now. A relay's very first start is different: it already writes to
+        # the database while opening it.
         self.as_user("relay", "--once", "--config", self.ini)
         self.log = self.write("log", "")
         self.wal, self.shm = self.db + "-wal", self.db + "-shm"

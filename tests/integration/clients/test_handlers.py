@@ -153,7 +153,7 @@ class Handlers:
         self.once()
         self.assertEqual(self.reasons(), list(cases.values()))
 
-    def test_command_name_is_the_text_after_cmd_or_else_the_last_level(self):
+    def test_command_name_is_taken_from_the_end_of_the_topic(self):
         names = {"gw/gw1/cmd/valve/open": "valve/open", "a/b/c": "c",
                  "gw/cmd/cmd/open": "open", "gw/gw1/cmd/a/cmd/b": "a/cmd/b",
                  "gw/cmd/a/b": "b", "gw/gw1/cmd/": "", "open": "open"}
@@ -203,13 +203,14 @@ class Handlers:
         self.assertEqual(self.db.rows("SELECT payload FROM outbox"),
                          [("nested",)])
 
-    def test_command_that_crashes_its_handler_dies_while_others_are_done(self):
+    def test_only_the_command_that_crashes_its_handler_becomes_dead(self):
         self.store("ok", id="before")
         self.store("crash")
         self.store("ok", id="after")
-        # Three crashes use up only two attempts. The client does not count a
-        # crash that directly follows a successful command, and the first crash
-        # here follows the command "before".
+        # It takes three crashes to use up the two attempts, because the first
+        # crash is not counted. It directly follows the successful command
+        # "before", and the client does not count a crash that follows a
+        # success.
         for _ in range(3):
             self.db.run("UPDATE inbox SET due_ms = NULL")
             self.once(code=-9, maxAttempts=2)
@@ -221,7 +222,7 @@ class Handlers:
         self.assertEqual((state, attempts), ("dead", 2))
         self.assertIn("the process ended", error)
 
-    def test_max_attempts_1_never_runs_a_crashed_handler_again(self):
+    def test_crashed_handler_is_not_run_again_if_max_attempts_is_1(self):
         self.store("ok")
         self.store("crash")
         self.once(code=-9, maxAttempts=1, retryMs=10)
@@ -246,7 +247,8 @@ class Handlers:
         self.assertEqual(self.effects(), ["other key", "same key"])
 
     def test_commands_expire_correctly_across_clock_jumps_and_reboots(self):
-        days = mono_ms() + 48 * HOUR_MS  # more than the uptime
+        # A time to live that is longer than this machine's uptime.
+        days = mono_ms() + 48 * HOUR_MS
         self.store("ok", id="late", expires_ms=1000, mono_ms=mono_ms() - 2000)
         self.store("ok", id="jump", expires_ms=HOUR_MS)
         self.store("ok", id="off long", expires_ms=days, boot=OTHER_BOOT)
@@ -265,7 +267,7 @@ class Handlers:
                                            " 8)") if row[0] == "dead"],
             [(0, "expired:")] * 3)
 
-    def test_command_keeps_its_attempts_if_the_outbox_is_full(self):
+    def test_full_outbox_does_not_use_up_the_attempts_of_a_command(self):
         self.db.run("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
                     " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
         self.store("put")
@@ -282,7 +284,7 @@ class Handlers:
         self.assertEqual(self.effects(), ["ok", "put"])
         self.assertEqual(self.count("outbox"), 1)
 
-    def test_command_keeps_its_attempts_if_the_database_is_full(self):
+    def test_full_database_does_not_use_up_the_attempts_of_a_command(self):
         self.store("grow")
         pages = self.db.value("PRAGMA page_count") + 20
         self.once(maxAttempts=1, pragma=f"max_page_count = {pages}")
@@ -304,7 +306,7 @@ class Handlers:
         # mono_ms.
         self.db.run("UPDATE inbox SET mono_ms = max(mono_ms, 0)")
 
-    def test_run_waits_for_a_locked_database_and_then_continues(self):
+    def test_client_waits_for_a_locked_database_and_then_continues(self):
         self.store("ok")
         self.db.run("BEGIN IMMEDIATE")
         app = self.app(timeoutMs=10)
@@ -357,7 +359,7 @@ class Handlers:
         *_, before, after = map(read_bytes, (1, 2, 3))
         self.assertLess(after - before, 300000)
 
-    def test_commands_blocked_by_a_retry_of_their_key_run_after_it(self):
+    def test_later_commands_of_a_key_run_after_the_retried_command(self):
         self.block_a_key(70, 1000)
         self.finish()
         self.assertEqual(self.effects(), ["head", *map(str, range(70))])

@@ -108,7 +108,7 @@ PLAIN_CASE(test_init_creates_an_outbox_and_sets_max_payload)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_stored_profile_is_enforced_on_later_puts)
+PLAIN_CASE(test_put_must_obey_the_broker_profile_that_is_stored_in_the_database)
 {
     const struct postbag_message m = {.struct_size = sizeof(m),
         .topic = "telemetry",
@@ -443,8 +443,8 @@ PLAIN_CASE(test_purge_of_many_rows_keeps_the_wal_small)
     w.a = open_admin(w.t.path, 1);
     assert_int_equal(postbag__wal_bytes(&w.t.db, &before), POSTBAG_OK);
     assert_int_equal(postbag_admin_purge(w.a, 0, &n), POSTBAG_OK);
-    /* The outbox stores a running total of its bytes at every 256th seq.  The purge
-     * stops at the newest such seq, 59904. */
+    /* A purge can end only at a row that has a running total of bytes, which is
+     * every 256th row.  Of the 60000 rows, the last such row is 59904. */
     assert_int_equal(n, 59904);
     assert_int_equal(temp_db_get(&w.t, "SELECT min(seq) FROM outbox"), 59905);
     assert_int_equal(postbag__wal_bytes(&w.t.db, &after), POSTBAG_OK);

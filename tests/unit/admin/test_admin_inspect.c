@@ -69,7 +69,7 @@ CASE(test_command_is_shown_by_number_or_id)
     assert_has(postbag_admin_fault(w->a)->text, "choose a command");
 }
 
-CASE(test_listing_losses_needs_an_existing_destination)
+CASE(test_listing_the_losses_of_an_unknown_destination_fails)
 {
     struct postbag_lost_filter f = {.struct_size = sizeof(f)};
 

@@ -133,10 +133,10 @@ static int refuse_size(sqlite3_file *file, sqlite3_int64 *out)
     return SQLITE_IOERR_FSTAT;
 }
 
-/* After postbag__guard_open, Postbag must get the WAL's size from the port. It
- * avoids SQLite's xFileSize, because that call also queries the file's
- * timestamps. The test makes xFileSize fail, so that any call to it is
- * noticed. */
+/* Once postbag__guard_open has given it a port, Postbag must ask that port for the
+ * WAL's size. SQLite's xFileSize would also read the file's timestamps, which can
+ * cause extra disk writes on Linux. The test makes xFileSize fail, so that any call
+ * to it is noticed. */
 CASE_WITH(
     set_up, tear_down, test_wal_size_is_read_through_the_port_without_xfilesize)
 {
@@ -160,7 +160,8 @@ CASE_WITH(
     wal->pMethods = real;
 }
 
-CASE_WITH(set_up, tear_down, test_wal_size_is_correct_with_a_port_of_version_4)
+CASE_WITH(set_up, tear_down,
+    test_wal_size_is_correct_with_an_older_version_of_the_port)
 {
     struct world *w = *state;
 

@@ -66,8 +66,8 @@ static void assert_checkpointed_and_pinned(struct bench *b)
     assert_true(wal_frames(b) - copied_frames(b) < FRAMES);
     relay_put(&b->r, "t", 1);
     (void)sqlite3_busy_timeout(b->w.t.app, 1);
-    /* The first result column is 1 if the checkpoint was blocked. That shows
-     * that the relay holds its read transaction. */
+    /* Check that the relay has a read transaction open. That blocks this
+     * checkpoint, and the PRAGMA then returns 1 in its first column. */
     assert_int_equal(
         sql_text(b->w.t.app, "PRAGMA wal_checkpoint(TRUNCATE)")[0], '1');
 }
@@ -77,10 +77,12 @@ static void step_relay(struct bench *b)
     relay_step(&b->r);
 }
 
-/* The relay keeps a read transaction open, and a checkpoint cannot copy frames
- * beyond that snapshot. The relay must keep the same snapshot while another
- * program's checkpoint runs. If the WAL restarts after that checkpoint has
- * begun, only the old snapshot stops the checkpoint from copying frames. */
+/* The WAL-reset bug can strike if the WAL restarts while another program's
+ * checkpoint is running. The relay guards against that with an open read
+ * transaction, because a checkpoint cannot copy frames that are newer than a
+ * reader's snapshot. So the relay must not move to a newer snapshot during that
+ * checkpoint. Here the relay runs a step in the middle of such a checkpoint, which
+ * must then copy nothing. */
 CASE(test_relay_keeps_its_snapshot_while_another_program_checkpoints)
 {
     int64_t copied;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests the engine's step as a whole, both idle and busy. No message may be
- * lost while the database or the port fails.
+ * Tests the whole engine, step by step, both when it is idle and when it has work.
+ * It must lose no message when a call to the database or the port fails.
  */
 #include "engine/engine.h"
 
@@ -22,7 +22,7 @@ static int64_t cursor(struct bench *b)
 
 /* ---- steps ---- */
 
-CASE(test_engine_delivers_a_row_without_a_wake_up)
+CASE(test_engine_finds_new_rows_by_polling_if_nothing_wakes_it)
 {
     struct relay *r = bench_up(b);
 
@@ -89,7 +89,7 @@ CASE(test_engine_polls_once_a_second_if_it_cannot_watch_the_wal)
     assert_int_equal(r->out->count, 1);
 }
 
-CASE(test_engine_watches_the_wal)
+CASE(test_engine_asks_the_port_to_watch_the_wal_file)
 {
     char path[200];
 
@@ -116,8 +116,9 @@ CASE(test_stopping_engine_sends_no_new_rows)
     assert_int_equal(cursor(b), 2);
 }
 
-/* During a stop, the engine waits for PUBACKs (`is_draining`) and retries no held
- * rows.  A row whose retry is due must not cause a busy loop. */
+/* A stopping engine (`is_draining`) only waits for PUBACKs, and does not retry held
+ * rows. So a held row stays due. That must not make the engine loop without
+ * sleeping. */
 CASE(test_stopping_engine_does_not_spin_when_a_retry_is_due)
 {
     struct relay *r = bench_up(b);
@@ -264,8 +265,9 @@ CASE(test_refused_row_is_not_lost_or_resent_while_the_file_is_full)
     assert_int_equal(cursor(b), 1);
 }
 
-/* This progress handler interrupts all but the shortest statements while *ctx
- * is set. */
+/* An SQLite progress handler that makes statements fail while *ctx is nonzero. Very
+ * short statements still succeed, because they end before SQLite calls the
+ * handler. */
 static int interrupt(void *ctx)
 {
     return *(const int *)ctx;
@@ -287,7 +289,7 @@ CASE(test_engine_retries_a_failed_search_for_new_rows)
     sqlite3_progress_handler(r->e.db.handle, 0, NULL, NULL);
 }
 
-CASE(test_engine_rate_limits_the_log_of_a_lasting_error)
+CASE(test_engine_logs_a_persistent_error_only_occasionally)
 {
     struct relay *r = bench_up(b);
     int broken = 1;
@@ -380,10 +382,10 @@ CASE(test_engine_backs_off_while_the_write_lock_stays_busy)
     (void)sqlite3_close(other);
 }
 
-/* postbag__sender_keeps_up returns 1 only if every unsettled message is in flight.
- * The engine uses this to decide whether it may sleep during a burst of puts. Here
- * the second message is not in flight, because it waits for the first message of
- * its key. */
+/* During a burst of puts, the engine sleeps briefly only if every unsettled message
+ * is in flight. postbag__sender_keeps_up reports whether that is so. It returns 1
+ * after the first put. It returns 0 after the second, because the second message
+ * has the same key and must wait. */
 CASE(test_sender_reports_whether_all_unsettled_rows_are_in_flight)
 {
     struct relay *r = bench_up(b);

@@ -27,7 +27,7 @@ CASE(test_no_health_message_is_sent_without_a_health_topic)
     assert_null(r->out->connect.will_topic);
 }
 
-CASE(test_health_message_is_sent_periodically_without_a_commit)
+CASE(test_periodic_health_messages_do_not_write_to_the_database)
 {
     struct relay *r = up(state, 1);
     uint32_t commits = r->e.db.commits;
@@ -39,7 +39,7 @@ CASE(test_health_message_is_sent_periodically_without_a_commit)
     assert_int_equal(r->e.db.commits, commits);
 }
 
-CASE(test_change_of_health_is_reported_before_the_interval_but_rate_limited)
+CASE(test_changes_of_health_cause_a_limited_number_of_extra_health_messages)
 {
     struct relay *r = up(state, 1);
 
@@ -94,7 +94,7 @@ CASE(test_health_message_waits_for_a_large_row_on_a_slow_link)
     assert_int_equal(r->out->disconnects, 0);
 }
 
-CASE(test_no_row_is_blamed_for_a_disconnect_the_health_message_may_have_caused)
+CASE(test_no_row_is_blamed_if_the_health_message_may_have_caused_the_disconnect)
 {
     struct relay *r = up(state, 0);
 
@@ -109,7 +109,8 @@ CASE(test_no_row_is_blamed_for_a_disconnect_the_health_message_may_have_caused)
     assert_has(r->log, "the reason may be one of");
 }
 
-CASE(test_disconnect_is_blamed_on_rows_if_a_health_message_was_accepted_before)
+CASE(
+    test_rows_are_blamed_for_a_disconnect_once_health_messages_are_known_to_work)
 {
     struct relay *r = up(state, 1);
 

@@ -14,9 +14,9 @@ static int64_t in_state(struct bench *b, const char *name)
 }
 
 /*
- * Puts a message and runs the relay for 11 s, `times` times. Each put changes the
- * database, which prompts the engine to purge the inbox, one batch of rows at a
- * time.
+ * Repeats the following `times` times: puts a message, and runs the relay for 11 s.
+ * The put only serves to change the database, because a change prompts the engine
+ * to purge the inbox.
  */
 static void run_with_changes(struct relay *r, int times)
 {
@@ -221,8 +221,8 @@ CASE(test_row_limits_are_enforced_while_the_engine_is_idle)
 }
 
 /*
- * The purge deletes done commands in batches. Each second, the test adds more
- * commands than fit in one batch.
+ * Each second, the test adds more done commands than the purge deletes in one
+ * batch. The purge must still keep up.
  */
 CASE(test_number_of_done_commands_stays_bounded_under_load)
 {
@@ -238,8 +238,9 @@ CASE(test_number_of_done_commands_stays_bounded_under_load)
         relay_run_ms(r, 1000);
         now = in_state(b, "done");
         /*
-         * Ignore the first 12 s. The engine's first check found an empty inbox, so
-         * it begins to purge only at its next check.
+         * Ignore the first 12 s, in which nothing is purged yet. The engine checked
+         * the inbox at its start, found it empty, and waits for its next periodic
+         * check.
          */
         most = i >= 12 && now > most ? now : most;
     }

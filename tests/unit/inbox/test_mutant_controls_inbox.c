@@ -48,7 +48,7 @@ CASE(test_command_is_not_acknowledged_if_its_commit_fails)
     assert_int_equal(counts.accepted, 0);
 }
 
-CASE(test_state_done_is_synced_together_with_the_effect)
+CASE(test_completing_a_command_and_its_effect_syncs_the_wal_once)
 {
     warm_up_handler(w);
     world_deliver(w, "1", NULL);
@@ -58,7 +58,7 @@ CASE(test_state_done_is_synced_together_with_the_effect)
     assert_int_equal(wal_syncs, 1);
 }
 
-CASE(test_state_dead_is_synced_when_a_command_is_rejected)
+CASE(test_rejecting_a_command_syncs_the_wal_once)
 {
     warm_up_handler(w);
     script.outcome = POSTBAG_REJECT;

@@ -90,7 +90,8 @@ CASE(test_accepted_command_is_stored_with_all_its_fields)
         1);
 }
 
-CASE(test_payload_is_stored_as_text_only_if_marked_and_valid_utf8)
+CASE(
+    test_payload_is_stored_as_a_blob_unless_it_is_valid_utf8_and_marked_as_text)
 {
     const struct postbag_property p[] = {{"id", "1"}};
     struct postbag_frame f = {.topic = "cmd/x",
@@ -200,7 +201,7 @@ static void reopen(
     world_open_receiver(w, 100);
 }
 
-CASE(test_no_identity_option_gives_a_command_a_hashed_or_random_id)
+CASE(test_command_without_an_id_gets_a_hash_or_a_random_id_as_configured)
 {
     const struct postbag_frame f = {
         .topic = "cmd/x", .payload = "open", .payload_len = 4};
@@ -229,7 +230,7 @@ CASE(test_no_identity_option_gives_a_command_a_hashed_or_random_id)
  * With `identity = topic:2`, the id is the second topic level. So all three
  * commands below have the same id, "x".
  */
-CASE(test_commands_conflict_if_their_topics_give_one_id_but_payloads_differ)
+CASE(test_conflict_is_detected_if_the_command_id_comes_from_the_topic)
 {
     reopen(w, "topic:2", "dead");
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);
@@ -311,7 +312,7 @@ CASE(test_command_is_refused_promptly_if_the_database_is_locked)
  * After refusing a command, the receiver refuses all later commands of the same
  * connection (number 7 here). Otherwise they would overtake the refused command.
  */
-CASE(test_later_commands_of_a_connection_are_refused_after_a_refusal)
+CASE(test_one_refused_command_blocks_all_later_ones_on_its_connection)
 {
     const struct postbag_property p[] = {{"id", "1"}};
     const struct postbag_frame f = {
@@ -383,10 +384,10 @@ CASE(test_receiver_reports_a_missing_database)
 }
 
 /*
- * The engine's threads take turns to write by queuing at a lock, the gate. The
- * receiver must queue there too. If it did not, then on a busy machine the
- * worker could keep SQLite's write lock for one handler after another, and the
- * receiver would never get that lock.
+ * The engine's threads take turns to write, by queuing at a lock called the gate.
+ * The test holds the gate, to check that the receiver queues there too. Without the
+ * queue, a busy worker could retake SQLite's write lock after each handler, and the
+ * receiver would never get it.
  */
 CASE(test_command_is_refused_while_another_thread_has_the_turn_to_write)
 {

@@ -59,11 +59,16 @@ PLAIN_CASE(test_comparison_tells_copied_and_restored_databases_apart)
 {
     static const struct {
         const char *what;
-        /* `here` is the database's actual state, `record` is what the database has
-         * stored about itself, and `left` is the note in the -witness file. Each
-         * array has the stream, machine and file. `here` and `left` also have the
-         * path and the newest seq. An array that starts with -1 stands for missing
-         * data. */
+        /*
+         * Three descriptions of a database, each as {stream, machine, file, path,
+         * newest seq}:
+         *
+         * - `here` is its actual state.
+         * - `record` is what it stores about itself (only the first three values).
+         * - `left` is the note that a relay left in the -witness file.
+         *
+         * {-1} means that the description is missing.
+         */
         int64_t here[5], record[3], left[5];
         enum witness_verdict verdict;
     } all[] = {

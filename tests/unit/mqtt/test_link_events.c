@@ -26,7 +26,7 @@ CASE(test_connection_lost_event_stores_the_reason_code_and_the_text)
     assert_string_equal(l.lost.text, "thrown out");
 }
 
-CASE(test_connection_lost_event_without_a_text_describes_its_error_code)
+CASE(test_text_of_a_connection_lost_event_defaults_to_that_of_its_error_code)
 {
     postbag__link_note_lost(&l, 7, POSTBAG_ELINK, 0, NULL);
     assert_string_equal(l.lost.text, postbag_error_text(POSTBAG_ELINK));
@@ -69,7 +69,7 @@ CASE(test_subscribe_event_records_which_connection_it_belongs_to)
     assert_int_equal(atomic_load(&l.up_generation), 0);
 }
 
-CASE(test_later_network_hint_replaces_an_earlier_one)
+CASE(test_link_keeps_only_the_latest_notice_that_the_network_is_down_or_up)
 {
     postbag__link_note_hint(&l, 0);
     assert_int_equal(atomic_load(&l.hint), HINT_GONE);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Another program changes the database while a relay runs. The file is real,
- * the transport is a mock and the clock is virtual. */
+/* Tests how a running relay reacts when another program changes its database, for
+ * example by restoring a backup. The database file is real. The transport and the
+ * clock are simulated. */
 #include <sqlite3.h>
 #include <stdio.h>
 
@@ -70,7 +71,7 @@ CASE(test_delivered_rows_are_still_purged_after_a_backup_is_restored)
     assert_db_valid(&b->w.t);
 }
 
-CASE(test_pending_rows_of_a_restored_newer_backup_are_sent)
+CASE(test_pending_rows_are_sent_after_a_newer_backup_is_restored)
 {
     struct relay *r = start(b);
     sqlite3 *older = back_up(b);
@@ -168,9 +169,9 @@ CASE(test_rows_deleted_by_another_program_are_recorded_as_discarded)
     assert_db_valid(&b->w.t);
 }
 
-/* The test changes the stream id and then puts a message. To the relay, this
- * looks like an ordinary put, after which it would not normally reread the
- * stream id. It must still notice the new id before it sends the message. */
+/* The test changes the stream id and then puts a message. The relay could mistake
+ * both changes for one ordinary put, which gives it no reason to reread the stream
+ * id. It must still notice the new id before it sends the message. */
 CASE(test_relay_notices_a_new_stream_id_before_it_sends_the_next_message)
 {
     struct relay *r = start(b);

@@ -16,9 +16,9 @@
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
-/* The table outbox_sum records a running total of bytes at every 256th outbox row.
- * The purge never deletes the rows that follow the last such record. So up to TAIL
- * settled rows remain after a purge. */
+/* The most settled rows that may remain after a purge. A purge can end only at a
+ * row for which outbox_sum stores a running total of bytes. That is every 256th
+ * row. */
 enum { TAIL = 256 };
 
 static int64_t rows(struct bench *b, const char *where)

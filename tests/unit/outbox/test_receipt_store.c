@@ -98,7 +98,7 @@ CASE(test_turning_receipts_off_restores_the_original_schema_exactly)
     sqlite3_free(before);
 }
 
-CASE(test_first_enabling_of_receipts_sets_the_confirmed_seq_to_the_cursor)
+CASE(test_rows_delivered_before_receipts_were_turned_on_count_as_confirmed)
 {
     temp_db_put(t, 30, 0);
     deliver(&t->db, "main", 0, 10);
@@ -151,7 +151,8 @@ CASE(test_unconfirmed_rows_survive_a_purge_by_an_older_postbag_release)
     assert_int_equal(lowest(t), 401);
 }
 
-CASE(test_old_relay_is_paused_when_unconfirmed_rows_reach_a_size_limit)
+CASE(
+    test_relay_of_an_older_release_is_paused_when_unconfirmed_rows_reach_a_limit)
 {
     static const struct limits limits[] = {
         {.max_rows = 100}, {.max_bytes = 1400}};

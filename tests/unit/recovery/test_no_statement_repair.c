@@ -122,15 +122,16 @@ static void restore_backup(struct bench *b)
 
 /* ---- trials ---- */
 
-/* The repair's first statement, or NULL once it has run. */
+/* The SQL that marks the start of the repair.  It is set to NULL once that SQL has
+ * run. */
 static const char *awaited_sql;
 static uint64_t seen[CALLS];
 static size_t seen_count;
 
-/* Returns 1 if the repair has begun and this call site runs this SQL for the first
- * time.  The test injects a failure only into such first runs.  Trying every run
- * would take too long: the search for the end of a damaged log repeats its
- * statements thousands of times. */
+/* Returns 1 if the test may make this statement fail. The repair must have begun,
+ * and this caller must be running this SQL for the first time. Repeats are skipped
+ * to save time: the search for the end of a damaged log repeats its statements
+ * thousands of times. */
 static int is_new_in_repair(const char *sql, const void *caller)
 {
     uint64_t hash = (uintptr_t)caller;

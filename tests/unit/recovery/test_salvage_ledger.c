@@ -46,7 +46,7 @@ CASE(test_delivered_rows_are_not_sent_again)
     assert_string_equal(sql_text(w->out, counted), "20|0");
 }
 
-/* The count of delivered rows is capped at the number of settled rows. */
+/* The damaged ledger counts 25 delivered rows, but only 20 rows are settled. */
 CASE(test_salvage_caps_the_delivered_count_at_the_number_of_settled_rows)
 {
     put_messages(w, 30);
@@ -72,7 +72,7 @@ CASE(test_all_rows_are_sent_again_if_the_cursor_is_lost)
     assert_int_equal(w->s.messages, 30);
 }
 
-CASE(test_new_put_is_pending_even_if_the_cursor_was_past_the_end)
+CASE(test_message_put_after_a_salvage_gets_a_seq_above_the_cursor)
 {
     put_messages(w, 30);
     settle_upto(w, 30);
@@ -144,7 +144,8 @@ CASE(test_unreadable_rows_are_recorded_as_lost)
 
 static const char lost[] = "SELECT lo, hi, n, exact FROM outbox_lost";
 
-/* A damaged page can lose rows without causing a read error. */
+/* Damage can make rows vanish without any read error. The salvage must notice the
+ * gaps in the seqs, and record those rows as lost. */
 CASE(test_missing_rows_are_recorded_as_lost)
 {
     put_messages(w, 30);

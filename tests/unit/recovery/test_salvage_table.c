@@ -15,7 +15,8 @@ static void put_rows(struct world *w, int n)
         n);
 }
 
-/* Returns the report that is expected if this page of table x is lost. */
+/* Returns the text with which a salvage should report the loss of this page of
+ * table x. The text names the page's first and last row. */
 static const char *rows_of(struct world *w, uint32_t page)
 {
     static char text[64];
@@ -118,9 +119,9 @@ CASE(test_rows_after_a_damaged_first_page_are_recovered)
         sql_get(w->out, "SELECT 501 - min(n) - count(*) FROM x"), 0);
 }
 
-/* Overwrites one leaf page with a copy of another. Every page is then readable,
- * but some rows occur twice and others are missing. Asserts that a salvage
- * recovers most rows and reports a loss. */
+/* Overwrites the leaf page that holds row `n` with a copy of the page that holds
+ * row `as`. Every page is then readable, but some rows occur twice and others are
+ * missing. Asserts that a salvage recovers most rows and reports a loss. */
 static void salvage_and_expect_doubt(struct world *w, int64_t n, int64_t as)
 {
     put_rows(w, 500);
@@ -132,7 +133,7 @@ static void salvage_and_expect_doubt(struct world *w, int64_t n, int64_t as)
     assert_int_equal(w->s.holes, 1);
 }
 
-CASE(test_rows_after_a_page_overwritten_by_a_later_page_are_recovered)
+CASE(test_salvage_recovers_the_rows_that_follow_an_overwritten_page)
 {
     salvage_and_expect_doubt(w, 100, 300);
     assert_int_equal(
@@ -145,13 +146,15 @@ CASE(test_page_overwritten_by_an_earlier_page_is_reported_as_a_loss)
     salvage_and_expect_doubt(w, 300, 100);
 }
 
-CASE(test_misplaced_last_page_is_reported_as_a_loss)
+CASE(test_overwritten_last_page_is_reported_as_a_loss)
 {
     salvage_and_expect_doubt(w, 500, 1);
 }
 
-/* The key has two columns: one is descending, and the other ignores case. */
-CASE(test_keys_out_of_order_are_reported_as_a_loss)
+/* One page is overwritten with a copy of another, so the primary keys are out of
+ * order. The salvage must notice that even though one column of the key is
+ * descending and the other ignores case. */
+CASE(test_salvage_reports_a_loss_if_primary_keys_are_out_of_order)
 {
     put_rows(w, 500);
     sql_run(w->t.app, "CREATE TABLE y(v TEXT, n INT, t AS (n + 1),"

@@ -73,7 +73,7 @@ CASE(test_verify_reports_inconsistent_cursors)
     CHECK_ALL(*state, all);
 }
 
-CASE(test_verify_reports_a_missing_destination_or_an_unsettled_archived_row)
+CASE(test_verify_reports_an_inconsistent_table_of_destinations)
 {
     static const struct damage_case all[] = {
         {"DELETE FROM outbox_dest", "dest: there is none\n", 13},
@@ -179,8 +179,9 @@ CASE(test_verify_reports_impossible_records_of_dropped_messages)
         {"INSERT INTO outbox_lost VALUES ('main', 1, 1, 0, 0, 'ttl', 1, 1)",
             "lost main: rows 1 to 1, reason ttl: 0 messages", 1},
         {"UPDATE outbox_cursor SET losses = 1 WHERE lane = 2", "counts 1", 2},
-        /* This state is valid. A range with exact = 0 may count a row twice, if
-         * the row was dropped, replayed and dropped again. */
+        /* This state is valid, although n is larger than the range of seqs. An
+         * entry with exact = 0 may count a row twice, if the row was dropped,
+         * replayed and dropped again. */
         {"UPDATE outbox_lost SET exact = 0, n = 4 WHERE lo = 10;"
          "UPDATE outbox_cursor SET losses = 2, dropped = 6, delivered = 291"
          " WHERE settled_rows = 301",
@@ -267,7 +268,7 @@ CASE_OF(set_up, tear_down, struct world *w,
     assert_no_findings(w);
 }
 
-CASE(test_verify_reports_inconsistent_acks_and_inbox_rows)
+CASE(test_verify_reports_inconsistent_puback_records_and_inbox_rows)
 {
     static const struct damage_case all[] = {
         {"UPDATE outbox_acks SET upto = 301",
@@ -299,8 +300,9 @@ CASE(test_verify_reports_inconsistent_acks_and_inbox_rows)
     CHECK_ALL(*state, all);
 }
 
-/* Makes command 1 the one with the latest version (5) of key 'k', and records that
- * in inbox_key.  Then runs the SQL in `spoil`. */
+/* SQL that gives command 1 the key 'k' and the version 5, and records in inbox_key
+ * that this is the key's latest version.  The SQL in `spoil` follows, to make that
+ * state inconsistent. */
 #define KEYED(spoil) \
     "UPDATE inbox SET key = 'k', key_version = 5 WHERE arrival = 1;" \
     "INSERT INTO inbox_key VALUES ('c', 'k', 5, 1);" spoil

@@ -50,7 +50,7 @@ CASE(test_bulk_is_sent_at_the_configured_rate)
     assert_in_range(r->steps - steps, 400, 1300);
 }
 
-CASE(test_idle_relay_may_send_an_eighth_of_its_rate_per_second_at_once)
+CASE(test_burst_after_an_idle_time_is_limited_to_an_eighth_of_the_bulk_rate)
 {
     struct relay *r = paced(b, 40, 0);
 

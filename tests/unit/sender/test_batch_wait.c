@@ -54,7 +54,7 @@ static void assert_leaves_with(struct bench *b, unsigned count)
     assert_int_equal(sent(b), count);
 }
 
-CASE(test_the_wait_is_timed_from_the_oldest_put_despite_clock_jumps)
+CASE(test_the_wait_counts_from_the_oldest_message_even_if_the_clock_jumps)
 {
     struct bench *b = start(*state);
 
@@ -149,7 +149,7 @@ CASE(test_retained_and_forwarded_messages_end_the_wait)
     assert_int_equal(sent(*state), 3);
 }
 
-CASE(test_a_value_that_is_replaced_repeatedly_is_still_sent_in_time)
+CASE(test_replacing_a_message_by_coalescing_does_not_extend_the_wait)
 {
     struct bench *b = start(*state);
 
@@ -188,7 +188,7 @@ CASE(test_a_drain_call_ends_the_wait_for_a_fuller_batch)
     assert_int_equal(sent(b), 1);
 }
 
-CASE(test_a_drain_call_on_a_standby_makes_the_owner_send_its_waiting_batch)
+CASE(test_draining_a_standby_makes_the_active_relay_send_its_waiting_batch)
 {
     static struct relay standby;
     struct bench *b = start(*state);

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the expiry of messages without a usable timestamp, such as those inserted
- * with plain SQL.  Their age counts from when a relay of their destination first
- * saw them.  That age survives restarts.  It survives a reboot if the wall clock
- * was set both before and after it. */
+/*
+ * Tests the expiry of messages without a usable timestamp, such as those inserted
+ * with plain SQL.
+ *
+ * The age of such a message counts from when a relay of its destination first saw
+ * it. A restart of the relay does not reset the age. A reboot resets it, unless the
+ * wall clock was set both before and after the reboot.
+ */
 #include <sqlite3.h>
 
 #include "relay.h"
@@ -300,7 +304,7 @@ CASE(test_dead_row_keeps_its_age_when_the_relay_restarts)
 
 /* The table outbox_seen stores when the relay first saw a row.  The dead row needs
  * one entry there.  The 100 rows that are sent at once must add none. */
-CASE(test_only_one_first_seen_time_is_stored_for_a_dead_row)
+CASE(test_dead_row_does_not_make_later_rows_store_first_seen_times)
 {
     struct relay *r = dead_at_once(b, DAY);
 

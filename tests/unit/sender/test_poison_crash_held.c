@@ -15,7 +15,8 @@
 /* ---- held rows ---- */
 
 /* Makes the broker refuse `rows` messages once, so that they are held, and then
- * kills the relay.  After a reboot, their retries are due at once. */
+ * kills the relay.  The caller can make their retries due at once by simulating a
+ * reboot. */
 static void hold(struct bench *b, int rows)
 {
     struct relay *r = bench_up(b);
@@ -159,7 +160,8 @@ CASE(test_crash_count_is_raised_before_a_suspect_is_sent)
     assert_true(sql_get(b->w.t.app,
                     "SELECT due_ms FROM outbox_held"
                     " WHERE seq = 1") > b->w.sim.mono_us / 1000 + 50 * 1000);
-    /* A lost link does not count against the suspect. */
+    /* The crash count was raised to 6 in advance. The link is lost but the relay
+     * does not crash, so the count returns to 5. */
     r->out->connect_err = POSTBAG_ELINK;
     fake_lose(r->out, POSTBAG_ELINK, 0);
     relay_step(r);
@@ -172,7 +174,9 @@ CASE(test_suspect_is_sent_alone_on_a_busy_link)
 
     r->out->auto_settle = 1;
     relay_run_ms(r, 10);
-    relay_put(r, "u", 20); /* their PUBACKs restore the full window */
+    /* After repeated crashes, the relay begins by sending one row at a time. The
+     * PUBACKs for these rows let it use its full window again. */
+    relay_put(r, "u", 20);
     relay_run_ms(r, 29 * 1000);
     r->out->auto_settle = 0;
     relay_put(r, "v", 5);
@@ -195,7 +199,7 @@ CASE(test_suspect_is_sent_alone_on_a_busy_link)
 
 /* The relay sends the suspect before the broker has answered any other message.  A
  * crash now could have any cause, so the suspect's crash count stays at 5. */
-CASE(test_crash_count_is_not_raised_until_another_row_is_answered)
+CASE(test_crash_count_of_a_suspect_stays_the_same_until_another_row_is_answered)
 {
     struct relay *r = with_suspect(b);
 
@@ -226,8 +230,9 @@ CASE(test_dead_suspect_unblocks_its_key)
     assert_has(r->log, "1 message is dead: the relay died with it in flight");
 }
 
-/* The transport is full, so the relay tries many times to send the row.  It must
- * raise the row's crash count only at the first try, from 4 to 5. */
+/* The relay raises a held row's crash count before it sends the row, in case the
+ * send crashes.  Here the transport is full, so the relay tries many times.  The
+ * count must rise only once, from 4 to 5. */
 CASE(test_postponed_send_of_a_held_row_is_not_counted_as_a_crash)
 {
     struct relay *r = &b->r;

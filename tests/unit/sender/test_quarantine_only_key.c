@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * All messages have one key, and the broker never answers the first.  No other
- * message can be sent to test the connection.
+ * Tests suspects when all messages have the same key. The broker never answers the
+ * first message, and the others must wait behind it. So the relay cannot send
+ * another message to find out whether the connection works.
  */
 #include "bench_admin.h"
 #include "poison.h"
@@ -62,9 +63,9 @@ CASE(test_suspect_is_retried_even_if_its_key_has_reached_the_limit_of_held_rows)
     assert_int_equal(delivered(b), 5);
 }
 
-/* While another message is in flight, the relay delays the suspect's retry.  That
- * message's PUBACK may yet show that the connection works.  New messages must still
- * be sent during this delay. */
+/* The relay delays a suspect's retry while another message is in flight, because a
+ * PUBACK for that message would prove that the connection works.  This delay must
+ * not keep new messages from being sent. */
 CASE(test_keyless_messages_are_sent_while_a_suspect_waits_for_its_retry)
 {
     struct relay *r;

@@ -153,7 +153,8 @@ CASE(test_window_reports_the_oldest_send_still_in_flight)
     assert_int_equal(postbag__window_oldest(w), 1);
     postbag__window_give_back(w, slots[0]);
     assert_int_equal(postbag__window_oldest(w), 3);
-    /* The newest send reuses slot 0, which must not make it the oldest. */
+    /* A new send reuses slot 0. The oldest send in flight must still be number
+     * 3. */
     assert_int_equal(take_slot(w, 1, &token)->nth, SIZE + 1);
     assert_int_equal(postbag__window_oldest(w), 3);
     postbag__window_restart(w, 2);
