@@ -1,17 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The program bench_work runs one workload and prints its cost as JSON. Arguments:
+ * The program bench_work runs one workload and prints its cost as JSON. These are
+ * its arguments, with defaults in parentheses:
  *
  *   system=NAME db=PATH uri=URI
  *   relay=0        do not start the system, so messages are only queued
- *   commits=N      commits per writer, with pause_us=N after each
- *   puts=N         messages per commit (1), of payload=BYTES (256), keys=N
+ *   commits=N      commits per writer
+ *   pause_us=N     pause after each commit
+ *   puts=N         messages per commit (1)
+ *   payload=BYTES  size of each message (256)
+ *   keys=N         number of keys that the messages use
  *   writers=N      writer threads, or processes with processes=1
  *   lockstep=1     a writer waits for the PUBACK before its next commit
  *   acks=N         run until N PUBACKs have arrived
  *   purged=N       also run until the log spans fewer than N seqs, at which
  *                  point the writers stop
- *   synchronous=LEVEL (FULL), page=BYTES (4096), flash=1, device=STAT-FILE
+ *   synchronous=LEVEL  SQLite's synchronous level (FULL)
+ *   page=BYTES     SQLite's page size (4096)
+ *   flash=1        delay each sync, to imitate flash storage
+ *   device=FILE    the block device's stat file, for counting the bytes written
  */
 #include <pthread.h>
 #include <signal.h>

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Measures how many bytes of Postbag a program links on armhf.
-`tests/bench/run --only counted` includes these figures, and this script prints
-them alone.  No limit applies to them."""
+
+Run this script to print only these figures. `tests/bench/run --only counted`
+prints them among others. They are for information, and have no limit.
+"""
 import pathlib
 import re
 import sys
@@ -22,10 +24,12 @@ SECTION = r"(?m)^ \.(?:text|rodata)\S*\s+(0x\w+) +(0x\w+) (.+)"
 
 
 def our_bytes(link_map):
-    """Returns the size of Postbag's code and constants in a linker map. The
-    linker may merge the strings of one section into another, and the map may
-    still show the old size. So each section is counted only up to the start of
-    the next section."""
+    """Returns the size of Postbag's code and constants in a linker map.
+
+    The map can overstate a section's size, because the linker may have merged
+    the section's strings into another section. So each section is counted only
+    up to the start of the next one.
+    """
     placed = link_map.split("Linker script and memory map")[1]
     sections = [(int(at, 16), int(size, 16), file)
                 for at, size, file in re.findall(SECTION, placed)]

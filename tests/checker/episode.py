@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Runs the events that one seed has generated, and checks each rule of the
-model at the moments when the rule must hold."""
+"""Runs one episode of the checker. It carries out the events that were
+generated from a seed, and checks the rules of model.py during the run and at
+its end."""
 import time
 
 import model
@@ -9,9 +10,9 @@ from plan import Plan
 from world import World
 
 POLL_S = .2
-# PATIENCE_S is how long the checker polls without seeing progress before it
-# reports a violation.  STALL_S replaces it while the checker waits for work to
-# complete.
+# The checker reports a violation after it has polled for this many seconds
+# without seeing progress. STALL_S applies while it waits for the work to
+# complete, and PATIENCE_S applies otherwise.
 PATIENCE_S = 8
 STALL_S = 20
 # The checker runs `postbag check --warn-age 1`, which must warn if a message
@@ -21,10 +22,12 @@ COUNTS = ("pending", "held", "unconfirmed")
 
 
 def lasting(violations_of, seconds, progress=lambda: None):
-    """Polls until violations_of() finds nothing, or until progress() has not
-    changed for `seconds`.  Returns the remaining violations.  It counts polls
-    instead of reading a clock.  Polls are slower on a busy machine, so such a
-    machine gets more time."""
+    """Returns the violations that do not go away with time.
+
+    It polls violations_of() until the result is empty, or until progress() has
+    not changed for `seconds`. That time is measured by counting polls, so a
+    busy machine with slow polls gets more time.
+    """
     polls, last = 0, None
     while violations := violations_of():
         now = progress()
@@ -43,7 +46,9 @@ class Episode:
         self.plan = plan
         self.world = self.world_class(plan, folder, tools)
         self.log = []  # the events so far, as text
-        self.violations = {}  # maps a text to the first Violation with it
+        # Maps each violation's text to its first occurrence, so that repeats
+        # are reported only once.
+        self.violations = {}
         # Set when a check in mid-run (an audit) has polled until its timeout.
         # Later audits then skip the checks that poll, to save time.
         self.has_waited_in_vain = False
@@ -73,10 +78,12 @@ class Episode:
         return not violations
 
     def _view(self, relay, reported=False):
-        """Returns a snapshot for the rules to check.  It reads the tables
-        first, and then the sends and commits that the proxy and the consumer
-        have recorded.  With that order, the records include every event that
-        the tables show."""
+        """Returns a snapshot for the rules to check.
+
+        The tables are read first. The proxy's sends and the back end's commits
+        are read afterwards, so that they include every send and commit that
+        the tables reflect.
+        """
         state = relay.reported_state() if reported else relay.state()
         relay.observe()
         return model.View(relay.trail, state, self.world.consumer.commits())

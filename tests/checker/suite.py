@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Shared code of the suites `forward` and `commands`.  In both suites, the
-relay itself puts the messages into the outbox.  Their checks follow each
-message from end to end."""
+"""Code that the checker's suites `forward` and `commands` share.
+
+In these suites, the relay itself puts messages into the outbox: forwarded
+messages, or replies to commands. The suites follow each message from end to
+end.
+"""
 import contextlib
 import os
 import time
@@ -15,7 +18,8 @@ from plan import Plan
 from world import World
 
 MAX_WAIT_S = 4
-# Rows may be purged before the checker reads them, so a trigger copies them.
+# A trigger copies each outbox row into the table `journal`, because the row
+# may be purged before the checker reads it.
 JOURNAL = """
 CREATE TABLE journal(seq, id, topic, payload, at);
 CREATE TRIGGER note AFTER INSERT ON outbox BEGIN
@@ -113,9 +117,9 @@ class SuiteWorld(World):
             self.consumer.start()
 
     def queued(self):
-        """Returns an empty list of messages that wait for the back end.  The
-        suites `forward` and `commands` check only that a message reaches the
-        broker."""
+        """Always returns an empty list, so that the checker never waits for
+        the back end. The suites `forward` and `commands` check only that a
+        message reaches the broker."""
         return []
 
     def outbox(self):

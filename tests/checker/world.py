@@ -181,8 +181,9 @@ class World:
         relay.stop(kill)
 
     def take_over(self, relay, kill, inherits):
-        # A standby may be unable to start on a full disk. So on a small disk,
-        # stop the relay first. take_over() then does nothing.
+        # On a small disk, only stop the relay, because a standby may be unable
+        # to start if the disk is full. The call of take_over() below does
+        # nothing for a stopped relay.
         if self.has_small_disk:
             relay.stop(kill)
         relay.take_over(kill, inherits)
@@ -235,10 +236,12 @@ class World:
                 and (send.source, send.id) not in commits]
 
     def kill_broker(self, _):
-        """Kills the broker, which loses its queued messages. Postbag can
-        recover only messages that need a receipt. So if any other message is
-        queued, this leaves the broker running and only cuts the
-        connections."""
+        """Kills and restarts the broker, which loses its queued messages.
+
+        Postbag can recover a lost message only if that message needs a
+        receipt. So if a queued message needs no receipt, this method only cuts
+        the connections and leaves the broker running.
+        """
         with contextlib.ExitStack() as stack:
             for relay in self.relays:
                 stack.enter_context(relay.interrupted())
@@ -284,9 +287,9 @@ class World:
         relay.device.cli("dead requeue", "--dest", relay.dest, "--all")
         relay.observe()
         for message in relay.trail.own():
-            # Also mark each message with a refused or lost send. It may have
-            # become dead after `held` was read, and then the command has
-            # requeued it too.
+            # `held` may be out of date: a message may have become dead just
+            # before `dead requeue --all` ran. So also mark as requeued each
+            # message that had a refused or lost send.
             message.requeued |= message.seq in held or any(
                 send.fate != "passed" for send in relay.trail.sent(message))
 
@@ -347,20 +350,24 @@ class World:
         gateway.open()
 
     def restore(self, relay, how):
-        """Restores the gateway's backup in the way that `how` selects. With
-        "running", "stopped" or "killed", the relays are in that state while
-        the content is copied, as by sqlite3's `.restore`. With "file", the
-        database file is replaced. With "image", the -witness file is replaced
-        too. Postbag uses that file to detect a restore."""
+        """Restores the gateway's backup. `how` selects the method:
+
+        - "running": copy the content into the database, as sqlite3's
+          `.restore` does, while the relays run.
+        - "stopped", "killed": the same, but stop or kill the relays first.
+        - "file": stop the relays and replace the database file.
+        - "image": like "file", but also replace the witness file, with which
+          Postbag detects a restore.
+        """
         gateway = relay.device if relay.device.backup else self.devices[0]
         backup = gateway.backup
         if backup is None:
             return
         self.free_disk()
         for each in gateway.relays:
-            # On a small disk, always stop the relays. Such a disk may lack the
-            # room for `.restore`, so the code below replaces the database
-            # file, and that needs stopped relays.
+            # A small disk may lack the room for `.restore`. There, the code
+            # below always replaces the database file, so the relays must
+            # always be stopped.
             if how != "running" or self.has_small_disk:
                 each.stop(kill=how == "killed")
             each.observe()

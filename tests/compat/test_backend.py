@@ -108,9 +108,9 @@ class Tests:
                     "PYTHONPATH": f"{backend.PACKAGE}:{self.frozen}"}
 
     def lines(self, name):
-        """Returns the lines of the file `name`, which has expected results.
-        They depend on the rows in the database, so the file is read only from
-        the release that this database comes from."""
+        """Returns the expected results in the file `name`, as lines. The
+        results depend on the rows in the database under test. So they are read
+        only from the release that created this database."""
         return release.lines(f"backend/{name}", self.version)
 
     def rows(self, sql):
@@ -133,7 +133,8 @@ class Tests:
 
     def start_worker(self, *words):
         """Starts a back-end worker. The commands in the released database are
-        old, so the worker is told to resend commands for 100 years."""
+        old, and the worker would normally no longer resend them. So
+        --resend-for is set to 100 years."""
         subscribed = "Sending SUBACK to postbag-backend"
         before = self.mosquitto.err().count(subscribed)
         worker = self.keep(rig.Process(self.folder, f"worker{before}", [
@@ -187,7 +188,7 @@ class Tests:
             *commands[:-2], ("sent", "answered", b"first"),
             ("unsent", "answered", b"second")])
 
-    def test_dead_letters_are_retried_with_the_released_handler(self):
+    def test_handler_written_for_a_release_can_retry_its_dead_letters(self):
         (attributes,), = self.rows("SELECT CAST(attributes AS text)"
                                    " FROM postbag_dead WHERE NOT malformed")
         self.output("dead retry --all")
@@ -203,7 +204,7 @@ class Tests:
         self.assertEqual(self.rows("SELECT topic FROM postbag_dead"),
                          [("gw/gw2/malformed",)])
 
-    def test_new_and_upgraded_tables_include_the_released_tables(self):
+    def test_current_schema_keeps_every_table_definition_of_the_release(self):
         frozen = self.rows(self.DEFINITIONS)
         self.assertTrue(frozen)
         self.output("init")

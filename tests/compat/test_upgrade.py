@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: MIT
-"""A device with unfinished work is upgraded, rolled back and upgraded again.
+"""Tests that a device loses no unfinished work when Postbag is upgraded,
+rolled back to a release, and upgraded again.
 
-A release creates the database.  Then today's build, a release and today's
-build take turns with one configuration file.  Each turn finishes a part of the
-work that it finds, and leaves:
+A released version creates the database. Then the current build, a release, and
+the current build again each run for one "turn". All use the same configuration
+file.
+
+Each turn finishes a part of the work that it finds. It leaves this work for
+the next turn:
 
 - a backlog with keys and priorities, partly in flight if the relay is killed;
 - refused messages with others held behind them, and a dead message;
@@ -11,7 +15,7 @@ work that it finds, and leaves:
 - commands in the inbox, and new and repeated ones in the broker's session;
 - forwarded messages in the database, and in the sessions of both brokers.
 
-The application is the first release's example commands.py.
+The application is the example commands.py from the first release.
 """
 import collections
 import json
@@ -38,8 +42,9 @@ CREATE TRIGGER valve_moved AFTER UPDATE ON valve
 BEGIN INSERT INTO moved VALUES (new.name); END;
 """
 # A shell script that handles commands. The test runs in numbered turns, one
-# for each relay version. The script fails until the turn whose number is in
-# the payload has begun.
+# for each relay version, and a command's payload is a turn number. The script
+# fails until that turn has begun, so the command stays in the inbox until
+# then.
 NOTE = """
 cd "$(dirname "$0")" && test -e "turn$(cat)" || exit 1
 echo "$POSTBAG_ID" >>notes
@@ -154,9 +159,10 @@ class Case(released.Case):
                 ] + self.notes.read_text("utf-8").split()
 
     def wait_finished(self, read, work):
-        """`work` maps each payload or command id to the turn that must finish
-        it. Waits until read() returns each item of this or an earlier turn
-        exactly once, and nothing else."""
+        """Waits until the work of this turn and all earlier turns is finished.
+        `work` maps each payload or command id to the turn that must finish it.
+        read() must return each finished item exactly once, and nothing
+        else."""
         due = collections.Counter(
             name for name, turn in work.items() if turn <= self.turn)
 
@@ -237,9 +243,10 @@ class Case(released.Case):
         self.assertGreaterEqual(self.status_of(build)["pending"], BACKLOG)
 
     def leave_session(self):
-        """Publishes all earlier commands again, and then three new ones, while
-        no relay runs. The broker queues them in that order, so the effect of
-        the new commands proves that the repeats have arrived."""
+        """Leaves commands in the broker's session while no relay runs: first a
+        repeat of each earlier command, and then three new ones. The broker
+        delivers them in that order. So once the new commands have taken
+        effect, the repeats must have arrived too."""
         for words in self.repeats:
             self.publish(self.mosquitto, *words)
         for _ in range(3):
@@ -371,10 +378,13 @@ class From020(Case):
         self.wait_status(build, pending=0, unconfirmed=12)
 
     def note_order(self, key, payload):
-        """Records the expected order of a key's messages. It records nothing
-        if the test kills its relays. The broker has no subscriber at the time
-        of a kill, so it discards the messages in flight. They are resent
-        later, and then arrive out of order."""
+        """Records the order in which a key's messages must arrive.
+
+        A test that kills its relays expects no order, and records nothing. In
+        such a test, the broker has no subscriber at the time of the kill, and
+        discards the messages in flight. They are resent later, and so arrive
+        out of order.
+        """
         if not self.is_killed:
             super().note_order(key, payload)
 
@@ -491,5 +501,6 @@ if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")
     test_receipts.PYTHON = test_receipts.python_with_paho()
     for one in released.COMMITS:
-        released.source(one)  # skips these tests without Git history
+        # Skips all tests if the Git history lacks this release.
+        released.source(one)
     rig.main()

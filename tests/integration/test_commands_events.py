@@ -82,7 +82,7 @@ class Binary(Case):
         relay.wait_err('expirytime "1/2/2025"')
         self.assertEqual(relay.err().count('expirytime "'), 1)
 
-    def test_attributes_of_an_event_inside_the_data_are_ignored(self):
+    def test_event_nested_in_a_commands_payload_supplies_no_attributes(self):
         self.start()
         self.publish(self.link, "cmd/a",
                      event("in", expirytime=in_minutes(-9)),
@@ -117,7 +117,7 @@ class Structured311(Case):
                          [("reply/a", "c-1", TRACE, None),
                           ("reply/b", "c-2", None, "expired")])
 
-    def test_repeat_with_a_new_response_topic_is_answered_again(self):
+    def test_repeated_command_is_answered_on_its_new_response_topic(self):
         self.start(self.version)
         self.send(event("a", data=1, responsetopic="reply/1"))
         self.wait_replies(1)
@@ -140,7 +140,7 @@ class Structured5(Structured311):
 
 
 class Ids(Case):
-    def test_command_id_is_read_from_json_or_the_error_says_why_not(self):
+    def test_unusual_json_gives_either_a_command_id_or_a_clear_error(self):
         self.start()
         cases = (
             (b'\xef\xbb\xbf{"id":"42"}', "42"),
@@ -176,7 +176,7 @@ class Renumbered(Case):
                           (self.RPC + "response/10", "r1")])
         self.wait_rows("state, seen", ("done", 2))
 
-    def test_same_id_on_the_topics_of_two_different_valves_is_a_conflict(self):
+    def test_reusing_a_command_id_on_another_topic_is_a_conflict(self):
         self.start()
         for topic in ("cmd/valve/1", "cmd/valve/2"):
             self.publish(self.link, topic, '{"id":"a"}')

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A backup is restored into the database while a relay runs."""
+"""Tests that the relay notices when a backup is restored into its database."""
 import os
 import sqlite3
 import subprocess
@@ -57,7 +57,7 @@ class Restore(rig.Case):
         self.deliver(200, 30)
         self.assert_noticed()
 
-    def test_restore_is_noticed_even_if_new_puts_have_passed_the_cursor(self):
+    def test_restore_is_noticed_even_if_new_rows_reuse_all_old_seqs(self):
         self.deliver(0, 5)
         self.own.connection.backup(self.backup)
         self.deliver(100, 20)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""WebSocket and HTTP proxies, with mosquitto and tinyproxy."""
+"""Tests connections over WebSocket and through HTTP proxies, with mosquitto
+and tinyproxy."""
 import base64
 import os
 import re
@@ -46,7 +47,7 @@ class Routes(routes.Case):
         self.assertNotIn("s3cret", done.stdout + done.stderr)
         self.assertIn(text, done.stderr)
 
-    def test_relay_delivers_and_disconnects_over_websocket_and_proxy(self):
+    def test_relay_delivers_over_websocket_and_through_a_proxy(self):
         broker = self.listeners()
         subscriber = self.subscriber(broker)
         proxy = self.proxy()
@@ -71,7 +72,7 @@ class Routes(routes.Case):
         self.assert_fails("unknown CA", self.route("wss")[0])
         self.assertNotIn(" as gw ", broker.err())
 
-    def test_relay_ignores_env_http_proxy_but_obeys_env_no_proxy(self):
+    def test_no_proxy_is_the_only_proxy_variable_that_the_relay_obeys(self):
         subscriber = self.subscriber(self.listeners())
         dead = f"http://127.0.0.1:{rig.refusing_port()}"
         env = {"http_proxy": dead, "https_proxy": dead,
@@ -106,7 +107,7 @@ class Routes(routes.Case):
         self.assertEqual(set(front.names), {"localhost"})
         self.assertEqual(set(front.pongs), {b"ping"})
 
-    def test_single_connection_sends_over_wss_while_the_inbox_is_full(self):
+    def test_full_inbox_does_not_stop_sends_on_a_shared_wss_connection(self):
         broker = self.listeners()
         firmware = self.gateway(
             f"wss://localhost:{self.ports['wss']}", f"ca_file={self.ca}",
@@ -123,7 +124,7 @@ class Routes(routes.Case):
         self.assertEqual(broker.err().count("PUBACK from gateway "), 1)
         self.assertEqual(broker.err().count(" as gateway "), 1)
 
-    def test_proxy_request_has_broker_host_default_port_and_proxy_login(self):
+    def test_request_to_the_proxy_has_the_broker_address_and_the_login(self):
         mock = self.keep(routes.Front(answer=b"HTTP/1.1 502 Bad\r\n\r\n"))
         for uri, target in (("wss://broker.invalid/x", "broker.invalid:443"),
                             ("ws://[::1]", "[::1]:80")):

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""The scripts for BusyBox init and procd, with the real relay.
+"""Tests the init scripts for BusyBox and for OpenWrt's procd, with the real
+relay.
 
     test_init_scripts.py POSTBAG
 
-procd, logger, sleep and the mount tables are mocks.  The test musl_guest runs
-the BusyBox script without mocks.
+Mocks replace procd, `logger`, `sleep` and the mount tables. Another test,
+musl_guest, runs the BusyBox script without mocks.
 """
 import os
 import pwd
@@ -141,7 +142,7 @@ class BusyBox(Case):
         self.configure()
         self.wait_for_log("relaying")
 
-    def test_invalid_configuration_slows_the_restarts_until_a_reload(self):
+    def test_relay_with_an_invalid_config_is_restarted_ever_more_slowly(self):
         self.configure(more="colour = red")
         self.service("start")
         self.wait_for_log("exited with 2; next start in 240 s")
@@ -250,7 +251,7 @@ class Procd(Case):
         self.assertIn(["send_signal", "postbag"],
                       self.requests("reload_service"))
 
-    def test_procd_service_waits_for_its_config_and_logs_with_priorities(self):
+    def test_procd_service_logs_its_wait_start_and_stop_with_priorities(self):
         params = {r[1]: r[2:] for r in self.requests("start_service")
                   if r[0] == "set_param"}
         env = dict(pair.split("=", 1) for pair in params["env"])

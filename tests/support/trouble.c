@@ -22,9 +22,14 @@ static struct postbag_port port;
 static atomic_uint passed;
 static atomic_uint syncs;
 
-/* The name of the crash point inside fdatasync, which the option die_at can select.
- * It is "accept.sync" while this thread commits a received command, and
- * "handle.sync" while it commits a handled one. Otherwise it is NULL. */
+/*
+ * While this thread commits a command, this names the crash point inside fdatasync.
+ * The process kills itself there if the option die_at has the same name. The values
+ * are:
+ * - "accept.sync" during the commit of a received command;
+ * - "handle.sync" during the commit of a handled command;
+ * - NULL at all other times.
+ */
 static _Thread_local const char *committing;
 
 void trouble_pass(const char *point)
@@ -59,7 +64,8 @@ static uint32_t draw(uint32_t seed, uint32_t number)
     return (uint32_t)(z >> 32);
 }
 
-/* Calls the next fdatasync: that of libc, or of a preloaded library. */
+/* Calls the fdatasync that this file overrides. That is libc's, or the one in a
+ * preloaded library. */
 static int next_fdatasync(int fd)
 {
     __extension__ int (*next)(int) =

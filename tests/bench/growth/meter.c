@@ -11,8 +11,9 @@ enum { CONNECTIONS = 16, OPERATIONS = 16, PAGE_BYTES = 4096 };
 struct cost {
     const char *operation;
     long long steps, bytes;
-    /* If the operation may read more from a larger database, this is the size of
-     * the database. If its cost must stay constant, this is 0. */
+    /* The size of the database, for an operation that may read the whole file once.
+     * Its `bytes` may grow about as much as this size does. It is 0 for an
+     * operation whose cost must stay constant. */
     long long file_bytes;
     int most_steps;
     char dearest[200];

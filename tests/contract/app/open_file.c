@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The smallest firmware with a configuration file:  open_file FILE */
+/* The smallest firmware that uses a configuration file. It opens the file, and then
+ * exits. Usage: open_file FILE */
 #include "postbag/app.h"
 
 int main(int argc, char **argv)

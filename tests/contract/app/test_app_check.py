@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Firmware validates a configuration file as relay --check does.
+"""Tests that postbag_app_open_file validates a configuration file in the same
+way as `postbag relay --check`.
 
     test_app_check.py FIRMWARE
 """
@@ -88,7 +89,7 @@ class Check(RelayCase):
             self.assertIn(words, "\n".join(relay[1]))
         self.assertEqual(firmware, (0, relay[1]))
 
-    def test_firmware_refuses_options_that_need_the_relay_command(self):
+    def test_firmware_refuses_options_that_only_postbag_relay_supports(self):
         for parts, words in (
                 ({"mqtt": CONSUMER + "exec = /bin/true"},
                  r":11: exec works only .*because.*postbag_app_on"),

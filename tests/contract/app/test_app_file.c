@@ -197,17 +197,17 @@ static void assert_one_copy(const char *postbag, const char *name)
     assert_int_equal(handled, 1);
 }
 
-CASE(test_command_arrives_once_if_a_handler_filter_overlaps_a_configured_one)
+CASE(test_command_runs_once_if_filters_in_code_and_in_the_file_both_match_it)
 {
     assert_one_copy("single_connection = 1", "valve");
 }
 
-CASE(test_handler_with_the_name_of_a_configured_consumer_gets_each_command_once)
+CASE(test_command_runs_once_if_the_code_and_the_file_define_the_same_consumer)
 {
     assert_one_copy("", "commands");
 }
 
-CASE(test_handler_registered_in_code_needs_only_a_client_id_in_the_file)
+CASE(test_handler_registered_in_code_requires_a_client_id_in_the_config_file)
 {
     use(with_own, "valve");
     assert_ok(open_with("", "client_id = gw7"));
@@ -241,7 +241,7 @@ static int credentials(void *ctx, struct postbag_paho_credentials *out)
     return POSTBAG_OK;
 }
 
-CASE(test_open_file_accepts_callbacks_but_refuses_options_set_in_code)
+CASE(test_with_a_config_file_the_code_may_set_callbacks_but_not_options)
 {
     mqtt.credentials = credentials;
     assert_ok(open_with("", ""));
@@ -311,9 +311,9 @@ CASE(test_no_secret_stays_in_freed_memory)
     assert_int_equal(freed_with_secret, 0);
 }
 
-/* Opens the configuration file 100 times.  Returns NULL if each attempt failed
-   with the error for line 1009, the file's last line.  Otherwise returns
-   `failure`. */
+/* Opens the configuration file 100 times. The test has put an error into the file's
+   last line, 1009. Returns NULL if every open reported that line, and otherwise
+   returns `failure`. */
 static void *read_often(void *failure)
 {
     struct postbag_app *own;

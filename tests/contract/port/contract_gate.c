@@ -138,8 +138,9 @@ static void play(void *arg)
     }
 }
 
-/* Runs one thread per player, and lets the threads compete for the lock m->gate.
-   This function holds the lock until all the threads are running. */
+/* Runs one thread per player, and lets the threads compete for the lock m->gate. To
+   make them start together, this function holds the lock until all of them are
+   running. */
 static void play_match(struct match *m, struct player players[PLAYERS])
 {
     struct postbag_thread *threads[PLAYERS];
@@ -162,10 +163,14 @@ static void play_match(struct match *m, struct player players[PLAYERS])
     drop(m->gate);
 }
 
-/* Checks that every entry into the gate (a lock) was counted.  One thread makes
-   entry number ENTRIES and stops.  Each other thread enters once more before it
-   stops, which adds PLAYERS - 1 entries.  If two threads had held the lock at once,
-   the counts could be wrong, and ThreadSanitizer would report a race. */
+/*
+ * Checks that every entry into the gate (a lock) was counted. If two threads had
+ * held the lock at once, the counts could be wrong, and ThreadSanitizer would
+ * report a race.
+ *
+ * The total is ENTRIES + PLAYERS - 1. One thread stops at entry number ENTRIES, and
+ * each other thread enters once more before it sees that the match is over.
+ */
 static void expect_all_counted(const struct match *m)
 {
     unsigned sum = 0;
@@ -265,8 +270,8 @@ PLAIN_CASE(test_started_thread_runs_its_function_once)
 
 PLAIN_CASE(test_started_thread_has_all_signals_blocked)
 {
-    /* The list ends at signal 62, because qemu supports no higher one, even on
-       MIPS, which has 127 signals. */
+    /* Signal 62 is the highest one tested. MIPS has 127 signals, but qemu supports
+       none above 62. */
     const int signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,
         SIGCHLD, SIGALRM, SIGPIPE, SIGWINCH, SIGRTMIN, 62};
     struct seen s = {0};

@@ -204,12 +204,12 @@ static void refuse_connect(struct rig *rig, int code, int reason)
     assert_int_equal(rig->r.lost_reason, 0x87);
 }
 
-CASE(test_connect_refusal_in_pahos_code_field_is_reported)
+CASE(test_refused_connect_is_reported_if_paho_sets_the_field_code)
 {
     refuse_connect(*state, 0x87, 0);
 }
 
-CASE(test_connect_refusal_in_pahos_reason_code_field_is_reported)
+CASE(test_refused_connect_is_reported_if_paho_sets_the_field_reasoncode)
 {
     refuse_connect(*state, MQTTASYNC_FAILURE, 0x87);
 }
@@ -273,8 +273,8 @@ CASE_OF(set_up, rig_tear_down, struct rig *rig,
 
 /* ---- locks --------------------------------------------------------------- */
 
-/* The state of test event handlers that call the transport's functions.  These
-   handlers would deadlock if the transport held a lock while calling them. */
+/* The context of event handlers that call back into the transport. These handlers
+   would deadlock if the transport held a lock while it called them. */
 struct caller {
     struct rig *rig;
     struct postbag_transport_events below;
@@ -363,9 +363,9 @@ CASE_OF(set_up, rig_tear_down, struct rig *rig,
 
 enum { CYCLES = 5 };
 
-/* Connects and disconnects CYCLES times, which creates and destroys Paho
-   handles.  Two threads run this function, so it must not use cmocka's
-   assertions. */
+/* Connects and disconnects CYCLES times, which creates and destroys Paho handles.
+   Two threads run this function at once. It has no assertions, because cmocka's
+   assertions are not thread-safe. */
 static void *make_and_end(void *ctx)
 {
     struct rig *rig = ctx;

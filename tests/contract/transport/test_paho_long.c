@@ -55,9 +55,9 @@ static unsigned count_descriptors(void)
     return count;
 }
 
-/* Returns the size of the resident memory, without mapped files.  Those would
-   distort the leak check: the first use of a rare code path maps 64 KiB at once,
-   which is more than the whole test may leak. */
+/* Returns the size of the resident memory, excluding mapped files. Mapped files
+   would distort the leak check: the first use of a rare code path maps 64 KiB of
+   code, which is more than the whole test may leak. */
 static long resident_bytes(void)
 {
     long pages = 0;
@@ -83,10 +83,13 @@ static void cycle(struct rig *rig, unsigned i, unsigned is_cut_by_broker)
     rig_disconnect(rig, i % 2 == 0);
 }
 
-/* The number of bytes by which memory may grow per connection.  Paho's TLS
-   library leaks 56 bytes in OpenSSL each time it initializes, even for plain
-   TCP.  The library without TLS leaks nothing (see the port's README.md).  The
-   rest of each limit allows for heap fragmentation. */
+/*
+ * The number of bytes by which memory may grow per connection.
+ *
+ * Paho's build with TLS leaks 56 bytes in OpenSSL each time it initializes, even
+ * for plain TCP. Its build without TLS leaks nothing (see the port's README.md).
+ * Beyond that leak, the limits allow for heap fragmentation.
+ */
 #ifdef POSTBAG_WITH_TLS
 enum { TCP_MOST = 128, TLS_MOST = 800 };
 #else
@@ -106,9 +109,9 @@ static void run_cycles(
             resident = resident_bytes();
         }
         cycle(rig, i, is_cut_by_broker);
-        /* Wait for Paho's threads to end, because Paho does not join them.  If they
-           overlapped with the next connection's threads, those would need new
-           stacks and malloc arenas.  That would look like a leak. */
+        /* Wait for Paho's threads to end, because Paho does not join them. If the
+           old threads were still running, the next connection's threads would need
+           new stacks and malloc arenas. That would look like a leak. */
         assert_true(resources_wait_threads(threads));
     }
     long growth = (resident_bytes() - resident) / (long)(count - warm_cycles());

@@ -202,12 +202,13 @@ CASE(test_killed_process_releases_its_locks_in_rollback_journal_mode)
                  " SELECT zeroblob(4000) FROM n");
     assert_int_equal(run(two, "SELECT * FROM t"), SQLITE_BUSY);
     memdisk_kill(b->disk, 1);
-    assert_int_equal(rows(two), 0); /* the journal is played back */
+    /* This read rolls back the killed process's transaction from its journal. */
+    assert_int_equal(rows(two), 0);
     assert_int_equal(run(one, "COMMIT"), SQLITE_IOERR);
 }
 
-/* Leaves a transaction open that is larger than the cache, so its pages spill into
- * the WAL and the WAL index. */
+/* Begins a transaction and leaves it open. The transaction is larger than the
+ * cache, so its pages spill into the WAL and the WAL index. */
 static void begin_with_100_rows(sqlite3 *db)
 {
     sql_run(db, "PRAGMA cache_size=1; BEGIN IMMEDIATE;"
@@ -216,10 +217,10 @@ static void begin_with_100_rows(sqlite3 *db)
                 " SELECT zeroblob(4000) FROM n");
 }
 
-/* SQLite's rollback removes all uncommitted frames from the WAL index. A killed
- * process still runs in this simulation, but another process may have written those
- * frames since the kill. So the killed process's ROLLBACK must leave the index
- * unchanged. */
+/* In this simulation, the code of a killed process keeps running, and may execute
+ * ROLLBACK. A rollback normally removes all uncommitted frames from the WAL index.
+ * But by then, those frames may belong to another process. So a killed process's
+ * ROLLBACK must leave the index unchanged. */
 CASE(test_rollback_by_a_killed_process_does_not_change_the_wal_index)
 {
     sqlite3 *one = join_wal(b, 1);
@@ -235,8 +236,8 @@ CASE(test_rollback_by_a_killed_process_does_not_change_the_wal_index)
     assert_string_equal(sql_text(two, "PRAGMA integrity_check"), "ok");
 }
 
-/* Kills a process at each call of its commit in turn. The other process must see
- * all of the transaction or none of it. */
+/* Each pass of the loop kills the writing process one disk call later. Another
+ * process must then see all of the transaction or none of it. */
 CASE(test_commit_is_atomic_if_the_process_is_killed_at_any_disk_call)
 {
     sqlite3 *two = join_wal(b, 0);

@@ -119,8 +119,8 @@ PLAIN_CASE(test_power_cut_keeps_requeued_messages)
 
 /* ---- negative controls -------------------------------------------------- */
 
-/* Tells the checker that every commit must survive a power cut, even if
- * `synchronous` is too weak to guarantee that. */
+/* A negative control. It makes the check demand that every commit survives a power
+ * cut, even if the given `synchronous` level cannot guarantee that. */
 static void break_promise(struct power_cut *c, const char *synchronous)
 {
     struct outbox_cut b;
@@ -162,7 +162,8 @@ static void send_without_a_sync(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* Commits a state change and its message in separate transactions. */
+/* A negative control. It commits a state change and its message in separate
+ * transactions, so a power cut can keep one without the other. */
 static void two_transactions(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -205,12 +206,12 @@ PLAIN_CASE(test_power_cut_with_synchronous_normal_loses_commits)
     power_cut_control("F11_put", "normal_writer", normal_writer, LOST);
 }
 
-PLAIN_CASE(test_check_detects_commits_lost_by_a_disk_that_ignores_syncs)
+PLAIN_CASE(test_power_cut_loses_commits_if_the_disk_ignores_syncs)
 {
     power_cut_control("F11_put", "lying_disk", lying_disk, LOST);
 }
 
-PLAIN_CASE(test_check_detects_a_sent_message_that_a_power_cut_undid)
+PLAIN_CASE(test_power_cut_can_undo_a_message_that_was_sent_before_a_sync)
 {
     power_cut_control(
         "F11_sent", "no_sync_before_send", send_without_a_sync, PHANTOM);

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""File systems on simulated storage, and how each one loses power.
+"""File systems on simulated storage, for power-cut tests in a qemu guest. Each
+class knows how to simulate a power cut on its storage.
 
-To cut the power, call arm(), wait for is_cut(), and call finish(), which
-returns whether unflushed writes were lost.  With needs_reboot, qemu is killed
-before finish().
+To cut the power:
+
+- Call arm(), and wait until is_cut() returns true.
+- If `needs_reboot` is set, kill qemu.
+- Call finish(). It returns whether any unflushed writes were lost.
 """
 import subprocess
 from pathlib import Path
@@ -21,7 +24,8 @@ class Medium:
     needs_reboot = True
     has_cache = True
     single_process = False
-    # Pauses between commits. Each start of the firmware picks one of them.
+    # The possible lengths of the firmware's pause between commits. The test
+    # picks one at random each time it starts the firmware.
     gaps_ms = (0,)
 
     def __init__(self, name, folder, dice):
@@ -148,13 +152,14 @@ class Nand(Medium):
 
 
 class Jffs2OnNand(Nand):
-    """JFFS2 on NAND flash. To simulate a power cut, the firmware is killed and
-    the flash is copied before JFFS2 flushes its write buffer. That copy is
-    restored after the unmount."""
+    """JFFS2 on NAND flash. A power cut must lose JFFS2's write buffer. To
+    simulate that, finish() kills the firmware and copies the flash while the
+    buffer is still unflushed. It then unmounts the file system, and writes the
+    copy back to the flash."""
     single_process = True
-    # Some runs pause between commits. Otherwise the next transaction would at
-    # once flush the previous commit, and the test could not detect a commit
-    # that lacks its sync.
+    # In some runs, the firmware pauses between commits. Without a pause, the
+    # next transaction would flush the previous commit at once. The test could
+    # then not detect that a commit was never synced.
     gaps_ms = (0, 150)
     DUMP = "/usr/sbin/nanddump -q --noecc --oob --bb=dumpbad /dev/mtd1"
 
@@ -197,10 +202,13 @@ class Ubifs(Nand):
         self.mount(guest)
 
     def mount(self, guest):
-        """Mounts UBIFS so that a later simulated power cut comes at once. At
-        the first write after a mount, the kernel's tst_recovery switch decides
-        whether to delay the cut for a long time. It does so in half of the
-        mounts. So this function remounts until the kernel chooses no delay."""
+        """Mounts UBIFS in a state in which a power cut comes without delay.
+
+        Once per mount, at the first write under tst_recovery, the kernel
+        decides whether to delay the simulated cut for a long time. It chooses
+        a delay in half of the mounts. So this method remounts until the kernel
+        chooses no delay.
+        """
         guest.run(f"""
             dmesg -n 1
             for try in $(seq 40); do

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The reference model of an episode. Its arrays record the
- * firmware's transactions and their results, the messages that the broker
- * received and its answers, and the commands and their effects. The invariants
- * compare the database with it.
+ * The model is the simulation's own record of what happened in an episode. The
+ * invariants compare the database with this record.
+ *
+ * It has three arrays:
+ * - the firmware's transactions, with their results;
+ * - the messages, with the broker's answers to them;
+ * - the commands, with their effects.
  */
 #ifndef POSTBAG_SIM_MODEL_H
 #define POSTBAG_SIM_MODEL_H
@@ -24,10 +27,12 @@ enum outcome {
 
 struct txn {
     enum outcome outcome;
-    int is_durable;    /* synced, so that no power cut may undo it */
-    int has_story_row; /* the database has its row in the table "story" */
-    uint8_t boot;      /* the boot in which it ended */
-    uint64_t ended;    /* the simulation step in which it ended */
+    int is_durable; /* synced, so that no power cut may undo it */
+    /* Each transaction inserts a row into the table "story". This is set if that
+     * row exists, which shows that the transaction has committed. */
+    int has_story_row;
+    uint8_t boot;   /* the boot in which it ended */
+    uint64_t ended; /* the simulation step in which it ended */
     /* The index of its first message, and the number of its messages. Rolled-back
      * messages are included. */
     int first, count;
@@ -38,35 +43,45 @@ struct message {
     uint8_t id[16];
     int txn;
     int is_rolled_back; /* the put failed, or was rolled back to a savepoint */
-    int is_reply;       /* a reply to a command; it may be put more than once */
-    int64_t seq;        /* 0 until its row has been read from the outbox */
-    int lane, key, coalesce; /* 0 means no key, or no coalesce value */
+    /* A reply to a command. Unlike other messages, it may be put more than once,
+     * with a new seq each time. */
+    int is_reply;
+    int64_t seq; /* 0 until its row has been read from the outbox */
+    /* `key` and `coalesce` are 0 if the message has none. */
+    int lane, key, coalesce;
     int64_t ttl_ms, put_us;
     uint8_t boot;
-    int is_stamped; /* put through the API, with a time since boot */
+    /* The message was put through the C API, which records the time since boot. */
+    int is_stamped;
 
     /* What the broker has seen of the message and done with it: */
     unsigned published, acked, refused;
-    int is_refused_permanently; /* refused permanently */
+    /* The broker refuses every attempt, until the episode's faults end. */
+    int is_refused_permanently;
     int is_poison;
     int is_denied; /* The ACL denied it when it last reached the broker. */
-    /* Hashes of the message: [0] as sent alone, and [1] as sent in a batch. */
+    /* Hashes of the last send, to check that a resend has the same content. Index 0
+     * is for a send alone, and index 1 for a send in a batch. */
     uint64_t hashes[2];
-    /* The numbers of the connection and the packet that last carried it. */
+    /* Identify the connection and the packet in which the message was last sent. */
     uint64_t connection, packet;
-    /* Its position in the order of first arrivals at the broker, or 0 before
-     * that. */
+    /* 1 for the first message that reached the broker, 2 for the second, and so on.
+     * It is 0 until this message has arrived. Resends do not change it. */
     uint64_t arrival_rank;
-    unsigned refusals_left; /* how often the broker will refuse it */
+    /* How many more attempts the broker will refuse. */
+    unsigned refusals_left;
     int last_process;
     uint64_t last_disruption;
-    /* Something has happened that allows the relay to send it again. */
+    /* Set if a resend is justified, for example by a disconnect or a crash. */
     int may_repeat;
-    /* `ends` counts the connections that ended while the message was in flight.
-     * `deaths` counts the crashes in which the relay may have forgotten the
-     * broker's answer to the message. */
+    /* These counts show whether the relay had a reason to make the message dead.
+     * `ends` counts the connections that ended while the message was in flight.
+     * `deaths` counts the relay's crashes that may have lost the broker's answer to
+     * the message. */
     unsigned ends, deaths;
-    unsigned answered_to; /* the process that received its last PUBACK */
+    /* The number of the relay process that got the message's last PUBACK. If that
+     * process crashes, `deaths` rises. */
+    unsigned answered_to;
 
     /* What the back end has received and reported: */
     int is_consumed;
@@ -81,7 +96,7 @@ struct message {
     char previous; /* `state` at the previous read */
     int64_t attempts, due_ms;
     int is_due_of_boot, was_held;
-    /* It is held without a retry time, until the broker accepts its topic. */
+    /* The message is held without a retry time, because its topic is refused. */
     int is_parked;
     int is_stored; /* it was in the log at the last read */
 };
@@ -112,7 +127,7 @@ struct model {
 /* Returns the number in a command's id, such as 7 for "c7". */
 int number_of_command(const char *id);
 int model_begin(struct world *w, int command);
-/* Returns NULL if the model is full. */
+/* Adds a message to the transaction `txn`. Returns NULL if the model is full. */
 struct message *model_put(struct world *w, int txn, const uint8_t id[16]);
 /* Records that the put of m failed. */
 void model_roll_back(struct world *w, struct message *m);

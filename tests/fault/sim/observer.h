@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The observer reads the database after each step. It has its own connection
- * and never writes.
+ * The observer reads the database after each simulation step, so that the
+ * invariants can check its contents. It has its own connection and never writes.
  */
 #ifndef POSTBAG_SIM_OBSERVER_H
 #define POSTBAG_SIM_OBSERVER_H
@@ -41,7 +41,8 @@ struct observer {
     int is_fresh;  /* the last observer_refresh reread the tables */
     int has_moved; /* there was a commit since the previous observer_refresh */
     int first_txn_to_check; /* index of the first transaction to check */
-    uint8_t boot;           /* the boot of the last completed read */
+    /* The device's boot number when the tables were last read. */
+    uint8_t boot;
     int64_t newest;
     struct lane_seen lanes[4];
     int64_t epoch, lease_until;
@@ -51,16 +52,21 @@ struct observer {
     int64_t requeued;     /* held rows that an operator has requeued */
     int64_t held_settled; /* held or dead rows that the cursor has passed */
     int64_t lost_ttl, lost_limit, lost_coalesced, lost_other, lost;
-    int64_t lost_overflow; /* the part of lost_other that is dead_overflow */
+    /* The messages in lost_other that were dropped with the reason
+     * dead_overflow. */
+    int64_t lost_overflow;
     /* `oldest` is the first seq in the outbox. `waiting` counts the rows above
      * their lane's cursor. */
     int64_t oldest, waiting;
     int64_t inbox_open, inbox_done, inbox_dead;
 };
 
-/* Rereads the tables if the database has changed. If `is_full` is set, it rereads
- * them in any case, and also forgets the seqs of messages whose transaction was
- * undone. */
+/*
+ * Updates the observer's copy of the tables, if the database has changed.
+ *
+ * With `is_full`, it updates the copy even if nothing has changed. It then also
+ * clears `seq` in each model message whose transaction was undone.
+ */
 void observer_refresh(struct world *w, int is_full);
 void observer_close(struct world *w);
 /* Returns the first letter of the row's state in outbox_held ('r', 'b', 'd' or

@@ -11,7 +11,7 @@
 
 struct trials {
     const char *test; /* the test's name, for the replay command */
-    /* Names the result in the report of tests/prove. May be NULL. */
+    /* The name of this test's row in the report of tests/prove. May be NULL. */
     const char *row;
     episode_tune tune;
     uint64_t first_seed;
@@ -21,7 +21,8 @@ struct trials {
     enum sim_event marks[5];
 };
 
-/* Runs the episodes. Every eighth runs twice and must give the same trace. */
+/* Runs the episodes. To check that they are reproducible, every eighth episode runs
+ * twice and must give the same trace both times. */
 struct tally trials_run(const struct trials *t);
 /* Runs a negative control: at least one episode must violate an invariant. */
 void trials_must_fail(const struct trials *t, const char *control);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A connection as the relay sees it: the functions of transport.h. A call that
- * breaks the transport's contract counts as a violated invariant.
+ * The simulated transport. It implements the functions of transport.h, through
+ * which the relay reaches the simulated broker. If the relay breaks a rule of
+ * transport.h in a call, the episode fails.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -107,9 +108,10 @@ static void take_replay(char *event)
         memmove(at, at + strlen(member), strlen(at + strlen(member)) + 1);
 }
 
-/* Adds a message's `sequence` attribute to the hash `message_hash`. The
- * attribute begins with the stream id. With receipts, the last digits of that
- * id change whenever a relay starts, so the hash omits them. */
+/* Adds a message's `sequence` attribute to the hash `message_hash`. The attribute
+ * begins with the stream id. With receipts, the last digits of that id change
+ * whenever a relay starts. The hash omits those digits, so that a resend still has
+ * the same hash. */
 static uint64_t mix_sequence(
     const struct world *w, uint64_t message_hash, const char *sequence)
 {
@@ -139,9 +141,14 @@ static uint64_t hash_of_event(const struct world *w, uint64_t message_hash,
     return mix_sequence(w, mix_text(message_hash, event), sequence);
 }
 
-/* Hashes a frame, and copies its id to id[VALUE_BYTES]. The hash omits the
- * attributes that may differ between attempts: `replay`, and also `time` and
- * `timequality`, which are corrected once the clock is set. */
+/*
+ * Hashes a frame, so that a resend can be compared with the earlier send. Also
+ * copies the message's id to `id`, which has VALUE_BYTES bytes.
+ *
+ * The hash omits the attributes that may differ between attempts. These are
+ * `replay`, `time` and `timequality`. The last two are corrected once the clock is
+ * set.
+ */
 static uint64_t hash_of(
     const struct world *w, const struct postbag_frame *f, char *id)
 {
@@ -167,8 +174,8 @@ static uint64_t hash_of(
     return mix(message_hash, &f->retain, sizeof(f->retain));
 }
 
-/* Chooses the reason code and the time of the PUBACK. An MQTT 3.1.1 broker
- * cannot refuse a message. */
+/* Chooses the time and the reason code of the PUBACK. With MQTT 3.1.1 it chooses
+ * only the time, because such a broker cannot refuse a message. */
 static void plan_answer(
     struct wire *wire, struct message *m, struct flight *flight)
 {
@@ -242,9 +249,13 @@ static void reach_broker(struct wire *wire, struct message *m,
     }
 }
 
-/* Delays this PUBACK so that it arrives after all earlier ones of the connection.
- * The PUBACK keeps its random time in two cases: the fault ACKS_REORDERED occurs
- * now, or that fault's rate is 0. */
+/*
+ * Keeps a connection's PUBACKs in order, by delaying this one until all earlier
+ * ones have arrived.
+ *
+ * If the fault ACKS_REORDERED is injected now, the PUBACK keeps its random time
+ * instead. It also does so in episodes that give this fault a rate of 0.
+ */
 static void line_up(struct wire *wire, struct flight *flight)
 {
     struct world *w = wire->world;
@@ -290,8 +301,9 @@ static int send_receipt_request(
     return POSTBAG_OK;
 }
 
-/* Splits a batch into its events, or copies a single frame. Returns the number of
- * frames in `out`. The payloads must not contain braces. */
+/* Splits a batch into one frame per event. A frame that is not a batch is just
+ * copied. Returns the number of frames in `out`. An event is taken to end at the
+ * first '}', so its data must not contain braces. */
 static int unpack(
     struct wire *wire, const struct postbag_frame *f, struct postbag_frame *out)
 {
@@ -419,9 +431,9 @@ static int wire_update_subscriptions(struct postbag_transport *t,
     return wire_subscribe(t, &list[0].filter, count);
 }
 
-/* Withholds the current command's PUBACK and returns 1. One call in ten fails and
- * returns 0, because the real Paho transport can fail too when its socket is
- * full. */
+/* Withholds the current command's PUBACK and returns 1. One call in ten fails
+ * instead, and returns 0. This imitates the Paho transport, which can fail here
+ * when its socket is full. */
 static int wire_withhold_puback(struct postbag_transport *t)
 {
     self(t)->is_withheld = rng_chance(&self(t)->world->rng, 900);
@@ -430,8 +442,8 @@ static int wire_withhold_puback(struct postbag_transport *t)
 
 /* ---- the end of a connection ---- */
 
-/* Records that m was in flight at a crash (is_death) or a disconnect. A
- * disconnect during a batch does not count against any of its messages. */
+/* Records that m was in flight at a crash (if `is_death` is set) or at a
+ * disconnect. A disconnect is not counted in m->ends if m was part of a batch. */
 static void note_unanswered(struct message *m, int is_death, int is_batch)
 {
     m->may_repeat = 1;
@@ -458,10 +470,14 @@ static void forget_flights(struct wire *wire, int has_story_row)
     wire->flight_count = 0;
 }
 
-/* Tells the checker that any held message may be sent again after this disconnect.
- * The relay normally saves the broker's answer to a held message at once. But if
- * the database stays locked until the connection ends, the relay forgets the answer
- * and resends the message. */
+/*
+ * Records in the model that any held message may be sent again after this
+ * disconnect.
+ *
+ * When the broker answers the retry of a held message, the relay normally saves the
+ * answer at once. But if the database stays locked until the connection ends, the
+ * relay forgets the answer and resends the message.
+ */
 static void forget_unwritten(struct world *w)
 {
     for (int i = 0; i < w->model.message_count; i++)

@@ -70,10 +70,13 @@ static int was_settled_before(const struct torture *t, long long seq)
            seq != TESTDB_HELD;
 }
 
-/* Checks that each message that counts as delivered was sent. The query skips
- * one case: a delivered row was due to be sent again, but expired or was
- * coalesced first. Such a row keeps the state 'published' although it was not
- * sent again. */
+/*
+ * Checks that each message that counts as delivered was really sent.
+ *
+ * The query skips rows that may have expired or been coalesced while they waited
+ * for a resend. Such a row keeps the state 'published' from its earlier delivery,
+ * although the resend never happened.
+ */
 static void compare_rows(struct torture *t)
 {
     sqlite3_stmt *s = NULL;
@@ -99,10 +102,14 @@ static void compare_rows(struct torture *t)
     (void)sqlite3_finalize(s);
 }
 
-/* Checks that each message keeps its id, and that a key's messages are first
- * sent in seq order. Also checks for duplicates: a message may be repeated only
- * if it was first sent during the scenario (is_in_act). The final relay must
- * not repeat its own sends. */
+/*
+ * Checks three rules on the list of sends:
+ * - Every send of a message has the same id.
+ * - The messages of a key are first sent in seq order.
+ * - A message is repeated only if its first send was during the scenario
+ *   (is_in_act). So the relay that runs after the scenario must not repeat its own
+ *   sends.
+ */
 static void compare_order(struct torture *t)
 {
     for (size_t i = 0; i < t->sent_count; i++) {

@@ -8,9 +8,12 @@ struct sqlite3;
 /* Creates the application's tables: state(n), with one row, and
  * effect(what). */
 void populate_bare(struct sqlite3 *db);
-/* Also creates an outbox and an inbox with rows of every kind: settled, dead,
- * held and pending messages, two destinations, and commands that are due, done
- * and dead. */
+/*
+ * Like populate_bare, and also creates Postbag's tables with rows of every kind:
+ * - two destinations;
+ * - settled, dead, held and pending messages;
+ * - due, done and dead commands.
+ */
 void populate_all(struct sqlite3 *db);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Scenarios of firmware that runs a relay: opening, steps, commands,
- * threads. */
+/* Scenarios of firmware that runs a relay. They open the engine, send a backlog,
+ * handle commands and run the engine's threads. */
 #include "scenarios.h"
 
 #include <string.h>
@@ -62,8 +62,9 @@ static void set_up_relay(struct torture *t)
     fixture_engine(t);
 }
 
-/* Like a firmware's main loop, this keeps stepping after an error. It stops the
- * engine at the end, and leaves unfinished work to the next relay. */
+/* Runs the relay. Like a firmware's main loop, it keeps calling the engine after an
+ * error. At the end it stops the engine, and leaves any unfinished work to the next
+ * relay. */
 static int act_relay(struct torture *t)
 {
     int err = fixture_run_ms(t, LONG_MS);
@@ -87,8 +88,9 @@ static int act_relay(struct torture *t)
     return err != POSTBAG_OK ? err : stopped;
 }
 
-/* Checks that no more messages count as delivered than were sent. The prefilled
- * database starts with TESTDB_SETTLED - 2 delivered messages. */
+/* Checks that the count of delivered messages has grown by at most the number of
+ * sends. In the prefilled database, that count starts at TESTDB_SETTLED - 2,
+ * because one settled message is held and one is dead. */
 static void check_relay(struct torture *t, int err)
 {
     int64_t acked = fixture_get(t, "SELECT sum(delivered) FROM outbox_cursor"
@@ -107,9 +109,14 @@ const struct scenario scenario_relay = {.name = "relay",
     .check = check_relay,
     .flags = SCENARIO_LOCKS};
 
-/* Adds two messages. Each is larger than every earlier message, so the relay's
- * buffers must grow. If the scenario's `detail` is not NULL, the relay uses
- * MQTT 3.1.1. The fake transport cannot identify messages in that version. */
+/*
+ * Adds two messages. Each is larger than every earlier message, so the relay's
+ * buffers must grow.
+ *
+ * If the scenario's `detail` is not NULL, the relay uses MQTT 3.1.1. Such a
+ * scenario needs SCENARIO_NO_IDS, because the fake transport cannot identify
+ * messages in that version.
+ */
 static void set_up_relay_large(struct torture *t)
 {
     fixture_app(t);
@@ -231,8 +238,8 @@ static void set_up_commands(struct torture *t)
     fixture_engine(t);
 }
 
-/* Delivers a command. If the engine refuses it, the connection ends, so that
- * the broker would deliver it again. */
+/* Delivers a command. If the engine refuses it, this function ends the connection,
+ * which would make a real broker deliver the command again. */
 static int arrive(struct torture *t, const char *topic, const char *id)
 {
     const struct postbag_property p[] = {{"id", id}, {"partitionkey", "k"},
@@ -272,9 +279,9 @@ static int deliver(struct torture *t, const char *topic, const char *id)
 {
     int err = arrive(t, topic, id);
 
-    /* Set one bit for each combination of id and topic that was acknowledged.
-     * check_commands expects each such command to be stored and handled
-     * once. */
+    /* Record the acknowledged command for check_commands, which expects it to be
+     * stored and handled once. The id selects the element of `numbers`, and the
+     * topic selects the bit. */
     if (err == POSTBAG_OK)
         t->numbers[*id == '1' ? 0 : 1] |= topic[4] == 'a' ? 1 : 2;
     return err;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Scenarios of tools that change a database. Each change must be atomic, and a
- * query measures how much of it was applied.
+ * Scenarios for the admin functions that change a database. A change must be
+ * applied fully or not at all, unless it is marked `in_parts`. After the call, a
+ * query measures how much of the change was applied.
  */
 #include "scenarios.h"
 
@@ -251,8 +252,8 @@ const struct scenario scenario_purge = {.name = "purge",
     .set_up = set_up_purge,
     .act = act_change,
     .check = check_purge,
-    /* Skip the final relay and its checks, because the setup has falsified the
-     * cursors. */
+    /* Skip the relay that normally runs and is checked after a scenario. The setup
+     * has moved the cursors past unsent messages, so those checks would fail. */
     .flags = SCENARIO_NO_FINAL_CHECK,
     .detail = &(const struct change){.make = purge}};
 
@@ -334,9 +335,9 @@ static int prepare(struct torture *t)
     return CALL(t, postbag_prepare, &c, 1 << 20, 128 << 10, &t->why);
 }
 
-/* This query encodes the row counts of the outbox and the inbox in one number,
- * which must not change. It ignores other tables, because a failed call may leave a
- * temporary table behind until the next call. */
+/* A vacuum must keep the row counts of the outbox and the inbox. This query
+ * combines both counts into one number. It ignores other tables, because a failed
+ * vacuum may leave a temporary table behind until the next call. */
 static const char rows_of_all[] =
     "SELECT (SELECT count(*) FROM outbox) * 100 + (SELECT count(*) FROM inbox)";
 

@@ -107,9 +107,9 @@ int64_t testdb_get(struct sqlite3 *db, const char *sql)
 
 /* ---- the port's files beside the database ------------------------------- */
 
-/* Returns the real path for a lock file or another file of the port. The
- * in-memory disk holds only SQLite's files, so these go to the temporary
- * folder. */
+/* Returns the path on the real disk for one of the port's files, such as a lock
+ * file. The in-memory disk holds only SQLite's files, so the port's files go to the
+ * temporary folder. */
 static const char *beside(const char *name)
 {
     static char out[200];
@@ -166,7 +166,8 @@ void testdb_port(struct sim_port *port)
     port->port.read_file = read_file;
     port->port.storage_check = storage_check;
     port->port.file_id = file_id;
-    port->port.reserve_pages = NULL; /* the -shm file is not memory-mapped */
+    /* On the in-memory disk, the -shm file has no mapped pages to reserve. */
+    port->port.reserve_pages = NULL;
 }
 
 /* ---- files -------------------------------------------------------------- */

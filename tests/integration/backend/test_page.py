@@ -137,7 +137,7 @@ class Contents:
                      "Consumer default has no running worker"):
             self.assertIn(part, self.text("/"))
 
-    def test_gateway_text_is_escaped_and_payloads_stay_hidden(self):
+    def test_page_escapes_text_from_gateways_and_shows_no_payloads(self):
         scene.odd(self.db)
         scene.receive(self.db, message(1, scene.SECRET), error=ValueError(
             f"not null\nDETAIL:  Failing row contains ({scene.SECRET})"))

@@ -141,7 +141,7 @@ client_id = gw-${{id}}
                 self.ONE, {"V": "gw-7"}, mqtt="client_id = gw\n" + use
             ).returncode, 0)
 
-    def test_password_in_a_readable_config_must_be_exactly_one_variable(self):
+    def test_readable_config_may_give_a_password_only_as_one_variable(self):
         for password, code in (("${v}", 0), ("secret${v}", USAGE),
                                ("${v}secret", USAGE)):
             self.assertEqual(self.check(
@@ -268,7 +268,7 @@ class Values(Case):
                         for i in range(60))):
             self.assert_refused("bytes in all", mqtt=text)
 
-    def test_config_with_a_db_wildcard_is_checked_even_without_a_match(self):
+    def test_config_is_checked_even_if_its_db_wildcard_matches_no_file(self):
         parts = {"db": self.path("app-*.db"), "mqtt": "client_id = gw-%n\n"
                  "password_file = /no/%n\n[consumer c]\nfilter = c\n"
                  "exec = /no/%n"}
@@ -280,7 +280,7 @@ class Values(Case):
             self.assertEqual(result.returncode, USAGE, result.err)
             self.assertIn(words, result.err)
 
-    def test_config_check_searches_path_for_a_consumers_program(self):
+    def test_config_check_finds_an_exec_program_via_the_path_variable(self):
         self.write("mine", "", 0o755)
         for name, warns in (("mine", False), ("gw.db", True), ("no", True)):
             result = self.check(

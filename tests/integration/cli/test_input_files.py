@@ -63,7 +63,7 @@ class Configuration(Case):
                  " mean uri in [mqtt]?")):
             self.fails(":4: " + cause, f"{self.head}{line}\n{MQTT}")
 
-    def test_a_utf_16_binary_or_huge_file_is_refused_with_the_cause(self):
+    def test_config_file_is_refused_if_it_is_utf16_or_binary_or_huge(self):
         self.fails(": is UTF-16", (self.head + MQTT).encode("utf-16"))
         self.fails(": is too large", "# comment\n" * 200000)
         self.refused(USAGE, "is no text file", "relay", "-c", self.db)
@@ -90,7 +90,7 @@ class Configuration(Case):
                             "will_topic = none\nwill_payload = x\n")
         self.assertEqual((result.returncode, result.err), (OK, ""))
 
-    def test_world_readable_cert_file_is_reported_if_key_file_is_unset(self):
+    def test_cert_file_that_holds_the_key_is_reported_if_world_readable(self):
         both = self.write("both.pem", "x", 0o644)
         path = self.file("c.ini", self.head + MQTT.replace("tcp", "ssl") +
                          f"cert_file = {both}\n")
@@ -109,7 +109,7 @@ class Running(Case):
             self.assertEqual(self.status()["pending"], 0)
         self.ok("relay", self.db, "--uri", "tls://[::1]:8883/", "--check")
 
-    def test_comment_is_part_of_the_db_path_only_if_such_a_file_exists(self):
+    def test_comment_after_db_path_is_cut_unless_a_file_has_that_name(self):
         text = (self.head.replace("gw.db", "gw.db  # ours") +
                 f"[mqtt]\nuri = tcp://127.0.0.1:{self.broker().port}\n")
         self.assertNotIn("warning: db", self.delivers(text))

@@ -55,7 +55,7 @@ class Attempts(Case):
         self.wait_for_inbox("state, attempts", ("done", 1), ("dead", 3))
         self.assertEqual(self.read("runs"), b"warm.1\nc.1\nc.2\nc.3\n")
 
-    def test_relay_crash_during_a_second_command_counts_as_an_attempt(self):
+    def test_relay_crash_adds_an_attempt_only_to_the_running_command(self):
         self.start(section("a", self.ends_relay("KILL")))
         self.send("a", "warm")
         self.send("a", "c")
@@ -123,7 +123,7 @@ class Overlap(Case):
         self.assert_retry_ran_alone()
 
     @LONG
-    def test_child_in_another_group_is_ended_after_the_time_limit(self):
+    def test_exec_timeout_also_ends_a_child_in_another_process_group(self):
         self.start_with_child("timeout 600", "exec_timeout_ms = 1s")
         self.assert_retry_ran_alone()
 
@@ -138,7 +138,7 @@ class Overlap(Case):
         self.assert_retry_ran_alone()
 
     @LONG
-    def test_programs_daemon_is_not_killed_and_does_not_block_the_retry(self):
+    def test_retry_runs_and_spares_a_daemon_that_the_program_started(self):
         pid = self.start_with_child("setsid -w", "exec_timeout_ms = 1s")
         self.wait_for_replies(1)
         self.wait_for_log("taken for a daemon")
@@ -163,8 +163,8 @@ class Overlap(Case):
         wait_for(lambda: self.read("runs"), "the program starts")
         standby = self.relay(self.mosquitto.port, "gw2", more=self.sections)
         wait_for(lambda: "relaying" in standby.log_text(), "the standby")
-        # Stopping the standby ensures that it has looked at least once for a
-        # command to run.
+        # By the time the standby has stopped, it has looked at least once for
+        # a command to run. So it had the chance to run this one.
         standby.stop()
         self.write("go", "")
         self.wait_for_inbox("state, attempts", ("done", 1))
@@ -337,13 +337,13 @@ class QueuedRecipes(Case):
     def result(self, arrival, version):
         return tuple(json.loads(self.attempt(arrival, version)).values())
 
-    def test_one_reboot_completes_all_reboot_commands_that_ran_before_it(self):
+    def test_one_reboot_completes_several_waiting_reboot_commands(self):
         self.assertEqual([self.attempt(n) for n in (1, 11, 1, 2)], 4 * [143])
         self.boot()
         self.assertEqual([self.attempt(n) for n in (1, 2, 11, 1, 3)],
                          4 * ["rebooted"] + [143])
 
-    def test_updates_wait_for_the_restart_and_apply_in_order(self):
+    def test_queued_updates_are_installed_in_order_with_one_reboot_each(self):
         for arrival, version in (1, "2"), (2, "3"), (3, "1"), (1, "2"):
             self.assertEqual(self.attempt(arrival, version), 143)
         self.boot()

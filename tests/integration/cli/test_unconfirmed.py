@@ -56,7 +56,7 @@ class Unconfirmed(RelayCase):
                          rf"unconfirmed_age_seconds{{.*}} {seconds}\b")
         return check.out
 
-    def test_dest_remove_reports_unconfirmed_messages(self):
+    def test_removing_a_destination_reports_its_unconfirmed_messages(self):
         self.assertEqual(self.deliver_three().stop(), OK)
         self.ok("dest", "add", self.db, "cloud")
         self.assertIn("3 unconfirmed",
@@ -106,7 +106,7 @@ class Unconfirmed(RelayCase):
         self.assertEqual(self.sql(SCHEMA), before)
         self.assertEqual(self.status()["unconfirmed"], 3)
 
-    def test_switching_receipts_off_resends_once_and_restores_the_schema(self):
+    def test_switching_receipts_off_resends_unconfirmed_messages_once(self):
         # Record the schema without receipts. Wait for the connection first,
         # because only then has the relay created all its tables.
         relay = self.relay(self.port)
@@ -122,7 +122,7 @@ class Unconfirmed(RelayCase):
         self.assertIn("schema 1\n", self.ok("status", self.db))
         self.ok("verify", self.db)
 
-    def test_relay_with_once_flag_ends_a_pause_from_turning_receipts_off(self):
+    def test_relay_with_once_flag_lifts_the_automatic_receipt_pause(self):
         self.assertEqual(self.deliver_three().stop(), OK)
         self.sql("UPDATE outbox_meta SET value = 1000 WHERE key = 'max_rows'",
                  "UPDATE outbox_receipt SET extra_rows = 1000")

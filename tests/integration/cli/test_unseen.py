@@ -20,7 +20,7 @@ class Waiting(ConsumerCase):
         return next((f"{f['state']} {f['text']}" for f in report["findings"]
                      if f["check"] == "command_age"), "")
 
-    def test_severity_of_check_depends_on_the_age_of_the_oldest_command(self):
+    def test_check_subcommand_warns_about_a_command_that_waits_too_long(self):
         self.add("old", 9000, "done")
         self.add("a", 100)
         self.assertEqual(self.finding(), "")

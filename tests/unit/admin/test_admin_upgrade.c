@@ -74,10 +74,10 @@ CASE(test_init_creates_all_tables_or_none)
     assert_db_valid(&b->w.t);
 }
 
-/* Creating the tables invalidates the connection's prepared ROLLBACK statement, and
- * preparing it again needs memory. A later rollback must work even if no memory is
- * left by then. */
-CASE(test_transaction_rolls_back_without_memory_after_the_tables_are_created)
+/* A rollback must work even if no memory is left, so each connection keeps a
+ * prepared ROLLBACK statement. Creating the tables invalidates that statement, and
+ * preparing it again needs memory. So that must not be left until the rollback. */
+CASE(test_rollback_needs_no_memory_even_just_after_the_tables_were_created)
 {
     struct db db;
 

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests commits that fail after their frames are in the WAL. Memory or disk space
- * can still run out for the WAL index, the sector padding or the sync. SQLite then
- * reports a failure, although a recovery after a crash would replay the commit. */
+/*
+ * Tests commits that fail late, when their frames are already in the WAL.
+ *
+ * At that point, SQLite may still have to grow the WAL index, write the sector
+ * padding and sync. If memory or disk space runs out there, SQLite reports a
+ * failure. Yet after a crash, WAL recovery would replay the commit. So Postbag must
+ * undo such a commit, or report that its outcome is unknown.
+ */
 #include <sqlite3.h>
 
 #include "db/db.h"
@@ -148,10 +153,14 @@ static void begin_second_row(struct db *db)
     assert_ok(postbag__exec(db, "INSERT INTO x VALUES (zeroblob(600))"));
 }
 
-/* Makes each write of a commit with sector padding fail in turn, and cuts the power
- * each time. A commit that reported a failure must be absent after recovery. If
- * `stays_full` is set, all writes after the failed one fail too, as on a full
- * copy-on-write file system. */
+/*
+ * Checks that a commit that reported a failure is still absent after a power cut.
+ * The commit uses sector padding, and each run makes a different one of its writes
+ * fail.
+ *
+ * If `stays_full` is set, all writes after the failed one fail too, as on a full
+ * copy-on-write file system.
+ */
 static void expect_no_refused_commit_returns(
     int stays_full, enum memdisk_left left)
 {
@@ -171,13 +180,12 @@ static void expect_no_refused_commit_returns(
             rows_after_cut(disk, &db, left, 1), err == POSTBAG_OK ? 2 : 1);
     }
     assert_ok(err);
-    /* Check that writes of the padding were made to fail too. Without padding, the
-     * commit takes only six writes, and nth would stay below 10. */
+    /* Check that the loop also reached the writes of the padding. The commit itself
+     * takes only six writes, so without padding `nth` would stay below 10. */
     assert_true(nth > 10);
 }
 
-PLAIN_CASE(
-    test_commit_stays_undone_after_a_power_cut_if_its_padding_did_not_fit)
+PLAIN_CASE(test_power_cut_does_not_revive_a_commit_whose_padding_failed)
 {
     for (int stays_full = 0; stays_full <= 1; stays_full++) {
         expect_no_refused_commit_returns(stays_full, MEMDISK_ALL);
@@ -200,22 +208,24 @@ static void expect_after_full_sync(int stays_full, int expected)
     assert_int_equal(rows_after_cut(disk, &db, MEMDISK_ALL, 1), 1);
 }
 
-PLAIN_CASE(
-    test_commit_stays_undone_after_a_power_cut_if_its_sync_hit_a_full_disk)
+PLAIN_CASE(test_power_cut_does_not_revive_a_commit_whose_sync_failed)
 {
     expect_after_full_sync(0, POSTBAG_ENOSPC);
 }
 
-PLAIN_CASE(test_commit_outcome_is_unknown_if_its_undo_cannot_be_synced)
+PLAIN_CASE(test_commit_outcome_is_unknown_if_every_sync_fails)
 {
     expect_after_full_sync(1, POSTBAG_EIO);
 }
 
-/* The first write after a checkpoint starts the WAL again from its beginning. If
- * that write fails, the WAL still has its old frames. Recovery must not replay just
- * the first few of them, because their old pages would overwrite newer commits in
- * the database. */
-PLAIN_CASE(test_failed_wal_restart_loses_no_commit)
+/*
+ * After a checkpoint, the next commit overwrites the WAL from its beginning. Here
+ * its first write fails, so the WAL still has the old frames.
+ *
+ * After a power cut, recovery must not replay only the first few old frames. Their
+ * outdated pages would overwrite newer commits in the database file.
+ */
+PLAIN_CASE(test_failed_first_write_after_a_checkpoint_loses_no_earlier_commit)
 {
     for (int commits = 1; commits <= 20; commits++) {
         struct memdisk *disk = memdisk_new(1);

@@ -54,8 +54,9 @@ CASE(test_limits_from_the_options_are_enforced)
     assert_string_equal(stored(b), "0 0 262144 reject");
 }
 
-/* A relay may open the database without the limit options. It may serve another
- * destination, or have been restarted with fewer options. */
+/* A relay that has no limit options must keep the limits that are stored in the
+ * database. Such a relay may be the one for another destination, or may have been
+ * restarted with fewer options. */
 CASE(test_stored_limits_stay_when_the_options_are_omitted)
 {
     open_once(b);

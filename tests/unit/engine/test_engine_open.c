@@ -127,8 +127,9 @@ CASE(test_open_creates_the_file_and_its_tables)
     tempdb_remove(&fresh);
 }
 
-/* Opens the database once and kills the relay.  The first open always writes,
- * because it records which file and machine the database is on. */
+/* Opens the database once and kills the relay, so that a test can examine a later
+ * open. The first open is special: it always writes, to record which file and
+ * machine the database is on. */
 static void open_once(struct bench *b)
 {
     relay_open(&b->r);
@@ -219,7 +220,7 @@ CASE(test_transport_events_wake_the_engine_thread)
     assert_int_equal(b->w.sim.calls[SIM_WAKE], before + 2);
 }
 
-CASE(test_engine_logs_an_error_if_it_gets_more_results_than_sends)
+CASE(test_engine_logs_an_error_if_the_transport_settles_more_than_was_sent)
 {
     struct relay *r;
 
@@ -232,7 +233,7 @@ CASE(test_engine_logs_an_error_if_it_gets_more_results_than_sends)
     assert_int_equal(postbag__sender_status(r->sender).delivered, 0);
 }
 
-CASE(test_message_that_arrives_on_the_outbound_link_is_counted)
+CASE(test_incoming_message_on_the_outbound_link_is_counted_as_unsolicited)
 {
     const struct postbag_frame f = {.topic = "t"};
     struct relay *r = bench_up(b);

@@ -70,7 +70,7 @@ CASE(test_loss_alarm_survives_a_reboot_and_ends_after_a_day)
     assert_null(strstr(health(r), ALARM));
 }
 
-CASE(test_loss_alarm_ends_despite_power_cuts_and_an_unset_clock)
+CASE(test_loss_alarm_expires_even_on_a_device_that_reboots_without_a_clock)
 {
     struct relay *r = up(b);
     int hours = 0;

@@ -93,7 +93,7 @@ CASE(test_deferral_timeout_runs_lower_versions_first)
     assert_int_equal(waiting(w), 1);
 }
 
-CASE(test_worker_schedules_its_next_run_for_the_timeout_of_a_deferred_command)
+CASE(test_worker_asks_to_run_again_when_a_deferral_times_out)
 {
     struct inbox_world *w = begin(state);
     int64_t next_us;
@@ -160,8 +160,8 @@ CASE(test_deferral_ends_when_too_many_commands_wait)
 }
 
 /*
- * If deferred commands fill the inbox, they must stop waiting. The missing version
- * that they wait for could never be stored in the full inbox.
+ * If deferred commands fill the inbox, they must stop waiting, because the inbox
+ * has no room left for the version that they wait for.
  */
 CASE(test_deferral_ends_at_the_inbox_row_limit)
 {
@@ -193,7 +193,7 @@ CASE(test_deferral_ends_at_the_inbox_byte_limit)
     assert_int_equal(waiting(w), 0);
 }
 
-CASE(test_limit_on_deferred_commands_ends_the_wait_only_for_the_key_over_it)
+CASE(test_deferral_limit_releases_only_the_key_whose_command_exceeds_it)
 {
     struct inbox_world *w = begin(state);
 
@@ -267,11 +267,11 @@ CASE(test_deferred_command_runs_even_if_the_rule_now_refuses_gaps)
 }
 
 /*
- * Version 4 is deferred. Then the rule changes, so that gaps are accepted. Version
- * 6 arrives, and must wait because it may not overtake version 4. It gets the
- * deadline of version 4 instead of a full timeout, so the waiting soon ends.
+ * Version 4 is deferred. Then the rule changes to accept gaps, and version 6
+ * arrives. Version 6 must still wait, because it may not overtake version 4. But it
+ * waits only until the timeout of version 4, and gets no full timeout of its own.
  */
-CASE(test_command_after_an_allowed_gap_still_waits_for_deferred_lower_versions)
+CASE(test_new_command_waits_for_a_deferred_one_even_if_gaps_are_now_allowed)
 {
     static const struct order_rules accept = {.defer_rows = ROWS};
     struct inbox_world *w = begin(state);

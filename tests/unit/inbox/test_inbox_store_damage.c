@@ -120,8 +120,8 @@ PLAIN_CASE(test_damaged_command_becomes_dead_and_does_not_block_its_key)
 }
 
 /*
- * The test damages the columns due_ms and error. The next attempt overwrites both,
- * so the command need not become dead.
+ * The test damages the columns due_ms and error. This damage is harmless, because
+ * the next attempt overwrites both. So the command runs, and does not become dead.
  */
 CASE_WITH(NULL, NULL, test_command_with_a_damaged_retry_time_is_due_at_once)
 {
@@ -159,7 +159,8 @@ CASE_WITH(NULL, NULL, test_damaged_command_cannot_be_requeued)
     (void)tear_down(state);
 }
 
-CASE_WITH(NULL, NULL, test_pulling_skips_a_damaged_command_and_makes_it_dead)
+CASE_WITH(NULL, NULL,
+    test_postbag_inbox_next_skips_a_damaged_command_and_makes_it_dead)
 {
     struct inbox_world *w;
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};

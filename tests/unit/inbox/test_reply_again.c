@@ -102,8 +102,8 @@ CASE(test_duplicate_of_a_done_command_gets_the_stored_reply)
 }
 
 /*
- * The repeated reply is committed with synchronous=FULL. It is marked as durable,
- * so that the relay need not sync the WAL before it sends the reply.
+ * The repeated reply is committed with synchronous=FULL. So it must be marked as
+ * durable, which saves the relay a sync of the WAL before the send.
  */
 CASE(test_repeated_reply_wakes_the_relay_and_is_marked_as_durable)
 {
@@ -203,7 +203,7 @@ CASE(test_only_the_last_of_several_replies_is_stored)
     assert_int_equal(temp_db_get(&w->t, "SELECT result = x'' FROM inbox"), 1);
 }
 
-CASE(test_reply_too_long_to_store_is_sent_only_once)
+CASE(test_reply_is_not_repeated_if_it_was_too_long_to_store)
 {
     static const char longest[POSTBAG_RESULT_MAX + 1];
 
@@ -288,10 +288,11 @@ CASE(test_duplicate_is_accepted_even_if_the_outbox_has_no_room_for_its_reply)
 }
 
 /*
- * The trigger rolls back the whole transaction when the repeated reply is put. So
- * the record of the duplicate is undone too. The receiver must then stop. Otherwise
- * it would store the command for consumer "b" outside any transaction, and that
- * write would commit by itself.
+ * The test's trigger rolls back the whole transaction when the receiver puts the
+ * repeated reply. The receiver must then stop and return an error.
+ *
+ * If it went on, it would store the command for the second consumer, "b". That
+ * write would be outside any transaction, and so would commit by itself.
  */
 CASE(test_duplicate_is_not_acknowledged_if_its_reply_causes_a_rollback)
 {

@@ -85,8 +85,8 @@ static void report_network(struct link_fixture *w, unsigned reasons)
     postbag__link_note_network(&w->l, w->sim.mono_us, reasons);
 }
 
-/* Simulates an hour without a route. An attempt has then just failed, and the
- * backoff is at its cap. */
+/* Simulates an hour without a route to the broker. On return, a connection attempt
+ * has just failed, and the backoff is at its maximum. */
 static void be_offline(struct link_fixture *w)
 {
     w->t->connect_err = POSTBAG_ELINK;
@@ -175,7 +175,7 @@ CASE(test_wait_for_suback_is_extended_by_incoming_data_but_not_by_pings)
     assert_has(w->l.error, "no SUBACK");
 }
 
-CASE(test_new_route_causes_three_connect_attempts_before_the_backoff_ends)
+CASE(test_new_route_triggers_three_early_connection_attempts)
 {
     be_offline(w);
     report_network(w, POSTBAG_ADDRESS_REMOVED);
@@ -254,7 +254,7 @@ CASE(test_new_route_while_connected_does_not_shorten_a_later_backoff)
     assert_int_equal(w->t->connects, 2);
 }
 
-CASE(test_link_reconnects_at_once_if_a_new_route_breaks_its_path)
+CASE(test_link_reconnects_at_once_if_a_route_change_breaks_its_connection)
 {
     w->l.options.reconnect_base_ms = CAP_MS;
     connect_up(w);
@@ -273,9 +273,10 @@ CASE(test_link_reconnects_after_the_device_resumes_from_suspend)
     assert_int_equal(w->t->connects, 2);
 }
 
-/* A server may answer a connect and then end it, for example because it rejects the
- * certificate. Each such attempt costs a whole handshake. So the link waits for the
- * full backoff before it tries again. */
+/* With outage_retry_ms, the link retries an unanswered connect before its backoff
+ * ends. But a server may also answer and then close the connection, for example
+ * because it rejects the certificate. Each such attempt costs a whole handshake, so
+ * the link must then wait for the full backoff. */
 CASE(test_connect_is_retried_early_only_if_the_server_did_not_answer)
 {
     w->l.options.outage_retry_ms = 10000;

@@ -154,7 +154,7 @@ static void lost(struct temp_db *t, const struct postbag_lost_filter *f,
     assert_string_equal(out, expected);
 }
 
-PLAIN_CASE(test_lost_ranges_are_ordered_by_their_last_seq)
+PLAIN_CASE(test_list_of_losses_is_ordered_by_the_last_seq_of_each_entry)
 {
     struct temp_db t;
     struct postbag_lost_filter f = {.dest = "main"};

@@ -53,9 +53,9 @@ CASE(test_unreadable_schema_page_loses_only_its_tables)
     assert_has(w->reports, "lost of sqlite_schema: ");
 }
 
-/* The test inserts an invalid row into sqlite_schema. Real damage can do the same:
- * a page of another table overwrites a page of sqlite_schema, and the rowids happen
- * to be in order. */
+/* The test inserts an invalid row into sqlite_schema. Real damage can produce such
+ * a row too. That happens if a page of another table overwrites a page of
+ * sqlite_schema, and its rowids happen to fit into the order there. */
 CASE(test_invalid_schema_row_is_left_out)
 {
     sql_run(w->t.app, "CREATE TABLE x(a); PRAGMA writable_schema=ON;"

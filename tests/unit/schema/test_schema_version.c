@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests how this version treats the tables of a later version. */
+/* Tests how Postbag treats a database whose schema is newer than its own. */
 #include "relay.h"
 #include "unit.h"
 

@@ -44,9 +44,9 @@ PLAIN_CASE(test_bucket_starts_empty)
     assert_int_equal(postbag__bucket_ready_us(&b, 1), 500 + 25000);
 }
 
-/* After an idle hour, the bucket grants one burst at once.  A burst is the tokens
- * of 1/8 second, and at least one token.  From then on the bucket grants tokens at
- * the configured rate. */
+/* After an idle hour, the bucket grants one burst of tokens at once. A burst has as
+ * many tokens as the rate gives in 1/8 second, but at least one. After the burst,
+ * the bucket grants tokens at the configured rate. */
 PLAIN_CASE(test_idle_bucket_grants_one_burst_and_then_only_the_rate)
 {
     static const uint32_t rates[] = {1, 3, 7, 8, 9, 40, 1000, 333333};
@@ -100,7 +100,8 @@ PLAIN_CASE(test_full_bucket_grants_a_request_larger_than_its_capacity)
         postbag__bucket_ready_us(&b, 1), 125000 + 4901 * second / 800);
 }
 
-PLAIN_CASE(test_long_pause_and_large_debt_do_not_overflow)
+PLAIN_CASE(
+    test_bucket_arithmetic_does_not_overflow_with_extreme_times_and_amounts)
 {
     postbag__bucket_init(&b, UINT32_MAX, 0);
     assert_true(postbag__bucket_ready_us(&b, UINT32_MAX) <= second);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests scheduling between lanes.  Urgent messages go first and each lower lane
- * gets a share, also when messages are large, held or unreadable.
+ * Tests how the relay shares its sends between the lanes. Urgent messages go first,
+ * but each lower lane gets a share. Both rules must also apply when messages are
+ * large, held or unreadable.
  */
 #include "sender/sender.h"
 
@@ -101,7 +102,8 @@ CASE(test_every_lane_gets_its_share_with_a_receive_maximum_of_one)
 /* After seven alarms, the option lane_share gives the bulk lane a turn. The eighth
  * alarm must still be sent in the same relay step, because window_bytes has room
  * for it. */
-CASE(test_alarm_that_fits_the_window_is_not_delayed_by_the_bulk_lanes_turn)
+CASE(
+    test_giving_bulk_its_lane_share_does_not_delay_an_alarm_that_fits_the_window)
 {
     struct relay *r;
 
@@ -116,9 +118,13 @@ CASE(test_alarm_that_fits_the_window_is_not_delayed_by_the_bulk_lanes_turn)
     assert_int_equal(fake_count(r->out, "bulk"), 24);
 }
 
-/* After seven urgent sends, the option lane_share gives the bulk lane a turn. Only
- * the window's last slot is free. Bulk may take that slot only while urgent rows
- * are waiting. None waits here, so the slot stays free for an alarm. */
+/*
+ * The last slot of the window is kept for urgent messages. Bulk may take it only to
+ * get its lane_share while urgent rows are waiting.
+ *
+ * Here, seven urgent sends have earned bulk a turn, and only the last slot is free.
+ * But no urgent row waits, so the slot must stay free for an alarm.
+ */
 CASE(test_bulk_leaves_the_last_slot_free_if_no_urgent_row_waits)
 {
     struct relay *r;
@@ -200,8 +206,8 @@ static struct relay *refusing(struct bench *b, const char *topic)
     return bench_up(b);
 }
 
-/* Like new bulk messages, retried ones leave one slot of the window free for urgent
- * messages. */
+/* Retried bulk messages must leave one slot of the window free for urgent messages,
+ * just as new bulk messages do. */
 CASE(test_retries_of_bulk_leave_a_window_slot_for_an_alarm)
 {
     struct relay *r;
@@ -298,8 +304,9 @@ CASE(test_retries_alternate_with_new_messages)
     assert_int_equal(fake_count(r->out, "good"), 100);
 }
 
-/* The held messages exceed the broker's new packet limit.  Each becomes dead in a
- * relay step of its own, and the next step follows without a delay. */
+/* The broker lowers its packet limit below the size of five held messages. A relay
+ * step makes only one of them dead. The relay must run the next step without a
+ * delay, so that all five are soon dead. */
 CASE(test_held_messages_above_a_new_packet_limit_become_dead_at_once)
 {
     struct relay *r;

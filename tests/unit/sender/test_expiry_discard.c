@@ -97,7 +97,7 @@ CASE(test_restarted_relay_discards_the_backlog_even_while_offline)
     assert_int_equal(requests(b), 0);
 }
 
-CASE(test_discard_drops_only_dead_rows_unless_the_whole_topic_is_refused)
+CASE(test_discard_keeps_pending_rows_if_their_topic_has_only_a_dead_row)
 {
     refuse(b, INVALID);
     put(b, "no/a", 2);
@@ -120,9 +120,9 @@ CASE(test_discard_drops_nothing_after_the_only_dead_row_was_requeued)
     assert_string_equal(resume(b), "no/a no/a");
 }
 
-/* An older row is in flight, so the cursor cannot pass the held row yet. The
- * admin call does not drop a held row above the cursor. The relay drops that
- * row later. */
+/* The operator discards a held row while an older row is still in flight, so the
+ * cursor has not passed the held row. The admin function cannot drop a row above
+ * the cursor. The relay must drop it later, once the cursor has passed it. */
 CASE(test_relay_discards_a_held_row_once_the_cursor_has_passed_it)
 {
     struct relay *r = bench_up(b);
@@ -185,9 +185,10 @@ CASE(test_discarded_rows_still_reach_another_destination)
     assert_string_equal(lost(b), "main|discarded|3");
 }
 
-/* The discard request stays in force because the row on the topic "yes" is
- * still pending. Meanwhile the operator replays a message on the discarded
- * topic. The relay must send that message despite the request. */
+/* A discard request stays in force until the older rows have been settled. Here a
+ * pending row on the topic "yes" keeps it in force. Meanwhile, the operator replays
+ * a message of the discarded topic. The relay must send that message despite the
+ * request. */
 CASE(test_message_replayed_after_a_discard_is_sent)
 {
     struct relay *r;

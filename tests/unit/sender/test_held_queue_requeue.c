@@ -108,8 +108,9 @@ CASE(test_dead_rows_are_not_requeued_by_default)
         1);
 }
 
-/* A message that is dead after its first refusal is requeued too. */
-CASE(test_dead_row_is_requeued_with_max_attempts_of_one)
+/* With max_attempts = 1, a message becomes dead at its first refusal. The option
+ * dead_requeue_s must requeue such a message too. */
+CASE(test_dead_row_is_requeued_even_if_max_attempts_is_1)
 {
     struct relay *r;
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests receipts with a mock transport.  The relay publishes a "question" that
- * lists unconfirmed seqs, and each test scripts the back end's answer. */
+/* Tests receipts with a mock transport. The relay publishes a receipt request (a
+ * "question") that lists unconfirmed seqs. Each test plays the back end and
+ * supplies the answer. */
 #include "damaged_rows.h"
 #include "relay.h"
 #include "unit.h"
@@ -138,7 +139,7 @@ CASE(test_receipt_confirms_rows_and_the_next_request_omits_them)
     assert_has(wire.question, "\"floor\":3,\"ask\":[[4,4]]}");
 }
 
-CASE(test_relay_pauses_sending_and_resends_nothing_while_no_receipt_arrives)
+CASE(test_relay_waits_at_a_full_receipt_window_until_a_receipt_arrives)
 {
     struct relay *r = up(state);
     char first[sizeof(wire.question)];

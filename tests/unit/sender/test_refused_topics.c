@@ -167,7 +167,7 @@ CASE(test_backlog_on_a_half_full_disk_survives_a_day_of_refusals)
     refuse_for_a_day(b, "'no/' || (i % 5), NULL, 0");
 }
 
-CASE(test_keyed_backlog_on_a_half_full_disk_survives_refusals)
+CASE(test_refused_backlog_with_a_key_is_kept_on_a_half_full_disk)
 {
     fill_half(b, 4, "'no/' || (i % 5), 'device', 0");
     refuse_for_a_day(b, "'no/' || (i % 5), 'device', 0");
@@ -197,7 +197,7 @@ CASE(test_no_message_is_lost_when_an_allowed_topic_becomes_forbidden)
     assert_all_arrive(b);
 }
 
-CASE(test_acceptance_of_a_refused_topic_is_logged_once)
+CASE(test_relay_logs_once_that_a_refused_topic_is_accepted_again)
 {
     const char *line;
 
@@ -212,8 +212,8 @@ CASE(test_acceptance_of_a_refused_topic_is_logged_once)
 }
 
 /*
- * Here there are more refused topics than the relay can remember. It must still
- * stop moving rows to outbox_held long before they fill the disk.
+ * There are more refused topics here than the relay can remember. Even so, the
+ * relay must stop moving rows to outbox_held long before they would fill the disk.
  */
 CASE(test_nothing_is_lost_if_each_message_has_a_different_refused_topic)
 {
@@ -227,7 +227,7 @@ CASE(test_nothing_is_lost_if_each_message_has_a_different_refused_topic)
 
 /* ---- other topics go on ---- */
 
-CASE(test_allowed_message_passes_a_refused_backlog_and_nothing_is_dropped)
+CASE(test_allowed_message_overtakes_a_refused_backlog_without_any_drop)
 {
     fill_half(b, 4, "'no/a', NULL, 0");
     put(b, 1, "'ok', NULL, 0");
@@ -259,7 +259,7 @@ CASE(test_probe_does_not_overtake_a_held_message_with_the_same_key)
     assert_int_equal(broker.accepted, 0);
 }
 
-CASE(test_older_message_sent_as_a_probe_does_not_replace_a_newer_retained_one)
+CASE(test_probe_does_not_overwrite_a_newer_retained_value_at_the_broker)
 {
     fill_half(b, 4, "'no/a', NULL, 0");
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, retain, priority)"
@@ -270,7 +270,7 @@ CASE(test_older_message_sent_as_a_probe_does_not_replace_a_newer_retained_one)
     assert_int_equal(broker.retained, newest(b));
 }
 
-CASE(test_refused_rows_are_not_dropped_to_reach_a_row_that_waits_for_its_key)
+CASE(test_allowed_row_that_waits_for_its_key_causes_no_drop_of_refused_rows)
 {
     fill_half(b, 4, "'no/a', NULL, 0");
     put(b, 2, "iif(i = 1, 'no/a', 'ok'), 'key', 0");
@@ -301,7 +301,7 @@ CASE(test_expired_message_of_a_refused_topic_unblocks_its_key)
     assert_int_equal(broker.accepted, 6);
 }
 
-CASE(test_all_messages_arrive_after_a_disconnect_during_a_write_lock)
+CASE(test_no_message_is_lost_if_the_link_drops_while_the_database_is_locked)
 {
     hold_many(b);
     put(b, 2, "iif(i = 1, 'no/b', 'ok'), NULL, 0");
@@ -346,9 +346,9 @@ CASE(test_oldest_refused_bulk_is_dropped_to_let_another_topic_pass)
         5 + total(b, "dropped"));
 }
 
-/* Held rows may use only a part of the free disk space. Here the free space shrinks
- * while the relay is stopped, so the held rows exceed their part. The restarted
- * relay must keep them anyway. */
+/* Held rows may use only a share of the free disk space. Here the free space
+ * shrinks while the relay is stopped, until the held rows exceed that share. The
+ * restarted relay must still keep them all. */
 CASE(test_held_rows_survive_a_restart_on_a_nearly_full_disk)
 {
     put(b, 15001, "iif(i = 15001, 'ok', 'no/a'), NULL, 0");
@@ -397,8 +397,9 @@ static void forbid_one_in_ten(struct bench *b, enum manner manner, int most)
 }
 
 /* The broker first hangs up without a reason, which makes the message a suspect.
- * Later it says "not authorized", so the message must wait instead of dying. */
-CASE(test_suspect_of_a_forbidden_topic_does_not_die)
+ * Later, the broker disconnects with the reason "not authorized". That shows that
+ * the topic is forbidden, so the message must wait and not become dead. */
+CASE(test_suspect_message_does_not_become_dead_if_its_topic_is_forbidden)
 {
     broker.manner = HANGS_UP;
     put(b, 1, "'no/a', NULL, 0");
@@ -429,7 +430,7 @@ CASE(test_allowed_topics_drain_if_the_broker_refuses_and_hangs_up)
     keep_forbidding(b);
 }
 
-CASE(test_allowed_topics_drain_if_the_broker_refuses_by_disconnect)
+CASE(test_allowed_topics_drain_if_the_broker_refuses_with_a_disconnect_packet)
 {
     forbid_one_in_ten(b, DISCONNECTS, 3);
     keep_forbidding(b);
@@ -437,7 +438,7 @@ CASE(test_allowed_topics_drain_if_the_broker_refuses_by_disconnect)
 
 /* A broker also disconnects with "not authorized" when an access token expires.  So
  * one such disconnect must not make the relay treat the topic as forbidden. */
-CASE(test_one_not_authorized_disconnect_delays_a_message_only_by_seconds)
+CASE(test_single_disconnect_for_authorization_delays_a_message_only_briefly)
 {
     broker.manner = DISCONNECTS;
     relay_open(&b->r);
@@ -456,9 +457,9 @@ CASE(test_one_not_authorized_disconnect_delays_a_message_only_by_seconds)
     }
 }
 
-/* The broker gives no reason code. So the relay cannot at first tell a forbidden
- * topic from a single bad message that causes disconnects. It may therefore make a
- * few messages of the forbidden topic dead. */
+/* The broker hangs up without a reason code. So at first, a forbidden topic looks
+ * to the relay like a single bad message that causes disconnects. The test
+ * therefore allows a few messages of the forbidden topic to become dead. */
 CASE(test_allowed_topics_drain_if_the_broker_hangs_up_silently)
 {
     forbid_one_in_ten(b, HANGS_UP, 60);

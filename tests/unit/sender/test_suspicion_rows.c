@@ -8,11 +8,16 @@
 #include "disconnects.h"
 #include "unit.h"
 
-/* The loop causes disconnects with the rows "xz" and "abc" in flight in turn.  The
- * broker answers something on every connection, but it never answers "a".  So "a"
- * is the oldest row in flight at three disconnects. */
+/*
+ * Each letter stands for a row. The connection ends six times, alternately with the
+ * rows x, z and with the rows a, b, c in flight. On each connection, the broker
+ * first acknowledges some other message.
+ *
+ * Row a is the oldest row in flight at three of the disconnects. That must make the
+ * relay send one row at a time.
+ */
 PLAIN_CASE(
-    test_rows_are_sent_singly_if_one_row_is_the_oldest_at_three_disconnects)
+    test_rows_are_sent_one_at_a_time_after_three_disconnects_on_the_same_row)
 {
     struct suspicion s = {0};
 
@@ -25,7 +30,8 @@ PLAIN_CASE(
     assert_int_equal(suspicion_isolates(&s), 1);
 }
 
-/* Eight rows take turns in failing, by a disconnect or by a missing PUBACK. */
+/* Eight rows fail in turn, over and over. A failure is either a disconnect or a
+ * missing PUBACK. */
 PLAIN_CASE(test_rows_that_fail_in_turn_are_each_set_aside)
 {
     struct suspicion s = {0};
@@ -41,7 +47,7 @@ PLAIN_CASE(test_rows_that_fail_in_turn_are_each_set_aside)
     }
 }
 
-PLAIN_CASE(test_puback_for_one_row_leaves_the_failure_counts_of_other_rows)
+PLAIN_CASE(test_puback_resets_the_failure_count_of_its_own_row_only)
 {
     struct suspicion s = {0};
 

@@ -120,9 +120,9 @@ class Gateway(unittest.TestCase):
             "grep '^Uid:.900' /proc/$(cat /var/run/postbag-meter.pid)/status\n"
             f"{SERVICE} stop; test -z \"$(pidof postbag)\"\n"
             "postbag put /data/meter/meter.db gw/meter/reading -m early\n"
-            # Unmount /data and make the folder below it writable.  A relay
-            # that did not wait for the mount would then create a second
-            # database, which the test can detect.
+            # Unmount /data, and create a writable /data/meter on the root file
+            # system. If the relay did not wait for the mount, it would create
+            # a second database there, which the test can detect.
             "umount /data; mkdir /data/meter; chown meter /data/meter; sync")
 
     def work_until_cut(self, boot):
