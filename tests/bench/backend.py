@@ -183,10 +183,10 @@ class Package(Subscriber):
                 self.server.url())
 
     def is_done(self):
-        # drain() pauses the subscriber. If the pause lasts longer than the
-        # keepalive, the subscriber must reconnect and loses the backlog. These
-        # messages use no receipts, so nothing sends them again. In that case,
-        # fail at once instead of waiting.
+        # Fail at once if the subscriber has reconnected, because its backlog
+        # would never arrive. It reconnects if drain() pauses it for longer
+        # than the keepalive. The backlog is then lost, and without receipts
+        # nothing sends it again.
         assert "trying again" not in self.process.err(), self.process.err()
         return self.messages == self.value(
             "SELECT max(number) FROM postbag_message")

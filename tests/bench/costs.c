@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Measures written bytes, syncs and memory. A VFS wraps SQLite's default VFS and
- * counts the bytes and syncs. With the argument flash=1, syncs simulate slow flash
- * instead of reaching the disk. They run one at a time, and each takes 3 ms plus
- * the time to write the unsynced bytes at 10 MB/s. */
+/*
+ * Measures what a benchmark run costs in written bytes, syncs and memory. To count
+ * the bytes and syncs, a VFS wraps SQLite's default VFS.
+ *
+ * With the argument flash=1, the VFS simulates slow flash instead of syncing the
+ * disk. The simulated syncs run one at a time. Each takes 3 ms, plus the time to
+ * write the unsynced bytes at 10 MB/s.
+ */
 #include <fcntl.h>
 #include <malloc.h>
 #include <pthread.h>

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Two conventional outboxes, for comparison. Both use prepared statements and
- * purge after every 256 rows.
+ * Two conventional outbox tables, which the benchmark compares with Postbag. Both
+ * use prepared statements, and delete old rows after every 256 messages.
  *
- * `textbook` has a UUID key and an index of unpublished rows. A thread claims a
- * batch, publishes it, waits for its PUBACKs and marks the rows, without a sync. A
- * mutex serializes it with the writer.
+ * `textbook` has a UUID key and an index of unpublished rows. A relay thread claims
+ * a batch of rows, publishes it and waits for the PUBACKs. It then marks the rows
+ * as published. Its commits do not sync. A mutex keeps it from writing at the same
+ * time as the firmware.
  *
- * `habit` uses only the firmware's thread and connection. After the INSERT it
+ * `habit` uses only the firmware's thread and connection. After each INSERT, it
  * selects the row, publishes it, waits for the PUBACK and updates the row.
  */
 #include <pthread.h>

@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: MIT
-"""The rules for commands, derived from docs/commands.md and docs/clients.md.
+"""The rules that the checker applies to commands. They are derived from
+docs/commands.md and docs/clients.md. A "run" is one call of a handler.
 
 C1. Every command that the broker accepted ends as done or dead.
-C2. Its handler's outcomes and max_attempts determine how often it runs.  Only
-    a kill of its runner changes that, by one run per kill and consumer.
-C3. Runs of a program are numbered in rising order, and never overlap.
-C4. A handler's effect commits once if the command is done, and else never.
+C2. The handler's outcomes and max_attempts determine how often a command runs.
+    Each kill of the handler's process may add or remove one run per consumer.
+C3. When the relay runs a program as the handler, the attempt numbers of a
+    command rise, and the program's runs never overlap.
+C4. A handler's effect commits once if the command is done. Otherwise it never
+    commits.
 C5. A done command has one reply, which arrives unless its loss is reported.
-C6. A command runs only after the last run of the previous one with its key.
+C6. Commands with the same key run in order. The next one starts only after the
+    last run of the previous one.
 """
 import collections
 from dataclasses import dataclass, field
@@ -76,10 +80,12 @@ def unfinished(commands):
 
 @rule("C2", "no kill explains the runs of a command")
 def wrong_runs(commands, kills):
-    """Yields each command that deviates from its planned runs or state more
-    than the kills can explain. `kills` maps each process that runs handlers to
-    the times at which it was killed. For each consumer, one kill explains at
-    most one deviation."""
+    """Yields each command whose runs or final state differ from planned(),
+    unless kills explain the difference.
+
+    `kills` maps each process that runs handlers to the times at which it was
+    killed. For each consumer, one kill explains at most one difference.
+    """
     unused = {}
     for one in reversed(commands):
         left = unused.setdefault(one.consumer,

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Builds the programs of earlier releases, and has a test case that runs them.
+"""Builds the programs of earlier releases, and provides a base class for tests
+that run them.
 
 The sources come from the git history. The builds are kept in the current build
-folder, so that all tests share them. To skip building the last release's
-command, set POSTBAG_RELEASE_COMMAND to an existing `postbag` of that release.
-Building the command of 0.1.0 needs libinih-dev.
+folder, so that all tests share them. Building release 0.1.0 needs libinih-dev.
+
+To skip building the last release's `postbag` command, set
+POSTBAG_RELEASE_COMMAND to the path of an existing one.
 """
 import fcntl
 import functools

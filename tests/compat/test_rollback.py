@@ -144,7 +144,7 @@ class NameAndReason(Case):
             "SELECT json_extract(headers, '$.status'), json_extract(headers,"
             " '$.reason') FROM outbox WHERE topic = 'gw/res/1' ORDER BY seq")
 
-    def test_downgrade_works_with_stored_client_ids_and_a_reject_reason(self):
+    def test_downgrade_works_with_old_client_ids_and_rejected_commands(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         for name in "earlier", "gw":
@@ -205,9 +205,12 @@ class SmallDisk(Case):
         self.roll_back()
 
     def fill(self):
-        """Puts messages until one is refused. On a small disk, a trigger lets
-        writers add only a limited number of bytes. Only a running relay renews
-        that allowance, so without one the puts must soon fail."""
+        """Puts messages, and asserts that one is refused.
+
+        On a small disk, a trigger lets writers add only a limited number of
+        bytes. Only a running relay renews that allowance. So the puts must
+        soon fail if no relay runs.
+        """
         self.assertFalse(all(self.put(20000)
                              for _ in range(DISK_BYTES // 20000)))
 
@@ -351,9 +354,10 @@ class Forwarding(Case):
         send(self.local, "old", cloud)
         finish(relay)
 
-        # Today's relay takes over the session at the local broker. Release
-        # 0.2.0 subscribed there without the MQTT option No Local. Still, the
-        # message "in" must not be forwarded back to the remote broker.
+        # Today's relay resumes the session that the old relay left at the
+        # local broker. Release 0.2.0 subscribed there without the MQTT option
+        # No Local, so that broker could echo the forwarded message "in" to the
+        # relay. The message must not travel back to the remote broker.
         site = self.subscriber(self.local, name="site", topic="t/#")
         relay = self.forward(rig.COMMAND, "topic = t/# both")
         relay.wait_err("subscribed to", 2)
@@ -396,9 +400,10 @@ class RetainedValues(Case):
         self.publish(local, "t/same", "same", "-r")
         self.publish(self.mosquitto, "t/also", "also", "-r")
         for turn, command in enumerate((self.old, rig.COMMAND) * 2):
-            # The broker does not queue a QoS 0 message for the stopped relay.
-            # So the next relay finds this value only by comparing the broker's
-            # retained values with those that the previous relay recorded.
+            # Publish a retained value while no relay runs. It has QoS 0, so
+            # the broker does not queue it. The next relay can find it only by
+            # comparing the broker's retained values with those that the
+            # previous relay recorded.
             self.publish(brokers[turn // 2], "t/set", f"missed{turn}", "-r",
                          "-q", "0")
             relay = self.start(command)
@@ -466,8 +471,8 @@ class Receipts(Case):
             "SELECT 1 FROM outbox_owed WHERE retain = -1"), "a replaced row")
         relay.kill()
         self.assertLessEqual({"receipts/main", "streams/main"}, self.meta())
-        # Add the key that a relay leaves after it rebuilds a damaged table.
-        # The release must tolerate that key.
+        # Add the outbox_meta key that today's relay leaves after it rebuilds a
+        # damaged table. The old release must tolerate that key.
         self.db.run("INSERT INTO outbox_meta VALUES ('auto_vacuum', 1)")
         self.put_some()
         self.start_consumer(self.mosquitto)
@@ -525,7 +530,7 @@ class SourceAndPadding030(SourceAndPadding):
 class Parked(Case):
     options = {"retry_base_ms": 10, "retry_cap_ms": 20, "max_attempts": 10000}
 
-    def test_old_and_new_relay_each_send_the_held_messages_of_the_other(self):
+    def test_messages_held_by_one_release_are_sent_by_the_other_release(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         acl = Path(self.folder, "acl")
@@ -577,9 +582,9 @@ class WrongAcl(Case):
         return self.refuse(self.old, 50)
 
     def upgrade_and_roll_back(self):
-        """Runs the release, today's relay and the release again, while the
-        broker's ACL refuses every publish. Returns the last relay, which is
-        still running."""
+        """Runs the old relay, then today's relay, and then the old one again.
+        All the while, the broker's ACL refuses every publish. Returns the last
+        relay, which is still running."""
         self.begin()
         self.acl = Path(self.folder, "acl")
         self.acl.write_text("topic read #\n", "utf-8")
@@ -787,5 +792,6 @@ if __name__ == "__main__":
     test_receipts.PYTHON = test_receipts.python_with_paho()
     CAN_MOUNT = mounts.isolate()
     for one in ("0.2.0", "0.3.0", "0.4.0", released.LAST):
-        released.source(one)  # skips the file if there is no history
+        # This skips all tests if the release is not in the git history.
+        released.source(one)
     rig.main()

@@ -46,10 +46,10 @@ class PacketLimit(rig.Case):
         self.assertLess(self.peak_bytes() - before, 8 * MIB)
 
     def test_small_command_is_still_handled_after_many_huge_messages(self):
-        """mosquitto 2.0.11 counts each oversized message that it drops against
-        the client's Receive Maximum. At that maximum, it sends nothing more
-        until the client reconnects. The test therefore restarts the
-        gateway."""
+        """mosquitto 2.0.11 drops a message that is too large for the client,
+        but still counts it against the client's Receive Maximum. Once that
+        maximum is reached, the broker sends nothing more until the client
+        reconnects. The test therefore restarts the gateway."""
         self.send("huge", 5 * MIB, repeat=RECEIVE_MAXIMUM + 1)
         self.send("small", 0)
         self.firmware.end()

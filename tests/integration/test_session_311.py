@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The inbound session on mosquitto, with MQTT 3.1.1."""
+"""Tests the MQTT 3.1.1 session in which the relay receives commands from
+mosquitto."""
 import rig
 import session_cases
 
@@ -7,7 +8,7 @@ import session_cases
 class Mqtt311(session_cases.Subscriptions):
     version = 4
 
-    def test_filter_granted_at_qos0_still_brings_commands(self):
+    def test_commands_arrive_even_if_the_broker_grants_only_qos_0(self):
         broker = self.broker(lines=["max_qos 0"])
         self.start(broker, "commands=cmd/#")
         self.firmware.wait_err("filter cmd/#: granted at QoS 0", seconds=10)

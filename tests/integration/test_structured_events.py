@@ -32,10 +32,12 @@ class Events(rig.Case):
         self.db = self.database()
 
     def put(self, headers):
-        """Inserts a message with these headers, which may be JSON5. Before
-        SQLite 3.42, the trigger outbox_check refuses JSON5. With such an old
-        SQLite, this method drops the trigger for the insert. The row is then
-        the same as one that a writer with a newer SQLite would store."""
+        """Inserts a message with these headers, which may be JSON5.
+
+        Before SQLite 3.42, the trigger outbox_check refuses JSON5. On such a
+        version, this method drops the trigger during the insert. That imitates
+        a writer that has a newer SQLite.
+        """
         trigger = self.db.value(
             "SELECT sql FROM sqlite_schema WHERE name = 'outbox_check'")
         is_old = sqlite3.sqlite_version_info < (3, 42)
@@ -128,7 +130,7 @@ class Events(rig.Case):
         self.assertEqual((message.property("unit"), message.property("n")),
                          ("C", "16"))
 
-    def test_salvage_keeps_a_row_with_json5(self):
+    def test_salvage_keeps_a_row_whose_headers_are_json5(self):
         self.gateway(rig.nowhere()).end()
         self.db = self.database()
         self.put("{a:1,}")

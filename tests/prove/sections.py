@@ -4,32 +4,37 @@
 import collections
 import re
 
-# `preset` is a test preset of CMakePresets.json, and `build` is its configure
-# preset.  `size` has the environment variables that set the tests' size in the
-# release gate.  The gate runs every test with the CTest label `label`.
+# A Build describes one build configuration in which tests run:
+# - `preset`: a test preset of CMakePresets.json.
+# - `build`: the configure preset of that test preset.
+# - `size`: environment variables that set how much work the tests do in the
+#   release gate.
+# - `label`: a CTest label that adds a test to the release gate.
 Build = collections.namedtuple("Build", "preset build size label")
 PLAIN = Build("prove", "prove", {"POSTBAG_FULL": "1"}, "prove")
 ASAN = Build("asan-all", "asan", {}, "slow_asan")
 TSAN = Build("tsan-all", "tsan", {}, None)
 LARGEST = {"POSTBAG_FULL": "1", "POSTBAG_PROVE": "1"}
 
-# A section is a named group of tests.  Its field `tests` is a pattern for the
-# start of a test's name.  A test belongs to the first matching section of its
+# A section is a named group of tests. Its field `tests` is a pattern for the
+# start of a test's name. A test belongs to the first matching section of its
 # build.
 #
-# `tests/run --search` runs all tests of a section.  The release gate runs
-# fewer, to avoid repeating what CI runs at the same size.  It runs a test that
-# matches the pattern `share` or has the build's label.  It always skips a test
-# with the label `search`.
+# `tests/run --search` runs all tests of a section. The release gate runs
+# fewer, so that it does not repeat what CI has already done. The gate runs a
+# test if both of these are true:
+# - Its name matches the pattern `share`, or it has the `label` of its Build.
+# - It does not have the label `search`.
 Section = collections.namedtuple(
     "Section", "name tests about build share is_searched",
     defaults=(PLAIN, "", True))
 NONE = "$"
 
-# Each inner tuple is a round.  One ctest process runs all sections of a round
-# together, so that tests that mostly wait overlap with tests that compute.
+# Each inner tuple is a round: a group of sections that one ctest process runs
+# together. Tests that mostly wait can then overlap with tests that compute.
+#
 # Tests that run compilers get a separate round, because compilers would take
-# the CPU from the low-priority relays of other tests.  The round that fails
+# the CPU from the low-priority relays of other tests. The round that fails
 # most often comes first.
 ROUNDS = (
     (Section("simulation", "sim_", "simulated device lifetimes with faults"),

@@ -4,8 +4,8 @@
  *
  *   gateway DB uri=... client_id=... [option=value ...]
  *
- * It accepts the options of the engine, the Paho transport and trouble.h, and
- * these:
+ * It accepts the options of the engine, of the Paho transport and of trouble.h.
+ * It also has these options of its own:
  *
  *   work=N       commit N transactions, each with one row in the table state
  *                and one message (payload: the row's n; key: one of four)

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Runs the steps of a guide in the documentation as its reader would, in one
-shell.
+"""Tests a guide in the documentation by following its steps in one shell, as a
+reader would.
 
-A code block that follows the words "as `NAME`:" is saved as the file NAME.
-Each command of an `sh` block must succeed.  But a command that has a comment
-is repeated until its output contains the comment's words.
+- A code block that follows the words "as `NAME`:" is saved as the file NAME.
+- In an `sh` block, a command without a comment must succeed.
+- A comment after a command gives the expected output. That command is repeated
+  until its output contains the comment's words.
 """
 import contextlib
 import os

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: MIT
-"""The two ends of an emulated link.  One is a server, and the other is either
-Postbag or a mosquitto bridge.
+"""The programs at the two ends of an emulated link. One end is the server. The
+other is the device, which runs either Postbag or a mosquitto bridge.
 
-Both ends use mutual TLS 1.3 with RSA 2048.  The server sends three
-certificates.  Each payload contains a name, as "n":"NAME", and the server
-records when each name arrives."""
+The ends use mutual TLS 1.3 with RSA 2048. The server sends a chain of three
+certificates.
+
+Each payload contains a name, as "n":"NAME", which identifies the message. The
+server records when each name arrives.
+"""
 import base64
 import collections
 import configparser
@@ -34,9 +37,10 @@ def make_certificates(folder):
         ("client", "root", "extendedKeyUsage=clientAuth"),
     ):
         signer = f"-CA {issuer}.pem -CAkey {issuer}.key" if issuer else ""
-        # A certificate from a public CA is larger, because it has URLs and
-        # policies.  The extension nsComment pads this certificate to that
-        # size.
+        # A certificate from a public CA is larger than a bare test
+        # certificate, because it has URLs and policies. To get a realistic
+        # size, pad all but the client's certificate with the extension
+        # nsComment.
         comment = "x" * (1 if name == "client" else 430)
         subprocess.run(
             f"openssl req -config /dev/null -x509 -newkey rsa:2048 -nodes "
@@ -93,7 +97,8 @@ class Client:
             )
             + wire.packet(
                 wire.SUBSCRIBE,
-                2,  # QoS 0, No Local
+                2,
+                # The last byte asks for QoS 0 and No Local.
                 b"\0\1\0" + wire.text(topic) + b"\4",
             )
         )
@@ -218,10 +223,13 @@ topic gw/7/cmd/# in 1
 
 
 class Postbag(End):
-    """A Postbag relay.  `file` names its configuration file in port/dist.  The
-    name "default" selects the default options, but with urgent replies.
-    PERIODS lists the intervals that determine the relay's data use.  Each
-    interval is divided by `speed`, to shorten a measurement."""
+    """A Postbag relay. `file` names its configuration file in port/dist. If
+    `file` is "default", the relay uses the default options, except that its
+    replies are urgent.
+
+    PERIODS lists the intervals that determine the relay's data use. Each
+    interval is divided by `speed`, to shorten a measurement.
+    """
 
     PERIODS = (
         ("mqtt", "keepalive_s", "60s"),

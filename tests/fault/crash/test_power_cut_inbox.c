@@ -21,8 +21,8 @@
 
 /* ---- data that must be durable ------------------------------------------ */
 
-/* An SQL query for data that must be durable. Once it is recorded, it must return 1
- * after every power cut. */
+/* An SQL query that counts an inbox row that must be durable. Once promise() has
+ * recorded the query, it must return 1 after every later power cut. */
 struct promise {
     char sql[200];
 };
@@ -160,7 +160,8 @@ static void end(struct inbox_cut *b)
     power_cut_end(b->cut);
 }
 
-/* Delivers a command. It counts as acknowledged when this returns. */
+/* Delivers a command, which then counts as acknowledged. Records that its inbox
+ * rows must survive every later power cut. */
 static void deliver(struct inbox_world *w, int command)
 {
     const struct command *c = &commands[command];
@@ -311,7 +312,7 @@ static void accept_all(struct power_cut *c)
 
     begin(&b, c);
     deliver(b.before, OPEN);
-    deliver(b.before, SHUT); /* SHUT is version 3, so it waits for LOCK */
+    deliver(b.before, SHUT); /* version 3: waits for LOCK, version 2 */
     deliver(b.before, OPEN);
     deliver(b.before, LAMP);
     deliver(b.before, OTHER);
@@ -337,9 +338,10 @@ static void die_in_sync(struct inbox_cut *b, unsigned process, int command)
     lay_down(b->before);
 }
 
-/* Two processes in turn are killed while they sync the command LAST. The command is
- * then in the file, but not durable. A third process receives it again, and must
- * sync the file before it acknowledges the command. */
+/* One process is killed while it syncs the command LAST, and then a second one is
+ * killed in the same way. The command is now in the file, but not durable. A third
+ * process receives the command again, and must sync the file before it acknowledges
+ * the command. */
 static void accept_after_kills(struct power_cut *c)
 {
     struct inbox_cut b;
@@ -371,7 +373,7 @@ static void handle_commands(struct power_cut *c)
     begin(&b, c);
     w = b.before;
     deliver(w, OPEN);
-    deliver(w, SHUT); /* SHUT is version 3, so it waits for LOCK */
+    deliver(w, SHUT); /* version 3: waits for LOCK, version 2 */
     deliver(w, LAMP);
     work(w);
     checkpoint(w);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Power cuts while the housekeeper purges and checkpoints: see outbox_cut.h. */
+/* Tests power cuts while the housekeeper purges the log or checkpoints the WAL.
+ * outbox_cut.h describes the checks. */
 #include "outbox_cut.h"
 
 #include <sqlite3.h>
@@ -11,12 +12,13 @@ static int64_t rows(struct outbox_cut *b)
     return sql_get(b->before.t.app, "SELECT count(*) FROM outbox");
 }
 
-/* Every 256th outbox row stores a running total of the bytes put. A purge must end
- * at a row with such a total. So a test must put more than SUMMED rows, or nothing
- * would be purged. */
+/* A running total of the bytes put is stored for every 256th outbox row. A purge
+ * can only delete rows up to a row that has such a total. So a test must put more
+ * than SUMMED rows, or nothing would be purged. */
 enum { SUMMED = 256 };
 
-/* A restarted relay purges the settled rows as soon as its housekeeping starts. */
+/* Scenario: the relay settles its rows and restarts. It then purges those rows as
+ * soon as its housekeeping starts. */
 static void purge(struct power_cut *c)
 {
     struct outbox_cut b;

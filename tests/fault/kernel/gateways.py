@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""A qemu guest that runs one firmware per file system, and their back end on
-the host.
+"""Runs test firmware in a qemu guest, with its back end on the host.
 
-The file systems share one guest, because a boot takes longer than the work
-between two power cuts.
+The guest runs one firmware on each file system under test. They all share one
+guest to save time, because a boot takes longer than the work between two power
+cuts.
 """
 import collections
 import json
@@ -32,8 +32,9 @@ class Loss(AssertionError):
 
 
 class Gateway:
-    """The host's record of one firmware in the guest: its reported commits,
-    its received messages and the commands sent to it."""
+    """The host's record of one firmware in the guest. It has the commits that
+    the firmware reported, the messages that arrived from it, and the commands
+    that were sent to it."""
 
     def __init__(self, medium):
         self.medium, self.name = medium, medium.name
@@ -41,9 +42,10 @@ class Gateway:
         self.committed = 0
         self.refusals = 0  # failed transactions since the last commit
         self.has_subscribed = False
-        # Maps each counter value to the ids of the messages that carried it.
+        # Each commit raises the firmware's counter and puts a message with the
+        # new value. This maps each value to the message ids that carried it.
         self.ids = collections.defaultdict(set)
-        self.stored = set()  # the received seqs, which receipts confirm
+        self.stored = set()  # the seqs that the back end will confirm
         self.discarded = set()
         self.commands = []
         self.replies = set()

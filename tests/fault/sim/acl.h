@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The broker's ACL.  While it is wrong, it denies some or all topics with the
- * reason 0x87, which needs MQTT 5.
+ * Simulates a misconfigured ACL on the broker. Until the ACL is corrected, the
+ * broker denies some or all topics with the reason code 0x87. Reason codes need
+ * MQTT 5, so episodes on MQTT 3.1.1 never get this fault.
  */
 #ifndef POSTBAG_SIM_ACL_H
 #define POSTBAG_SIM_ACL_H
@@ -25,26 +26,28 @@ enum acl_denial_mode {
 };
 
 struct acl {
-    /* If bit i is set, the topics whose number is i modulo 4 are denied. */
+    /* A bit mask of the denied topics. Topic number n is denied if bit n % 4 is
+     * set. */
     uint32_t denied;
     enum acl_denial_mode denial_mode;
-    /* The port reports little free space, until the ACL is corrected. */
+    /* If set, the simulated port reports little free disk space. Correcting the ACL
+     * clears this flag. */
     int is_disk_tight;
 };
 
 /* Toggles the broker's ACL: corrects it if it denies topics, and otherwise makes
  * it deny random ones. */
 void acl_inject(struct world *w, enum sim_event fault);
-/* Sets is_disk_tight once many messages are held while the ACL is wrong. The
- * held messages then exceed the disk space that is allowed for them. Does
- * nothing in an episode whose tight_bytes is 0. */
+/* Makes the disk nearly full (is_disk_tight) once the wrong ACL has caused many
+ * held messages. Those messages then exceed the disk space that is allowed for
+ * them. Does nothing if the episode's parameter tight_bytes is 0. */
 void acl_step(struct world *w);
 void acl_correct(struct world *w);
 int acl_denies(const struct world *w, const struct message *m);
-/* Returns 1 if the relay may be sending m as a probe, ahead of its turn. That
- * is possible when the disk is nearly full and m's seq exceeds the cursor by
- * more than the option `window`. The relay may send such a message again when
- * its turn comes. */
+/* Returns 1 if a send of m may be a probe. On a nearly full disk, the relay may
+ * pick a probe from far ahead in the log, and send that message again when its turn
+ * comes. "Far ahead" means that m's seq exceeds the cursor by more than the option
+ * `window`. */
 int acl_may_be_probe(const struct world *w, const struct message *m);
 /* Plans the broker's answer to a packet that the ACL denies. Call it before the
  * packet is added to wire->flights. */

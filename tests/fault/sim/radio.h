@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A mock of a slow radio link and its broker. It runs on the virtual clock of
- * relay.h. The link is one queue with a data rate and a round-trip time, and it has
- * outages. It has no packet loss and no TCP congestion control.
+ * A mock of a slow radio link and its broker, on the virtual clock of relay.h.
  *
- * Two topics make the broker hang up. For "oversize", it hangs up at the first byte
- * of the packet. For "poison", it hangs up at the last byte.
+ * The link is one queue with a data rate and a round-trip time. It has outages, but
+ * no packet loss and no TCP congestion control.
+ *
+ * The broker hangs up on a message with one of these topics:
+ * - "oversize": as soon as the packet begins to arrive;
+ * - "poison": after the whole packet has arrived.
  */
 #ifndef POSTBAG_SIM_RADIO_H
 #define POSTBAG_SIM_RADIO_H
@@ -16,7 +18,8 @@
 /* What an outage does to the connection. */
 enum outage {
     OUTAGE_SILENT,
-    /* Like OUTAGE_SILENT, but a proxy has acknowledged all bytes sent. */
+    /* Packets vanish without a reset, as in OUTAGE_SILENT. But a proxy acknowledges
+     * the bytes, so the device sees no stalled transfer. */
     OUTAGE_BEHIND_PROXY,
     OUTAGE_RESET_AT_START,
     OUTAGE_RESET_AT_END, /* a NAT has forgotten the connection */
@@ -30,14 +33,17 @@ struct radio {
     /* Set these before radio_start. */
     int64_t rate; /* bytes per second */
     int64_t rtt_ms;
-    /* The length of each period with and without coverage. Each varies by a
-     * quarter. With down_ms 0 there are no outages. */
+    /* How long each period with coverage (up_ms) and each outage (down_ms) lasts.
+     * The lengths vary randomly by up to 25 %. If down_ms is 0, there are no
+     * outages. */
     int64_t up_ms, down_ms;
     enum outage outage;
     /* How many bytes of an "oversize" message the broker's kernel acknowledges
      * before the broker hangs up. */
     uint64_t buffer_bytes;
-    int has_nagle; /* the broker sends PUBACKs once per round trip */
+    /* If set, Nagle's algorithm makes the broker collect its PUBACKs, and send them
+     * only once per round trip. */
+    int has_nagle;
 
     int64_t acked_bytes;
 
@@ -47,8 +53,8 @@ struct radio {
     int64_t change_ms, connack_ms, free_us;
     size_t next; /* index of the oldest packet without a result */
     struct {
-        /* When the acknowledgements of the packet's first and last byte
-         * arrive. */
+        /* The times at which the device gets the TCP acknowledgements for the
+         * packet's first byte and for its last byte. */
         int64_t first_ms, last_ms;
         int64_t bytes;
     } packets[FAKE_SENDS];

@@ -62,9 +62,9 @@ PLAIN_CASE(test_invariants_hold_when_messages_wait_for_a_fuller_batch)
         .marks = {BATCHED, SIM_EVENTS}});
 }
 
-/* Sets up a broker whose ACL wrongly denies topics. The backlogs are longer than
- * the number of rows that the relay reads ahead. All other faults are made
- * rarer. */
+/* Sets up an episode in which the broker's ACL wrongly denies topics. The backlog
+ * gets longer than the relay's look-ahead. Most other kinds of fault are switched
+ * off at random. */
 static void tune_acl(struct params *p, struct rng *l)
 {
     episode_tune_acl(p, l);
@@ -128,8 +128,8 @@ static int missing(uint64_t least)
 {
     int count = 0;
 
-    /* Check only the kinds of event up to QUIET. The later kinds occur only with
-     * batches or a wrong ACL, and other tests cover them. */
+    /* Check the values of enum sim_event only up to QUIET. The events after QUIET
+     * occur only with batches or a wrong ACL, and other tests cover them. */
     for (int i = 0; i <= QUIET; i++)
         count += all.count[i] < least;
     return count;

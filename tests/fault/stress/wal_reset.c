@@ -1,24 +1,25 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Checks the guard against the WAL-reset bug of SQLite before 3.51.3. The relay
- * checkpoints while writers commit at full speed. Afterwards, no committed row
- * may be missing and no page may be damaged.
+ * checkpoints while writers commit at full speed. Afterwards, no committed row may
+ * be missing and no page may be damaged.
  *
  * Usage: wal_reset alone|foreign|hostile [SECONDS]
  *
- * One thread of this process writes. It puts each message through
- * postbag_begin, and its other transactions bypass the gate, as an
- * application's may. With "foreign", a second process writes by plain SQL with
- * default settings, and runs its own checkpoints. With "hostile", that process
- * also never waits for a sync.
+ * The first argument selects the writers:
+ * - alone: one thread of this process writes. It uses postbag_begin for the
+ *   transactions that put a message. Its other transactions use plain SQL and so
+ *   bypass the gate, as an application's transactions may.
+ * - foreign: a second process also writes. It uses plain SQL with default settings,
+ *   and runs its own checkpoints.
+ * - hostile: like foreign, but the second process never waits for a sync.
  *
- * The transport acknowledges at once and the thread does not sync, because only
- * the race matters here. Checkpoints are delayed at the critical point
- * (late_checkpoint.h); without that, the race took minutes to show on some
- * machines.
+ * Only the race matters here, so the transport acknowledges at once and the writing
+ * thread does not sync. late_checkpoint.h delays each checkpoint at the critical
+ * point. Without that delay, the race can take minutes to occur.
  *
- * The negative controls are builds whose checkpointer lacks the guard
- * (unguard.py). There this program must find damage, and exit with code 2.
+ * As a control, unguard.py makes builds whose checkpointer lacks the guard. In
+ * those builds, this program must find damage and exit with code 2.
  */
 #include <errno.h>
 #include <pthread.h>
@@ -185,8 +186,8 @@ static void *write_on(void *arg)
 
 struct foreign {
     pid_t pid;
-    /* Pipes: `go` signals that the database exists, and `answer` returns the
-     * counts. */
+    /* Two pipes. On `go`, the parent tells the child that the database exists. On
+     * `answer`, the child reports how many commits and puts it made. */
     int go[2], answer[2];
 };
 

@@ -70,9 +70,9 @@ static int make_ids(struct torture *t)
     return err;
 }
 
-/* A commit that returned EIO may still have taken effect. After such a commit, this
- * function looks for its first message with postbag_find, and returns 1 if the
- * message is stored. */
+/* Returns 1 if a commit that returned EIO has taken effect nevertheless. To find
+ * out, it looks for the transaction's first message with postbag_find. Returns 0 if
+ * no commit is in doubt. */
 static int is_settled(struct torture *t, int *err)
 {
     int stored = 0;

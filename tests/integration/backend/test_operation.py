@@ -74,7 +74,7 @@ class Case(workers.Case):
 
 
 class Short(Case):
-    def test_worker_reports_its_work_in_metrics_web_page_and_log(self):
+    def test_worker_activity_shows_in_the_metrics_the_page_and_the_log(self):
         worker = self.worker(f"--listen={self.port}", "--alone",
                              "--handler=app:handle")
         self.wait_probe(200)

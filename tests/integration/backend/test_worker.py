@@ -27,7 +27,7 @@ RELEASE = "8f005116"  # the git commit of release 0.4.0
 
 
 class Short(workers.Case):
-    def test_worker_run_as_in_the_readme_loses_no_message_at_a_restart(self):
+    def test_worker_with_the_readme_options_loses_nothing_in_a_restart(self):
         first = pages.blocks(pages.read("port/backend/README.md"), "sh")[0]
         mode = re.findall("--alone", first)
         self.assertEqual(self.worker(*mode).end(), 0)
@@ -51,7 +51,7 @@ class Short(workers.Case):
         self.assertEqual([each["state"] for each in self.workers()],
                          ["absent"])
 
-    def test_second_back_end_steals_no_messages_and_both_log_a_warning(self):
+    def test_two_back_ends_each_get_all_messages_and_warn_of_each_other(self):
         first = self.worker("--alone")
         second = self.worker(url="backend.db")
         self.relay("a", self.mosquitto.uri(), [b"x"] * 20, RECEIPTS)
@@ -72,7 +72,7 @@ class Short(workers.Case):
         self.wait_count("staging.postbag_message", 20)
         staging.end()
 
-    def test_worker_sends_commands_within_receive_maximum_with_an_expiry(self):
+    def test_commands_in_flight_never_exceed_the_brokers_receive_maximum(self):
         mock = self.fake_broker("recvmax=10", "hold=1")
         self.worker("--alone", uri=mock.uri())
         mock.tell("publish gw/a/data x")
@@ -113,7 +113,7 @@ class Long(workers.Case):
             self.assertEqual(each.end(), 0)
             self.assertNotIn("another back end", each.err())
 
-    def test_worker_postpones_a_message_that_ends_its_database_session(self):
+    def test_message_is_postponed_if_its_database_session_times_out(self):
         self.worker(STORE, "--alone", url=self.url + "&options="
                     "-cidle_in_transaction_session_timeout%3D500")
         self.feed("sleep 0.8", *"x" * 49)
@@ -147,10 +147,10 @@ class Long(workers.Case):
         self.assertEqual(worker.popen.wait(), 0)
 
     def test_each_message_is_applied_once_although_handlers_deadlock(self):
-        """The handlers of several workers deadlock. Each worker handles many
-        messages in one transaction, which takes longer than PostgreSQL's
-        deadlock_timeout. If the workers retried whole transactions, they would
-        keep aborting each other."""
+        """Makes the handlers of several workers deadlock. Each worker handles
+        many messages in one transaction, and such a transaction lasts longer
+        than PostgreSQL's deadlock_timeout. So the workers would abort each
+        other for ever if they simply repeated the whole transaction."""
         self.server.sql("CREATE TABLE total AS SELECT 0 AS n, name"
                         " FROM generate_series(0, 999) AS name")
         self.call("init", "--db", self.url)
@@ -245,7 +245,7 @@ class Long(workers.Case):
         self.wait_count("postbag_message WHERE payload = 'x'", 1)
         self.assertEqual(self.count("postbag_message"), 1)
 
-    def test_worker_reports_a_mock_broker_without_shared_subscriptions(self):
+    def test_worker_logs_that_the_broker_lacks_shared_subscriptions(self):
         server = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         server.settimeout(rig.WAIT_S)
         worker = self.worker(
@@ -284,8 +284,9 @@ class Long(workers.Case):
 
         def is_reported():
             put(1)
-            # Let the relay become idle, so that it saves its `floor`: the
-            # sequence number up to which it needs no more receipts.
+            # The back end detects the loss from the relay's `floor`, the seq
+            # up to which the relay needs no more receipts. Let the relay
+            # become idle, so that it saves its `floor`.
             time.sleep(1.5)
             return "lost_confirmed" in self.call("status")
         rig.wait_for(is_reported, "the loss is reported")

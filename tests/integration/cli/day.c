@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A gateway on a simulated clock, for test_day.py.  The configuration reader,
- * the engine, its files and `postbag check` are real.  The broker and the back
- * end are scripted, and answer after a second.
+ * Runs a gateway on a simulated clock, for test_day.py. The configuration reader,
+ * the engine, its files and `postbag check` are real. The broker and the back end
+ * are mocks that answer after a second.
  *
  *     test_day FILE RUN_DIR BACK_END READING_S CHECK_S RUN_S [OFF_S RUN_S]...
  *
- * BACK_END is confirms, denies or absent. Each output line starts with the
- * simulated second. Then comes either "check" and its result, or a published
- * topic. For a health message, the payload follows the topic.
+ * FILE is the configuration. BACK_END is the word "confirms", "denies" or "absent".
+ * The gateway puts a reading every READING_S seconds, and is checked every CHECK_S
+ * seconds. It runs for RUN_S seconds, and is off for OFF_S seconds.
+ *
+ * Each output line starts with the simulated second. Then comes either "check" and
+ * its result, or a published topic. For a health message, the payload follows the
+ * topic.
  */
 #include <sqlite3.h>
 #include <stdlib.h>

@@ -117,7 +117,7 @@ class Bytes(Case):
         return far.size / 100
 
     @LONG
-    def test_raw_envelope_sends_at_most_5_percent_more_than_a_bridge(self):
+    def test_raw_envelope_uses_at_most_5_percent_more_data_than_a_bridge(self):
         self.begin()
         sizes = {}
         for envelope in ("cloudevents", "raw"):
@@ -145,7 +145,7 @@ class Check(Case):
         self.assertEqual(result.returncode, code, result.err)
         return result.err
 
-    def test_a_qos_0_rule_gets_a_warning_without_drop_qos0(self):
+    def test_qos_0_rule_causes_a_warning_unless_drop_qos0_is_set(self):
         for rule in ("a/# out 0", "a/# in", "a/#"):
             self.assertRegex(self.judge(rule), "rule a/# .*QoS 0.*drop_qos0")
         self.assertNotIn("the rule", self.judge("a", forward="drop_qos0 = 1"))

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The command connects directly where the environment asks for no proxy."""
+"""Tests that the `postbag` command connects directly to a broker if the
+environment, such as no_proxy, exempts that broker from the HTTP proxy."""
 import unittest
 
 from harness import OK, USAGE, RelayCase
@@ -38,7 +39,7 @@ uri = {uri}
                                no_proxy="127.0.0.1")
         self.assertIn("broker of main: MQTT 5", result.out)
 
-    def test_no_proxy_ignores_a_trailing_dot_in_the_brokers_host_name(self):
+    def test_host_name_with_a_trailing_dot_matches_the_no_proxy_list(self):
         config = self.write("dot.ini", f"[postbag]\ndb = {self.db}\n"
                             "[mqtt]\nuri = tcp://a.example.org.\n", 0o600)
         for no_proxy, code in (("example.org", OK), (".", USAGE)):

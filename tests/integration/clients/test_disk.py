@@ -88,7 +88,7 @@ for (let i = 0; i < %d; i++)
   postbag.transaction(db, () => postbag.put(db, "t", %r));
 """
 
-    def test_a_file_that_is_mounted_without_its_folder_is_refused(self):
+    def test_database_file_bind_mounted_without_its_folder_is_refused(self):
         inside = Path(self.folder, "alone.db")
         inside.touch()
         mounts.mount(self.db_path, str(inside), flags=mounts.MS_BIND)

@@ -70,7 +70,7 @@ class Sqlite3(Case):
             self.assert_atomic(lambda: own,
                                lambda db: put(db) or db.execute(INSERT))
 
-    def test_transaction_block_is_atomic_in_each_mode_that_it_accepts(self):
+    def test_transaction_block_is_atomic_in_each_supported_sqlite3_mode(self):
         for mode in IMPLICIT + EXPLICIT:
             self.assert_atomic(
                 lambda: postbag.transaction(self.connect(**mode)),
@@ -123,7 +123,7 @@ class Sqlite3(Case):
                 put(db)
         self.assert_both(3)
 
-    def test_put_works_where_attach_is_forbidden(self):
+    def test_put_works_on_a_connection_that_forbids_sql_attach(self):
         with self.connect() as db:
             db.set_authorizer(lambda action, *_: sqlite3.SQLITE_DENY * (
                 action == sqlite3.SQLITE_ATTACH))
@@ -142,7 +142,7 @@ class Sqlite3(Case):
         self.assertEqual(db.execute("SELECT state FROM inbox, outbox")
                          .fetchall(), [("done",)])
 
-    def test_put_works_on_a_mock_of_a_system_that_is_not_linux(self):
+    def test_put_works_without_the_boot_id_and_boot_clock_of_linux(self):
         subprocess.check_output([
             *self.PROGRAM, "-c", "import pathlib, postbag, sys, time\n"
             "pathlib.Path.read_text = lambda *_: open('')\n"
@@ -152,7 +152,7 @@ class Sqlite3(Case):
         self.assertEqual(self.db.rows("SELECT boot, mono_ms FROM outbox"),
                          [(None, None)])
 
-    def test_python_and_c_puts_agree_on_boot_and_uptime_under_seccomp(self):
+    def test_python_and_c_use_the_same_boot_id_and_clock_under_seccomp(self):
         os.environ["POSTBAG"] = rig.COMMAND
         import test_boot_state as boot
         in_c = [rig.COMMAND, "put", self.db_path, "t", "-m", "x"]

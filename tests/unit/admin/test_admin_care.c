@@ -15,7 +15,9 @@ struct world {
     struct tempdb t;
     struct postbag_admin *a;
     char reports[1024];
-    int end_at; /* the callback with this number returns 7; if 0, all succeed */
+    /* If this is n, the n-th call of a callback fails with the code 7. If it is 0,
+     * all calls succeed. */
+    int end_at;
 };
 
 static struct postbag_admin *open_admin(const char *path, unsigned writable)
@@ -386,7 +388,8 @@ CASE(test_vacuum_refuses_a_database_in_use)
     assert_ok(verify(w));
 }
 
-/* While a DB_ALONE connection is open, no other connection can open. */
+/* The mode DB_ALONE is exclusive. While a connection is open in that mode, opening
+ * another one fails. */
 CASE(test_exclusive_connection_locks_others_out)
 {
     struct db alone;
@@ -405,7 +408,7 @@ CASE(test_exclusive_connection_locks_others_out)
     postbag__db_close(&other);
 }
 
-CASE(test_vacuum_without_an_outbox_is_refused)
+CASE(test_vacuum_refuses_a_database_that_has_no_outbox)
 {
     struct tempdb strange;
     struct world other;

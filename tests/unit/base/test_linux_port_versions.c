@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* A program that was built for release 0.1.0 may copy the Linux port's struct,
- * including the field struct_size. Its copy has only the fields of 0.1.0. So the
- * struct_size that the library gives to that program must not cover any newer
- * field. */
+/*
+ * Tests that the Linux port reports the right struct_size to programs that were
+ * built for earlier releases.
+ *
+ * Such a program may copy the port's struct, including struct_size. Its copy has
+ * only the fields of its own release. If struct_size also covered newer fields, the
+ * library would read past the end of that copy.
+ */
 #include "postbag/linux.h"
 #include "unit.h"
 
@@ -14,7 +18,7 @@ PLAIN_CASE(test_new_programs_get_the_whole_port_struct)
 
 #undef postbag_linux_port
 
-PLAIN_CASE(test_old_binaries_get_the_port_struct_size_of_their_release)
+PLAIN_CASE(test_old_programs_get_the_struct_size_that_their_release_had)
 {
     const struct postbag_port *port = postbag_linux_port();
 

@@ -158,7 +158,7 @@ CASE(test_plain_sql_puts_leave_space_for_alarms_and_commands)
     assert_reserve();
 }
 
-CASE(test_insert_with_a_boot_timestamp_is_also_refused_on_a_full_disk)
+CASE(test_full_disk_refuses_a_plain_insert_even_if_it_sets_the_boot_column)
 {
     start_on(8);
     go_offline();
@@ -343,25 +343,26 @@ CASE(test_backlog_is_kept_if_other_files_fill_the_disk)
     assert_int_equal(lost("*"), 0);
 }
 
-/* The writer's automatic checkpoints are off, as earlier releases required. */
-CASE(test_relay_recovers_after_small_puts_fill_the_disk_with_wal)
+/* In this test, the writer's automatic checkpoints are off. Earlier releases
+ * required that setting. */
+CASE(test_relay_recovers_after_the_wal_of_small_puts_fills_the_disk)
 {
     assert_full_wal_recovers(32, 0, BULK_SQL(65));
 }
 
-CASE(test_relay_recovers_after_large_puts_fill_the_disk_with_wal)
+CASE(test_relay_recovers_after_the_wal_of_large_puts_fills_the_disk)
 {
     assert_full_wal_recovers(8, 0, BULK_SQL(60000));
 }
 
-CASE(test_relay_recovers_after_the_wal_fills_the_disk_despite_autocheckpoints)
+CASE(test_relay_recovers_if_the_wal_fills_the_disk_with_autocheckpoints_on)
 {
     assert_full_wal_recovers(24, 1000, BULK_SQL(60000));
 }
 
-/* The WAL fills the disk while the relay is stopped. The relay keeps a spare file
- * to reserve space for a checkpoint. It must recover even if that file is smaller
- * than the WAL. */
+/* The WAL fills the disk while the relay is stopped. To recover, the next relay
+ * needs space for a checkpoint, which the spare file reserves. The relay must
+ * recover even if the spare file is smaller than the WAL. */
 CASE(test_relay_recovers_after_it_stopped_on_a_nearly_full_disk)
 {
     static const struct {
@@ -378,8 +379,8 @@ CASE(test_relay_recovers_after_it_stopped_on_a_nearly_full_disk)
             run_ms(100);
         }
         stop_cleanly();
-        /* This checkpoint truncates the database file, which frees the file's
-         * preallocated space. The puts below can then fill that space with WAL
+        /* This checkpoint truncates the database file, and so releases the file's
+         * preallocated space. The puts below then make the WAL grow into that space
          * too. */
         sql_run(dev.t.app, "INSERT INTO own VALUES (1); PRAGMA wal_checkpoint");
         assert_true(repeat(BULK_SQL(60000)) >= 2);
@@ -389,9 +390,9 @@ CASE(test_relay_recovers_after_it_stopped_on_a_nearly_full_disk)
     }
 }
 
-/* The relay reserves disk space for checkpoints in a spare file. With a large
- * max_payload, that file stays small even on an empty disk. Puts must work in spite
- * of the small reserve. */
+/* The spare file reserves disk space for checkpoints. With a large max_payload, the
+ * relay keeps that file small even on an empty disk. A small spare file must not
+ * stop puts from using half of the disk after the relay has stopped. */
 CASE(test_puts_can_use_half_of_the_disk_while_the_relay_is_stopped)
 {
     make_device(14, 0);
@@ -422,14 +423,15 @@ CASE(test_puts_can_use_most_of_the_disk_if_no_relay_has_run)
     assert_recovers();
 }
 
-CASE(test_application_can_empty_its_table_that_filled_the_disk)
+CASE(test_application_can_empty_its_own_table_after_filling_the_disk)
 {
     start_on(16);
     fill_own_table(10);
     empty_own_table();
 }
 
-/* The application keeps trying to insert into its own table for twelve hours. */
+/* For twelve hours, the application keeps filling the disk with its own table.
+ * After a purge, there must still be enough space to empty that table. */
 CASE(test_purge_recovers_a_disk_that_was_full_for_hours)
 {
     start_on(8);
@@ -447,7 +449,7 @@ CASE(test_database_file_shrinks_after_the_backlog_is_sent)
     assert_in_range(file_after_a_drain(), 1, MIB);
 }
 
-CASE(test_preallocated_file_keeps_its_size_after_a_drain)
+CASE(test_preallocated_database_does_not_shrink_after_the_backlog_is_sent)
 {
     make_device(64, 1);
     sql_run(dev.t.app,

@@ -63,8 +63,9 @@ CASE(test_version_rules_of_one_consumer_do_not_affect_another)
     expect_states(d, "b", "due dead dead deferred");
 }
 
-/* Consumer "b" defers both commands of version 3, because version 2 is missing.
- * When that wait times out, its rule against repeats must still apply. */
+/* Two commands have version 3. Consumer "b" defers both, because version 2 is
+ * missing. When the wait for version 2 times out, "b" must handle the first command
+ * and refuse the second as a repeat. */
 CASE(test_version_rules_also_apply_to_deferred_commands)
 {
     int did = 1;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A bookmark lets the search for the next due command skip commands that are known
- * to be waiting. The search must find the same command with and without it.
+ * Tests the bookmark, which speeds up the search for the next due command. It lets
+ * the search skip commands that are known to be waiting. The search must find the
+ * same command with and without a bookmark.
  */
 #include "inbox/bookmark.h"
 #include "inbox/inbox_repair.h"
@@ -106,7 +107,7 @@ CASE(test_search_finds_the_same_command_with_and_without_a_bookmark)
     }
 }
 
-CASE(test_search_notices_a_row_deleted_by_plain_sql_within_a_minute)
+CASE(test_blocked_command_is_found_a_minute_after_sql_deletes_its_blocker)
 {
     block_a_key();
     sql_run(w->t.db.handle, "DELETE FROM inbox WHERE arrival = 1");

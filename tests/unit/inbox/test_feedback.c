@@ -84,8 +84,9 @@ static int64_t dead_in_a_loop(struct engine_fixture *d)
 }
 
 /*
- * inbox_loop_limit is 16. The handler runs 18 times: once for the original command,
- * 16 times within the limit, and one last time that exceeds it.
+ * inbox_loop_limit is 16. The handler runs once for the original command, and 16
+ * times for messages that come back within the limit. It runs once more before the
+ * engine ends the loop, which makes 18 runs.
  */
 CASE(test_feedback_loop_ends_at_inbox_loop_limit)
 {
@@ -96,14 +97,14 @@ CASE(test_feedback_loop_ends_at_inbox_loop_limit)
     assert_int_equal(times_logged("gets our own output as a command"), 1);
 }
 
-CASE(test_loop_that_repeats_its_payload_reaches_the_limit_eight_times_sooner)
+CASE(test_feedback_loop_is_ended_sooner_if_its_payload_never_changes)
 {
     open_loop(d, publish, 1, 0);
     assert_int_equal(run_loop(d), 1 + 16 / 8 + 1);
     assert_int_equal(dead_in_a_loop(d), 1);
 }
 
-CASE(test_loop_of_commands_without_ids_is_ended)
+CASE(test_feedback_loop_is_ended_even_if_its_commands_have_no_ids)
 {
     d->c.envelope = "raw";
     d->c.no_identity = "unprotected";
@@ -124,7 +125,7 @@ CASE(test_loop_that_doubles_its_messages_on_each_run_is_ended)
     assert_true(dead_in_a_loop(d) > 1);
 }
 
-CASE(test_commands_that_only_share_the_payload_of_our_output_are_not_a_loop)
+CASE(test_command_with_the_payload_of_a_sent_message_is_not_taken_for_a_loop)
 {
     open_loop(d, publish, 1, 0);
     for (int i = 0; i < 10; i++) {
@@ -143,7 +144,7 @@ CASE(test_commands_that_only_share_the_payload_of_our_output_are_not_a_loop)
     assert_int_equal(times_logged("our own output"), 0);
 }
 
-CASE(test_loop_through_a_consumer_that_pulls_commands_is_ended)
+CASE(test_feedback_loop_is_also_ended_if_the_consumer_pulls_its_commands)
 {
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
     struct postbag_writer *w = open_writer(d, NULL);
@@ -209,7 +210,7 @@ static enum postbag_outcome reply(
     return POSTBAG_DONE;
 }
 
-CASE(test_duplicate_gets_no_reply_if_its_response_topic_is_its_own_topic)
+CASE(test_duplicate_command_gets_no_reply_on_the_topic_that_it_arrived_on)
 {
     struct postbag_frame f = {.topic = "cmd/a",
         .payload = "{\"id\":1}",
@@ -242,9 +243,10 @@ static void arrive_with_sequence(
 }
 
 /*
- * The engine cannot end a feedback loop that passes through another program. It can
- * only log a warning. It does so when many commands carry the device's own stream
- * id, which shows that they began as this device's messages.
+ * The engine cannot end a feedback loop that passes through another program, but it
+ * can warn of one. A command that carries the device's own stream id began as a
+ * message of this device. The engine logs the warning when many such commands
+ * arrive.
  */
 CASE(test_engine_warns_of_a_loop_when_many_of_its_own_messages_come_back)
 {

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Each crash of a handler uses one of its command's attempts, until the command is
- * dead. Other commands continue. A crash is counted only if the worker has
- * committed the attempt before calling the handler. Once a handler has run without
- * crashing, the worker usually skips that extra commit.
+ * Tests command handlers that crash the process. Each crash uses one of the
+ * command's attempts, until the command is dead. Other commands are still handled.
+ *
+ * A crash can be counted only if the worker commits the attempt count before it
+ * calls the handler. That costs an extra commit. So the worker usually skips it
+ * once the handler has run without crashing.
  */
 #include "file_limit.h"
 #include "inbox_child.h"
@@ -83,9 +85,11 @@ CASE(test_crashing_command_does_not_block_other_commands)
 
 /*
  * The handler succeeds for other commands before it crashes on "x". After those
- * successes, the worker no longer commits each attempt in advance. So the first
- * crash is not counted. All later crashes must be counted, although the retries of
- * command "0" run before "x" each time.
+ * successes, the worker stops committing each attempt in advance, so the first
+ * crash is not counted.
+ *
+ * After every restart, the handler first retries command "0" without crashing. The
+ * worker must count all later crashes on "x" nevertheless.
  */
 CASE(test_crashing_command_becomes_dead_even_if_others_run_before_it)
 {

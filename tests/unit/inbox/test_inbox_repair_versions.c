@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A command can be refused or deferred because of its version. These tests requeue
- * or discard such a command, as an operator would. Later versions of the same key
- * must then be accepted.
+ * Tests how an operator requeues or discards a command that was refused or deferred
+ * because of its version. Afterwards, later versions of the same key must be
+ * accepted.
  */
 #include "inbox/inbox_repair.h"
 #include "inbox_versions.h"
@@ -63,10 +63,10 @@ static int64_t last_version(struct inbox_world *w)
 }
 
 /*
- * Version 3 arrives before version 2, so it is refused and becomes dead. The sender
- * cannot repair this, because a redelivery would be ignored as a duplicate. So a
- * requeue must record 3 as the key's last version. Otherwise version 4 and all
- * later ones would be refused for the gap.
+ * Version 3 arrives before version 2, so it is refused and becomes dead. Sending it
+ * again would not help, because it would be ignored as a duplicate. So the operator
+ * requeues it, which must record 3 as the key's last version. Otherwise version 3
+ * would still seem to be missing, and all later versions would be refused.
  */
 CASE(test_next_version_is_accepted_after_a_refused_one_is_requeued)
 {
@@ -112,7 +112,7 @@ CASE(test_requeuing_never_lowers_the_last_version_of_a_key)
  * last version again.
  */
 CASE_OF(set_up, tear_down, struct inbox_world *w,
-    test_requeuing_does_not_record_an_accepted_version_again)
+    test_requeuing_an_accepted_command_leaves_the_last_version_unchanged)
 {
     send_all(w, "9");
     temp_db_run(&w->t, "UPDATE inbox SET state = 'dead', processed_ms = 1");
@@ -134,7 +134,7 @@ CASE(test_next_version_is_accepted_after_refused_ones_are_discarded)
     expect_seen(2, 5, 4, POSTBAG_ORDER_NEXT);
 }
 
-CASE(test_later_version_does_not_wait_for_a_discarded_deferred_one)
+CASE(test_later_versions_do_not_wait_for_a_discarded_command)
 {
     struct inbox_world *w = begin(state, &defer);
 

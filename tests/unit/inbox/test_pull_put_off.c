@@ -65,7 +65,7 @@ CASE(test_postponing_with_an_option_out_of_range_is_refused)
     assert_string_equal(inbox_columns(p, "state, attempts"), "due|0");
 }
 
-CASE(test_postponing_the_last_attempt_makes_the_command_dead)
+CASE(test_command_becomes_dead_if_it_is_postponed_on_its_last_attempt)
 {
     const struct postbag_put_off how = {
         .struct_size = sizeof(how), .max_attempts = 2};
@@ -171,7 +171,7 @@ CASE(test_postponed_command_can_still_be_marked_done)
         inbox_columns(p, "state, due_ms, error"), "done|NULL|NULL");
 }
 
-CASE(test_crashing_command_becomes_dead_if_postponed_before_each_attempt)
+CASE(test_postponing_before_the_work_limits_how_often_a_command_can_crash)
 {
     const struct postbag_put_off how = {
         .struct_size = sizeof(how), .max_attempts = 3};
@@ -183,7 +183,8 @@ CASE(test_crashing_command_becomes_dead_if_postponed_before_each_attempt)
         expect_next(p, "1");
         assert_ok(
             postbag_inbox_put_off(p->w[0], p->cmd.arrival, &how, &is_dead));
-        /* Unless the command is dead, the application starts work and crashes. */
+        /* If the command is not dead yet, the application would now start its work
+         * and crash. Count these starts. */
         begun += !is_dead;
         world_pass_ms(p->world, 10000);
     }
@@ -227,7 +228,7 @@ CASE(test_expired_command_becomes_dead_within_the_callers_transaction)
     assert_int_equal(sql_get(p->db[0], DEAD_ROWS), 1);
 }
 
-CASE(test_expired_command_becomes_dead_even_without_a_transaction)
+CASE(test_pulling_outside_a_transaction_makes_expired_commands_dead)
 {
     deliver_for(p, "1", 10);
     deliver_for(p, "2", 10);

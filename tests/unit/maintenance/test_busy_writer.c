@@ -10,8 +10,8 @@ static sqlite3 *app;
 static sqlite3_vfs sleeper;
 static int sleeps;
 
-/* Replaces SQLite's sleep between attempts to get a lock.  The application releases
- * the write lock only at every 50th sleep, by committing.  So the relay gets the
+/* Replaces SQLite's sleep between attempts to get a lock. At every 50th sleep, the
+ * application commits and so releases the write lock. The relay therefore gets the
  * lock only if it keeps trying. */
 static int commit_during_sleep(sqlite3_vfs *vfs, int us)
 {
@@ -67,7 +67,7 @@ CASE(test_relay_saves_progress_beside_a_writer_that_never_pauses)
     assert_true(log_rows(*state) < 6 * PURGE_ROWS);
 }
 
-CASE(test_relay_does_not_block_on_the_lock_during_a_writers_long_transaction)
+CASE(test_relay_does_not_block_while_a_writer_keeps_a_transaction_open)
 {
     struct relay *r = start_and_count_sleeps(*state);
 

@@ -170,9 +170,9 @@ CASE(test_backlog_is_dropped_when_an_urgent_row_gets_too_old)
     assert_string_equal(lost(p), "cloud|1|1|1|10|detached");
 }
 
-/* The row was put before the wall clock was set, so its age comes from the boot
- * clock. */
-CASE(test_age_comes_from_the_boot_clock_if_the_wall_clock_was_unset)
+/* The row was put before the wall clock was set. So the relay must compute the
+ * row's age from the time since boot. */
+CASE(test_row_age_uses_the_time_since_boot_if_the_wall_clock_was_unset)
 {
     open_a(p, HOUR_S, 0);
     sql_run(p->w.t.app,
@@ -200,7 +200,7 @@ CASE(test_detach_ignores_rows_of_unknown_age)
 
 /* A relay detaches nothing in its first minute, because the relays of the other
  * destinations may still be starting. */
-CASE(test_detach_waits_a_minute_after_the_start)
+CASE(test_relay_detaches_no_destination_in_its_first_minute)
 {
     put(p, 20, 0, "");
     p->a.options.detach_after_bytes = 100;
@@ -242,9 +242,9 @@ CASE(test_standby_does_not_detach_another_destination)
 
 /* ---- which rows are dropped ---- */
 
-/* Rows that are also pending for "main" must stay in the log anyway, so they are
- * not dropped for "cloud". */
-CASE(test_detach_keeps_rows_that_main_has_not_settled)
+/* Rows that are still pending for "main" must stay in the log. Dropping them for
+ * "cloud" would free no space, so the detach keeps them. */
+CASE(test_detach_keeps_rows_that_another_destination_still_needs)
 {
     open_a(p, 0, 100);
     put(p, 15, 0, "");
@@ -293,7 +293,7 @@ CASE(test_detach_records_exact_ranges_of_each_lane)
         "dropped dropped passed dropped dropped dropped dropped retry passed");
 }
 
-CASE(test_offline_destination_passes_rows_for_main_and_is_not_detached)
+CASE(test_rows_for_another_destination_do_not_cause_a_detach)
 {
     open_a(p, 0, 100);
     put(p, 300, 0, "main");
@@ -303,8 +303,9 @@ CASE(test_offline_destination_passes_rows_for_main_and_is_not_detached)
     assert_in_range(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 1, 50);
 }
 
-/* Dropping this backlog takes three transactions, and each one raises the lease
- * epoch of "cloud". The detach must still be logged only once. */
+/* Dropping this backlog takes three transactions. Each one raises the lease epoch
+ * of "cloud", so the epoch counts them. The relay must log one line for all
+ * three. */
 CASE(test_detach_of_many_rows_is_recorded_and_logged_once)
 {
     const char *first;
@@ -422,13 +423,13 @@ static void assert_only_cloud_loses(struct pair *p)
         0);
 }
 
-CASE(test_drop_oldest_at_max_rows_affects_only_the_offline_dest)
+CASE(test_with_drop_oldest_only_the_offline_destination_loses_rows_at_max_rows)
 {
     open_dropping(p, 400, 0);
     assert_only_cloud_loses(p);
 }
 
-CASE(test_drop_oldest_at_max_bytes_affects_only_the_offline_dest)
+CASE(test_with_drop_oldest_only_the_offline_destination_loses_rows_at_max_bytes)
 {
     open_dropping(p, 100000, 4000);
     assert_only_cloud_loses(p);
@@ -462,7 +463,7 @@ CASE(test_drop_oldest_keeps_an_urgent_backlog)
         0);
 }
 
-CASE(test_overflow_reject_drops_nothing_for_the_offline_destination)
+CASE(test_offline_destination_loses_no_row_if_overflow_is_set_to_reject)
 {
     p->a.options.max_rows = 400;
     relay_open(&p->a);
@@ -574,7 +575,7 @@ CASE(test_waiting_batch_is_sent_before_detach_after_s_is_reached)
     assert_waits_then_arrives(p, 50, 100);
 }
 
-CASE(test_waiting_batch_is_sent_if_detach_after_s_is_set_during_the_wait)
+CASE(test_setting_detach_after_s_shortens_the_wait_of_a_pending_batch)
 {
     open_waiting_b(p);
     put(p, 1, 0, "");
@@ -584,9 +585,10 @@ CASE(test_waiting_batch_is_sent_if_detach_after_s_is_set_during_the_wait)
     assert_waits_then_arrives(p, 0, 80);
 }
 
-/* The first row waits for a batch, so the cursor of "cloud" cannot advance. All
- * later rows then count as backlog of "cloud", even those for "main". The batch
- * must be sent before this backlog reaches detach_after_bytes. */
+/* The relay of "cloud" delays the first row to wait for a fuller batch, so its
+ * cursor cannot advance. Every later row then counts as backlog of "cloud", even a
+ * row that is only for "main". The relay must send the batch before this backlog
+ * reaches detach_after_bytes, or "cloud" would be detached. */
 CASE(test_waiting_batch_is_sent_before_detach_after_bytes_is_reached)
 {
     open_a(p, 0, 1000);

@@ -34,7 +34,8 @@ CASE(test_database_file_is_enlarged_before_the_wal_is_checkpointed)
         assert_true(sql_get(b->w.t.app, "PRAGMA page_count") > 50 * i);
         assert_true(preallocated_bytes(b) >= PREALLOCATED_BYTES);
     }
-    /* A checkpoint leaves the file at a multiple of its growth step. */
+    /* The file grows in steps of PREALLOCATED_BYTES / 2. After checkpoints, its
+     * size must still be a multiple of that step. */
     commit_and_step(b, 150);
     assert_int_equal(file_bytes(b) % (PREALLOCATED_BYTES / 2), 0);
     assert_intact(b);
@@ -86,7 +87,8 @@ CASE(test_preallocated_space_that_sqlite_counts_as_pages_is_not_truncated)
  * the preallocated space from the database file. */
 static void start_and_truncate_file(struct bench *b)
 {
-    /* Without the WAL-reset bug, the relay lets other programs checkpoint. */
+    /* The relay blocks other programs' checkpoints if SQLite has the WAL-reset bug.
+     * So pretend that this SQLite does not have the bug. */
     sqlite_version = WITHOUT_RESET_BUG;
     b->r.options.checkpoint_frames = 100000;
     relay_put(start(b), "t", 1);
@@ -169,7 +171,7 @@ CASE(test_wal_that_grew_large_before_the_start_is_truncated)
     assert_cut_and_idle(b);
 }
 
-CASE(test_large_wal_is_also_truncated_if_sqlite_has_no_wal_reset_bug)
+CASE(test_large_wal_is_truncated_on_sqlite_versions_without_the_reset_bug)
 {
     sqlite_version = WITHOUT_RESET_BUG;
     (void)start(b);
@@ -194,9 +196,10 @@ CASE(test_relay_commits_nothing_while_a_reader_delays_the_wal_truncation)
     assert_cut_and_idle(b);
 }
 
-/* An open reader makes the WAL grow.  Then a write fails, while the disk has
- * free_bytes left.  The reader closes wait_ms later.  Checks that the relay then
- * truncates the WAL. */
+/* Checks that the relay truncates a long WAL after a write has failed for lack of
+ * space. First an open reader makes the WAL grow. Then the write fails, with
+ * free_bytes left on the disk. The reader closes wait_ms later, which makes the
+ * truncation possible. */
 static void assert_cut_after_failed_write(
     struct bench *b, int64_t free_bytes, int wait_ms)
 {
@@ -218,7 +221,7 @@ static void assert_cut_after_failed_write(
     assert_int_equal(b->r.errors, 0);
 }
 
-CASE(test_after_a_failed_write_the_wal_is_truncated_when_the_reader_closes)
+CASE(test_failed_write_makes_the_relay_truncate_the_wal_once_a_read_ends)
 {
     assert_cut_after_failed_write(b, 1024 * MIB, 0);
 }

@@ -96,8 +96,9 @@ CASE(test_row_age_is_measured_by_the_time_since_boot)
     assert_int_equal(oldest_s(w), 40);
 }
 
-/* The search for a lane's oldest pending row gives up after 1000 rows of other
- * lanes, so that it never scans the whole backlog. */
+/* To find a lane's oldest pending row, the gauge scans the log from the lane's
+ * cursor. It gives up after 1000 rows of other lanes, so that it never scans the
+ * whole backlog. */
 CASE(test_gauge_scans_at_most_1000_rows_per_lane)
 {
     sql_run(w->t.app, "INSERT INTO outbox(topic, payload, priority)"

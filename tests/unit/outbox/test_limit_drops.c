@@ -114,7 +114,7 @@ CASE(test_full_outbox_drops_its_oldest_rows)
     expect_balance();
 }
 
-CASE(test_drops_free_as_many_bytes_as_a_put_needs)
+CASE(test_full_outbox_drops_enough_bytes_for_a_new_put)
 {
     set(0, 100);
     put_bulk(10);
@@ -126,9 +126,10 @@ CASE(test_drops_free_as_many_bytes_as_a_put_needs)
     expect_balance();
 }
 
-/* The trigger that enforces the limit first scans only a few of the oldest rows. To
- * fit this large put, it must drop more rows than that. The test also checks that
- * the bytes of blob payloads are counted. */
+/* To make room, the limit trigger first looks at only a few of the oldest rows.
+ * Dropping those is not enough for this large put, so the trigger must look
+ * further. The payloads are blobs, so the test also shows that a blob's bytes are
+ * counted. */
 CASE(test_large_put_drops_many_small_rows)
 {
     set(0, 1000);
@@ -182,7 +183,7 @@ CASE(test_urgent_and_reserved_rows_are_not_dropped)
 /* Bulk rows 1, 3 and 5 are dropped, and one entry in outbox_lost spans them.
  * The urgent rows 2 and 4 lie in that range, but must not be reported as
  * dropped. */
-CASE(test_one_loss_entry_spans_dropped_rows_but_excludes_urgent_ones)
+CASE(test_urgent_rows_between_dropped_rows_are_not_reported_as_dropped)
 {
     set(6, 0);
     for (int i = 0; i < 3; i++) {
@@ -222,7 +223,7 @@ CASE(test_drop_after_delivered_rows_starts_a_new_loss_entry)
 /* An entry in outbox_lost with exact = 0 is a summary, whose range may include
  * delivered rows. A new drop gets an exact entry instead of extending the
  * summary. */
-CASE(test_drops_do_not_extend_a_summary_entry)
+CASE(test_new_drop_is_not_added_to_a_summary_entry)
 {
     set(2, 0);
     put_bulk(3);
@@ -235,7 +236,7 @@ CASE(test_drops_do_not_extend_a_summary_entry)
     expect_balance();
 }
 
-CASE(test_drop_of_a_lower_seq_than_an_earlier_drop_is_recorded)
+CASE(test_rows_dropped_out_of_seq_order_are_all_recorded)
 {
     set(4, 0);
     put_bulk(4);
@@ -331,7 +332,7 @@ CASE(test_one_put_can_drop_more_than_10000_small_rows)
     expect_balance();
 }
 
-CASE(test_put_with_the_same_coalesce_but_another_key_drops_the_oldest_row)
+CASE(test_rows_with_different_keys_do_not_coalesce_in_a_full_outbox)
 {
     set(3, 0);
     put_many(5, "0, i, 'c'");

@@ -66,7 +66,7 @@ CASE(test_lost_row_extends_the_adjacent_entry_even_if_a_newer_entry_exists)
     assert_string_equal(entries(w), "main|3|4|2|20|ttl|4 main|9|9|1|10|ttl|9");
 }
 
-CASE(test_new_entry_starts_at_a_seq_gap_or_if_reason_or_destination_differs)
+CASE(test_unrelated_losses_get_separate_entries)
 {
     struct dest cloud;
     const struct lost lost = {.lo = 5, .hi = 5, .n = 1, .bytes = 1};
@@ -81,8 +81,8 @@ CASE(test_new_entry_starts_at_a_seq_gap_or_if_reason_or_destination_differs)
         " main|4|4|1|10|discarded|4");
 }
 
-/* The same range is recorded twice when two lanes skip the same part of the
- * log. */
+/* Each lane records its own drops. So the same range of seqs is recorded twice if a
+ * detach drops rows of two lanes from that range. */
 CASE(test_range_recorded_twice_adds_to_the_counts_of_one_entry)
 {
     note(w, 3, 6, "detached");
@@ -139,9 +139,10 @@ CASE(test_oldest_entries_over_the_limit_are_summarized)
         sql_get(w->t.app, "SELECT sum(bytes) FROM outbox_lost"), 30000);
 }
 
-/* When outbox_lost has too many exact entries, some are merged into a summary.
- * The entry with the lowest seq is merged first, even if it is the newest
- * entry, because its rows are the first to be purged from the log. */
+/* When outbox_lost has too many exact entries, some are merged into a summary. The
+ * entry with the lowest seq is merged first, even if it was recorded last. Its
+ * details are needed least, because its rows are the first to be purged from the
+ * log. */
 CASE(test_entry_with_the_lowest_seq_is_summarized_first)
 {
     for (int64_t i = 1; i <= POSTBAG__LOST_MOST; i++)
@@ -177,7 +178,7 @@ CASE(test_number_of_loss_entries_is_limited_per_destination)
  * drops a row and records the drop. SQLite applies the INSERT's conflict policy to
  * the trigger's statements too. The statements that limit the size of outbox_lost
  * must therefore work under each policy. */
-CASE(test_number_of_entries_is_bounded_under_any_conflict_policy)
+CASE(test_loss_entries_stay_limited_under_any_sql_conflict_policy)
 {
     static const char *const policies[] = {"IGNORE", "REPLACE", "FAIL"};
 

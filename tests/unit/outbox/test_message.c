@@ -7,7 +7,7 @@
 
 #include "unit.h"
 
-/* A text of 65535 characters, which is the limit, or of 65536. */
+/* A buffer for texts at the length limit (65535 bytes) and one byte above it. */
 static char longest[65537];
 
 static int set_up_texts(void **state)

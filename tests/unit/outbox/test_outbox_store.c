@@ -163,7 +163,7 @@ CASE(test_loading_the_outbox_reports_corruption_if_a_cursor_is_missing)
     assert_has(s->db.fault.text, "3 cursors");
 }
 
-CASE(test_saving_a_lane_only_advances_its_cursor_and_its_counters)
+CASE(test_saving_a_lane_never_moves_its_cursor_backwards)
 {
     struct lane l = {.acked = 8,
         .gain = {.rows = 5, .bytes = 50, .delivered = 3, .passed = 1}};
@@ -176,7 +176,8 @@ CASE(test_saving_a_lane_only_advances_its_cursor_and_its_counters)
             "SELECT acked, sent_hi, settled_rows, settled_bytes, delivered,"
             " passed FROM outbox_cursor WHERE lane = 0"),
         "9|40|10|100|6|2");
-    /* The stored cursor is ahead, as if another relay had moved it. */
+    /* Saving must fail if the stored cursor (9) is ahead of the new one (7), as
+     * happens when another relay has moved it. */
     l.acked = 7;
     assert_int_equal(postbag__outbox_save(&s->o, 0, &l, 50), POSTBAG_EFENCED);
     assert_string_equal(

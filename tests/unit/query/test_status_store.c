@@ -91,7 +91,7 @@ PLAIN_CASE(test_status_of_an_unknown_destination_returns_not_found)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_pending_rows_and_bytes_equal_put_minus_settled)
+PLAIN_CASE(test_pending_counts_are_the_put_totals_minus_the_settled_totals)
 {
     struct temp_db t;
     struct postbag_status s;
@@ -272,9 +272,10 @@ PLAIN_CASE(test_status_put_rate_ignores_idle_time_before_a_burst)
     temp_db_open(&t);
     put_aged(&t, 100, 0, INT64_C(86400000));
     put_aged(&t, 100, 0, 200);
-    /* The put rate covers the last 10 s, in which 100 rows were put. The code
-     * estimates that number by looking back in steps that double. The estimate may
-     * be as low as 50 rows, so the rate is 5 to 10 rows per second. */
+    /* The put rate covers the last 10 s, in which 100 rows were put. The status
+     * code does not count those rows. It estimates their number by looking back
+     * through the log in steps that double. So it may find as few as 50 rows, which
+     * gives a rate of 5 to 10 rows per second. */
     assert_in_range(read_status(&t, "main").put_rate_milli, 5000, 10000);
     temp_db_close(&t);
 }
@@ -336,7 +337,7 @@ PLAIN_CASE(test_database_status_reports_sizes_limits_and_inbox_counts)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_status_counts_rows_suspected_of_a_crash)
+PLAIN_CASE(test_status_counts_rows_suspected_of_causing_a_crash)
 {
     struct temp_db t;
 
@@ -346,10 +347,14 @@ PLAIN_CASE(test_status_counts_rows_suspected_of_a_crash)
     temp_db_hold(&t, 1, "retry");
     temp_db_hold(&t, 2, "dead");
     temp_db_hold(&t, 3, "retry");
-    /* `tried` is the row that a lane was sending, and `deaths` counts crashes. Two
-     * rows are suspected of a crash: held row 1, and row 4 in lane 0. The others do
-     * not count: row 2 is already dead, lane 1 has settled the row that it tried,
-     * and lane 2 had no crash. */
+    /*
+     * The column `tried` is the seq that a lane was sending, and `deaths` counts
+     * crashes. Two rows must count as suspects: held row 1, and row 4, which lane 0
+     * was sending. These must not count:
+     * - held row 2, because it is already dead;
+     * - the row that lane 1 tried, because it has been settled since;
+     * - the row that lane 2 tried, because that lane had no crash.
+     */
     temp_db_run(&t, "UPDATE outbox_held SET deaths = 5 WHERE seq < 3;"
                     "UPDATE outbox_cursor SET acked = 3, tried = 4, deaths = 1"
                     " WHERE dest = 'main' AND lane = 0;"
@@ -361,7 +366,7 @@ PLAIN_CASE(test_status_counts_rows_suspected_of_a_crash)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_fill_level_is_1000_per_mille_when_bulk_rows_reach_their_limit)
+PLAIN_CASE(test_fill_level_shows_full_when_bulk_rows_reach_their_limit)
 {
     const struct limits limits = {.max_rows = 8, .max_bytes = 10000};
     struct temp_db t;

@@ -7,9 +7,9 @@
 
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
 
-/* Unless POSTBAG_PROVE is set, each of the three tests injects its error into only
- * every third SQLite call.  The tests start at calls 1, 2 and 3, so together they
- * cover every call. */
+/* To save time, each of the three tests injects its error into only every third
+ * SQLite call. The tests start at calls 1, 2 and 3, so together they cover every
+ * call. If POSTBAG_PROVE is set, the tests skip no calls after their first. */
 enum { ROWS = 6, MOST_CALLS = 5000, CASES = 3 };
 
 static int reversed(

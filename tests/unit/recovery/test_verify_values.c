@@ -4,8 +4,8 @@
 
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
 
-/* Changes row 450 of the log.  That needs the trigger outbox_frozen dropped, so
- * verify reports the missing trigger as one more finding. */
+/* Changes row 450 of the log. The trigger outbox_frozen would forbid that, so the
+ * macro drops it. Verify then also reports the missing trigger. */
 #define LOG(set) \
     "DROP TRIGGER outbox_frozen; UPDATE outbox SET " set " WHERE seq = 450"
 #define HELD(set) "UPDATE outbox_held SET " set " WHERE seq = 20"

@@ -56,7 +56,7 @@ static void put_many(struct bench *b, int count, const char *payload)
             "INSERT INTO outbox(topic, payload) VALUES ('t', %s)", payload);
 }
 
-/* Inserts a row as postbag_put() would have done age_ms ago. */
+/* Inserts a row with a TTL, as if postbag_put() had stored it age_ms ago. */
 static void put_with_ttl(struct bench *b, int ttl_ms, int age_ms)
 {
     sql_run(b->w.t.app,
@@ -132,10 +132,10 @@ CASE(test_raw_messages_are_batched_only_with_the_same_content_type)
     assert_string_equal(send_all(b), "2 1 2");
 }
 
-/* A consumer could mistake a raw payload for a batch if the payload starts with
- * the batch marker. So the relay wraps such a payload in a batch of one. The
- * mistake cannot happen on MQTT 5 or on a topic in raw_topics, so there the
- * payload is sent unchanged. */
+/* If a raw payload starts with the batch marker, the back end could mistake it for
+ * a batch. So the relay wraps such a payload in a batch of one message. On MQTT 5
+ * and on a topic in raw_topics, that mistake is impossible, so the payload is sent
+ * unchanged. */
 CASE(test_a_payload_that_looks_like_a_batch_is_wrapped)
 {
     b->r.options.envelope = "raw";
@@ -271,7 +271,7 @@ CASE(test_a_batch_does_not_overtake_a_held_message)
         "a|retry c|behind");
 }
 
-CASE(test_an_oversize_column_makes_only_its_own_message_dead)
+CASE(test_a_message_with_an_oversize_column_dies_and_the_rest_are_sent)
 {
     put(b, ", boot",
         "('t', 'a', NULL), ('t', 'bad', zeroblob(8400000)),"

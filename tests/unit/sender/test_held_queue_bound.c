@@ -71,7 +71,8 @@ CASE(test_new_rows_stay_in_the_log_at_the_held_limit)
         (void)snprintf(topic, sizeof(topic), "t%d", i);
         assert_int_equal(fake_count(r->out, topic), 0);
     }
-    assert_true(r->out->count > 14 + 14); /* held messages are retried */
+    /* The 14 held messages were sent more than twice on average. */
+    assert_true(r->out->count > 14 + 14);
     assert_int_equal(times_logged(r, "new ones wait until there are fewer"), 1);
     r->out->reason = 0;
     relay_run_ms(r, 600000);
@@ -110,8 +111,8 @@ CASE(test_held_max_bytes_is_exceeded_by_at_most_one_row)
         sql_run(b->w.t.app,
             "INSERT INTO outbox(topic, payload) VALUES ('t', zeroblob(299))");
     relay_run_ms(r, 10000);
-    /* The held limit for bulk messages is 875 bytes.  Two held rows of 300 bytes
-     * stay below it, so the relay sends a third. */
+    /* Bulk may use 875 of the 1000 bytes of held_max_bytes. Two held rows have only
+     * 600 bytes, so the relay sends a third row, which is held too. */
     assert_int_equal(count_held_not_dead(b), 3);
     assert_int_equal(cursor(b), 3);
 }
@@ -176,7 +177,7 @@ static struct relay *key_a_refused(struct bench *b)
     return &b->r;
 }
 
-CASE(test_held_max_per_key_stops_only_the_key_that_reached_it)
+CASE(test_key_that_reaches_held_max_per_key_does_not_block_other_keys)
 {
     struct relay *r = key_a_refused(b);
 
@@ -229,9 +230,10 @@ CASE(test_key_is_sent_even_if_it_shares_a_hash_bucket_with_a_blocked_key)
     assert_int_equal(cursor(b), 0);
 }
 
-/* The relay restarts with a held limit of 16, but 29 rows are already held.  A held
- * row is retried only after the cursor has passed it.  The cursor is stuck at the
- * oldest row, t1, which is still pending.  So t1 must be sent despite the limit. */
+/* The relay restarts with held_max_rows = 16, but 29 rows are already held. The
+ * relay retries a held row only after the cursor has passed it. But the cursor
+ * cannot pass the oldest row, t1, which is still pending. So the relay must send t1
+ * despite the limit, or it would never send again. */
 CASE(test_oldest_row_is_sent_even_if_the_held_limit_is_exceeded)
 {
     struct relay *r = bench_up(b);
@@ -391,8 +393,9 @@ CASE(test_dead_max_rows_is_enforced_even_if_no_further_row_dies)
     assert_int_equal(r->errors, 0);
 }
 
-/* The cursor passes these rows while they are held.  When they die later, the relay
- * has no new cursor to save.  It must still enforce dead_max_rows. */
+/* The relay checks dead_max_rows after it saves the cursor. But these rows die long
+ * after the cursor has passed them, so no further save follows. The relay must
+ * enforce dead_max_rows anyway. */
 CASE(test_dead_max_rows_applies_to_rows_that_used_up_their_attempts)
 {
     struct relay *r;

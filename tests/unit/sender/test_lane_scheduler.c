@@ -78,7 +78,8 @@ PLAIN_CASE(test_idle_lane_does_not_save_up_its_share)
     assert_int_equal(postbag__lane_scheduler_pick(&c, BULK | HIGH), 3);
 }
 
-/* A lane that missed many turns gets only one send to make up for them. */
+/* Bulk misses many turns while lane 3 sends. The scheduler must make up for them
+ * with only one extra bulk send. */
 PLAIN_CASE(test_lane_that_missed_many_turns_gets_only_one_extra_send)
 {
     struct lane_scheduler c = {.share = 8};

@@ -110,8 +110,8 @@ CASE(test_wal_is_synced_when_the_lease_is_taken)
     relay_open(&b->r);
     relay_put(&b->r, "t", 1); /* so that the WAL exists */
     b->r.out->connect_err = POSTBAG_ELINK;
-    /* Close the checkpointer's extra connection, `pin`, so that no checkpoint runs
-     * and adds a sync to the count. */
+    /* A checkpoint would add a sync to the count. To prevent checkpoints, close the
+     * checkpointer's extra connection, `pin`. */
     postbag__db_close(&b->r.e.housekeeper.checkpointer.pin);
     b->r.e.witness.next_us = INT64_MAX;
     wal_syncs = 0;
@@ -152,7 +152,7 @@ CASE(test_wal_is_synced_when_a_suspect_is_held)
     struct relay *r = sending(b, 1);
 
     for (int i = 0; i < 3; i++) {
-        relay_run_ms(r, 20 * 1000); /* less than an ack timeout */
+        relay_run_ms(r, 20 * 1000); /* too short for a PUBACK timeout */
         assert_int_equal(r->out->in_flight, 1);
         wal_syncs = 0;
         fake_lose(r->out, POSTBAG_ELINK, 0);

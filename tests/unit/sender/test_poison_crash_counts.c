@@ -203,8 +203,14 @@ static void check_killer(struct scene *sc, int reboots)
     put(sc, "next", "k");
     for (int i = 0; i < 30; i++)
         put(sc, "z", "");
-    /* The message "bad" kills the process once after the clean start, twice with a
-     * full window, three times while sent alone, and 12 times as a suspect. */
+    /*
+     * The relay needs several crashes to blame the message "bad". That message
+     * kills the process:
+     * - once after the clean start;
+     * - twice more while the relay still sends a full window;
+     * - three times while the relay sends one message at a time;
+     * - 12 times as a suspect, after which it is dead.
+     */
     assert_int_equal(die_of(sc, "bad", reboots), 1 + 2 + 3 + 12);
     assert_string_equal(held(sc), "bad|dead|1");
     assert_int_equal(sends_of(sc, "bad"), 18);

@@ -51,8 +51,9 @@ static const char *error(struct bench *b)
 }
 
 /* The broker answers the topic "bad" with "quota exceeded", and accepts the rest.
- * The relay reads only a limited number of rows past an unsettled row.  More rows
- * than that follow, so they all arrive only if the relay holds "bad". */
+ * The relay reads only a limited number of rows past an unsettled row, and the 400
+ * later rows exceed that number. So they can all arrive only if the relay settles
+ * "bad" by making it a held row. */
 CASE(test_single_throttled_row_is_held_and_the_others_arrive)
 {
     struct relay *r;
@@ -85,8 +86,8 @@ CASE(test_throttled_row_dies_after_max_attempts_if_other_rows_are_accepted)
     assert_int_equal(delivered(b), 60);
 }
 
-/* While only throttled messages are pending, the window shrinks to one.  Later
- * messages must still get to use that single slot. */
+/* The broker throttles the only two pending messages, so the send window shrinks to
+ * one slot. Their retries must not keep later messages from using that slot. */
 CASE(test_later_rows_arrive_although_all_older_rows_are_throttled)
 {
     struct relay *r = bench_up(b);
@@ -120,7 +121,7 @@ CASE(test_other_rows_arrive_if_every_second_row_is_throttled)
     assert_int_equal(delivered(b), 305);
 }
 
-CASE(test_other_rows_arrive_if_one_is_throttled_with_a_disconnect)
+CASE(test_other_rows_arrive_if_the_broker_throttles_one_row_and_hangs_up)
 {
     struct relay *r;
 
@@ -154,9 +155,9 @@ CASE(test_other_rows_arrive_if_one_is_always_refused_as_packet_id_in_use)
     assert_int_equal(delivered(b), 200);
 }
 
-/* While the broker answers every message with "quota exceeded", no message uses up
- * an attempt.  Even "bad1" survives, although an earlier refusal has left it only
- * one attempt. */
+/* While the broker answers every message with "quota exceeded", the relay counts no
+ * attempts. The message "bad1" has only one attempt left after an earlier refusal,
+ * so it would die if an attempt were counted. */
 CASE(test_no_attempt_is_counted_while_the_broker_throttles_all_rows)
 {
     struct relay *r;

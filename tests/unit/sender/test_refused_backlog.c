@@ -151,9 +151,10 @@ static void refuse_then_allow(struct bench *b, int allowed, const char *values)
         broker.sends - allowed, (long long)total(b, "dead_rows"),
         (long long)refused_bytes);
     assert_int_equal(total(b, "dead_rows"), 0);
-    /* Allow 8000 written bytes per row.  The first 100 refusals cause extra
-     * commits, whatever the size of the backlog.  A small backlog is allowed 15 MB
-     * more for those commits. */
+    /* Limit the bytes written to storage to 8000 per row. The first 100 refusals
+     * cause extra commits, whatever the size of the backlog. Only the backlog of
+     * 60000 rows is large enough to absorb that cost, so the others get 15 MB
+     * more. */
     assert_in_range(
         written, 0, rows == 60000 ? 8000 * rows : 8000 * rows + 15000000);
     assert_in_range(broker.sends - allowed, 0, rows + 1500 + 8 * minutes);
@@ -221,15 +222,16 @@ CASE(test_max_attempts_makes_at_most_100_refused_messages_dead)
     b->r.options.max_attempts = 12;
     connect_broker(&b->r);
     assert_all_arrive(b);
-    /* The backlog has drained, which resets the relay's count of refused messages.
-     * So the next refused messages can die again. */
+    /* With max_attempts set, refused messages stop dying once more than 100 have
+     * been refused. The drained backlog has reset that count, so the next three
+     * refused messages die. */
     broker.denied = "no/*";
     put(b, 3, "'no/a', NULL, 0");
     run_minutes(b, 30);
     assert_int_equal(total(b, "dead_rows"), 93);
 }
 
-CASE(test_bad_messages_on_an_accepted_topic_die)
+CASE(test_refused_messages_die_if_the_broker_accepts_others_on_their_topic)
 {
     broker.poison = 97;
     put(b, 600, "'no/a', NULL, 0");
@@ -315,7 +317,7 @@ CASE(test_newest_value_is_retained_after_its_topic_was_refused)
     }
 }
 
-CASE(test_overtaken_value_is_resent_without_the_retain_flag)
+CASE(test_retained_message_loses_its_retain_flag_if_a_newer_one_overtakes_it)
 {
     struct relay *r = bench_up(b);
     const int reasons[] = {0x87, 0x97};
