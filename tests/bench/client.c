@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* A plain Paho client, for the systems that are compared with Postbag. It uses
- * MQTTAsync directly and limits the messages in flight itself. Its packets match
- * those that Postbag sends with the same envelope. */
+/* The MQTT client of the systems that the benchmarks compare with Postbag. It uses
+ * Paho's MQTTAsync directly, and limits the messages in flight itself. For a given
+ * envelope, it sends the same packets as Postbag. */
 #include <MQTTAsync.h>
 #include <limits.h>
 #include <netinet/in.h>

@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* A minimal outbox with a relay thread, which shows the lowest possible cost. Its
- * table has no constraints. The thread is woken at each commit, publishes 64 rows
- * at a time, and deletes 256 at a time. It stores no cursor, deletes rows without
- * waiting for their PUBACKs, and builds no envelope. */
+/*
+ * A minimal outbox, which gives the benchmarks a lower bound for the cost.
+ *
+ * Its relay thread wakes at each commit, publishes rows in groups of 64, and
+ * deletes them in groups of 256. It leaves out what a real outbox needs:
+ * - The table has no constraints.
+ * - No cursor is stored.
+ * - Rows are deleted without waiting for their PUBACKs.
+ * - Messages have no envelope.
+ */
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>

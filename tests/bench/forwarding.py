@@ -183,8 +183,8 @@ def measure(lab, kind, *settings):
 
         peak_mib = system.peak_mib()
         backlog = publisher.count
-        # Publish for half of mosquitto's default flush_period, so that the
-        # kill comes between two flushes.
+        # Publish for 2.5 s more, which is half of mosquitto's default
+        # flush_period. The kill then falls between two of its writes to disk.
         publisher.paced(PACE, 2.5)
         system.kill()
         return Figures(rate, *each, backlog, peak_mib,

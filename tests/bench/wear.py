@@ -21,8 +21,8 @@ from lab import POSTBAG, WARM, Row
 from targets import run
 
 PAUSE_S = 10
-# Linux's default writeback interval.  The benchmark starts the writeback
-# itself, because the host may be set to wait longer.
+# Linux's default writeback interval. The benchmark forces a writeback at this
+# interval, because the host may be configured with a longer one.
 WRITEBACK_S = 30
 PER_WRITEBACK = WRITEBACK_S // PAUSE_S
 
@@ -39,8 +39,9 @@ def write_back(path):
 
 
 def written(folder, stat):
-    """Returns the bytes written to the device, after a writeback of the files
-    and of the device's own cache, which holds the file system's metadata."""
+    """Returns the total bytes written to the device so far. To include pending
+    writes, this first writes back the files in `folder`. It also writes back
+    the block device's page cache, which holds the file system's metadata."""
     stat = pathlib.Path(stat).resolve()
     for path in pathlib.Path(folder).iterdir():
         if path.is_file():
@@ -91,9 +92,11 @@ def relay(lab, folder, configure):
 
 
 def per_message(lab, device, configure=None, **words):
-    """Returns the bytes written to the block device per commit.  `configure`
-    writes the relay's configuration.  Without it, no relay runs and the
-    commits put no message, which gives the baseline."""
+    """Returns the bytes written to the block device per commit.
+
+    `configure` is a function that writes the relay's configuration. If it is
+    None, this measures the baseline: commits without a message, and no
+    relay."""
     folder, counters = device
     if folder is None:
         return None

@@ -14,10 +14,10 @@ from mqttwire import (CONNECT, DISCONNECT, PUBLISH, SUBSCRIBE, packet, packets,
                       text, varint)
 
 CLIENT_ID = "consumer"
-# consumer_sqlite.py stores payloads in the table `reading`, which has no id
-# column.  This trigger records each message's source and id in the table
-# `journal`.  Both tables get their rows in the same order, so the rowid links
-# a payload to its id.
+# This SQL lets the checker find the source and id of each payload that the
+# back end has stored. consumer_sqlite.py stores payloads in the table
+# `reading`, which has no id column. So a trigger records each source and id in
+# the table `journal`. A message has the same rowid in both tables.
 JOURNAL = """
 CREATE TABLE journal(source, id);
 CREATE TRIGGER note AFTER INSERT ON seen BEGIN

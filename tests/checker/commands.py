@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""The suite `commands`.  Commands are handled by programs that the relay runs,
-by a script that pulls them, and by the Python client.  These handlers are in
-the folder `handlers`, and log each run."""
+"""The checker's suite `commands`, which tests incoming commands under faults.
+
+There are three types of handler:
+- programs that the relay runs
+- a shell script that pulls commands from the inbox
+- the Python client
+
+The handlers are in the folder `handlers`. They log each of their runs."""
 import collections
 import contextlib
 import os
@@ -21,7 +26,7 @@ from suite import SuiteEpisode, SuitePlan, SuiteWorld
 
 HANDLERS = Path(__file__).resolve().parent / "handlers"
 CLIENT = HANDLERS.parents[2] / "port/python"
-MAX_ATTEMPTS = 4  # the relay's option
+MAX_ATTEMPTS = 4  # the relay's global option max_attempts
 CONSUMERS = (Consumer("plain", "relay", MAX_ATTEMPTS),
              Consumer("once", "relay", 1), Consumer("twice", "relay", 2),
              Consumer("script", "script", 12), Consumer("client", "client", 3))

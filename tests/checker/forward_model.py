@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: MIT
-"""The rules for forwarding, derived from docs/forwarding.md.
+"""The rules that the checker applies to forwarding, from docs/forwarding.md.
 
-F1. A message that a broker kept is forwarded, or Postbag reports its loss.
-F2. Nothing else is forwarded: no echo, and no message that matches no rule.
-F3. Incoming messages keep their order, and only a fault repeats a message.
-F4. Retained values converge, and unchanged ones are not sent again.
-F5. The state topics and `check` report the true state.
-"""
+F1. If a broker kept a message, Postbag forwards it or reports its loss.
+F2. Postbag forwards no echo, and no message that matches no forwarding rule.
+F3. Incoming messages keep their order. A message is repeated only after a
+    fault.
+F4. Both brokers end up with the same retained values. An unchanged value is
+    not sent again.
+F5. The state topics and `postbag check` report the true state."""
 import collections
 from dataclasses import dataclass, field
 
@@ -50,10 +51,11 @@ class History:
     configs: list  # each configuration: (start time, [forward] sections)
     published: list = field(default_factory=list)
     wipes: tuple = pair()  # times at which the broker lost all its data
-    breaks: tuple = pair()  # times at which a fault cut the relay from it
+    breaks: tuple = pair()  # when a fault disconnected it from the relay
     # Whether the relay may have missed a CONNACK that reported no session.
     missed_connack: tuple = (False, False)
-    # The last time at which the broker's CONNACK reported no session.
+    # When the broker last told the relay, in a CONNACK, that it had no
+    # session. The relay can notice a wipe as late as this.
     no_session_at: tuple = (0, 0)
     # The (source, id) of each message that the back end has committed.
     consumed: frozenset = frozenset()
@@ -78,9 +80,9 @@ class View:
         self.rows = collections.defaultdict(list)  # (topic, payload): [Row]
         for row in history.outbox.rows:
             self.rows[row.topic, row.payload].append(row)
-        # The remote topics on which the broker has lost a retained message.
-        # The relay resends such a message without RETAIN, so the broker may
-        # keep an older retained value.
+        # The topics on which the remote broker may retain an outdated value.
+        # On these topics it has lost a retained message, and the relay resends
+        # a lost message without RETAIN.
         self.stale = {send.topic for send in history.outbox.sends
                       if send.retain and send.fate == "lost"}
         self.written = {(one.side, one.topic) for one in history.published
@@ -91,10 +93,10 @@ class View:
                 in self.history.configs[published.config:]]
 
     def owed(self, one):
-        """Returns the topics at the other broker to which the message `one`
-        must be forwarded.  A topic counts only if the relay was subscribed,
-        and every configuration since the publication forwards the message to
-        it."""
+        """Returns the topics on which the other broker must receive the
+        message `one`. A topic is included only if both of these hold:
+        - The relay was subscribed when `one` was published.
+        - Every configuration since then forwards `one` to that topic."""
         def is_subscribed(crossing):
             return any(filter_ == crossing.filter and (
                 one.side == REMOTE or client == crossing.section.name)
@@ -107,10 +109,11 @@ class View:
             for sections in self.configs_from(one)))
 
     def is_forgotten(self, one):
-        """Whether `one` is a retained message that the relay may forward
-        again.  That is allowed if the rules have changed since its
-        publication, if a broker has lost its data, or if the remote broker has
-        lost any retained message from the relay."""
+        """Whether `one` is a retained message that the relay may forward a
+        second time. Any of these events allows that:
+        - The configuration has changed since `one` was published.
+        - A broker has lost its data.
+        - The remote broker has lost a retained message from the relay."""
         history = self.history
         return one.retain and (
             one.config + 1 < len(history.configs) or bool(self.stale)
@@ -119,12 +122,13 @@ class View:
                    for at in wipes))
 
     def may_return(self, one, side, topic):
-        """Whether the relay may forward a copy of `one` back to the broker
-        that it came from.  The copy is on `topic` at the broker `side`.
-        Forwarding it back is allowed in two cases.  First, the relay expects a
-        different retained value on that topic, as after a change at both
-        brokers.  Second, a rule was added later, and that rule does not
-        recognize the copy as an echo."""
+        """Whether the relay may send `one` back to the broker that it came
+        from, after forwarding it to `topic` at the broker `side`. Such an echo
+        is allowed in two cases:
+        - The relay may take the echo for a new retained value, for example
+          after programs have changed the value at both brokers.
+        - A forwarding rule was added later, and the new rule does not
+          recognize the echo."""
         takers = {tuple(crossing.section.name
                         for crossing in crossings(sections, side, topic))
                   for sections in self.configs_from(one)}
@@ -153,11 +157,14 @@ class View:
         return found
 
     def may_lose_retain(self, one, side, send):
-        """Whether the relay may forward the retained message `one` without
-        RETAIN.  Two conditions must hold.  First, the topic has a newer value,
-        or the outbox has this value twice.  Second, the send is a retry.  A
-        relay that stops marks overtaken rows as held for a retry.  So after a
-        disconnect, even the first send to the remote broker can be a retry."""
+        """Whether `send` may lack the RETAIN flag, although it forwards the
+        retained message `one`. Both of these must hold:
+        - The topic has a newer value, or the outbox has this value twice.
+        - The send may be a retry.
+
+        After a disconnect, even the first send to the remote broker may count
+        as a retry. That is because a relay that stops puts its overtaken rows
+        in the state `retry`."""
         if self.copies[side, send.topic, send.payload][0] is send and not (
                 side == REMOTE and self.had_break([side], one.at, send.at)):
             return False
@@ -202,9 +209,11 @@ class View:
 
     def may_be_replayed(self, one):
         """Whether the retained message `one` may be forwarded again when the
-        broker replays it for a new subscription.  With MQTT 3.1.1 that is
-        always allowed.  There, the first delivery lacks the RETAIN flag, so
-        only the replay can set the retained value."""
+        broker replays it for a new subscription.
+
+        With MQTT 3.1.1 that is always allowed. In that version, the first
+        delivery lacks the RETAIN flag. So the relay must forward the replay
+        too, or the other broker would not retain the value."""
         return one.retain and (
             self.history.versions[one.side] != 5 or self.is_forgotten(one))
 
@@ -290,9 +299,11 @@ def repeated(view):
 def stays_local(view, local_topic, local_payload):
     """Whether `local_payload` is a value that only the local broker retains.
     That is so if a local program published it, and no rule forwards it as a
-    retained value (for example with `retain = no`).  The two brokers may then
-    retain different values.  The relay cannot tell whether a value that the
-    remote broker replays is newer, so it must keep the local value."""
+    retained value (for example with `retain = no`).
+
+    The two brokers may then retain different values. The relay must not
+    overwrite the local value with one that the remote broker replays, because
+    it cannot tell which of the two is newer."""
     one = view.by_payload.get(local_payload)
     _, sections = view.history.configs[-1]
     return one and one.side == LOCAL and not any(
@@ -302,10 +313,12 @@ def stays_local(view, local_topic, local_payload):
 
 @rule("F4", "a retained value differs between the brokers")
 def diverged(view, values):
-    """Yields each retained value that one broker has and the other lacks.
-    `values` has each broker's retained payloads by topic, read after the relay
-    has connected without faults.  Only values that a program published at a
-    broker need to be forwarded from that broker."""
+    """Yields each retained value that should have been forwarded, but that the
+    other broker lacks. A value should be forwarded only from the broker where
+    a program published it.
+
+    `values` maps each topic to its retained payload, for each broker. It is
+    read after the relay has connected without faults."""
     history = view.history
     _, sections = history.configs[-1]
     fates = {send.topic: send.fate for send in history.outbox.sends
@@ -314,10 +327,9 @@ def diverged(view, values):
     for side in (LOCAL, REMOTE):
         for topic, payload in values[side].items():
             one = view.by_payload.get(payload)
-            # Skip values that the relay, not a program, published at this
-            # broker.  If the broker lost its data after a program published
-            # the value, only the relay can have put the value back.  So skip
-            # that value too.
+            # Skip a value that the relay has put on this broker. That is so if
+            # no program published the value here, or if this broker has lost
+            # its data since the publication.
             if not one or one.side != side \
                     or any(at > one.at for at in history.wipes[side]):
                 continue
@@ -326,8 +338,8 @@ def diverged(view, values):
             for section, _, other in crossings(sections, side, topic):
                 if side == LOCAL and (not section.retain or other in exempt):
                     continue
-                # The relay itself has restored this value from the remote
-                # broker, so forwarding it would be an echo.
+                # Skip a value that the relay has copied back from the remote
+                # broker. Forwarding it again would be an echo.
                 if side == LOCAL and other not in view.owed(one) \
                         and view.has_arrived(LOCAL, topic, payload):
                     continue
@@ -342,8 +354,8 @@ def diverged(view, values):
 
 @rule("F4", "a reconnect sent an unchanged value again")
 def resent(view, since):
-    """Yields each send after the time `since`.  No such send is needed: by
-    then everything had been forwarded, and nothing was published later."""
+    """Yields each send after the time `since`. Every such send is needless,
+    because all messages had been published and forwarded by that time."""
     for side, sends in enumerate(view.sends):
         for send in sends:
             if send.at > since:

@@ -9,7 +9,8 @@ class Matching:
 
     def __init__(self, capacities):
         self.capacities = capacities
-        # contents[bin][item] holds all the bins that could take this item.
+        # contents[bin] maps each item in that bin to the list of all bins that
+        # the item may go in. The list is needed to move the item later.
         self.contents = {name: {} for name in capacities}
         self.placed = set()
         self._closed = set()  # full bins from which no item can move

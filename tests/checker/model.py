@@ -1,17 +1,18 @@
 # SPDX-License-Identifier: MIT
-"""The rules, derived from the manual.  They read only the history.
+"""The rules that the checker applies to the recorded history of a run.
 
-1. Every committed message reaches the consumer intact, or is in a durable
-   record with a reason that applies to it.
-2. Nothing is reported as confirmed that the consumer has not committed.
-3. Order per key, the last coalesced value, repeats and size limits are as the
-   manual states them.
+They come from the manual. "The consumer" is the back end.
+
+1. Every committed message reaches the consumer intact. If it does not, the
+   database records its loss with a valid reason.
+2. A message is reported as confirmed only if the consumer has committed it.
+3. The order per key, coalescing, repeats and size limits work as the manual
+   states.
 4. When the faults end, all work completes and a put is accepted.
-5. `check` is not OK while messages are lost or held up against the user's
-   settings.  It is OK in a healthy run.
+5. `postbag check` warns if messages are lost, or are delayed although the
+   settings do not ask for that. It reports OK in a healthy run.
 
-Each rule yields Violations.
-"""
+Each rule is a function that returns a list of Violations."""
 import collections
 import functools
 import json
@@ -24,15 +25,16 @@ from matching import Matching
 CLOCK_SLACK_S = .02
 # An upper bound on the bytes that the envelope adds to a packet.
 ENVELOPE_BYTES = 450
-# How many settled rows may wait in the log for a purge.  The relay purges only
-# after every 256 rows, and only up to a seq that is a multiple of 256.
+# How many settled rows may wait in the log for a purge. This is more than 2 *
+# 256 for two reasons: the relay purges only once per 256 rows, and a purge
+# stops at a seq that is a multiple of 256.
 PURGE_SLACK_ROWS = 600
 # A held row and its index entries take fewer bytes than this, not counting the
 # payload.
 HELD_ROW_BYTES = 400
 RESTORE_NOTICE_S = 3
-# outbox_lost records dropped messages as ranges of seqs.  When it has more
-# exact ranges than this, the relay merges the oldest ones.
+# outbox_lost records dropped messages as ranges of seqs. This is the most
+# ranges that it lists exactly. Above that, the relay merges the oldest ones.
 LOST_RANGES = 1000
 JSON_BLANKS = " \t\r\n"
 
@@ -145,10 +147,12 @@ class View:
 
     @functools.cached_property
     def beyond_share(self):
-        """Returns the messages that the relay may drop to free space on a
-        small disk.  The candidates are all messages that may have been held or
-        dead.  They are returned only if together they can exceed an eighth of
-        the disk, and the broker has accepted at least one message."""
+        """Returns the messages that the relay may drop because held and dead
+        messages take too much of a small disk.
+
+        These are all messages that may have been held or dead. But the result
+        is empty if they are sure to fit in an eighth of the disk, or if the
+        broker has never accepted a message."""
         held, keys = set(), set()
         may_give_way = self.trail.disk_bytes and self.last_accepted
         for m in self.known if may_give_way else ():
@@ -214,17 +218,17 @@ class View:
         not record its PUBACK."""
         return (message.rewound or message.discarded or any(
             send.doubted and send.fate != "refused"
-            # A message that was sent without an envelope gets no receipt.  If
-            # the message needs a receipt later, it stays unconfirmed and may
-            # be dropped.
+            # The back end cannot confirm a message that was sent without an
+            # envelope. If the options require a receipt for it, it stays
+            # unconfirmed and may be dropped.
             or not send.is_readable and self.may_need_receipt(message)
             for send in self.trail.sent(message)))
 
     def is_cover(self, loss):
-        """Whether this row of outbox_lost was merged from several ranges of
-        seqs.  Such a row is marked exact, but counts fewer messages than its
-        range holds.  The manual says that all messages in the range are then
-        listed as dropped, even the delivered ones."""
+        """Whether this row of outbox_lost is a cover: a merge of several
+        ranges of seqs. A cover is marked exact, although its range includes
+        more messages than were dropped. The manual allows Postbag to list
+        every message in that range as dropped, even a delivered one."""
         return (loss.exact and loss.reason not in ("limit", "coalesced")
                 and len(self.state.losses) >= LOST_RANGES
                 and loss.n < len(list(self.within(loss))))
@@ -247,9 +251,10 @@ class View:
         that never arrived are assigned first.  Then come the other messages
         that may be counted as dropped."""
         matching = Matching({loss: loss.n for loss in self.state.losses})
-        # Assign the unsent messages first.  If outbox_lost counts too few
-        # messages, a sent message is then left over and reported.  A sent
-        # message is the more likely one to be lost without a record.
+        # Assign the messages that were never sent first. If outbox_lost counts
+        # too few messages, the violation then names a sent message. That
+        # helps, because an unrecorded loss is more likely to have hit a sent
+        # one.
         for message in sorted(self.missing,
                               key=lambda m: bool(self.trail.sent(m))):
             matching.add(message, self.records[message])
@@ -313,17 +318,19 @@ def falsely_dead(view):
         if error.startswith("refused"):
             applies = view.had(message, "refused")
         elif error.startswith("no receipt"):
-            # This error is valid if the broker lost the message.  It is also
-            # valid if the broker refused the message after a backup was
-            # restored.  The backup lacks the later receipts, so the relay asks
-            # for them again.  The back end no longer remembers those messages,
-            # so the relay resends them.  Refusals can then use up their
-            # attempts.
+            # The error "no receipt" is valid if the broker lost the message.
+            #
+            # It is also valid if a backup was restored, and the broker then
+            # refused the message. That happens in these steps:
+            # 1. The backup lacks the receipt, so the relay asks for it again.
+            # 2. The back end has forgotten the message, so the relay resends
+            #    it.
+            # 3. The broker refuses it until its attempts are used up.
             applies = view.had(message, "lost") or (
                 message.rewound and view.had(message, "refused"))
-            # When another destination's relay drops this destination's
-            # backlog, the messages that were sent but not confirmed become
-            # dead.
+            # The error is also valid if another destination's relay may have
+            # dropped this destination's backlog. Messages that were sent but
+            # not confirmed then become dead.
             applies |= (view.may_be_detached(message)
                         and bool(view.trail.sent(message)))
         else:
@@ -346,7 +353,8 @@ def changed(view):
     for message, sends in view.trail.sends.items():
         forms = {message.payload if send.payload is not None
                  else form_in_event(message) for send in sends}
-        # A cloned gateway may have sent it with or without a JSON envelope.
+        # After a restore or a clone, the message may have been sent with or
+        # without a JSON envelope. So accept both forms of its payload.
         if message.rewound:
             forms |= {message.payload, form_in_event(message)}
         commit = view.commit(message)
@@ -359,10 +367,13 @@ def changed(view):
 
 @rule(1, "accepted by a broker, but never stored")
 def not_stored(payloads, stored):
-    """Yields the payloads that are missing from the outbox.  `payloads` has
-    the forwarded messages and the replies that the relay should have put.  The
-    checker does not know the payload of a row that was purged before the
-    checker saw it.  So each such row excuses one missing payload."""
+    """Yields each of `payloads` that is missing from `stored`, the rows of the
+    outbox. `payloads` lists the forwarded messages and replies that the relay
+    should have put.
+
+    A row may be purged before the checker has read its payload. Such a row
+    could have held any payload. So a violation is reported only if more
+    payloads are missing than there are such rows."""
     seen = {message.payload for message in stored}
     missing = [payload for payload in payloads if payload not in seen]
     if len(missing) > sum(message.topic is None for message in stored):
@@ -402,8 +413,9 @@ def out_of_order(view):
                 and not (message.replays or taken[0].replay)):
             first[message] = taken[0].at
     for group in groups(first, lambda m: (m.key, m.lane)):
-        # Walk from the highest seq down.  Among the messages visited so far,
-        # `newer` is the one with the earliest first send.
+        # Look for a message that a later one has overtaken. The loop goes from
+        # the highest seq down. Of the later messages, `newer` is the one that
+        # was sent first.
         newer = group[-1]
         for message in reversed(group):
             if first[message] <= first[newer]:
@@ -447,8 +459,9 @@ def repeated(view):
         if (len(taken) > firsts + message.replays
                 + sum(send.doubted for send in taken)
                 and not message.rewound and not view.may_need_receipt(message)
-                # A send without this message's id may belong to another row
-                # with the same payload.  It then proves no repeat.
+                # If the send lacks this message's id, it may belong to another
+                # row with the same payload. So count it as a repeat only if
+                # the payload is unique.
                 and (taken[0].id == message.id or twins[message.payload] < 2)):
             yield view.describe(message)
 
@@ -473,9 +486,9 @@ def wrong_limit(puts, has_small_disk):
         sizes = [len(m.topic) + len(m.payload) for m in accepted]
         excess = max(sizes, default=0)
         if limits["overflow"] == "drop_oldest":
-            # To make room for a message, the outbox drops no more bytes than
-            # the limit.  So a message that is larger than the limit can grow
-            # the backlog by the difference.
+            # drop_oldest drops at most the limit's worth of bytes for one new
+            # message. So if a message is larger than the limit, the backlog
+            # can grow by its size minus the limit.
             excess += sum(max(0, size - limit_of(limits, "bytes", m.lane))
                           for size, m in zip(sizes, accepted))
         if (after.rows > max(before.rows, limit_of(limits, "rows", lane))
@@ -502,9 +515,9 @@ def window_of(chosen):
 
 @rule(3, "the log keeps settled rows without a bound")
 def unbounded_log(trails, state):
-    """Reports a log that keeps too many settled rows.  The manual allows
-    receipt_window of them for each lane and destination, plus those that wait
-    for the next purge."""
+    """Reports a log that keeps too many settled rows. The manual allows
+    receipt_window settled rows for each lane of each destination. A few more
+    may be waiting for the next purge."""
     chosen = [one for trail in trails for _, one in trail.options]
     if any("keep_s" in one or "keep_rows" in one for one in chosen):
         return
@@ -520,10 +533,12 @@ def unbounded_log(trails, state):
 
 @rule(5, "a lane is held up below its receipt window")
 def held_up(view):
-    """Yields each lane that has pending messages and room in its
-    receipt_window, but sends nothing.  Call this only while the relay is
-    connected and the broker accepts every message.  The stall is a violation
-    whatever `postbag check` says, because that command cannot detect it."""
+    """Yields each lane that sends nothing, although it has pending messages
+    and room in its receipt_window. This rule ignores the result of `postbag
+    check`, which cannot detect such a stall.
+
+    Call this only while the relay is connected and the broker accepts every
+    message."""
     trail, state = view.trail, view.state
     chosen = trail.options[-1][1]
     if (state.paused or state.max_bytes or trail.rewinds
@@ -554,10 +569,12 @@ def limit_drops(view):
 
 @rule(5, "check is OK although a message is overdue")
 def overdue(view, verdict, before):
-    """If the `verdict` of `postbag check` is OK, yields each message whose
-    wait began before the time `before`.  A wait for a receipt begins when the
-    relay can ask for the receipt.  To ask, the relay needs both the PUBACK and
-    a connection."""
+    """Yields each message that `postbag check` should have warned about, if
+    its `verdict` was OK. These are the messages that began to wait, for their
+    send or their receipt, earlier than the time `before`.
+
+    The wait for a receipt counts only from when the relay can ask for it,
+    which needs both the message's PUBACK and a connection."""
     if verdict != "OK":
         return
     bulk_waits = view.trail.ever("bulk_hours")

@@ -19,8 +19,9 @@ JSON_TYPES = {bool: "bool", int: "number", float: "number", str: "string",
 
 
 def groups(name, only=None):
-    """Reads the releases' files called `name`. Such a file has headings, each
-    followed by indented items. Returns the items by heading."""
+    """Reads the file called `name` of each release. Such a file has headings,
+    each followed by indented items. Returns a dict that maps each heading to
+    its items."""
     found = {}
     for line in release.lines(name, only):
         if not line.startswith(" "):
@@ -31,9 +32,9 @@ def groups(name, only=None):
 
 
 def json_keys(value, path=""):
-    """Returns the strings "PATH" and "PATH TYPE" for each value in a JSON
-    document, such as ".dead" and ".dead number". A null is listed with every
-    type."""
+    """Returns a set of strings that describe the keys of a JSON document. Each
+    value adds "PATH" and "PATH TYPE", such as ".dead" and ".dead number". A
+    null counts as a value of every type."""
     found = {path, *(f"{path or '.'} {name}"
                      for kind, name in JSON_TYPES.items()
                      if value is None or type(value) is kind)}
@@ -78,12 +79,13 @@ class Input(Case):
         keeps the command from running, but all options are parsed first."""
         return self.postbag(*words.split(), "--help").returncode == 0
 
-    def test_released_commands_and_flags_are_still_accepted(self):
+    def test_released_subcommands_and_flags_are_still_accepted(self):
         self.assertFalse(self.accepts("no-such-command"))
         self.assertFalse(self.accepts("put --no-such-flag"))
         for command, flags in groups("flags.txt").items():
             with self.subTest(command):
-                # Try all flags in one call, and singly only if that fails.
+                # Pass all flags in one call. If that fails, pass them one at a
+                # time to find the rejected ones.
                 if not self.accepts(" ".join([command, *flags])):
                     self.assertTrue(self.accepts(command), "command is gone")
                     self.assert_kept(flags, [
@@ -91,9 +93,9 @@ class Input(Case):
                         if self.accepts(f"{command} {flag}")])
 
     def test_released_configuration_keys_are_still_accepted(self):
-        """The file has all released keys, and then an unknown key.  The first
-        error must name the unknown key, which shows that all keys before it
-        were accepted."""
+        """The test writes a configuration file with all released keys,
+        followed by one unknown key. The relay's first error must name the
+        unknown key. That shows that it accepted all the keys before it."""
         path = Path(self.folder, "gw.ini")
         path.touch(0o600)
         for column in (1, -1):
@@ -132,7 +134,7 @@ class ExitCodes(Case):
         os.rename(self.config(rig.nowhere()), Path(self.folder, "gw.ini"))
         self.check("commands wait")
 
-    def test_exit_codes_are_unchanged_for_kept_replies_and_ini_variables(self):
+    def test_exit_codes_with_kept_replies_and_fleet_ini_are_unchanged(self):
         self.copy("replies.db")
         fleet, = release.files("fleet.ini")
         Path(self.folder, "serial").write_text("7\n", "utf-8")

@@ -93,9 +93,9 @@ class LargePackets(Case):
     OPTIONS = ("ack_timeout_ms = 2000", "connect_timeout_ms = 1500")
 
     def drop_above(self, size):
-        """Makes the network drop packets of more than `size` bytes, in both
-        directions. The receiver's firewall drops them, so the loss is silent.
-        The sender's own firewall would report an error to the sender."""
+        """Makes the network silently drop packets of more than `size` bytes,
+        in both directions. The firewall rule is on the receiving side, because
+        a rule on the sending side would report an error to the sender."""
         for prefix, device in ((), self.device), (self.there, "there"):
             run(*prefix, "nft", f"""table inet {device} {{ chain in {{
                 type filter hook input priority 0
@@ -154,7 +154,7 @@ class LargePackets(Case):
         self.drop_above(400)
         self.assertIn("drops large packets", self.ask("doctor"))
 
-    def test_doctor_blames_dropped_large_packets_for_a_stuck_relay(self):
+    def test_doctor_explains_that_a_relay_is_stuck_on_large_packets(self):
         self.drop_above(400)
         self.broker(lines=[self.listener])
         config = pathlib.Path(self.config(self.uri, options=self.OPTIONS))
@@ -169,8 +169,8 @@ class LargePackets(Case):
 
 class SlowDownloads(Case):
     def slow_down(self, rate, buffer_bytes):
-        """Limits the download rate, and sets the size of the broker's send
-        buffer. The kernel keeps sending the buffered data even after the
+        """Limits the download rate, and sets the broker's TCP send buffer to
+        `buffer_bytes`. Data in that buffer still reaches the relay after the
         broker has closed the socket."""
         with open("/proc/sys/net/ipv4/tcp_wmem", "w", encoding="ascii") as f:
             f.write(f"4096 {buffer_bytes} {buffer_bytes}")

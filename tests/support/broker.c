@@ -88,10 +88,13 @@ static int open_socket(struct sockaddr_in *a, int port)
     return fd;
 }
 
-/* Returns a free port, and reserves it by leaving a connection in TIME_WAIT.
- * For a minute no other test gets the port, but a server can bind it with
- * SO_REUSEADDR. An open socket is not used for this, because it would disturb
- * the tests that count open descriptors. */
+/*
+ * Returns a free port, and keeps other tests from choosing it for a minute.
+ *
+ * To reserve the port, this leaves a closed connection on it in the TCP state
+ * TIME_WAIT. A server can still bind the port with SO_REUSEADDR. Keeping a socket
+ * open instead would disturb the tests that count open descriptors.
+ */
 int broker_free_port(void)
 {
     struct sockaddr_in a;

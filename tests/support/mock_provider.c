@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A mock of an OpenSSL provider for pkcs11: URIs, because Debian 12 has no real
- * one.  The environment variable MOCK_TOKEN_KEY names a file with the token's
- * key in DER, and MOCK_TOKEN_PIN holds the token's PIN.  Each login prints a
- * line.  As with pkcs11-provider, a wrong PIN raises no error.
+ * A mock OpenSSL provider that serves a private key for pkcs11: URIs. The tests
+ * need it because Debian 12 has no real provider for them.
+ *
+ * Two environment variables describe the mock's hardware token:
+ * - MOCK_TOKEN_KEY names a file with the key, in DER format.
+ * - MOCK_TOKEN_PIN is the correct PIN.
+ *
+ * The mock prints a line at each login. With a wrong PIN, it returns no key but
+ * raises no OpenSSL error, just like the real pkcs11-provider.
  */
 #include <openssl/core_dispatch.h>
 #include <openssl/core_names.h>
@@ -16,8 +21,9 @@
 #define FUNCTION(f) ((void (*)(void))(f))
 
 /*
- * Opens the mock key store.  Its state is one flag: whether it has returned the
- * key.  Until then, the store logs in again at each load, like a real provider.
+ * Opens the mock key store. The store's only state is a flag that says whether it
+ * has returned the key. While the flag is 0, each load tries to log in again, as a
+ * real provider would.
  */
 static void *store_open(void *provider, const char *uri)
 {

@@ -20,8 +20,8 @@ FINAL = 0x80
 UPGRADE = (b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
            b"Connection: Upgrade\r\nsec-websocket-accept: ACCEPT\r\n\r\n")
 LOGIN = "gw:s3cret-pw"
-# A command prefix that starts a program with another build of Paho.  The
-# script paho_builds sets it, and it is empty otherwise.
+# A command prefix that makes a program use a different build of Paho. It is
+# empty unless the script contract/transport/paho_builds runs the test.
 LAUNCHER = os.environ.get("POSTBAG_PAHO_LAUNCHER", "").splitlines()
 
 
@@ -49,13 +49,18 @@ def read_frame(file):
 
 
 class Front:
-    """A mock WebSocket front end.  It forwards ws://localhost:PORT/N to port N
-    of 127.0.0.1.  It splits the broker's data into WebSocket fragments, with
-    pings between them.  It writes each frame to the socket in pieces.
+    """A mock of a WebSocket proxy in front of a broker.
 
-    If `answer` is given, the mock forwards nothing.  It sends those bytes and
-    disconnects.  If `reply` is given too, the mock first answers the client's
-    first frame with `reply`, and waits for the client's Close frame."""
+    It forwards ws://localhost:PORT/N to port N of 127.0.0.1. To stress the
+    client, it splits the broker's data into WebSocket fragments with pings
+    between them, and writes each frame to the socket in pieces.
+
+    Two arguments replace the forwarding with a fixed script:
+    - `answer`: the mock sends these bytes as its HTTP response, and then
+      disconnects.
+    - `reply`, together with `answer`: before it disconnects, the mock answers
+      the client's first frame with these bytes, and waits for a Close
+      frame."""
 
     def __init__(self, certificate=None, key=None, answer=None, reply=None):
         self.requests, self.names, self.pongs, self.closes = [], [], [], []

@@ -111,7 +111,7 @@ class Threads(Case):
         self.command("quick", "crash")
         self.assert_ends(app, 42)
 
-    def test_idle_threads_block_all_signals_except_faults(self):
+    def test_idle_threads_block_all_signals_except_crash_signals(self):
         others = set(range(1, 32)) - FAULTS - {signal.SIGKILL, signal.SIGSTOP}
         for habits in ("", "mainloop"):
             app = self.subscribed(habits)
@@ -139,7 +139,7 @@ class Threads(Case):
         app.wait_out("stepped", steps + 1)
         app.kill()
 
-    def test_signal_blocked_before_a_handler_started_stays_pending(self):
+    def test_sigterm_stays_pending_if_blocked_before_a_command_runs(self):
         for habits, step in (("block_before", b"."), ("", b"b")):
             app = self.subscribed(habits)
             app.popen.stdin.write(step)
@@ -148,7 +148,7 @@ class Threads(Case):
             app.wait_out("acted")
             self.assert_sigterm_waits(app)
 
-    def test_signal_blocked_after_a_handler_started_stays_pending(self):
+    def test_sigterm_stays_pending_if_blocked_while_a_command_runs(self):
         app = self.subscribed()
         self.command("slow", "stay")
         app.wait_out("acted")
@@ -157,7 +157,7 @@ class Threads(Case):
         app.wait_out("acted")
         self.assert_sigterm_waits(app)
 
-    def test_sigwait_gets_its_signal_even_if_a_handler_starts_meanwhile(self):
+    def test_sigwait_gets_its_signal_even_if_a_command_starts_meanwhile(self):
         app = self.subscribed()
         app.popen.stdin.write(b"bw")
         app.wait_out("stepped")
@@ -208,8 +208,8 @@ class Exit(Case):
     def test_process_exits_cleanly_from_a_command_handler(self):
         for habits, topic in itertools.product(self.WAYS, ("quick", "slow")):
             self.mosquitto.end()
-            # The restart makes the broker forget a command that the previous
-            # round left unacknowledged.
+            # The previous iteration may have left its command unacknowledged.
+            # Restart the broker, so that it does not redeliver that command.
             self.mosquitto.restart()
             app = self.subscribed(habits, self.tls)
             self.command(topic, "exit")
@@ -247,7 +247,7 @@ class Exit(Case):
 
 
 class Libraries(Case):
-    def test_firmware_with_two_paho_libraries_sends_or_explains_why_not(self):
+    def test_two_loaded_paho_libraries_either_work_or_give_a_clear_error(self):
         for order in itertools.permutations(("a", "as", "c", "cs"), 2):
             names = [f"libpaho-mqtt3{kind}.so.1" for kind in order]
             preload = " ".join(names)

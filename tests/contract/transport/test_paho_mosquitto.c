@@ -26,8 +26,9 @@ static void send_to_itself(struct rig *rig, uint32_t mqtt_version)
     assert_string_equal(rig->r.topic, "rig/out");
     assert_string_equal(rig->r.payload, "one");
 
-    /* The client refuses the next incoming message.  That may happen before or
-       after it gets the PUBACK for its own PUBLISH of that message. */
+    /* The client publishes "two", and refuses it when the broker sends it back. The
+     * refusal ends the connection, perhaps before the PUBACK for "two" has arrived.
+     * So do not wait for that PUBACK. */
     recorder_answer(&rig->r, POSTBAG_EBUSY);
     assert_int_equal(rig_send(rig, "two", 1), POSTBAG_OK);
     assert_true(recorder_wait(&rig->r, &rig->r.losts, 1));

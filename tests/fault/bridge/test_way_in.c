@@ -22,7 +22,8 @@ static struct world {
     struct postbag *engine;
     struct bridge *bridge;
     unsigned forbidden; /* bit i is set if the ACL forbids topic i */
-    /* Messages with a serial up to bad_upto are refused with `reason`. */
+    /* The broker refuses each message whose serial number is at most bad_upto, with
+     * the PUBACK code `reason`. */
     int bad_upto, reason;
     int serial, refusals;
     int accepted[2]; /* messages that each broker has accepted */
@@ -73,8 +74,8 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
         (void)fprintf(stderr, "%s\n", line->text);
 }
 
-/* Starts a bridge that forwards up/# to the remote broker, with the option
- * drop_qos0. It forwards the other topics to the local broker. */
+/* Starts a bridge that forwards up/# to the remote broker, and down/# and set/# to
+ * the local broker. The option drop_qos0 is set. */
 static void start(enum refusal_mode refusal_mode, struct postbag_config c)
 {
     static const char *const filters[] = {"up/#", "down/#", "set/#"};
@@ -274,7 +275,7 @@ PLAIN_CASE(test_forbidden_messages_become_dead_after_max_attempts_if_it_is_set)
 }
 
 PLAIN_CASE(
-    test_full_inbox_drops_forbidden_messages_only_if_allowed_ones_need_room)
+    test_forbidden_messages_become_dead_only_to_make_room_for_allowed_ones)
 {
     for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= DISCONNECT;
          refusal_mode++) {
@@ -302,7 +303,7 @@ PLAIN_CASE(
 }
 
 PLAIN_CASE(
-    test_qos0_messages_are_counted_as_lost_if_a_full_inbox_causes_a_reconnect)
+    test_qos0_messages_missed_because_of_a_full_inbox_are_counted_as_lost)
 {
     enum { READINGS = 500 };
 

@@ -175,8 +175,9 @@ static void learn_rows(struct stored *list, size_t *count, struct sqlite3 *db,
     }
 }
 
-/* Records the page of each row. Also marks as vital the pages that are needed to
- * find rows or their delivery state. The WAL must be empty. */
+/* Records which page holds each row, so that a test can tell which rows a damaged
+ * page affects. Also sets is_vital for the pages that a salvage needs to find rows
+ * or their delivery state. The WAL must be empty. */
 static void learn_places(struct original *o, struct sqlite3 *db)
 {
     for (size_t i = 0; i < o->count; i++)
@@ -300,7 +301,7 @@ static void corrupt_page(
             b[i] = byte;
         }
         break;
-    default: { /* DAMAGE_COPY_PAGE: the source page stays intact */
+    default: { /* DAMAGE_COPY_PAGE: overwrites page a with page b */
         struct damaged unused = *d;
 
         b = page_at(&unused, o, seed);

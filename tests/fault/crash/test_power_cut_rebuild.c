@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests power cuts while the relay rebuilds a damaged log, with and without
- * auto-vacuum. After each cut, the next relay must finish the repair. Every
- * readable message must be sent, and every other one recorded as lost once. If the
- * end of the log was lost, the stream id must change. The application's table and
- * index must be intact.
+ * Tests power cuts while the relay rebuilds a damaged outbox table, with and
+ * without auto-vacuum. After each cut, the next relay must finish the repair, with
+ * these results:
+ * - Every readable message has been sent.
+ * - Every unreadable message is recorded as lost, exactly once.
+ * - If the newest rows were destroyed, the stream id has changed.
+ * - The application's own table and index are intact.
  */
 #include "power_cut.h"
 
@@ -21,7 +23,8 @@ struct rebuild_cut {
     struct relay relay, next;
     int is_end_lost;
     int64_t first_lost, lost;
-    /* A fingerprint of the last disk image that a relay was run on. */
+    /* A number that summarizes the last disk image on which a relay was run. look()
+     * uses it to recognize an unchanged image. */
     int64_t progress;
     char is_sent[MESSAGES + 1];
 };
@@ -118,9 +121,9 @@ static enum finding run_next_relay(struct rebuild_cut *b)
     return found;
 }
 
-/* Checks the disk image after a power cut, and may then run the next relay on it.
- * That run is slow, and most images contain the same commits as the previous image.
- * So only a sample of those unchanged images gets a relay run. */
+/* Checks the disk image that a power cut has left. If the image has other commits
+ * than the previous one, this also runs the next relay on it. For unchanged images
+ * it does that only in a sample of cases, because a relay run is slow. */
 static enum finding look(void *ctx, unsigned depth)
 {
     struct rebuild_cut *b = ctx;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests a second power cut while the application and the relay recover from the
- * first (see outbox_cut.h). The first cut is tried at every point, and the second
- * at a random call.
+ * Tests a second power cut that comes while the application and the relay recover
+ * from a first one. The first cut is tried at every possible point (see
+ * outbox_cut.h). The second cut comes at a random disk call.
  */
 #include "outbox_cut.h"
 
@@ -27,8 +27,9 @@ static uint64_t draw(uint64_t below)
 
 /* ---- the application and the relay whose power is cut ------------------ */
 
-/* Like outbox_cut_put, but tolerates a power cut. If the first cut undid some puts,
- * the new puts get the same seqs, and overwrite the old entries in b->history. */
+/* Puts a message like outbox_cut_put, but tolerates a power cut. The message gets
+ * the next free seq. If the first cut undid the put that had this seq, the new
+ * message replaces that put's entry in b->history. */
 static void put(struct outbox_cut *b, sqlite3 *app)
 {
     char sql[200];
@@ -117,9 +118,9 @@ static void run_until_power_cut(struct outbox_cut *b)
     assert_int_equal(sqlite3_close(app), SQLITE_OK);
 }
 
-/* Starts the application and the relay, and cuts the power at a random disk call. A
- * purely random call would usually be a read, which changes nothing. So three cuts
- * in four choose only among the writes or the syncs. */
+/* Starts the application and the relay, and cuts the power at a random disk call.
+ * Most disk calls are reads, and a cut at a read tests little. So three out of four
+ * cuts are placed at a write or a sync. */
 static void cut_again(struct outbox_cut *b)
 {
     static const enum memdisk_call calls[] = {

@@ -87,10 +87,11 @@ class Cuts(gateways.Case):
 
     def control(self, *gateways_to_cut):
         """The negative control: with synchronous=OFF, a power cut must lose a
-        commit.  The gateways stay offline, because an online relay would sync
-        each commit before sending its message.  The file systems are newly
-        formatted, because a full JFFS2 would flush the commits while it
-        collects garbage."""
+        commit. Two precautions keep the commits off the disk:
+        - The gateways stay offline. An online relay would sync each commit
+          before sending its message.
+        - The file systems are newly formatted. A full JFFS2 would flush the
+          commits while it collects garbage."""
         group = list(gateways_to_cut)
         self.link.close_door()
         self.boot()

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Prints the bytes that reach the device per message (docs/benchmarks.md).
+"""Measures the bytes written to the storage device per message.
 
-The settings that the manual recommends must save at least a tenth."""
+With the settings that the manual recommends, the figure must be at least a
+tenth lower than with the defaults. See docs/benchmarks.md."""
 import re
 
 import gateways

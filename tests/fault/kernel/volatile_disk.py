@@ -14,7 +14,8 @@ HAS_FLAGS_AND_FLUSH = 5
 class VolatileDisk:
     def __init__(self, path, content):
         self.data = bytearray(content)
-        # Maps each block with unflushed writes to its last flushed content.
+        # Maps each block with unflushed writes to its content at the last
+        # flush. lose_cache() uses it to undo those writes.
         self.flushed = {}
         self.flushes_left = None
         self.is_dead = False
@@ -29,13 +30,14 @@ class VolatileDisk:
         self.thread.start()
 
     def die_at_flush(self, count):
-        """Lets `count` more flushes succeed, and never answers the next one.
-        Flushes of an empty cache do not count."""
+        """Makes the disk stop answering at a flush, after `count` more flushes
+        have succeeded. Flushes of an empty cache do not count."""
         self.flushes_left = count
 
     def lose_cache(self, dice):
-        """Call this after qemu has ended.  Each unflushed block survives with
-        probability 1/2.  Returns the number of lost blocks."""
+        """Simulates the loss of the write cache in a power cut. Each unflushed
+        block gets its old content back with probability 1/2. Returns the
+        number of lost blocks. Call this after qemu has ended."""
         self.thread.join()
         lost = 0
         for block, old in self.flushed.items():
@@ -58,7 +60,8 @@ class VolatileDisk:
                 pass  # qemu was killed
 
     def _negotiate(self, link, stream):
-        link.sendall(b"NBDMAGICIHAVEOPT\0\3")  # fixed newstyle, no zeroes
+        # NBD's greeting. Its flags are FIXED_NEWSTYLE and NO_ZEROES.
+        link.sendall(b"NBDMAGICIHAVEOPT\0\3")
         stream.read(4)
         while True:
             option, size = struct.unpack(">8xII", stream.read(16))

@@ -48,9 +48,10 @@ int acl_may_be_probe(const struct world *w, const struct message *m)
            m->seq > w->seen.lanes[m->lane].acked + w->p.config.window;
 }
 
-/* Plans how the broker denies a packet: by a PUBACK, a DISCONNECT, or a PUBACK
- * and a hang-up. Before it ends the connection, it answers all earlier
- * packets. */
+/* Schedules the broker's answer to a packet that the ACL denies. Depending on
+ * denial_mode, the broker refuses it in a PUBACK, sends a DISCONNECT, or sends the
+ * PUBACK and hangs up. The broker answers all earlier packets before it ends the
+ * connection. */
 void acl_answer(struct wire *wire, struct flight *flight)
 {
     static const enum sim_event marks[] = {[ACL_REFUSES] = DENIED,

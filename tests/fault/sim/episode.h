@@ -22,7 +22,9 @@ struct tally {
     uint64_t episodes, steps, messages, publishes, commands;
     uint64_t committed_messages, sent_before_healed, waited_before_healed;
     uint64_t count[SIM_EVENTS];
-    uint64_t hash; /* hash of the last episode's trace */
+    /* A hash of the last episode's trace. Two runs of one seed must give the same
+     * hash. */
+    uint64_t hash;
     char violation[400];
 };
 

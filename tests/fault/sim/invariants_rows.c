@@ -81,10 +81,13 @@ void S7_key_in_order(struct world *w, const struct message *m)
     }
 }
 
-/* Checks that the messages of each key first reached the broker in seq order. Two
- * kinds of message may be late. One is a message that was dead. The other is a
- * message that can expire or be coalesced: if a relay drops it and crashes before
- * saving the drop, the next relay sends it. */
+/*
+ * Checks that the messages of each key first reached the broker in seq order. Two
+ * kinds of message may arrive late:
+ * - A message that was dead for a while.
+ * - A message that can expire or be coalesced. A relay may drop it, send later
+ *   messages, and crash before it saves the drop. The next relay then sends it.
+ */
 void S7_first_deliveries_ascend(struct world *w)
 {
     struct model *b = &w->model;
@@ -132,10 +135,10 @@ void S9_not_before_it_is_due(struct world *w, const struct message *m)
     if (m->state == 0)
         return;
     state = observer_held_state(w, m->seq, &due_ms, &is_of_boot);
-    /* The relay may postpone a message or mark it dead just before sending it, in
-     * case the send crashes the process. Such a send is valid. So a send is wrong
-     * only if the message was already in that state at the previous read of the
-     * database. */
+    /* Just before a send, the relay may postpone the message or mark it dead, as a
+     * precaution in case the send crashes the process. That send is valid. So
+     * report a violation only if the previous read of the database already showed
+     * the message as postponed or dead. */
     if ((state == 'b' || state == 'd') && m->state == state)
         violation(w, "S9_not_before_it_is_due", "m%d is sent, and is %s",
             number_of(w, m), state == 'b' ? "behind" : "dead");
@@ -173,9 +176,12 @@ static int is_like(const char *text, const char *beginning)
     return strncmp(text, beginning, strlen(beginning)) == 0;
 }
 
-/* Checks a held row. Its count of attempts must not exceed the number of the
- * broker's refusals. The count may decrease only through a power cut. The row's
- * retry must be due within retry_cap_ms. */
+/*
+ * Checks three things about a held row:
+ * - It has used no more attempts than the broker has refused it.
+ * - Its number of attempts decreases only through a power cut.
+ * - Its retry is due within retry_cap_ms.
+ */
 void S9_attempts_and_delay(struct world *w, const struct message *m,
     int64_t attempts, char state, int due_is_of_boot, int64_t due_ms,
     const char *error)
@@ -231,9 +237,9 @@ static int is_a_reason(const struct world *w, const struct message *m,
     if (is_like(error, "refused:"))
         return attempts >= (int64_t)most && m->refused >= most;
     if (is_like(error, "the relay died with it in flight: 5 times"))
-        /* The error names five crashes, but other messages in flight may have
-         * caused two of them. So m must have caused at least three crashes, plus
-         * max_attempts more. */
+        /* The error names five crashes, but two of them may be due to other
+         * messages. So require only three crashes that involved m, plus one for
+         * each of its max_attempts attempts. */
         return m->deaths >= 3 + most;
     /* Three disconnects make a message a suspect, and it can become dead only
      * after a fourth. */
@@ -253,9 +259,9 @@ void S10_dead_for_a_reason(struct world *w, const struct message *m, char state,
         violation(w, "S10_dead_for_a_reason",
             "m%d is dead after %" PRId64 " attempts: %s", number_of(w, m),
             attempts, error);
-    /* A message must be dead after max_attempts refusals. The exception is a
-     * message that waits because its topic is forbidden (is_parked). Its last
-     * refusal does not count toward that limit. */
+    /* A message must be dead after max_attempts refusals. A parked message is
+     * allowed one more, because its last refusal was for a forbidden topic and does
+     * not count. */
     if (state == 'r' && is_like(error, "refused:") &&
         attempts - m->is_parked >= max_attempts(w))
         violation(w, "S10_dead_for_a_reason",

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The events of an episode. There are two kinds: faults, which the simulation
- * injects, and outcomes, which it observes. A fault's rate is
- * given per thousand opportunities. Every event is counted. The tests fail if
- * an event never occurs, because the code that handles it would then be
- * untested.
+ * Lists the events that the simulation counts. There are two kinds:
+ * - Faults, which the simulation injects. Each has a rate, which says how often it
+ *   is injected per thousand opportunities.
+ * - Outcomes, which the simulation only observes.
+ *
+ * The tests fail if an event never occurs, because the code that handles it would
+ * then be untested.
  */
 #ifndef POSTBAG_SIM_MARKS_H
 #define POSTBAG_SIM_MARKS_H

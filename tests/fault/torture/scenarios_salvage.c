@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The scenario of a tool that salvages a database into a new one. It must
- * report whatever it leaves out, and must not mistake a lack of memory for
- * damage.
+ * A torture scenario that salvages a database into a new one. The salvage must
+ * report all data that it leaves out. If it runs out of memory, it must not treat
+ * that as damage to the database.
  */
 #include "scenarios.h"
 

@@ -37,8 +37,8 @@ const char *testdb_other_path(void);
 void testdb_remove_other(void);
 /* Returns 1 if the database file exists and is not empty. */
 int testdb_exists(void);
-/* Hashes the schema and all rows, except the random stream id and the file
- * id. */
+/* Hashes the schema and all rows, so that two states of the database can be
+ * compared. The random stream id and the file id are left out. */
 uint64_t testdb_hash(struct sqlite3 *db);
 /* Opens a connection as an application would. */
 struct sqlite3 *testdb_connect(void);

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""[consumer NAME] sections of postbag relay, and their programs."""
+"""Tests how `postbag relay` handles commands by running the programs that are
+configured in [consumer NAME] sections."""
 import json
 import os
 import re
@@ -64,7 +65,7 @@ print("python did it", end="")
         self.assertEqual(json.loads(env["POSTBAG_HEADERS"])["note"], ODD)
         self.assertFalse(os.path.exists(self.path("pwned")))
 
-    def test_program_gets_the_key_and_its_versions_in_the_environment(self):
+    def test_program_is_told_the_current_and_previous_version_of_its_key(self):
         self.start(section("a", self.script(
             "a", 'printf "$POSTBAG_KEY $POSTBAG_KEY_VERSION'
             ' ${POSTBAG_PREVIOUS_VERSION-unset}"')))
@@ -73,7 +74,7 @@ print("python did it", end="")
         self.assertEqual([r.payload for r in self.wait_for_replies(2)],
                          [b"k 4 unset", b"k 7 4"])
 
-    def test_command_with_a_nul_is_dead_but_other_control_bytes_pass(self):
+    def test_command_with_a_nul_in_its_topic_or_properties_becomes_dead(self):
         """The broker is a mock, because mosquitto does not pass on topics or
         properties with a NUL or a control character."""
         broker = rig.FakeBroker(self.folder)
@@ -132,7 +133,7 @@ class Programs(ConsumerCase):
         self.assertEqual([r.payload for r in self.wait_for_replies(3)],
                          3 * [b""])
 
-    def test_reply_after_exit_65_has_the_first_output_line_as_its_reason(self):
+    def test_rejection_reason_is_the_programs_first_line_of_output(self):
         self.start("reply_dead = 1\n", section("a", self.script("a", """
             echo private >&2
             printf 'no %s here\\r\\nmore' "$POSTBAG_NAME"; exit "$(cat)"
@@ -146,7 +147,7 @@ class Programs(ConsumerCase):
         self.assertNotIn("reason", failed.properties)
         self.assertNotRegex(rejected.properties, "private|more")
 
-    def test_log_shows_the_stderr_of_a_program_and_explains_its_sigsys(self):
+    def test_log_shows_stderr_and_advice_when_a_program_dies_of_sigsys(self):
         self.start(section("a", self.script(
             "a", r"ulimit -c 0; printf 'one\n\nhalf' >&2; kill -SYS $$"),
             "max_attempts = 1"))
@@ -164,7 +165,7 @@ class Programs(ConsumerCase):
         self.wait_for_log("done without a reply")
         self.assertEqual(self.sql("SELECT count(*) FROM outbox"), [(0,)])
 
-    def test_hung_program_is_killed_with_its_child_while_others_run(self):
+    def test_hung_program_and_its_child_are_killed_at_the_timeout(self):
         hangs = self.script(
             "hangs", "trap '' TERM; sleep 600 & echo $! $$ >pids; wait")
         self.start(section("a", hangs, "exec_timeout_ms = 1s"),
@@ -249,7 +250,7 @@ class Lifecycle(ConsumerCase):
         self.send("a", "1")
         return int(wait_for(lambda: self.read("pid"), "the program starts"))
 
-    def test_reload_waits_for_the_program_and_then_applies_new_consumers(self):
+    def test_reload_changes_consumers_after_the_running_program_ends(self):
         self.start_waiting()
         self.config(self.mosquitto.port, more=ENGINE + section("b", "echo b"))
         self.running.process.send_signal(signal.SIGHUP)
@@ -268,7 +269,7 @@ class Lifecycle(ConsumerCase):
                          [b"", b"b\n", b"c\n"])
         self.assertEqual(self.read("runs"), b"ran\n")
 
-    def test_stop_ends_the_program_and_the_next_relay_runs_it_again(self):
+    def test_program_ended_by_a_relay_stop_is_rerun_by_the_next_relay(self):
         pid = self.start_waiting()
         self.assertEqual(self.running.stop(), OK)
         self.assertFalse(is_running(pid))
@@ -290,7 +291,7 @@ class Lifecycle(ConsumerCase):
         self.running.kill()
         wait_for(lambda: not is_running(pid), "the program ends")
 
-    def test_each_database_gets_its_own_session_and_program_arguments(self):
+    def test_database_name_is_expanded_in_client_id_filter_and_exec(self):
         for name in ("x", "y 'z"):
             self.ok("init", self.path(f"app-{name}.db"))
         self.db = self.path("app-*.db")

@@ -87,7 +87,7 @@ class Content(Case):
         self.assertIn(a.properties[EXPIRY], range(1, 101))
         self.assertIn(b.properties[EXPIRY], range(101, 1001))
 
-    def test_messages_that_merely_resemble_relay_output_are_forwarded(self):
+    def test_message_that_only_looks_like_the_relays_own_is_forwarded(self):
         self.forward(forward="prefix = up/")
         sensor = self.client(self.local, "sensor", None)
         sensor.send("t", 'no JSON: "specversion"')

@@ -15,7 +15,8 @@ CALL = re.compile(r"(\d+) +(?:<\.\.\. (\w+) resumed>|(\w+)\()(.*)")
 NAME = re.compile(rb"<\d{4}>")
 BURST, LONE = 200, 6
 
-# begin and end are line numbers in the trace.
+# One system call that strace recorded. `begin` and `end` are the lines of the
+# trace on which the call started and returned.
 Call = collections.namedtuple(
     "Call", "thread name data is_wal begin end result")
 
@@ -112,10 +113,10 @@ class Sync(TwoWayCase):
         print(f"\nway {way}: {syncs} syncs for {BURST} messages")
         self.assertLess(syncs, BURST / 2)
 
-    def test_outgoing_burst_shares_syncs_and_is_acknowledged_after_them(self):
+    def test_outgoing_messages_are_synced_in_groups_before_their_pubacks(self):
         self.burst("out")
 
-    def test_incoming_burst_shares_syncs_and_is_acknowledged_after_them(self):
+    def test_incoming_messages_are_synced_in_groups_before_their_pubacks(self):
         self.burst("in")
 
     def test_single_message_is_committed_without_waiting_for_more(self):
@@ -134,8 +135,9 @@ class Sync(TwoWayCase):
             waits = [call for call in calls if call.name.endswith("poll")
                      and call.thread == write.thread
                      and read.end < call.end < write.begin]
-            # One poll is normal: it ends when the message arrives. A second
-            # poll before the write means that the relay delayed the commit.
+            # Count the poll() calls between reading the message and writing it
+            # to the database. One is normal: it ends when the message arrives.
+            # A second one means that the relay delayed the commit.
             delayed += len(waits) > 1
         # A few messages may seem delayed, because the relay's lease check adds
         # a poll every 2 s.

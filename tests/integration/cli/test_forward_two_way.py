@@ -22,7 +22,7 @@ def on(topic, payloads):
 
 
 class WayIn(TwoWayCase):
-    def test_incoming_messages_keep_their_properties_and_are_not_merged(self):
+    def test_incoming_messages_arrive_intact_even_if_two_share_an_id(self):
         self.begin()
         self.bridge('# in 1 site/ gw/')
         odd = [("id", "1"), ("tag", "a"), ("tag", "b"), ("", ""),
@@ -52,8 +52,8 @@ class WayIn(TwoWayCase):
                     forward=f"[forward b]\nuri = {self.local.uri()}\n"
                     'topic = # in 1 "" gw/')
         self.cloud.send("gw/large", "x" * 3000000)
-        # [forward b] strips the prefix gw/, which leaves an empty topic, so it
-        # cannot store this message.
+        # [forward b] cannot store this message, because its topic is empty
+        # once the prefix gw/ is removed.
         self.cloud.send("gw/", "nameless")
         self.cloud.send("gw/t", "x" * 300000)
         self.settle()
@@ -137,7 +137,7 @@ class WayIn(TwoWayCase):
         self.assertEqual(self.waiting("dead"), 0)
 
     @LONG
-    def test_later_messages_pass_one_that_makes_the_local_broker_hang_up(self):
+    def test_message_that_causes_local_disconnects_blocks_no_others(self):
         self.begin(local=["max_packet_size 1000"])
         self.bridge("cmd in", forward="mqtt_version = 4",
                     postbag="max_attempts = 2\nretry_base_ms = 10")
@@ -196,8 +196,9 @@ class WayIn(TwoWayCase):
 
     @LONG
     def test_full_outbox_loses_no_message_over_tls(self):
-        """This configuration has no `in` rule. Without one, the relay
-        disconnects from the local broker while the outbox is full."""
+        """The configuration has no `in` rule. In that case, the relay stops
+        the flow of messages by disconnecting from the local broker while the
+        outbox is full."""
         self.begin()
         uri, keys = self.with_tls("local")
         self.site = self.peer(self.local)
@@ -262,7 +263,7 @@ class WayIn(TwoWayCase):
         self.exchange("t", "t")
         self.assertEqual(self.upstream.err().count(" as gw"), 1)
 
-    def test_remote_session_survives_doctor_and_a_one_shot_relay_run(self):
+    def test_remote_session_survives_postbag_doctor_and_relay_once(self):
         self.begin()
         self.stop(self.bridge("cmd in"))
         self.cloud.send("cmd", "1")
@@ -312,7 +313,7 @@ class Keys(TwoWayCase):
                             [("s/raw/a", "3", 0)])
         self.wait_counters(unsolicited=0)
 
-    def test_exclude_option_blocks_remote_topics_unless_a_rule_names_one(self):
+    def test_excluded_topic_comes_in_only_if_a_rule_names_it_exactly(self):
         self.begin()
         self.bridge("s/# out", "s/set in", "# in 1 far/ gw/",
                     forward="exclude = s/set , gw/secret")
@@ -323,7 +324,7 @@ class Keys(TwoWayCase):
         self.assert_crossed(
             back=[("s/set", "comes", 0), ("far/open", "comes", 0)])
 
-    def test_topic_rule_may_have_prefixes_without_a_qos(self):
+    def test_topic_rule_may_omit_the_qos_before_its_prefixes(self):
         self.begin()
         self.bridge('a "" gw/ ; no direction', "b l/ r/", "c in x- y-")
         self.site.send("a", "1")
@@ -382,7 +383,7 @@ class Sessions(TwoWayCase):
         self.assertEqual([link.connects[0][0x11] for link in (near, far)],
                          [0xFFFFFFFF, 604800])
 
-    def test_relay_unsubscribes_old_filters_that_a_broker_has_restored(self):
+    def test_relay_removes_old_subscriptions_that_a_broker_has_restored(self):
         self.begin(self.persistence("local"), self.persistence("upstream"))
         near, far = self.link(self.local), self.link(self.upstream)
         parts = {"local": near.uri(), "upstream": far.uri()}
@@ -419,7 +420,7 @@ class Sessions(TwoWayCase):
 
 
 class Loops(TwoWayCase):
-    def test_message_from_one_section_is_not_sent_back_by_another(self):
+    def test_one_forward_section_does_not_echo_the_messages_of_another(self):
         self.begin()
         relay = self.bridge(
             "t/# in", forward=f"[forward b]\nuri = {self.local.uri()}\n"
@@ -444,7 +445,8 @@ class Loops(TwoWayCase):
 
     def test_subscription_left_by_release_0_2_0_causes_no_echo(self):
         """Release 0.2.0 subscribed without the No Local option. A broker may
-        keep those old options when the relay subscribes again."""
+        keep that old subscription unchanged when the new relay subscribes. It
+        would then send the relay's own messages back."""
         self.begin()
         subprocess.run(
             ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.local.port),
@@ -578,7 +580,7 @@ class Mistakes(TwoWayCase):
                          "uri = tcp://127.0.0.1:1\n[forward f]\n"
                          "uri = tcp://127.0.0.1:2\ntopic = a in\n")))
 
-    def test_single_connection_refuses_a_rule_that_overlaps_a_consumer(self):
+    def test_rule_and_consumer_must_not_overlap_on_a_single_connection(self):
         job = "[consumer job]\nfilter = job\nexec = true"
         self.assert_refused("single connection", "# in", forward=job,
                             postbag="profile = thingsboard")

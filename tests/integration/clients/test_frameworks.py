@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Real Django and Alembic projects, set up with the guide's own code."""
+"""Tests the code in docs/guides/existing-application.md, by using it in real
+Django and Alembic projects."""
 import json
 import re
 import sqlite3
@@ -147,9 +148,9 @@ class Frameworks(Project):
 
     def test_sqlalchemy_project_sends_one_message_per_committed_row(self):
         begin, include, upgrade, put = blocks("### SQLAlchemy and Alembic")
-        # By default SQLAlchemy 1.4 uses no connection pool, which would make
-        # this test three times as slow. So use a pool, except in the release
-        # gate.
+        # By default SQLAlchemy 1.4 uses no connection pool, which makes this
+        # test three times as slow. So only the release gate tests that
+        # default, and other runs use a pool.
         pool = "" if rig.PROVE else "poolclass=pool.QueuePool"
         self.append("models.py", "from sqlalchemy import *\n"
                     "from sqlalchemy import event, pool\n"

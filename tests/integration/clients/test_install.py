@@ -45,8 +45,9 @@ class Install(languages.Case):
         self.assertTrue((self.project / "postbag/py.typed").exists())
 
     def npm(self, line, *flags):
-        """Runs an npm command of the README. Then adds a symlink to an
-        installed better-sqlite3, so that it need not be compiled again."""
+        """Runs the README's npm command `line`, and checks that the client
+        works. The dependency better-sqlite3 is a symlink to an existing
+        installation, which saves compiling it again."""
         node_tools.install()
         del os.environ["NODE_PATH"]
         (self.project / "package.json").write_text("{}")

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Tests that each example back end must pass: receipts, events and bad input.
+"""The tests that every example back end must pass.
 
-Exchange is a mixin for a proof.Proof test case. Its requests for receipts are
-written by hand; test_receipts.py tests those of a real gateway.
-"""
+They cover receipts, events and bad input. To run them, add Exchange as a mixin
+to a proof.Proof test case.
+
+These tests build their own requests for receipts. test_receipts.py tests the
+requests that a real gateway sends."""
 import json
 import random
 import zlib
@@ -54,17 +56,17 @@ class Exchange:
         self.connect_gateway()
         for seq in (1, 2, 3, 5, 6, 9, LARGEST):
             self.client.publish("gw/7/x", event(seq))
-        self.client.publish("gw/7/x", event(7, id="id1"))  # a duplicate
+        self.client.publish("gw/7/x", event(7, id="id1"))  # a duplicate id
         self.assertEqual(self.ask([[2, 8], [LARGEST - 1, LARGEST]]),
                          [[2, 3], [5, 7], [LARGEST, LARGEST]])
         self.assertEqual(self.ask([[1, 1024]], source="/8", floor=9), [])
         self.assertEqual(self.ask([[1, 9]], stream="0" * 32, floor=9), [])
         self.assertEqual(self.ask([[6, 9]], floor=5), [[6, 7], [9, 9]])
         self.assertEqual(self.numbers("got"), [6, 7, 9, LARGEST])
-        # A request's `floor` is the number up to which the gateway needs no
-        # receipt. The last request had a floor of 5, but a replay can lower
-        # the floor. So if number 2 arrives again, the back end must confirm it
-        # again.
+        # A request's `floor` says that the gateway needs no receipts up to
+        # that number. The last floor was 5, so the back end has forgotten
+        # number 2. But after a replay, a gateway can send number 2 again with
+        # a lower floor. The back end must then confirm it again.
         self.client.publish("gw/7/x", event(2))
         self.assertEqual(self.ask([[2, 3]], floor=1), [[2, 2]])
         self.assertEqual(self.told(), ["duplicate id1", "duplicate id2"])

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Runs the commands of each guide in docs/guides from start to end.  The
-guides for Python, Node and the bridge are not run here, but with the tests of
-the clients and of forwarding."""
+"""Runs the commands of the guides in docs/guides, each from start to end.
+
+The guides for Python and Node are run by the clients' tests instead, and the
+bridge guide by the forwarding tests."""
 import contextlib
 import os
 import re
@@ -37,10 +38,10 @@ class Short(Guide):
         self.follow("monitoring", end="## With Prometheus")
 
     def file_bytes(self, size, page=4096):
-        """Returns how many bytes the database grows per message of `size`
-        bytes.  To measure this, it creates one row with `postbag put` and
-        inserts many copies.  The copies have a year of uptime in mono_ms, so
-        that this column takes a realistic number of bytes."""
+        """Returns by how many bytes the database grows per message of `size`
+        bytes. This creates one row with `postbag put`, and inserts many copies
+        of it. SQLite stores small integers in fewer bytes, so the copies get a
+        realistic mono_ms: about a year of uptime."""
         count = min(2000, 2_000_000 // size)
         self.db = self.path(f"{size}-{page}.db")
         self.init("--page-size", str(page))

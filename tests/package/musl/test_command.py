@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Tests the archive and the sysroot that port/dist/static builds.
+"""Tests the static builds from port/dist/static: the archive with the
+`postbag` command, and the sysroot for linking a firmware.
 
-    test_command.py FOLDER CPU
+Usage: test_command.py FOLDER CPU
 
-It runs in namespaces of its own, where a mock answers DNS queries.
-"""
+The test runs in its own Linux namespaces, where a mock answers DNS queries."""
 import os
 import socket
 import subprocess
@@ -140,10 +140,10 @@ class Relay(Case):
             "status", self.db_path, "--run-dir", self.folder),
             "5 are counted", interval=0.2)
 
-    def test_relay_reports_messages_without_subscribers_over_tcp(self):
+    def test_tcp_relay_reports_that_messages_had_no_subscriber(self):
         self.assert_reports_no_subscribers(self.mosquitto.uri())
 
-    def test_relay_reports_messages_without_subscribers_over_tls(self):
+    def test_tls_relay_reports_that_messages_had_no_subscriber(self):
         self.assert_reports_no_subscribers(f"ssl://127.0.0.1:{self.tls_port}")
 
     def test_relay_delivers_over_mutual_tls(self):

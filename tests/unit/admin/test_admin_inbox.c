@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Requeues and discards dead commands through the public API. */
+/* Tests requeuing and discarding dead commands through the public API. */
 #include "postbag/admin.h"
 #include "sim_port.h"
 #include "tempdb.h"

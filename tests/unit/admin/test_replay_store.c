@@ -82,9 +82,10 @@ static const char *replayed(struct table *w)
                               " WHERE replay = 1 ORDER BY seq");
 }
 
-/* An outbox_lost entry says that one row between seq 1 and 8 was coalesced, but it
- * does not say which. The delivered rows in that range must still be replayed. */
-CASE(test_replay_queues_stored_rows_in_a_coalesced_range)
+/* An entry in outbox_lost says that one row between seq 1 and 8 was dropped by
+ * coalescing, but not which one. The replay must not skip that whole range: it must
+ * queue the delivered rows that are still stored. */
+CASE(test_replay_queues_rows_even_if_a_row_near_them_was_coalesced)
 {
     const struct postbag_replay all = {.from_seq = 1};
 
@@ -145,7 +146,7 @@ CASE(test_replay_ranges_include_both_ends)
     }
 }
 
-CASE(test_replay_goes_on_where_it_stopped)
+CASE(test_replay_limited_by_max_rows_can_be_continued)
 {
     struct postbag_replay which = {.max_rows = 2};
 
@@ -322,7 +323,7 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_original_stays_published_if_its_dead_replay_is_dropped)
+    test_message_still_counts_as_published_after_its_replay_is_dropped)
 {
     const struct postbag_verify v = {
         .struct_size = sizeof(v), .finding = fail_on_violation};

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests two things that threads share.  One is the highest seq that is known to be
- * on disk, of which only 32 bits are stored.  The other is the gate, a mutex that
- * writers take in turn. */
+/*
+ * Tests two things that an engine's threads share:
+ * - The highest durable seq, which is the highest one known to be on disk. Only its
+ *   low 32 bits are stored.
+ * - The gate, a mutex that writers take in turn.
+ */
 #include "base/shared.h"
 
 #include "sim_port.h"
@@ -17,9 +20,9 @@ PLAIN_CASE(test_all_seqs_up_to_the_last_synced_one_are_durable)
     for (size_t i = 0; i < COUNT(marks); i++) {
         struct shared s = {.port = NULL};
 
-        /* s.durable stores only the low 32 bits of the highest synced seq, so each
-         * advance must be smaller than 2^31.  Therefore start just below the seq
-         * under test. */
+        /* Start just below the seq under test. A jump from 0 could be too far:
+         * s.durable stores only 32 bits of the seq, so it can advance only by less
+         * than 2^31 at a time. */
         atomic_init(&s.durable, (unsigned)(marks[i] - 5) & 0xffffffffu);
         postbag__note_durable(&s, marks[i]);
         assert_true(postbag__is_durable(&s, marks[i] - 1000));

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The blocks of the -shm file are allocated before SQLite writes to it. */
+/* Tests that Postbag allocates the disk blocks of the -shm file before SQLite
+ * writes to that file. */
 #include <dirent.h>
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -130,7 +131,7 @@ CASE(test_shm_grows_with_the_wal)
     assert_string_equal(sql_text(w->t.app, "PRAGMA integrity_check"), "ok");
 }
 
-CASE(test_reserve_pages_is_not_called_if_the_port_struct_is_too_old_for_it)
+CASE(test_database_opens_with_an_old_port_that_lacks_reserve_pages)
 {
     w->sim.port.struct_size = offsetof(struct postbag_port, reserve_pages);
     assert_ok(open_backed(w, DB_WRITE));

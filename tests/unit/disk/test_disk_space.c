@@ -16,7 +16,7 @@ static struct relay *start_idle(struct bench *b)
 
 /* ---- measuring ---- */
 
-CASE(test_idle_relay_measures_free_space_without_a_write_or_extra_wake_up)
+CASE(test_measuring_free_space_while_idle_adds_no_commit_and_no_wake_up)
 {
     struct relay *r = start_idle(b);
     int64_t commits;
@@ -41,9 +41,9 @@ CASE(test_burst_of_commits_causes_one_free_space_measurement)
     assert_int_equal(b->w.sim.calls[SIM_ROOM], 1);
 }
 
-/* Sets the free space to 0, as if the relay's last step had used it up. Checks
- * that the relay then installs the trigger that refuses plain SQL inserts,
- * although no further commit happens. */
+/* Checks that the relay measures the free space again after its last step, even
+ * without a further commit. This sets the free space to 0, so the relay must then
+ * install the trigger that refuses plain SQL inserts. */
 static void assert_trigger_follows(struct bench *b)
 {
     b->w.sim.room.free_bytes = 0;
@@ -51,7 +51,7 @@ static void assert_trigger_follows(struct bench *b)
     assert_true(refuses_all_sql(b));
 }
 
-CASE(test_space_is_measured_after_the_file_has_grown)
+CASE(test_free_space_is_measured_after_the_database_file_has_grown)
 {
     int64_t before;
 
@@ -63,7 +63,7 @@ CASE(test_space_is_measured_after_the_file_has_grown)
     assert_trigger_follows(b);
 }
 
-CASE(test_space_is_measured_after_the_shm_has_grown)
+CASE(test_free_space_is_measured_after_the_shm_file_has_grown)
 {
     int64_t bytes;
     int64_t shm_bytes;
@@ -156,8 +156,9 @@ CASE(test_idle_relay_does_not_write_to_a_full_disk)
     assert_int_equal(commit_count(b), commits);
 }
 
-/* The relay removes the trigger that refuses inserts when it stops. Otherwise
- * nothing would remove that trigger when the disk has space again. */
+/* When the relay stops, it removes the trigger that refuses inserts. Otherwise the
+ * trigger would stay even after the disk has space again, because no relay would be
+ * running to remove it. */
 CASE(test_clean_stop_removes_the_full_disk_trigger)
 {
     start_and_fill_disk(b);
@@ -182,7 +183,7 @@ CASE(test_next_relay_removes_the_full_disk_trigger_of_a_killed_relay)
     assert_next_relay_removes_trigger(b);
 }
 
-CASE(test_next_relay_removes_a_trigger_that_a_stop_could_not_remove)
+CASE(test_next_relay_removes_the_trigger_if_a_lock_prevented_that_at_the_stop)
 {
     start_and_fill_disk(b);
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");

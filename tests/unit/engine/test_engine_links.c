@@ -216,7 +216,7 @@ CASE(test_engine_logs_dead_messages_at_shutdown)
 /* A hint that the network is down delays connecting by reconnect_cap_ms.  In this
  * test the relay gets the lease only after the hint.  The delay must still count
  * from the hint. */
-CASE(test_delay_after_a_network_down_hint_starts_at_the_hint)
+CASE(test_connect_delay_counts_from_the_hint_even_if_the_lease_comes_later)
 {
     struct relay *r = &b->r;
     int64_t told_us;

@@ -143,7 +143,7 @@ static void lose_both(struct engine_fixture *d)
     d->out->connect_err = d->in->connect_err = 0;
 }
 
-CASE(test_network_up_hint_connects_both_links_at_once)
+CASE(test_both_links_connect_at_once_when_the_network_is_reported_back)
 {
     lose_both(d);
     postbag_link_hint(d->p, 1);
@@ -152,7 +152,7 @@ CASE(test_network_up_hint_connects_both_links_at_once)
     assert_true(d->out->is_up && d->in->is_up);
 }
 
-CASE(test_network_down_hint_delays_both_links)
+CASE(test_both_links_wait_when_the_network_is_reported_gone)
 {
     lose_both(d);
     postbag_link_hint(d->p, 0);

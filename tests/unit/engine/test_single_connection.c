@@ -132,10 +132,13 @@ static int64_t log_rows(struct engine_fixture *d)
     return sql_get(d->t.app, "SELECT count(*) FROM outbox");
 }
 
-/* Makes the engine refuse a command because the disk is full.  Then frees space,
- * and waits until the engine reconnects to get the command again.  Then sends many
- * messages, and checks that their rows are not purged while the command is still
- * missing. */
+/*
+ * Checks that the purge leaves the space in the WAL to an expected command:
+ * 1. The engine refuses a command, because the disk is full.
+ * 2. Space is freed, and the engine reconnects to get the command again.
+ * 3. The engine sends many messages before the command arrives. Their rows must not
+ *    be purged yet.
+ */
 static void drain_during_redelivery(struct engine_fixture *d)
 {
     let_withhold(d);
@@ -200,8 +203,9 @@ CASE(test_disconnect_before_the_suback_does_not_make_messages_suspects)
     assert_full_window(d);
 }
 
-/* An unexplained disconnect still makes a message a suspect, even while a command's
- * PUBACK is withheld.  A suspect is sent alone. */
+/* The engine is withholding a command's PUBACK when the connection breaks for an
+ * unknown reason. Such disconnects must still make a message in flight a suspect,
+ * which the engine then sends alone. */
 CASE(test_message_can_become_a_suspect_while_a_puback_is_withheld)
 {
     let_withhold(d);
@@ -218,7 +222,7 @@ CASE(test_message_can_become_a_suspect_while_a_puback_is_withheld)
     assert_int_equal(d->out->in_flight, 1);
 }
 
-CASE(test_commands_keep_their_own_connection_if_it_logs_in_as_another_device)
+CASE(test_inbound_link_stays_separate_if_it_logs_in_as_another_device)
 {
     add_inbound(d);
     let_withhold(d);

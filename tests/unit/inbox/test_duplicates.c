@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests of commands that are redelivered in a different form, or that arrive after
- * they have expired. These tests must control the clock or the database.
+ * Tests commands that are redelivered in a different form, and commands that arrive
+ * after they have expired. The tests set the clock and edit the database as needed.
  */
 #include "inbox_world.h"
 
@@ -102,7 +102,7 @@ CASE(test_event_stored_by_release_0_1_0_is_recognized_as_a_duplicate)
     assert_int_equal(number(f, "SELECT seen FROM inbox"), 3);
 }
 
-CASE(test_repeated_rpc_request_gets_the_reply_topic_of_its_latest_copy)
+CASE(test_reply_to_a_repeated_rpc_request_goes_to_the_latest_reply_topic)
 {
     deliver(f, "rpc/request/9", "{\"id\":1}", 0);
     deliver(f, "rpc/request/10", "{\"id\":1}", 0);
@@ -158,7 +158,7 @@ CASE(test_event_attributes_that_mqtt_cannot_carry_are_not_stored)
         1);
 }
 
-CASE(test_changing_the_identity_option_does_not_rerun_a_retained_command)
+CASE(test_retained_command_is_not_rerun_after_the_identity_option_changes)
 {
     deliver(f, "cmd", "{\"id\":1,\"n\":2}", 1);
     assert_int_equal(runs(f), 1);
@@ -181,9 +181,9 @@ CASE(test_number_of_remembered_retained_topics_is_limited)
 }
 
 /*
- * Runs a purge by age, and asserts that it deletes one done command. A purge
- * would spare that command if it were among the newest. So this function first
- * inserts a row with the much higher arrival number `arrival`.
+ * Purges old commands, and asserts that exactly one is deleted. A purge spares the
+ * commands with the highest arrival numbers. So this function first inserts a dummy
+ * row with the number `arrival`, which must be much higher than the others.
  */
 static void purge_all_before(struct fixture *f, int64_t arrival)
 {

@@ -14,8 +14,9 @@
 /* ---- what the slow part does ------------------------------------------- */
 
 /*
- * Controls run_slow, the slow part of consumer "a", and records its calls. The slow
- * part runs before the handler, outside any transaction, with the same `ctx`.
+ * The settings for run_slow, and the record of its calls. run_slow is the slow part
+ * of consumer "a". It runs before the handler, outside any transaction, and must
+ * get the same `ctx` as the handler.
  */
 static struct {
     struct inbox_world *w;
@@ -128,15 +129,14 @@ static void run_with_a_late_result(struct inbox_world *w)
     assert_int_equal(attempts(w), 1);
 }
 
-CASE(
-    test_successful_outside_effect_is_recorded_when_the_database_has_room_again)
+CASE(test_success_of_a_slow_part_is_saved_once_the_database_has_room_again)
 {
     run_with_a_late_result(w);
     assert_int_equal(in_state(w, "done"), 1);
     assert_int_equal(effects(w), 1);
 }
 
-CASE(test_failed_outside_effect_is_recorded_when_the_database_has_room_again)
+CASE(test_failure_of_a_slow_part_is_saved_once_the_database_has_room_again)
 {
     slow.outcome = POSTBAG_RETRY;
     run_with_a_late_result(w);
@@ -167,7 +167,7 @@ static void write_and_checkpoint(struct inbox_world *w)
     assert_int_equal(postbag__wal_truncate(&w->t.db), POSTBAG_OK);
 }
 
-CASE(test_slow_part_runs_without_a_lock_or_a_snapshot)
+CASE(test_slow_part_runs_outside_any_read_or_write_transaction)
 {
     slow.meanwhile = write_and_checkpoint;
     world_deliver(w, "1", NULL);
@@ -395,8 +395,7 @@ CASE(test_handler_is_skipped_if_the_command_was_discarded_meanwhile)
     assert_string_equal(script.ids, "2 ");
 }
 
-CASE(
-    test_command_discarded_during_its_slow_part_is_not_made_dead_by_a_rejection)
+CASE(test_discarded_command_stays_done_even_if_its_slow_part_then_rejects_it)
 {
     slow.meanwhile = discard;
     slow.outcome = POSTBAG_REJECT;
@@ -500,8 +499,8 @@ static pthread_t owner;
 static void *let_go(void *arg)
 {
     /*
-     * Hold the write lock for 1.4 s. Without a slow part, the worker would stop
-     * waiting for the lock before then.
+     * Hold the write lock for 1.4 s. That is longer than a worker normally waits
+     * for the lock. After a slow part, it must keep waiting.
      */
     const struct timespec longer = {.tv_sec = 1, .tv_nsec = 400000000};
 

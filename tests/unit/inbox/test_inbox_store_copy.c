@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A copy of a command does not refer to the original's memory. */
+/* Tests that a copy of a command is complete and uses none of the original's
+ * memory. */
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>

@@ -152,9 +152,9 @@ CASE(test_even_a_few_large_rows_are_purged_when_disk_space_is_short)
     assert_all_purged_at(b, 4 * MIB, 20, 60000);
 }
 
-/* A normal purge must end at a row that stores a running total of the bytes put.
- * Among small rows, only every 256th has such a total, so these 172 rows have none.
- * When space is short, they must be purged anyway. */
+/* Normally a purge can end only at a row that stores the running total of all bytes
+ * put. With small messages, only every 256th row stores that total, so none of
+ * these 172 rows does. When space is short, they must be purged anyway. */
 CASE(test_rows_without_a_running_total_are_purged_when_disk_space_is_short)
 {
     assert_all_purged_at(b, 4 * MIB, 172, 4000);
@@ -193,12 +193,14 @@ static void assert_kept_rows_yield_only_to_a_full_disk(struct bench *b)
 
     (void)start_delivering(b);
     put_rows(b, 600, 4000);
-    /* This is enough for the reserve that Postbag keeps free, plus a few puts. */
+    /* 900 KiB leaves room for a few puts beyond Postbag's disk reserve. So no row
+     * may be purged early yet. */
     set_free_bytes(b, 900 * KIB);
     assert_int_equal(log_rows(b), 600);
     assert_null(strstr(b->r.log, EARLY_PURGE_WARNING));
     set_free_bytes(b, 0);
-    /* One purge step has freed enough pages, so the remaining rows are kept. */
+    /* On a full disk, the relay purges early. It stops after one step, because that
+     * step frees enough pages. */
     assert_in_range(log_rows(b), 600 - PURGE_ROWS, 599);
     warning = strstr(b->r.log, EARLY_PURGE_WARNING);
     assert_non_null(warning);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A relay detects whether the database is the one that it last used, or a copy
- * or a replacement. */
+/* Tests how a relay detects that its database is a copy of the one that it last
+ * used, or a different database. */
 #include "maintenance/witness.h"
 
 #include <sqlite3.h>
@@ -123,7 +123,7 @@ CASE(test_same_database_keeps_its_stream_id)
     assert_same(b);
     relay_put(again(b), "u", 2);
     relay_run_ms(&b->r, 3000);
-    assert_same(b); /* the stream also stays after the relay is killed */
+    assert_same(b); /* this time the previous relay is killed */
     assert_int_equal(unlink(witness_path(b)), 0);
     assert_same(b);
     assert_int_equal(noted(b), 5);
@@ -149,9 +149,10 @@ static struct {
     int countdown; /* statements left until this second relay starts */
 } rival;
 
-/* This SQLite trace callback decrements rival.countdown for each statement outside
- * a transaction.  At zero, it runs a second relay, which sends three messages and
- * stops. */
+/* Starts a second relay in the middle of the first relay's start. SQLite calls this
+ * trace callback for each statement of the first relay. Each statement outside a
+ * transaction decrements rival.countdown. At zero, the second relay sends three
+ * messages and stops. */
 static int start_rival(unsigned event, void *bench, void *stmt, void *sql)
 {
     struct bench *b = bench;
@@ -213,8 +214,8 @@ CASE(test_copied_database_gets_a_new_stream_id)
 {
     run_relay_once(b);
     b->w.sim.file = 77;
-    /* The stream id stays the same, because the -witness file shows that no row is
-     * missing. */
+    /* The database now has another file id. It still keeps its stream id, because
+     * the -witness file shows that no row is missing. */
     assert_same(b);
     b->w.sim.file = 78;
     assert_int_equal(unlink(witness_path(b)), 0);
@@ -228,9 +229,10 @@ CASE(test_database_from_another_machine_gets_a_new_stream_id)
     assert_seen(b, "comes from another machine", "");
 }
 
-/* Simulates a power cut after a new stream id is stored in the database, but before
- * it reaches the -witness file.  The next relay just starts another stream. */
-CASE(test_power_cut_during_a_stream_change_starts_another_stream)
+/* Simulates a power cut during a change of the stream id: the database has the new
+ * id, but the -witness file still has the old one. The next relay sees the mismatch
+ * and chooses yet another id. */
+CASE(test_stream_id_changes_again_if_a_power_cut_interrupted_its_change)
 {
     run_relay_once(b);
     b->w.sim.machine = 2;

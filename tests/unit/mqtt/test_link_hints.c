@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests how a link reacts to clock changes, to hints that the network is gone or
- * back, and to a renewal, which is a request to reconnect with new credentials. */
+/*
+ * Tests how a link reacts to three kinds of event:
+ * - a change of the clock
+ * - a hint that the network is gone or back
+ * - a renewal, which is a request to reconnect with new credentials
+ */
 #include "link_fixture.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct link_fixture *w, name)
@@ -50,7 +54,7 @@ CASE(test_link_retries_at_once_when_the_network_is_back)
     assert_int_equal(step(w), LINK_CAME_UP);
 }
 
-CASE(test_network_back_hint_is_ignored_by_a_stopped_or_connected_link)
+CASE(test_stopped_or_connected_link_ignores_a_hint_that_the_network_is_back)
 {
     postbag__link_note_hint(&w->l, 1);
     assert_int_equal(step(w), LINK_SAME);
@@ -83,7 +87,7 @@ CASE(test_link_retries_after_the_longest_backoff_even_if_the_network_is_gone)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-CASE(test_network_gone_hint_does_not_close_an_open_connection)
+CASE(test_connection_stays_open_when_the_network_is_reported_gone)
 {
     bring_link_up(w);
     hint(w, 0);
@@ -94,10 +98,10 @@ CASE(test_network_gone_hint_does_not_close_an_open_connection)
         postbag__link_deadline(&w->l) - w->sim.mono_us, CAP_MS * 1000);
 }
 
-/* A hint that the network is gone pauses connects for CAP_MS.  Here the connection
- * is lost one second after the hint.  So the remaining pause is one second shorter,
- * and the log must say so. */
-CASE(test_pause_before_reconnecting_starts_when_the_network_is_reported_gone)
+/* A hint that the network is gone forbids new connects for CAP_MS, counted from the
+ * hint. Here the connection is lost one second after the hint. So the link must log
+ * and wait a delay of CAP_MS minus one second. */
+CASE(test_reconnect_delay_counts_from_the_hint_that_the_network_is_gone)
 {
     bring_link_up(w);
     hint(w, 0);
@@ -113,7 +117,7 @@ CASE(test_pause_before_reconnecting_starts_when_the_network_is_reported_gone)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-CASE(test_second_network_gone_hint_extends_the_pause_in_connecting)
+CASE(test_link_waits_longer_if_the_network_is_reported_gone_again)
 {
     wait_long(w);
     hint(w, 0);
@@ -138,7 +142,7 @@ CASE(test_second_network_gone_hint_extends_the_pause_in_connecting)
 /* The link is connected to the second server when the network is reported gone.
  * The link must stay on that server, because a connect to the first server would
  * fail. */
-CASE(test_network_gone_hint_delays_the_return_to_the_first_server)
+CASE(test_link_stays_on_the_second_server_while_the_network_is_gone)
 {
     w->t->servers = 2;
     (void)wait_refused(w, POSTBAG_ELINK, 0);
@@ -241,7 +245,7 @@ CASE(test_credential_renewal_before_the_start_is_ignored)
     assert_int_equal(w->l.is_leaving, 0);
 }
 
-CASE(test_link_that_comes_up_clears_the_network_gone_hint)
+CASE(test_successful_connect_cancels_the_hint_that_the_network_is_gone)
 {
     w->t->auto_up = 0;
     postbag__link_start(&w->l, w->sim.mono_us);

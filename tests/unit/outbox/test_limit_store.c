@@ -98,8 +98,9 @@ CASE(test_insert_is_refused_while_pending_bytes_are_at_max_bytes)
     static const char full[] =
         "postbag: outbox is full: max_bytes (2991) bytes wait";
 
-    /* The byte count has two parts: the running total that outbox_sum stores at row
-     * 256, and the sizes of the later rows. 300 rows exercise both parts. */
+    /* The trigger computes the pending bytes from two parts: a running total up to
+     * row 256, stored in outbox_sum, and the sizes of the later rows. Put 300 rows,
+     * so that both parts are used. */
     set(t, 0, 2991);
     put(t, 300);
     expect_full(t, "INSERT", full);
@@ -184,7 +185,7 @@ CASE(test_limits_apply_to_the_backlog_of_the_slowest_destination)
 
 /* Rows that were deleted before a destination was added must not count as
  * pending for it. Otherwise the outbox would stay full for ever. */
-CASE(test_new_destination_counts_only_stored_rows)
+CASE(test_deleted_rows_do_not_count_as_pending_for_a_new_destination)
 {
     struct db db;
 

@@ -125,7 +125,7 @@ CASE(test_row_stays_valid_after_its_statement_is_finished)
     assert_string_equal(w->row.payload, "payload");
 }
 
-CASE(test_row_id_of_a_wrong_size_is_corrupt)
+CASE(test_row_is_reported_as_corrupt_if_its_id_has_the_wrong_size)
 {
     static const char *const values[] = {
         "NULL, 't', 'p', " NOTHING,
@@ -204,7 +204,8 @@ PLAIN_CASE(test_row_ttl_uses_the_boot_clock_within_a_boot)
 {
     const struct row row = {
         .ttl_ms = 10000, .created_ms = PUT_MS, .boot = {1}, .mono_ms = 60000};
-    /* The wall clock has jumped by a year, which must have no effect. */
+    /* The wall clock has jumped by a year. That must not change the time that the
+     * row has left. */
     struct moment now = {.wall_ms = PUT_MS + INT64_C(31536000000), .boot = {1}};
 
     now.mono_ms = 60000;
@@ -267,7 +268,7 @@ PLAIN_CASE(test_row_ttl_ignores_a_boot_id_without_mono_ms)
 }
 
 PLAIN_CASE(
-    test_row_with_untrusted_timestamps_expires_a_ttl_after_it_was_first_seen)
+    test_ttl_counts_from_the_first_seen_time_if_the_put_time_is_unreliable)
 {
     static const struct {
         int64_t created_ms, mono_ms, seen_ms, over_in_ms;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Verify reports tables, indexes, triggers and views that are missing or differ
- * from our definitions. */
+/* Tests that `postbag verify` reports Postbag's tables, indexes, triggers and views
+ * if they are missing or have been changed. */
 #include "verify_world.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)

@@ -107,9 +107,9 @@ CASE(test_row_larger_than_window_bytes_is_sent_alone)
     assert_int_equal(r->out->most_in_flight, 1);
 }
 
-/* The first message never gets its PUBACK. Counting from that message, the relay
- * sends at most 4 * window rows. This limits its memory use, and the number of
- * duplicates after a crash. */
+/* The first message's PUBACK is withheld. The relay must stop after 4 * window
+ * rows, including that message. This rule limits the relay's memory use, and the
+ * number of duplicates after a crash. */
 CASE(test_relay_sends_at_most_four_windows_while_one_puback_is_missing)
 {
     struct relay *r;
@@ -224,8 +224,9 @@ CASE(test_only_one_message_of_a_key_is_in_flight)
     assert_string_equal(fake_topics(r->out, 3), "a2 a3");
 }
 
-/* Finds a key that the relay sorts into hash bucket 0.  A row without a key has the
- * hash 0, so it could be confused with such a key. */
+/* Finds a key that falls into bucket 0 of the relay's hash table of keys. A row
+ * without a key has the hash 0 too, so a faulty relay could mistake that row for
+ * one with this key. */
 static void find_key_of_bucket_0(char *key, size_t size)
 {
     for (int i = 0;; i++) {
@@ -309,7 +310,7 @@ static int has_scanned_urgent(struct relay *r)
     return s != NULL;
 }
 
-CASE(test_urgent_lanes_are_queried_only_if_the_bulk_rows_skip_a_seq)
+CASE(test_relay_looks_for_urgent_rows_only_if_the_bulk_seqs_have_a_gap)
 {
     struct relay *r = bench_up(b);
 

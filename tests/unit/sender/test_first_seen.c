@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests how a row's age is estimated from a short list of entries, even after a
- * reboot.  Each entry records when the relay first saw the rows up to some seq. */
+/* Tests the list from which the relay estimates a row's age, even after a reboot.
+ * Each entry of the list records when the relay first saw the rows up to some
+ * seq. */
 #include "sender/expiry/first_seen.h"
 
 #include "unit.h"
@@ -96,9 +97,9 @@ CASE(test_first_seen_times_of_held_rows_are_kept)
     assert_int_equal(age(25, 5000), 2000);
 }
 
-/* Held row 10 was first seen in an earlier boot, and a time from another boot may
- * be useless for computing an age. So the later entry, from the current boot, is
- * kept as a fallback. */
+/* Row 10 is held. Its first entry comes from an earlier boot, and may be useless
+ * for computing an age now. So the list must also keep the entry from the current
+ * boot, as a fallback. */
 CASE(test_held_row_keeps_a_first_seen_time_from_each_boot)
 {
     struct moment elsewhere = at(2, 500, 0);
@@ -132,7 +133,7 @@ CASE(test_ages_stay_roughly_right_when_old_entries_are_merged)
     }
 }
 
-CASE(test_age_includes_an_earlier_boot_only_if_the_clock_was_set_in_both)
+CASE(test_age_spans_a_reboot_only_if_the_clock_was_set_before_and_after_it)
 {
     static const struct {
         int64_t then, now, age;
@@ -163,7 +164,8 @@ CASE(test_age_counts_from_the_earlier_boot_if_the_clock_is_set)
     postbag__first_seen_add(&s, 20, &again);
     assert_int_equal(postbag__first_seen_age_ms(&s, 10, &now), 62000);
     assert_int_equal(postbag__first_seen_age_ms(&s, 11, &now), 2000);
-    now.wall_ms = 62000; /* the clock is not set */
+    /* If the clock is not set, the age comes from this boot's entry. */
+    now.wall_ms = 62000;
     assert_int_equal(postbag__first_seen_age_ms(&s, 10, &now), 2000);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests the limit on held rows for bulk and for urgent lanes, and when reaching
- * it is reported.
+ * Tests the limit on held rows: how much of it bulk and urgent rows may use, and
+ * when the relay reports that the limit is reached.
  */
 #include "sender/held_limit.h"
 
@@ -31,7 +31,7 @@ PLAIN_CASE(test_held_limit_of_one_allows_one_row)
 
 /* The limit counts as reached until an eighth of it is free again.  This prevents a
  * flood of log lines when the usage hovers around the limit. */
-PLAIN_CASE(test_held_limit_is_reported_again_only_after_an_eighth_was_free)
+PLAIN_CASE(test_held_limit_counts_as_reached_until_usage_falls_by_an_eighth)
 {
     static const struct {
         int64_t rows, bytes;

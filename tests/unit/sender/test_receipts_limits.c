@@ -31,7 +31,7 @@ CASE(test_alarms_are_not_slowed_by_unconfirmed_bulk_messages)
 }
 
 CASE_OF(set_up, tear_down, struct bench *b,
-    test_full_receipt_window_is_usable_after_lost_rows_arrive)
+    test_receipt_window_recovers_once_missing_messages_have_been_resent)
 {
     b->r.options.receipt_window = 120;
     consumer.loses = "early";

@@ -24,7 +24,7 @@ static void forward(struct bench *b, const char *topic, const char *properties)
         topic, properties);
 }
 
-CASE(test_a_message_with_a_foreign_source_is_sent_once)
+CASE(test_forwarded_message_with_another_source_needs_no_receipt)
 {
     struct relay *r = bench_up(b);
 
@@ -37,7 +37,7 @@ CASE(test_a_message_with_a_foreign_source_is_sent_once)
     assert_int_equal(status(r).unconfirmed, 0);
 }
 
-CASE(test_forwarded_message_needs_a_receipt_if_it_is_sent_with_our_source)
+CASE(test_forwarded_message_needs_a_receipt_if_it_has_the_gateways_source)
 {
     struct relay *r = bench_up(b);
 
@@ -122,14 +122,14 @@ static void upgrade_to_a_narrower_filter(struct bench *b)
     sql_run(b->w.t.app, "DELETE FROM outbox_meta WHERE key = 'receipts/main'");
 }
 
-CASE(test_unconfirmed_message_arrives_after_upgrade_without_stored_options)
+CASE(test_unconfirmed_message_is_resent_after_an_upgrade_from_release_0_2_0)
 {
     upgrade_to_a_narrower_filter(b);
     serve_s(bench_up(b), 60);
     assert_int_equal(count_of("got WHERE topic = 'event1'"), 1);
 }
 
-CASE(test_unconfirmed_message_survives_an_upgraded_relay_that_never_connects)
+CASE(test_unconfirmed_message_is_kept_if_the_first_run_after_upgrade_is_offline)
 {
     upgrade_to_a_narrower_filter(b);
     relay_open(&b->r);
@@ -185,7 +185,7 @@ CASE(test_receipts_stay_on_if_a_standby_with_another_envelope_takes_over)
     assert_standby_keeps_receipts(b, "raw");
 }
 
-CASE(test_receipt_inherit_is_refused_if_the_database_has_no_receipt_options)
+CASE(test_option_receipt_inherit_fails_if_no_receipt_options_are_stored)
 {
     struct postbag_fault why;
     struct relay *r;
@@ -233,8 +233,9 @@ CASE(test_unconfirmed_messages_keep_their_source)
     assert_int_equal(status(&b->r).unconfirmed, 0);
 }
 
-/* The message a1 is in flight when the source changes from /A to /B.  Its resend
- * must keep /A, although it has the same stream id as the new message b1. */
+/* The message a1 is in flight when the option `source` changes from /A to /B. The
+ * next relay must resend a1 with /A, and send the new message b1 with /B. Both
+ * messages have the same stream id. */
 CASE(test_a_message_in_flight_keeps_its_source)
 {
     b->r.options.source = "/A";
@@ -273,7 +274,7 @@ static void send_after_rollback(
         " WHERE key = 'receipts/main'");
 }
 
-CASE(test_a_message_of_an_older_release_keeps_its_source)
+CASE(test_message_sent_during_a_downgrade_keeps_its_source)
 {
     send_as(b, "/new", "a");
     consumer.is_unresponsive = 1;
@@ -289,11 +290,16 @@ CASE(test_a_message_of_an_older_release_keeps_its_source)
     assert_int_equal(status(&b->r).unconfirmed, 0);
 }
 
-/* Release 0.3.0 stores its receipt options in outbox_meta. After a downgrade,
- * release 0.2.0 switches receipts off but does not delete those options. They then
- * hold an outdated source, which a resend must not use. */
+/*
+ * The database has outdated receipt options, with the source /old. A resend must
+ * not use that source.
+ *
+ * A downgrade can leave such options behind: release 0.3.0 stores them in
+ * outbox_meta, and release 0.2.0 does not delete them when it switches receipts
+ * off.
+ */
 CASE_WITH(set_up, tear_down,
-    test_resend_ignores_the_source_in_receipt_options_left_from_earlier)
+    test_resend_does_not_use_the_source_from_outdated_receipt_options)
 {
     struct bench *b = *state;
 

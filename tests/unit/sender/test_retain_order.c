@@ -94,8 +94,7 @@ CASE(test_older_value_keeps_its_retain_flag_if_the_newer_one_is_refused)
     assert_string_equal(retained(&b->r, "valve"), "old");
 }
 
-CASE(
-    test_value_keeps_its_retain_flag_if_the_newer_one_is_for_another_destination)
+CASE(test_newer_value_for_another_destination_does_not_clear_the_retain_flag)
 {
     struct db db;
 
@@ -114,7 +113,7 @@ CASE(
     assert_string_equal(retained(&b->r, "valve"), "old");
 }
 
-CASE(test_table_of_overtaken_values_is_created_on_demand_and_stays_small)
+CASE(test_table_outbox_overtaken_uses_space_only_when_needed)
 {
     put(b, "door", "old", 0);
     put(b, "valve", "new", 3);
