@@ -26,7 +26,8 @@ class Relay:
         self.trail = Trail(self.name, dest, messages=gateway.messages)
         self.ini = os.path.join(folder, self.name + ".ini")
         self.chosen = {}  # the options that were chosen at random
-        # `chosen`, plus options inherited from the last relay.
+        # The options in effect: `chosen`, plus any receipt options that this
+        # relay inherits from the previous one.
         self.applied = {}
         self.sections = {}  # settings of the [forward] and [consumer] sections
         self.environment = {}
@@ -145,9 +146,12 @@ class Relay:
 
     def reported_state(self):
         """Returns the State of the tables, plus what `postbag ls` and `postbag
-        lost ls` report. These commands run before the tables are read. So a
-        message that they show as dropped or confirmed must have that state in
-        the tables too."""
+        lost ls` report, so that the two can be compared.
+
+        The relay may be running, so the commands run first and the tables are
+        read afterwards. A message that the commands show as dropped or
+        confirmed must then have that state in the tables too.
+        """
         rows = self.device.rows("ls", self.dest)
         losses = [
             Loss(row["first"], row["last"], row["messages"], row["reason"],

@@ -215,7 +215,7 @@ class Damage(Case):
         self.salvage(0)
         self.assertEqual(self.value("PRAGMA integrity_check"), "ok")
 
-    def test_salvage_keeps_virtual_table_t_when_table_t_old_is_damaged(self):
+    def test_salvage_keeps_a_virtual_table_named_like_a_damaged_table(self):
         self.start()
         self.add("fts5", count=9)
         self.add("no key", "t_old")
@@ -227,8 +227,9 @@ class Damage(Case):
         self.start()
         self.add("no key")
         self.put(40)
-        # SQLite's quick_check skips the freelist if a view comes first in its
-        # list of tables. Add views until one does.
+        # The damage must be found even if SQLite's quick_check skips the
+        # freelist. It does so if a view comes first in SQLite's internal list
+        # of tables. Add views until one comes first.
         with app.connect(self.db_path) as db:
             for n in range(99):
                 db.executescript(f"CREATE VIEW v{n} AS SELECT 1;"
@@ -262,9 +263,9 @@ class Refusals(Case):
 
     def test_mock_of_an_encrypted_file_is_refused_and_left_unchanged(self):
         pathlib.Path(self.db_path).write_bytes(self.random.randbytes(40960))
-        # For this file, the exit codes differ from the usual ones in
-        # assert_refused. They must stay, because released versions return
-        # them.
+        # For an encrypted file, the subcommands exit with other codes than
+        # assert_refused expects by default. Released versions return these
+        # codes, so they must not change.
         self.assert_refused("encrypted", (1, 2, 5, 6))
 
     def test_file_in_a_newer_sqlite_format_is_refused_and_left_unchanged(self):

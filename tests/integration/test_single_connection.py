@@ -44,8 +44,9 @@ class Case(rig.Case):
         self.start(*words)
         self.assertEqual(self.firmware.end(), 0)
         # A stopped relay leaves a trigger that limits how much writers may
-        # add, and this backlog exceeds that limit. So drop the trigger. A
-        # relay of release 0.3.0 also leaves no such trigger.
+        # add. The backlog below would exceed that limit, so drop the trigger.
+        # This state is realistic, because release 0.3.0 leaves no such
+        # trigger.
         self.own.run("DROP TRIGGER IF EXISTS outbox_limit_room")
         # Put the backlog in steps, with a checkpoint after each. The WAL file
         # then has room for the command, but the database file does not.
@@ -70,7 +71,7 @@ class Modes(Case):
         super().setUp()
         self.link = self.broker()
 
-    def test_one_connection_gets_queued_commands_and_sends_messages(self):
+    def test_one_connection_carries_both_commands_and_messages(self):
         self.start(*SINGLE)
         self.assertEqual(self.firmware.end(), 0)
         self.command("offline")
@@ -155,7 +156,7 @@ class Storage(Case):
         self.wait_effects("a")
         self.assertEqual(self.count("Sending PUBLISH to"), 2)
 
-    def test_full_disk_is_freed_by_sending_and_the_command_is_handled(self):
+    def test_command_is_handled_once_sending_frees_space_on_a_full_disk(self):
         messages = 3000
         self.start_on_full_disk(messages, 600000, *SINGLE)
         self.firmware.wait_err(WITHHELD)

@@ -1,14 +1,17 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""The search (tests/run --search):  search.py [MINUTES] [SECTION]
+"""Searches for rare failures:  search.py [MINUTES] [SECTION]
 
-Runs tests at their largest size with fresh seeds, until the time is up.  Each
-batch of tests comes from the section (a group in sections.py) that has run for
-the least time, and has the tests that ran longest ago.  build/search stores
-these times, so the next search continues where this one stopped.
+`tests/run --search` starts this program. It runs tests at their largest size
+with fresh seeds, until the time is up.
+
+Tests run in batches. For each batch, it picks the section (a group of tests in
+sections.py) that has had the least running time. From that section, it picks
+the tests that ran longest ago. The times are stored in build/search, so the
+next search continues where this one stopped.
 
 A seed that fails is added to the file `seeds`, and a fuzzer's failing input is
-added to its corpus.  The release gate then repeats both.
+added to its corpus. The release gate then repeats both.
 """
 import json
 import random
@@ -30,8 +33,8 @@ DEFAULT_MINUTES = 60
 # The first search begins with these groups of tests, because the release gate
 # covers them least.
 FIRST = ("fuzz", "checker", "cpus", "simulation")
-# Matches output that shows a failure.  Some tests continue after a failure, so
-# the time limit may kill them before they exit with an error.
+# Finds a failure in the output of a test that the time limit has killed. Some
+# tests continue after a failure, so a killed test may already have failed.
 FAILURE = re.compile(r"\[  FAILED  \]|^seed \d+: FAILED|^repeat with "
                      r"|: broken \(exit", re.MULTILINE)
 

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The -shm of an in-memory disk (memdisk.h). SQLite writes to it directly,
- * without calling the VFS. So each connection gets its own mapping of the
- * shared memory. When a process dies, its mappings are replaced with private
- * copies, and other processes do not see its later writes.
+ * Provides SQLite's shared memory (the -shm) for the in-memory disk (memdisk.h).
  *
- * The memory is one anonymous file, divided into slots. Released slots and
- * their mappings are reused, because power-cut tests open and close millions of
+ * A killed simulated process keeps running, but must no longer affect the others.
+ * The VFS cannot block its writes to the -shm, because SQLite writes there
+ * directly. So each connection gets its own mapping of the memory. When a process
+ * is killed, its mappings are replaced with private copies.
+ *
+ * The memory is one anonymous file, divided into slots. Released slots and their
+ * mappings are reused for speed, because power-cut tests open and close millions of
  * databases.
  */
 #include <stdlib.h>
@@ -19,7 +21,8 @@
 /* ---- slots ------------------------------------------------------------- */
 
 enum {
-    SLOT_BYTES = 65536, /* page-aligned even with 64 KiB pages */
+    /* Keeps each slot page-aligned, even with 64 KiB pages. */
+    SLOT_BYTES = 65536,
     SLOTS = 4096,
     SPARES = 4
 };

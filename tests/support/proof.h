@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Prints the result lines from which tests/prove/proof.py builds its table of
- * tested faults. The argument `row` names a row of that table. It begins with
- * the fault's number (T1 to T10, F11 to F32, S, C), as in "F11_put".
+ * Lets a test report its results to tests/prove/proof.py, which builds a table of
+ * the tested faults from the printed lines.
+ *
+ * The argument `row` names a row of that table, such as "F11_put". The part before
+ * the underscore is the fault's label: T1 to T10, F11 to F32, S or C.
  */
 #ifndef POSTBAG_TESTS_PROOF_H
 #define POSTBAG_TESTS_PROOF_H

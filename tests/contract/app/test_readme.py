@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The README's C program, in a folder of its own, with mosquitto.
+"""Tests the README's examples. Its C program runs in a folder of its own and
+sends to mosquitto.
 
     test_readme.py PROGRAM CXX
 """

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* A mock of Paho functions, for LD_PRELOAD.  The function that the environment
-   variable MOCK_FAILS names returns an unusual error.  Without that variable,
-   Paho reports version 1.3.9. */
+/*
+ * A mock of some Paho functions, for LD_PRELOAD. It has two modes:
+ *
+ * - If the environment variable MOCK_FAILS names a function, that function
+ *   returns MQTTASYNC_BAD_STRUCTURE. The reported Paho version is 1.3.12.
+ * - If MOCK_FAILS is unset, the reported version is the older 1.3.9.
+ */
 #include <MQTTAsync.h>
 #include <dlfcn.h>
 #include <stdlib.h>

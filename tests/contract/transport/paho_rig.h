@@ -27,10 +27,11 @@ struct rig *rig_fake(const char *const settings[]);
 /* Creates a rig with mosquitto and stores it in *state. */
 struct rig *rig_mosquitto(void **state, const struct broker_options *o);
 
-/* With Paho 1.3.16, Paho's threads and two descriptors exist as long as a transport
-   that has tried to connect exists. This function creates such a transport and
-   keeps it until the program exits. So these threads and descriptors do not look
-   like a leak when a test compares its counts. */
+/* Call this before counting threads or descriptors in a leak test. Paho 1.3.16
+   keeps its threads and two descriptors while any transport exists that has tried
+   to connect. This function connects a transport and keeps it until the program
+   exits. So Paho's threads and descriptors are in every count, and do not look
+   like a leak. */
 void rig_start_paho(void);
 
 /* cmocka fixtures.  Setup creates a rig with a default scripted broker.
@@ -49,7 +50,7 @@ void rig_up(struct rig *rig);
 void rig_lost(struct rig *rig);
 void rig_disconnect(struct rig *rig, unsigned abort);
 
-/* Publish a short payload. */
+/* Publishes a short payload. */
 int rig_send(struct rig *rig, const char *payload, uint32_t token);
 /* Publishes a message.  Asserts that the transport reports its result exactly
    once, with the error `err` and the MQTT reason code `reason`. */

@@ -24,9 +24,9 @@
 
 static int cycles = 15;
 
-/* Connects, and then restores the default action of SIGPIPE, which Paho has set
-   to be ignored.  An application may do the same.  A SIGPIPE from a write to a
-   dead socket now kills the test. */
+/* Connects, and then makes SIGPIPE fatal again. Paho sets SIGPIPE to be ignored,
+   but an application may undo that. If a write to a dead socket raises SIGPIPE, the
+   test now dies. */
 static void up(struct rig *rig)
 {
     rig_up(rig);
@@ -94,8 +94,8 @@ CASE(test_reset_of_one_connection_does_not_affect_another)
     rig->connect.session_expiry_s = 60;
     broker_tell(rig->broker, "set cutafter=30");
     up(other);
-    /* Run only a third of the cycles, because each takes a second.  With two
-       clients, Paho's thread waits that long in poll() before it notices a new
+    /* Run only a third of the cycles, because each takes a second here. With two
+       clients, Paho's thread spends that second in poll() before it notices a new
        socket. */
     for (int i = 0; i < cycles; i += 3) {
         forget_outcomes(rig);
@@ -248,9 +248,9 @@ CASE(test_send_on_a_stalled_link_returns_eagain)
     expect_settled(rig, sent, 0);
 }
 
-/* Enables transmit timestamps on the sockets connected to this port, and
-   returns their number.  The kernel puts the timestamps in a socket's error
-   queue, where ICMP errors also arrive. */
+/* Makes entries appear in the error queue of each socket that is connected to
+   `port`, as ICMP errors would. It does so by enabling transmit timestamps, which
+   the kernel puts in that queue. Returns the number of these sockets. */
 static int have_told(int port)
 {
     unsigned what = SOF_TIMESTAMPING_TX_SOFTWARE | SOF_TIMESTAMPING_SOFTWARE;
@@ -284,9 +284,9 @@ static void wait_for_all(void *ctx, const struct postbag_frame *f)
 }
 
 /* The test refuses the first of 20 incoming messages, so the transport shuts the
-   socket down.  Paho would notice that when it writes a PUBACK, but these messages
-   have QoS 0.  So Paho goes on to read the other 19, and the transport must not
-   deliver them. */
+   socket down. Paho would notice the shutdown when writing a PUBACK, but QoS 0
+   messages get no PUBACK. So Paho goes on to read the other 19 messages, and the
+   transport must not deliver them. */
 CASE(test_no_incoming_message_is_delivered_after_one_is_refused)
 {
     struct rig *rig = begin(state);

@@ -146,10 +146,11 @@ static void refuse_subscription(
     assert_int_equal(rig->r.lost_reason, reason);
 }
 
-/* The broker never sends the SUBACK for the second filter, but it still
-   acknowledges a PUBLISH. */
+/* The broker never sends the SUBACK for the second filter. The test then waits for
+   the PUBACK of a later PUBLISH, to be sure that the broker's earlier answers have
+   been processed. */
 CASE_WITH(rig_set_up, rig_tear_down,
-    test_subscription_is_not_reported_while_a_suback_is_missing)
+    test_transport_reports_subscribed_only_after_all_subacks_arrive)
 {
     const char *const filters[] = {"a/+", "b/#"};
     struct rig *rig = rig_again(state, "subsilent=b/#");

@@ -11,8 +11,8 @@
 struct left {
     unsigned char has_state, has_row, is_held, is_dead;
     char id[40];
-    /* The relay that starts after the cut sends this message as its n-th, not
-     * counting repeats. 0 means that it did not send it. */
+    /* The message's position in the order of first sends after the power cut,
+     * counted from 1. It is 0 if the message was not sent after the cut. */
     int rank;
     char again[40];
 };

@@ -1,11 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Simulates power cuts. A scenario runs on an in-memory disk
- * (memdisk.h). Before each change to a file, the test checks the disk images that a
- * cut could leave. The images differ in which unsynced writes survive: none, all,
- * all but with the last one torn, or a random subset. Several moments can leave the
- * same image. It is then checked only at the last of those moments, when the most
- * data must be durable.
+ * Tests whether a database survives a power cut at any moment of a scenario.
+ *
+ * The scenario runs on an in-memory disk (memdisk.h). Before each change to a file,
+ * the test checks the disk contents, or "images", that a power cut could leave. The
+ * images differ in which unsynced writes survive:
+ *
+ * - none of them
+ * - all of them
+ * - all of them, but the last one is torn
+ * - a random subset
+ *
+ * To save time, an image that stays the same over several moments is checked only
+ * at the last of them. That check is the strictest, because the most data must be
+ * durable by then.
  *
  *     POSTBAG_SEED=N    sets the seed of the first scenario
  *     POSTBAG_FULL=1    runs more scenarios, with all page sizes
@@ -25,7 +33,7 @@ struct sqlite3;
 /* The result of checking a disk image. */
 enum finding {
     SOUND,
-    DAMAGED,   /* it fails SQLite's or Postbag's integrity check */
+    DAMAGED,   /* the image fails SQLite's or Postbag's integrity check */
     LOST,      /* data that had to be durable is missing */
     PHANTOM,   /* a message was sent, but its transaction was undone */
     APART,     /* only a part of an atomic change is present */
@@ -46,8 +54,8 @@ struct power_cut {
     uint64_t seed;
     enum finding (*look)(void *ctx, unsigned depth);
     void *ctx;
-    /* The number of random images to check at each moment, for a torn write and for
-     * a random subset of the writes. 0 counts as 1. */
+    /* Images with a torn write or with a subset of the writes are random. This is
+     * how many of each kind are checked at each moment. 0 counts as 1. */
     unsigned draws;
     /* Continue after a failed check. Negative controls set this. */
     int continue_on_failure;
@@ -56,9 +64,10 @@ struct power_cut {
     unsigned page_size; /* selected by the seed */
     uint64_t images, found[FINDINGS];
     enum finding first;
-    unsigned promises; /* incremented when more data must be durable */
-    /* The value of `promises` at the last check of an image that had lost all
-     * unsynced writes. */
+    /* The scenario increments this whenever more data must survive a power cut. The
+     * image without any unsynced write must then be checked again. */
+    unsigned promises;
+    /* The value of `promises` at the last check, to detect an increment. */
     unsigned seen;
 };
 
@@ -80,7 +89,8 @@ void power_cut_pause(struct power_cut *c);
  * two calls to leave a long setup unchecked. */
 void power_cut_resume(struct power_cut *c);
 void power_cut_end(struct power_cut *c);
-/* Returns the database's path on that disk. It is valid until the next call. */
+/* Returns the path of the database on `disk`. The string is valid until the next
+ * call. */
 const char *power_cut_file(const struct memdisk *disk);
 /* Sets up a port that uses no real files. Every lock file is free, and Postbag's
  * "-witness" file beside the database is not used. */
@@ -88,7 +98,8 @@ void power_cut_port(struct sim_port *sim, uint8_t boot);
 
 /* ---- a database that may be damaged ---- */
 
-/* Returns the query's single number. Without a row, sets *is_bad and returns -1. */
+/* Runs a query for one number and returns that number. If the query fails or gives
+ * no row, sets *is_bad and returns -1. */
 int64_t power_cut_get(struct sqlite3 *db, int *is_bad, const char *sql);
 /* Runs SQLite's integrity check. */
 int power_cut_is_sound(struct sqlite3 *db);
@@ -97,15 +108,18 @@ int power_cut_is_verified(const char *path);
 
 /* ---- runs with many seeds ---- */
 
-/* A test scenario. It runs once, and counts in *c the disk images that were
- * checked and their results. On entry, only `seed` and `continue_on_failure`
- * are set. */
+/* A test scenario. Each call runs the scenario once. It leaves in *c the number of
+ * checked disk images and their findings. On entry, only c->seed and
+ * c->continue_on_failure are set. */
 typedef void (*power_cut_scenario)(struct power_cut *c);
 
-/* Runs the scenario with many seeds, and fails unless every disk image is SOUND.
- * `row` names the result in the report of tests/prove. All power-cut tests together
- * check a target number of images. `share` is the percentage of that number that
- * this test must check. */
+/*
+ * Runs the scenario with many seeds, and fails unless every disk image is SOUND.
+ * `row` names the result in the report of tests/prove.
+ *
+ * `share` sets how long the test runs. The power-cut tests together must check a
+ * fixed number of images, and this test checks `share` percent of them.
+ */
 void power_cut_prove(const char *row, power_cut_scenario play, unsigned share);
 /* Runs a negative control: a scenario with a deliberate bug. At least one image
  * must have the finding `expected`, or the test fails. Pass FINDINGS to accept

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: MIT
 """Fills JFFS2 and UBIFS during a network outage, and checks that the gateway
-recovers without a restart.
+recovers without a restart. Postbag's size limits keep their defaults.
 
-The size limits have their default values.  In a later outage, the gateway must
-store at least half as many messages as in the first."""
+The outage is repeated, to check that the space becomes usable again. In each
+later outage, the gateway must store at least half as many messages as in the
+first.
+"""
 import gateways
 import media
 import proof

@@ -20,8 +20,8 @@ static void lose(struct wire *wire, int err, int reason)
 {
     const struct flight *f = &wire->flights[0];
 
-    /* With only one message in flight, a DISCONNECT with "not authorized" counts
-     * as a refusal of that message. */
+    /* A DISCONNECT with "not authorized" does not name a message. But if only one
+     * message is in flight, the model counts it as a refusal of that message. */
     if (reason == NOT_AUTHORIZED && wire->flight_count == 1 && f->count == 1)
         wire->world->model.messages[f->messages[0]].refused++;
     wire->state = WIRE_DEAD;
@@ -128,8 +128,8 @@ static void answer(
         count_event(w, f->reason == 0x90 ? REFUSE_FOR_GOOD : REFUSE);
     else
         count_event(w, DELIVERED);
-    /* The refusal of a batch must not count as an attempt of any of its
-     * messages. */
+    /* The model counts a refusal only for a message that was sent on its own. The
+     * relay must not count a refused batch as an attempt of its messages. */
     m->refused += is_refused && f->count == 1 ? 1u : 0u;
     m->acked += is_refused ? 0u : 1u;
     m->answered_to = wire->process->number;
@@ -195,7 +195,8 @@ static int hand_up(struct wire *wire, int nth, const struct command *c)
         f.property_count = c->key == 0 ? 2 : 3;
     } else {
         /* MQTT 3.1.1 has no properties, so send a CloudEvent as JSON. Its
-         * tracestate differs with each delivery. */
+         * tracestate differs with each delivery, and the inbox must still recognize
+         * a redelivery as the same command. */
         (void)snprintf(payload, sizeof(payload),
             "{\"specversion\":\"1.0\",\"id\":\"%s\",\"source\":\"cloud\","
             "\"tracestate\":\"try=%u\",\"%s\":\"%s\"}",

@@ -19,11 +19,17 @@ struct sqlite3;
 
 /* The state of the firmware's current transaction. */
 struct firmware {
-    int txn; /* the open transaction's index, or -1 */
+    int txn; /* the open transaction's index in model.txns, or -1 */
     int is_plain;
-    int savepoint; /* message count when the savepoint was set, or -1 */
-    int retry;     /* the transaction whose outcome is unknown, or -1 */
-    int pulled;    /* the command that this transaction handles, or -1 */
+    /* The model's message count when the savepoint was set, or -1 without a
+     * savepoint. A rollback to the savepoint undoes this transaction's later
+     * messages. */
+    int savepoint;
+    /* The index of a transaction that may or may not have committed, or -1. The
+     * firmware must check its outcome before it begins new work. */
+    int retry;
+    /* The index of the command that the open transaction handles, or -1. */
+    int pulled;
     int64_t arrival;
 };
 
@@ -33,13 +39,16 @@ struct process {
     /* Its process id on the simulated disk. Each start gets a new one. */
     unsigned number;
     int is_alive;
-    int is_dying;       /* killed within a call that has not returned yet */
-    int64_t resumes_us; /* it is paused until this time; 0 if not paused */
-    int64_t starts_us;  /* the time at which the process restarts */
-    int64_t next_us;    /* when the relay must be stepped next */
-    int64_t work_us;    /* when the handlers must run next */
+    int is_dying; /* killed within a call that has not returned yet */
+    /* When a paused process resumes; 0 if it is not paused. */
+    int64_t resumes_us;
+    int64_t starts_us; /* when a process that is not alive starts again */
+    int64_t next_us;   /* when the relay must be stepped next */
+    int64_t work_us;   /* when the handlers must run next */
     unsigned spins;
-    int depth; /* calls into this process that have not returned */
+    /* The number of calls into this process that have not returned. A killed
+     * process is freed only when this is 0. */
+    int depth;
 
     struct postbag_port port;
     struct postbag *bag;

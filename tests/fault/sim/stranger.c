@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Another program, which keeps a read or write transaction open for a while. */
+/* Simulates another program that uses the database. That program keeps a read or
+ * write transaction open for up to 8 s. */
 #include <sqlite3.h>
 #include <stddef.h>
 

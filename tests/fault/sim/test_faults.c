@@ -322,7 +322,7 @@ static void tune_deaths(struct params *p, struct rng *l)
     p->keys = 1;
     p->is_full_writer = 1;
     p->most_messages = 300;
-    p->mqtt_version = 5; /* MQTT 3.1.1 cannot refuse a message */
+    p->mqtt_version = 5; /* an MQTT 3.1.1 broker cannot refuse a message */
     p->batch = 40;
     p->config.max_attempts = rng_below(l, 2) ? 1 : 20;
     more(p, REFUSE_FOR_GOOD, 300);

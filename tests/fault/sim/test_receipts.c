@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Episodes with a broker that loses messages after their PUBACK. */
+/* Tests receipts in the simulation, with a broker that loses messages after it has
+ * acknowledged them. */
 #include "unit.h"
 
 #include "trials.h"

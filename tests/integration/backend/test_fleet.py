@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Each message and command has one effect, through kills of every part.
+"""Tests that each message and command takes effect exactly once, although the
+gateways, the broker, PostgreSQL and the back-end workers are killed.
 
-With POSTBAG_PROVE=1 and paho-mqtt 2, as in test_recent.py, 100 gateways
-exchange 200,000 messages and 2,000 commands.
+The largest run has 100 gateways, 200,000 messages and 2,000 commands. It needs
+POSTBAG_PROVE=1 and paho-mqtt 2. test_recent.py runs this file with that
+version of paho-mqtt.
 """
 import contextlib
 import os
@@ -42,8 +44,9 @@ class Kills(unittest.TestCase):
         victims = KILLS * [self.fleet.broker, self.fleet.database,
                            *self.fleet.workers]
         events = [(self.kill, each) for each in victims + self.fleet.gateways]
-        # Only every second gateway uses MQTT 5, and only MQTT 5 lets a client
-        # set the short session lifetime that expire_session needs.
+        # Choose among the even-numbered gateways, which use MQTT 5.
+        # expire_session needs a short session lifetime, and only an MQTT 5
+        # client can set one.
         events += [(self.expire_session, each) for each
                    in self.random.sample(self.fleet.gateways[::2], KILLS)]
         events += [(self.fleet.command_each_gateway,)] * (COMMANDS - KILLS)
@@ -82,9 +85,9 @@ class Kills(unittest.TestCase):
                          (GATEWAYS * MESSAGES, GATEWAYS * COMMANDS))
         self.fleet.check_commands()
         self.assertEqual(self.fleet.sql("SELECT error FROM postbag_dead"), "")
-        # The back end keeps only the sequence numbers that each gateway last
-        # asked about, and deletes the other confirmed ones. So the table
-        # postbag_sequence must stay small.
+        # The table postbag_sequence must stay small. The back end deletes
+        # confirmed sequence numbers from it, except those in each gateway's
+        # latest request for receipts.
         if rig.PROVE:
             self.assertLessEqual(
                 int(self.fleet.sql("SELECT count(*) FROM postbag_sequence")),

@@ -203,8 +203,9 @@ class IotHub(Case):
         self.cloud.set_clock(2000)
         self.telemetry(self.EVENTS, 1)
         self.assertEqual(self.cloud.refusals, 0)
-        # The token is not renewed in time, so the hub refuses the relay until
-        # it gets a new token and SIGHUP.
+        # This time the token expires before it is renewed. The hub then
+        # refuses the relay, until the test writes a new token and sends SIGHUP
+        # to make the relay read it.
         self.cloud.set_clock(3000)
         self.cloud.send_message("waits", OPEN)
         self.wait(lambda: self.cloud.refusals, "a refusal")
@@ -221,7 +222,7 @@ class ThingsBoard(Case):
     FILTERS = MOCK.RPC,
     CREDENTIALS = {"username": MOCK.TOKEN}
 
-    def test_telemetry_arrives_and_a_renumbered_repeat_call_runs_once(self):
+    def test_call_runs_once_even_if_it_is_repeated_with_a_new_number(self):
         self.start()
         reading = {"ts": 1796083200000, "values": {"celsius": 21.5}}
         self.assertEqual(self.telemetry("v1/devices/me/telemetry", reading),
@@ -235,8 +236,9 @@ class ThingsBoard(Case):
         self.wait_drained()
         self.cloud.restart()
         self.wait_replies((0, CLOSE), (1, OPEN), (0, OPEN))
-        # The mock reuses request number 1 for this call. The relay must treat
-        # it as a new call, not as a repeat.
+        # The restarted mock numbers its calls from 0 again. So this call gets
+        # number 1, as the call "r1" did. The relay must still treat it as a
+        # new call.
         self.cloud.call("valve", {"id": "r2"})
         self.wait_replies((0, CLOSE), (1, OPEN), (0, OPEN),
                           (1, {"error": "rejected"}))
@@ -301,7 +303,8 @@ class Aws(Case):
         self.wait_inbox(("due", 1))
         self.cloud.notify()
         self.wait_inbox(("due", 2))
-        # The pause holds back the reply, so the job stays open in the cloud.
+        # Pause the relay so that it cannot send the job's result. The job then
+        # stays open in the cloud, which delivers it again.
         self.ok("pause", self.db)
         self.finish()
         self.cloud.hang_up()
@@ -346,7 +349,7 @@ class Aws(Case):
         self.refused(NOT_FOUND, "no command", "inbox", "next", self.db, "jobs")
         self.wait_inbox(("dead", 1), ("dead", 1))
 
-    def test_job_arrives_by_notification_if_start_next_is_not_configured(self):
+    def test_job_arrives_even_if_the_relay_never_asks_for_the_next_job(self):
         self.start(PULLED, (", $aws/things/gw1/jobs/start-next", ""))
         self.cloud.add_job("first", OPEN)
         self.cloud.add_job("second", OPEN)
@@ -355,7 +358,7 @@ class Aws(Case):
         self.assertEqual(self.cloud.polls, 0)
         self.assertEqual(self.relay.log_text().count("can be cancelled"), 1)
 
-    def test_late_job_result_does_not_end_a_later_execution_of_the_job(self):
+    def test_delayed_job_result_applies_only_to_its_own_execution(self):
         self.start(PULLED)
         self.wait(lambda: self.cloud.polls, "start-next")
         self.cloud.add_job("j", OPEN, 1)
@@ -377,7 +380,7 @@ class Aws(Case):
         self.assertEqual(self.cloud.updates[1],
                          {"status": "SUCCEEDED", "executionNumber": 2})
 
-    def test_relay_logs_a_reply_that_the_reply_topics_option_forbids(self):
+    def test_relay_logs_that_the_reply_topics_option_forbids_a_reply(self):
         self.start((", $aws/things/gw1/jobs/+/update", ""))
         self.cloud.add_job("j", OPEN)
         self.wait(lambda: f"reply_topics does not allow {self.cloud.JOBS}j/"

@@ -85,12 +85,12 @@ class FullOutbox(Case):
         self.assertEqual(self.payloads_after_resume(COUNT), ids)
         self.assertEqual(self.read("runs").splitlines(), ids)
 
-    def test_full_outbox_delays_replies_but_repeats_no_exec_handler(self):
+    def test_exec_handlers_run_once_although_the_outbox_is_full(self):
         self.start_full(section("a", self.script(
             "a", "tee -a runs; echo >>runs")))
         self.assert_once_each(self.send_many())
 
-    def test_full_outbox_delays_replies_but_repeats_no_pulled_command(self):
+    def test_pulled_commands_run_once_although_the_outbox_is_full(self):
         self.start_full(section("a"))
         ids = self.send_many()
         subprocess.run([self.script("pull", PULLS.format(POSTBAG))],
@@ -194,7 +194,7 @@ class PlainSql(Case):
             for name in ("create", "keep", "dead" if status else "done"):
                 db.execute(sql[name], values)
 
-    def test_reply_stored_by_plain_sql_is_sent_only_if_the_options_allow(self):
+    def test_relay_applies_its_options_to_replies_stored_by_plain_sql(self):
         self.start(section("a"))
         for i, topic in enumerate(("elsewhere", "res/1", None, "res/1",
                                    "res/1"), 1):
@@ -220,7 +220,7 @@ class PlainSql(Case):
         self.assertEqual(self.wait_for_replies(1)[0].property("status"),
                          "expired")
 
-    def test_waiting_reply_is_sent_after_reply_topics_is_unset(self):
+    def test_waiting_reply_is_sent_even_if_reply_topics_is_unset_later(self):
         self.start_full(section("a"))
         self.send("a", "1")
         wait_for(lambda: self.count("inbox"), "the command")
@@ -265,8 +265,8 @@ class FailingStorage(Case):
         self.use_disk(32 << 20)
         self.start_waiting()
         os.rename(self.db + "-reserved-space", self.path("disk/taken"))
-        # A directory under the name of the reserve file keeps the relay from
-        # reserving disk space again.
+        # Keep the relay from creating its spare file again, by putting a
+        # directory at that file's path.
         os.mkdir(self.db + "-reserved-space")
         stat = os.statvfs(self.path("disk"))
         self.write("disk/filler", "x" * stat.f_bavail * stat.f_frsize)
@@ -300,7 +300,7 @@ class FailingStorage(Case):
         self.running.process.send_signal(signal.SIGCONT)
         self.assert_once()
 
-    def test_result_that_is_lost_at_a_stop_is_logged_and_counted(self):
+    def test_relay_logs_a_result_that_it_cannot_store_before_it_stops(self):
         self.finish_on_a_full_disk()
         self.running.stop()
         self.assertIn("has run, but its result is lost",
@@ -318,7 +318,7 @@ class FailingStorage(Case):
                      "the relay gives up waiting for the lock", 60)
         self.assert_once()
 
-    def test_requeue_of_an_older_command_does_not_repeat_a_running_one(self):
+    def test_running_command_runs_once_even_if_an_older_one_is_requeued(self):
         self.start(section("a", self.script(
             "a", "[ $POSTBAG_ID = 2 -o -e go ] || exit 65\n" + WAITS)))
         for i in "12":

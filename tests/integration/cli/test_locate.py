@@ -26,7 +26,7 @@ class Locate(RelayCase):
         self.refused(NOT_FOUND, "no.ini", "ls", "-c", self.path("no.ini"))
         self.refused(3, "db is missing", "check", "-c", "/dev/null")
 
-    def test_dest_in_the_config_file_applies_to_pause_but_not_to_put(self):
+    def test_pause_subcommand_uses_the_configured_dest_but_put_does_not(self):
         self.ok("dest", "add", self.db, "cloud")
         config = self.config(1, more="[postbag]\ndest = cloud\n")
         self.ok("init", "-c", config)
@@ -37,7 +37,7 @@ class Locate(RelayCase):
              for d in self.json("status", self.db)["destinations"]},
             {"main": (1, 0), "cloud": (1, 1)})
 
-    def test_ls_needs_only_the_config_variables_that_the_db_path_uses(self):
+    def test_ls_ignores_unset_variables_unless_the_db_path_uses_them(self):
         config = self.write("v.ini", (
             "[variables]\nID = env:UNSET_ID\nDIR = env:DB_DIR\n"
             "[postbag]\ndb = ${DIR}/gw.db\nsource = /gw/${ID}\n"))
@@ -107,7 +107,7 @@ class OnlyConfiguration(RelayCase):
         self.assertEqual(result.returncode, code, (line, result.stdout))
         self.assertIn(text, result.stdout)
 
-    def test_read_only_subcommands_use_the_only_ini_file_in_etc(self):
+    def test_read_only_subcommands_default_to_the_single_ini_file_in_etc(self):
         self.install("gateway.ini", self.broker().port)
         self.install("gateway.ini.old")
         for line, text in {
@@ -128,13 +128,13 @@ class OnlyConfiguration(RelayCase):
             self.says(USAGE, "missing argument", line)
         self.says(USAGE, "--config", "relay --once")
 
-    def test_number_is_taken_as_the_database_path_if_it_could_be_one(self):
+    def test_ambiguous_number_argument_is_taken_as_the_database_path(self):
         self.install("gateway.ini")
         self.says(NOT_FOUND, "7: No such file", "ls 7")
         self.says(NOT_FOUND, "7: No such file", "inbox show 7 --id c1")
         self.says(USAGE, "missing argument", "show gw.db")
 
-    def test_omitting_the_database_fails_with_zero_or_two_ini_files(self):
+    def test_database_argument_is_required_unless_etc_has_one_ini_file(self):
         self.says(USAGE, "/etc/postbag has no *.ini", "status")
         self.install("b.ini")
         self.install("a.ini")

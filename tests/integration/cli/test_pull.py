@@ -45,7 +45,7 @@ class Pull(ConsumerCase):
     def next(self, *args):
         return self.ok("inbox", "next", self.db, "a", "--wait", "15s", *args)
 
-    def test_inbox_fail_subcommand_sends_the_reason_but_not_the_error(self):
+    def test_inbox_fail_subcommand_keeps_its_error_text_out_of_the_reply(self):
         self.send("a/dose", "c1")
         self.assertEqual(json.loads(self.next("-o", "json"))["name"], "dose")
         self.ok("inbox", "fail", self.db, "1", "--reject", "-m", "private",
@@ -120,7 +120,7 @@ class Pull(ConsumerCase):
         self.send("a", "c1")
         self.assertEqual(self.wait_for_replies(1)[0].payload, b"x")
 
-    def test_inbox_subcommands_use_the_general_exit_code_for_file_errors(self):
+    def test_inbox_subcommands_exit_with_1_on_file_errors(self):
         """Scripts take exit code 3 (NOT_FOUND) to mean that the command is
         already finished. So a missing file must give another exit code."""
         self.send("a", "c1", bytes(60000))

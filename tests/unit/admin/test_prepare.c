@@ -129,7 +129,7 @@ CASE(test_prepare_allocates_nothing_if_space_is_short)
     assert_ok(prepare(d, 4 << 20, WAL_BYTES));
 }
 
-CASE(test_prepare_needs_no_space_the_second_time)
+CASE(test_second_prepare_needs_no_additional_disk_space)
 {
     int64_t file;
 

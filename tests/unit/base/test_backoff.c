@@ -4,7 +4,8 @@
 
 #include "unit.h"
 
-/* A random value of UINT32_MAX gives the longest delay, the ceiling. */
+/* The test passes UINT32_MAX as the random value. That selects the longest possible
+ * delay, which the table calls ceiling_ms. */
 PLAIN_CASE(test_longest_delay_doubles_up_to_the_cap)
 {
     static const struct {
@@ -18,7 +19,7 @@ PLAIN_CASE(test_longest_delay_doubles_up_to_the_cap)
         {10, 1000, 300000, 300000},
         {1000, 1000, 300000, 300000},
         {UINT32_MAX, 1000, 300000, 300000},
-        /* Doubling the base this often would overflow 32 or 64 bits. */
+        /* Large delays must reach the cap without overflowing 32 or 64 bits. */
         {23, 1000, UINT32_MAX, 4194304000u},
         {24, 1000, UINT32_MAX, UINT32_MAX},
         {1000, 1, UINT32_MAX, UINT32_MAX},

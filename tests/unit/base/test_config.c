@@ -122,8 +122,8 @@ static void check_text(const struct option *o)
     free(text);
 }
 
-/* The option `window` has a minimum because of Paho. With only one message in
- * flight, Paho's sending thread may sleep one second too long. */
+/* The minimum of `window` avoids a delay in Paho. If only one message is in flight,
+ * Paho's sending thread may sleep one second too long. */
 PLAIN_CASE(test_window_of_fewer_than_16_is_refused)
 {
     struct postbag_config from = least();
@@ -149,7 +149,7 @@ PLAIN_CASE(test_defaults_are_within_their_ranges)
     for (size_t i = 0; i < COUNT(options); i++) {
         const struct option *o = &options[i];
 
-        /* A timeout of 0 means that the value is derived from the link. */
+        /* A timeout of 0 selects a default that adapts to the link's speed. */
         if (strstr(o->name, "_timeout_ms") != NULL && o->number == 0)
             continue;
         /* An inbox_keep_s of 0 means that it is derived from session_expiry_s. */

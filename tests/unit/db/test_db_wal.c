@@ -43,7 +43,7 @@ static void commit(struct fixture *d, int times)
         sql_run(d->t.app, "UPDATE outbox_dest SET epoch = epoch + 1");
 }
 
-/* Read something, so that the connection sees the WAL. */
+/* Runs a query, because a connection opens the WAL only at its first read. */
 static void read_once(struct fixture *d)
 {
     int64_t epoch;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests when the relay checks for commits by other connections. */
+/* Tests the watch, with which the relay detects commits by other connections. */
 #include "db/watch.h"
 
 #include <fcntl.h>
@@ -132,8 +132,9 @@ CASE(test_fast_polling_ends_after_a_second_without_a_commit)
     assert_int_equal(wake_ups(p, POLL_MS), 1);
 }
 
-/* The watch gets a file-change event and finds a commit. The event may belong
- * to a later commit that is not yet visible, so the fast polling must go on. */
+/* The watch gets a file-change event and finds a commit. But the event may come
+ * from a second commit that is not yet visible. So the watch must still poll
+ * quickly. */
 CASE(test_file_event_starts_fast_polling_even_if_a_commit_is_found)
 {
     commit(p);
@@ -162,9 +163,9 @@ static struct {
     int loses_locks;
 } syncing;
 
-/* Replaces the WAL's xSync. Before it syncs, it passes a file-change event to
- * the watch. So the watch gets the commit's last event while the commit is
- * still invisible. */
+/* Replaces the WAL's xSync, and passes a file-change event to the watch before the
+ * sync. The commit is written by then, but becomes visible only after the sync, and
+ * no further event announces that. */
 static int step_and_sync(sqlite3_file *wal, int flags)
 {
     struct fixture *p = syncing.fixture;
@@ -204,14 +205,14 @@ CASE(test_watch_polls_fast_while_a_commit_is_being_synced)
     commit(p);
     assert_int_equal(step(p, POSTBAG_WOKEN), 1);
     assert_found_at_the_first_poll(p, "CREATE TABLE t(x)");
-    /* This transaction outgrows the page cache, so it writes frames to the WAL
-     * before its commit. The UPDATE then overwrites those frames. */
+    /* The watch must also find a commit that overwrites its own WAL frames. This
+     * transaction outgrows the page cache, so its INSERT writes frames before the
+     * commit. Its UPDATE then overwrites them. */
     assert_found_at_the_first_poll(p,
         "BEGIN; INSERT INTO t SELECT randomblob(3000) FROM sqlite_master;"
         " UPDATE t SET x = randomblob(3000); COMMIT");
-    /* After this checkpoint, the next commit writes from the start of the WAL
-     * again. The old frames that it overwrites have different salts from its
-     * new frames. */
+    /* The watch must also find a commit in a reused WAL. After this checkpoint, the
+     * next commit writes from the start of the WAL, over stale frames. */
     sql_run(p->t.app, "PRAGMA wal_checkpoint(RESTART)");
     (void)step(p, POSTBAG_WOKEN);
     assert_found_at_the_first_poll(p, "INSERT INTO t VALUES (1)");
@@ -228,7 +229,7 @@ CASE(test_watch_ignores_its_own_commits)
     assert_int_equal(step(p, POSTBAG_WOKEN), 0);
 }
 
-CASE(test_watch_reports_a_change_again_after_it_is_told_to_forget_it)
+CASE(test_watch_forget_makes_the_watch_report_the_same_commit_again)
 {
     commit(p);
     assert_int_equal(step(p, POSTBAG_WOKEN), 1);

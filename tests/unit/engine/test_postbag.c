@@ -22,7 +22,7 @@ CASE(test_open_with_a_bad_option_destroys_the_transports)
     assert_int_equal(d->destroyed, 2);
 }
 
-CASE(test_open_with_unfit_storage_destroys_the_transports)
+CASE(test_open_destroys_the_transports_if_the_storage_check_fails)
 {
     struct postbag_fault why;
 
@@ -80,7 +80,8 @@ CASE(test_step_and_work_require_an_output_pointer)
     assert_int_equal(cursor(d), 1);
 }
 
-/* If next_us were not set, the caller would retry in a busy loop. */
+/* A failed step must set next_us too. Otherwise the caller would retry in a busy
+ * loop. */
 CASE(test_step_sets_a_retry_time_after_an_io_error)
 {
     int64_t next_us = 0;

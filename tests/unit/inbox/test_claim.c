@@ -242,7 +242,8 @@ enum point { CLAIMED, ACTED, FINISHED, COMMITTED, COMMIT_UNKNOWN };
 static void serve_until(struct claim_fixture *d, enum point end)
 {
     claim_connect(d);
-    /* Write once first, so that the WAL already has its header. */
+    /* Make the WAL's header exist already. Otherwise the simulated sync failure
+     * would hit the sync of that header, before the commit is written. */
     sql_run(d->db, "PRAGMA synchronous=FULL; PRAGMA user_version=1");
     assert_ok(postbag_begin(d->w));
     assert_ok(claim_request(d, "a", "open"));
@@ -385,8 +386,9 @@ CASE(test_crash_between_claim_and_finish_leaves_the_request_in_progress)
 /* ---- a COMMIT whose outcome is unknown --------------------------------- */
 
 /*
- * The COMMIT writes to the WAL, but its sync fails. The process keeps running, so
- * its next commit overwrites the failed one in the WAL.
+ * The COMMIT writes to the WAL, but its sync fails. The process keeps running, and
+ * its next commit overwrites the failed one in the WAL. So the first claim is gone,
+ * and the repeated request counts as new.
  */
 CASE(test_request_is_new_after_a_failed_sync_without_a_crash)
 {

@@ -57,7 +57,7 @@ CASE_OF(set_up, tear_down, struct engine_fixture *d,
 }
 
 CASE_OF(set_up, tear_down, struct engine_fixture *d,
-    test_blocked_status_clears_if_a_refused_command_is_not_redelivered)
+    test_commands_blocked_counter_clears_in_time_even_without_a_redelivery)
 {
     add_inbound(d);
     d->c.inbox_accept_ms = 1;
@@ -74,9 +74,10 @@ CASE_OF(set_up, tear_down, struct engine_fixture *d,
 }
 
 /*
- * Locks the database so that the engine must refuse a command on every connection.
- * If `stores_first` is set, each connection first delivers one command
- * successfully. Returns how often the engine connects in 20 s.
+ * Runs the engine for 20 s, and returns how often it connects. On each connection,
+ * a command arrives while the database is locked, so the engine refuses it and the
+ * connection ends. If `stores_first` is set, the engine first stores one command on
+ * each connection.
  */
 static unsigned meet_locks(struct engine_fixture *d, int stores_first)
 {
@@ -108,7 +109,7 @@ CASE(test_reconnects_back_off_while_the_database_stays_locked)
     assert_in_range(meet_locks(*state, 0), 2, 12);
 }
 
-CASE(test_reconnects_stay_quick_while_some_commands_are_stored)
+CASE(test_reconnects_do_not_back_off_if_each_connection_stores_a_command)
 {
     assert_in_range(meet_locks(*state, 1), 20, 100);
 }
@@ -125,8 +126,8 @@ static struct {
     unsigned unsubscribes;
     uint32_t expiry_s;
     /*
-     * If not NULL, the broker sends this engine a command instead of a SUBACK, and
-     * the connection then ends.
+     * If not NULL, the broker answers a SUBSCRIBE by sending a command to this
+     * engine, instead of a SUBACK. The connection then ends.
      */
     struct engine_fixture *redelivers_to;
 } broker;
@@ -208,7 +209,7 @@ CASE(test_filter_granted_at_qos_0_is_reported_until_qos_1_is_granted)
     assert_int_equal(stats(d).filters_qos0.count, 0);
 }
 
-CASE(test_session_expiry_that_the_broker_shortens_is_logged_once_per_value)
+CASE(test_each_shortened_session_expiry_from_the_broker_is_logged_once)
 {
     struct engine_fixture *d = attach_broker(state);
 
@@ -326,7 +327,8 @@ static int deliver_large(struct engine_fixture *d)
     return deliver_frame(d, &f);
 }
 
-CASE(test_engine_waits_for_disk_space_before_it_reconnects_for_a_redelivery)
+CASE(
+    test_engine_reconnects_for_an_unstored_command_only_once_the_disk_has_space)
 {
     struct engine_fixture *d = attach_broker(state);
     unsigned connects;

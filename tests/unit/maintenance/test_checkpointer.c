@@ -52,9 +52,10 @@ CASE(test_relay_blocks_foreign_checkpoints_from_start_to_stop)
     assert_true(foreign_checkpoint_finishes(b));
 }
 
-/* With the WAL-reset bug, a relay keeps a read transaction open to block the
- * checkpoints of other programs.  A second relay on the same database must not do
- * so.  It would never renew its transaction, so the WAL would grow without end. */
+/* If SQLite has the WAL-reset bug, the first relay on a database keeps a read
+ * transaction open to block other programs' checkpoints. A second relay must not
+ * keep one open. It would never renew that transaction, so no checkpoint could
+ * finish and the WAL would grow without end. */
 CASE(test_second_relay_does_not_block_checkpoints)
 {
     struct relay other;
@@ -104,12 +105,13 @@ CASE(test_wal_is_reused_after_a_long_reader)
     assert_true(grown > 2 * FRAMES * FRAME_BYTES);
     assert_int_equal(sqlite3_close(reader), SQLITE_OK);
     commit_and_step(b, 120);
-    /* After the reader has closed, only the first commit may extend the WAL. */
+    /* Once the reader has closed, the WAL is reused from its start. Only the first
+     * of these 120 commits may still make the file grow. */
     assert_true(wal_bytes(b) < grown + 10 * FRAME_BYTES);
     assert_true(wal_frames(b) < 2 * FRAMES);
 }
 
-CASE(test_checkpoint_follows_a_long_write_transaction)
+CASE(test_blocked_checkpoint_runs_once_a_long_write_transaction_ends)
 {
     struct relay *r = start_on(b, WITH_RESET_BUG);
 
@@ -126,7 +128,7 @@ CASE(test_checkpoint_follows_a_long_write_transaction)
     assert_int_equal(r->errors, 0);
 }
 
-CASE(test_full_disk_error_causes_one_checkpoint_before_the_wal_is_long)
+CASE(test_full_disk_error_causes_one_early_checkpoint)
 {
     int64_t before;
 

@@ -58,7 +58,7 @@ CASE(test_session_takeover_backs_off_even_after_a_stable_connection)
     assert_int_equal(wait_after(w, STABLE_MS, POSTBAG_ELINK, 0), BASE_MS);
 }
 
-CASE(test_session_takeover_error_includes_the_text_of_the_transport)
+CASE(test_session_takeover_error_quotes_the_transports_error_text)
 {
     bring_link_up(w);
     postbag__link_note_lost(&w->l, w->l.generation, POSTBAG_EREFUSED, 0x8e,
@@ -68,7 +68,7 @@ CASE(test_session_takeover_error_includes_the_text_of_the_transport)
         "another client uses this client id: the broker disconnected us: 0x8e");
 }
 
-CASE(test_connect_that_ends_in_eagain_is_retried_at_once)
+CASE(test_connection_attempt_that_fails_with_eagain_is_retried_at_once)
 {
     w->t->servers = 3;
     assert_int_equal(wait_refused(w, POSTBAG_EAGAIN, 0), 0);
@@ -176,7 +176,7 @@ CASE(test_link_returns_to_the_first_server_after_a_while)
     assert_int_equal(postbag__link_deadline(&w->l), INT64_MAX);
 }
 
-CASE(test_link_tries_the_next_server_if_its_return_to_the_first_one_fails)
+CASE(test_link_moves_on_to_the_second_server_if_returning_to_the_first_fails)
 {
     away(w);
     w->l.proved = 1;

@@ -121,7 +121,8 @@ CASE(test_destination_added_to_an_empty_log_gets_the_first_row)
  * rows only if it is added with POSTBAG_FROM_OLDEST. */
 CASE(test_new_destination_gets_kept_rows_only_if_added_from_oldest)
 {
-    struct limits l = {.max_rows = 57}; /* Bulk may use 50 of these rows. */
+    /* Bulk may use 50 rows; 7 are kept for urgent messages. */
+    struct limits l = {.max_rows = 57};
 
     assert_ok(postbag__limits_set(&w->db, &l));
     put(w, 40, 0);
@@ -263,7 +264,8 @@ CASE(test_removing_a_destination_deletes_its_rows_from_all_tables)
 
 CASE(test_removing_a_slow_destination_frees_space_under_the_limit)
 {
-    struct limits l = {.max_rows = 6}; /* Bulk may use 5 of these rows. */
+    /* Bulk may use 5 rows; 1 is kept for urgent messages. */
+    struct limits l = {.max_rows = 6};
 
     assert_ok(postbag__limits_set(&w->db, &l));
     assert_ok(postbag__dest_add(&w->db, "cloud", POSTBAG_FROM_NOW));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the table outbox_late, which records when a held row was delivered. A
- * delivery is recorded only if the row's status can still be queried. */
+/* Tests the table outbox_late, which records when a held row was finally delivered.
+ * The time serves queries of the row's status. So it is recorded only while the row
+ * is still in the log and delivery times are kept. */
 #include "outbox/held_store.h"
 
 #include <stdlib.h>
@@ -76,9 +77,10 @@ CASE(test_dead_and_dropped_rows_are_not_recorded_as_delivered_late)
     assert_string_equal(late(s), "");
 }
 
-/* The table outbox_acks has no time for row 3. That is normal when keep_s is
- * unset. The table outbox_late must then record no time for the row either. */
-CASE(test_late_delivery_is_not_recorded_if_no_delivery_times_are_kept)
+/* Without keep_s, the table outbox_acks keeps no delivery times. Row 3 simulates
+ * this, because outbox_acks has no time for it. Then outbox_late must record no
+ * time for the row either. */
+CASE(test_late_delivery_is_recorded_only_if_delivery_times_are_kept)
 {
     hold(s, 3);
     assert_ok(postbag__held_remove(&s->h, 3, NULL, 70));

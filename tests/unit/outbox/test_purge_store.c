@@ -36,7 +36,7 @@ PLAIN_CASE(test_purge_deletes_settled_rows_up_to_the_cursor)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_keeps_the_rows_that_the_next_byte_total_must_add_up)
+PLAIN_CASE(test_purge_keeps_rows_until_a_running_byte_total_includes_them)
 {
     struct temp_db t;
 
@@ -142,9 +142,9 @@ PLAIN_CASE(test_each_lane_is_purged_up_to_its_own_cursor)
     assert_int_equal(LANE(0, "min(seq)"), 101);
     assert_int_equal(LANE(1, "min(seq)"), 202);
     assert_int_equal(LANE(2, "count(*)"), 150);
-    /* Lane 3 is settled up to row 600. But the purge never goes past the last
-     * running total of bytes in outbox_sum, which is at row 512. The lane's first
-     * row after that is 516. */
+    /* Lane 3 is settled up to row 600, but is purged only up to row 512. The last
+     * running total of bytes in outbox_sum is at row 512, and the later rows are
+     * needed to compute the next total. Lane 3's first row after 512 is 516. */
     assert_int_equal(LANE(3, "min(seq)"), 516);
     temp_db_close(&t);
 }
@@ -231,7 +231,7 @@ PLAIN_CASE(test_purge_keeps_the_held_copy_of_a_purged_row)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_keeps_only_one_byte_total_from_before_the_oldest_kept_row)
+PLAIN_CASE(test_purge_deletes_running_byte_totals_that_are_no_longer_needed)
 {
     struct temp_db t;
 

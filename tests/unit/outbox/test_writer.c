@@ -308,7 +308,7 @@ static void expect_refusal(struct fixture *d, const struct postbag_message *m,
     assert_int_equal(app_value(d), 1);
 }
 
-CASE(test_bad_message_is_refused_with_a_reason_and_the_rest_commits)
+CASE(test_invalid_message_is_refused_with_a_reason_and_the_transaction_goes_on)
 {
     static char large[65537];
     const struct {
@@ -536,9 +536,9 @@ CASE(test_outer_postbag_end_ends_the_transaction_after_a_nested_begin)
         "the application reported");
     assert_int_equal(rows(d), 0);
 
-    /* A nested postbag_begin returns POSTBAG_ESTATE. A helper function may then
-     * put into its caller's transaction without calling postbag_end. The
-     * caller's postbag_end must still end the transaction. */
+    /* A helper function may call postbag_begin inside its caller's transaction, and
+     * gets POSTBAG_ESTATE. The helper may then put a message and return without
+     * postbag_end. The caller's postbag_end must still end the transaction. */
     for (int failed = 1; failed >= 0; failed--) {
         assert_ok(postbag_begin(d->w));
         assert_int_equal(postbag_begin(d->w), POSTBAG_ESTATE);

@@ -56,7 +56,7 @@ static void assert_recovered(struct bench *b)
     assert_db_valid(&b->w.t);
 }
 
-CASE(test_damaged_leaves_are_skipped_and_recorded)
+CASE(test_rows_on_damaged_leaf_pages_are_skipped_and_recorded_as_lost)
 {
     int64_t schema = schema_length(b);
     int64_t second;
@@ -75,9 +75,9 @@ CASE(test_damaged_leaves_are_skipped_and_recorded)
     assert_recovered(b);
 }
 
-/* After a damaged table is rebuilt, SQLite must compile the prepared ROLLBACK
- * statement again, which needs memory. A later rollback must still work when no
- * memory is available. */
+/* A rebuild changes the schema, so SQLite must recompile the relay's prepared
+ * ROLLBACK statement. Compiling needs memory. It must therefore happen early, or a
+ * later rollback would fail when memory has run out. */
 CASE(test_rollback_needs_no_memory_after_a_rebuild)
 {
     struct db *db;
@@ -110,7 +110,8 @@ CASE(test_damaged_first_leaf_loses_only_its_rows)
 }
 
 /* The rows on the last leaf page are lost, so the highest seq ever used is unknown.
- * The relay starts a new stream, because a seq may be used again. */
+ * A new message may therefore get the seq of a lost one. Within a stream each seq
+ * names one message, so the relay must start a new stream. */
 CASE(test_relay_starts_a_new_stream_if_the_last_leaf_page_is_damaged)
 {
     char stream[40];
@@ -137,7 +138,8 @@ CASE(test_damaged_interior_page_loses_only_its_subtree)
 {
     int64_t rows;
 
-    /* One row per leaf page, so the b-tree has three levels. */
+    /* Each row fills a leaf page. With 1300 leaves the b-tree has three levels, so
+     * there are interior pages below the root to damage. */
     put(b, 1300, 2100, 0);
     rows = find(b, "ncell + 1", "outbox", "internal", 2);
     overwrite(b, find(b, "pageno", "outbox", "internal", 2), 0);
@@ -443,7 +445,7 @@ CASE(test_rebuild_of_unconfirmed_rows_keeps_the_applications_indexes)
 
 /* If the log's last rows are lost, the rebuild inserts a placeholder row at the
  * end.  That row must not violate the application's unique indexes. */
-CASE(test_lost_end_of_the_log_is_repaired_despite_unique_indexes)
+CASE(test_damaged_last_page_is_repaired_despite_unique_application_indexes)
 {
     sql_run(app(b), "CREATE UNIQUE INDEX topics ON outbox(topic);"
                     "CREATE UNIQUE INDEX payloads ON outbox(payload);"
@@ -578,8 +580,8 @@ static int64_t access_number(struct bench *b, int64_t at, int64_t value)
     return was;
 }
 
-/* Damages the log in a file with free pages.  Returns the number of lost
- * rows. */
+/* Creates a file that has free pages, and damages a leaf page of its log. Returns
+ * the number of rows on that page. */
 static int64_t damage_beside_free_pages(struct bench *b)
 {
     put(b, ROWS, 100, 0);
@@ -589,8 +591,9 @@ static int64_t damage_beside_free_pages(struct bench *b)
     return zero_leaf(b, "outbox", 4);
 }
 
-/* Runs the page check with the views hidden, as is done for encrypted files.
- * Asserts that it reports a damaged freelist exactly if is_damaged is set. */
+/* Runs the page check in the mode for encrypted files, which hides the views so
+ * that SQLite's quick_check covers the freelist. Asserts that the check finds the
+ * freelist damaged if is_damaged is set, and intact otherwise. */
 static void assert_check_without_views(struct bench *b, int is_damaged)
 {
     struct page_check check = {.hides_views = 1};
@@ -689,7 +692,7 @@ CASE(test_relay_reads_a_page_again_after_a_read_error_and_loses_no_row)
     assert_db_valid(&b->w.t);
 }
 
-CASE(test_read_error_during_a_rebuild_loses_no_extra_rows)
+CASE(test_rebuild_loses_only_damaged_rows_despite_a_temporary_read_error)
 {
     put(b, ROWS, 100, 0);
     failing_at = (find(b, "pageno", "outbox", "leaf", 12) - 1) * PAGE;

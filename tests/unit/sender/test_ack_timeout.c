@@ -73,15 +73,15 @@ CASE(test_ack_timeout_restarts_when_the_transfer_finishes)
     assert_true(is_over_idle(2100));
 }
 
-/* The check halfway through the timeout records a byte count, and the final check
- * looks for progress since then.  Here the halfway check was missed.  Without a
- * count to compare with, the timeout expires. */
-CASE(test_ack_timeout_expires_if_first_checked_late)
+/* A check halfway through the timeout records how many bytes the broker has
+ * received. The final check looks for progress since then. Here the halfway check
+ * is missed, so the final check sees no progress and the timeout expires. */
+CASE(test_ack_timeout_expires_if_the_halfway_check_was_missed)
 {
     assert_true(is_over_at(5000, 5000));
 }
 
-CASE(test_restarting_the_ack_timeout_discards_its_earlier_byte_count)
+CASE(test_restarted_ack_timeout_ignores_progress_seen_before_the_restart)
 {
     assert_false(is_over_at(600, 5000));
     postbag__ack_timeout_restart(&p, 700);
@@ -100,7 +100,7 @@ static int is_overtaken_at(int64_t now_us, uint64_t oldest, uint64_t answered)
     return postbag__overtaking_check(&o, now_us, WAIT, oldest, answered);
 }
 
-CASE(test_message_times_out_if_it_is_still_overtaken_at_the_next_check)
+CASE(test_message_times_out_if_the_broker_answers_only_later_messages)
 {
     postbag__overtaking_restart(&o, 100, WAIT);
     assert_false(postbag__overtaking_is_due(&o, 1099));
@@ -109,13 +109,13 @@ CASE(test_message_times_out_if_it_is_still_overtaken_at_the_next_check)
     assert_true(is_overtaken_at(2100, 1, 50));
 }
 
-CASE(test_timeout_restarts_when_another_message_becomes_the_oldest)
+CASE(test_message_that_was_only_just_overtaken_does_not_time_out)
 {
     postbag__overtaking_restart(&o, 100, WAIT);
     assert_false(is_overtaken_at(1100, 1, 9));
-    /* At the previous check, the broker had answered sends up to number 9.  The
-     * oldest unanswered send is now number 12, so it had not been overtaken
-     * then. */
+    /* Sends are numbered. At the previous check, the newest answered send was 9.
+     * The oldest unanswered send is now 12, which is newer than 9. So 12 has not
+     * yet been overtaken for a whole timeout. */
     assert_false(is_overtaken_at(2100, 12, 20));
     assert_false(is_overtaken_at(3100, 0, 20)); /* nothing is in flight */
     postbag__overtaking_restart(&o, 4000, WAIT);

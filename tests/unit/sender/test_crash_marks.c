@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests how crashes are counted against the message that was in flight.  A crash
- * mark names that message and holds its count.  After repeated crashes, messages
- * are isolated, which means sent one at a time. */
+/*
+ * Tests how crashes are counted against the message that was in flight.
+ *
+ * A crashed process can record nothing. So before a send, the relay saves a crash
+ * mark that names the row and counts one crash in advance. An answer or a
+ * disconnect undoes that count.
+ *
+ * After repeated crashes, messages are "isolated": they are sent one at a time.
+ */
 #include "sender/crash_marks.h"
 
 #include <string.h>
@@ -80,14 +86,14 @@ PLAIN_CASE(test_rows_are_sent_one_at_a_time_after_two_crashes)
     assert_int_equal(send_row(&t, 5), 4);
 }
 
-PLAIN_CASE(test_crash_count_starts_at_one_for_a_different_row)
+PLAIN_CASE(test_row_does_not_inherit_the_crash_count_of_another_row)
 {
     struct crash_marks t = after(9, 5, 1);
 
     assert_int_equal(send_row(&t, 6), 1);
 }
 
-PLAIN_CASE(test_each_isolated_row_is_marked_with_the_crash_count_plus_one)
+PLAIN_CASE(test_one_crash_is_counted_in_advance_for_each_row_that_is_sent_alone)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -140,7 +146,7 @@ PLAIN_CASE(test_isolation_lasts_until_the_suspected_row_is_settled)
     assert_int_equal(postbag__marks_isolate(&t), 0);
 }
 
-PLAIN_CASE(test_moving_cursor_does_not_end_the_isolation_of_a_held_row)
+PLAIN_CASE(test_held_row_stays_isolated_when_the_cursor_advances)
 {
     struct crash_marks t;
 
@@ -152,7 +158,7 @@ PLAIN_CASE(test_moving_cursor_does_not_end_the_isolation_of_a_held_row)
     assert_int_equal(postbag__marks_isolate(&t), 1);
 }
 
-PLAIN_CASE(test_disconnect_undoes_the_crash_count_raised_before_the_send)
+PLAIN_CASE(test_disconnect_undoes_the_crash_that_was_counted_in_advance)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -161,8 +167,8 @@ PLAIN_CASE(test_disconnect_undoes_the_crash_count_raised_before_the_send)
     assert_int_equal(postbag__marks_are_unsaved(&t), 1);
     assert_int_equal(postbag__marks_crashes(&t, LANE, 5), 2);
     postbag__marks_note_saved(&t);
-    /* The first disconnect lowered the crash count. A second one must leave it
-     * unchanged. */
+    /* The first disconnect has undone the crash that was counted in advance. A
+     * second disconnect must not lower the count further. */
     postbag__marks_note_disconnect(&t);
     assert_int_equal(postbag__marks_crashes(&t, LANE, 5), 2);
     assert_int_equal(send_row(&t, 5), 3);
@@ -178,13 +184,13 @@ PLAIN_CASE(test_postponed_send_raises_the_crash_count_only_once)
     assert_int_equal(t.marks[LANE].crashes, 3);
 }
 
-PLAIN_CASE(
-    test_crash_counted_in_advance_is_undone_if_another_row_is_sent_instead)
+PLAIN_CASE(test_sending_another_row_undoes_the_crash_counted_in_advance)
 {
     struct crash_marks t = after(9, 5, 2);
 
     assert_int_equal(send_row(&t, 5), 3);
-    postbag__marks_note_alone(&t, LANE, 5); /* the same row again */
+    /* Row 5 again, so its count stays. */
+    postbag__marks_note_alone(&t, LANE, 5);
     assert_int_equal(t.marks[LANE].crashes, 3);
     postbag__marks_note_alone(&t, LANE, 6);
     assert_int_equal(t.marks[LANE].crashes, 2);
@@ -194,8 +200,7 @@ PLAIN_CASE(
     assert_int_equal(postbag__marks_are_unsaved(&t), 1);
 }
 
-PLAIN_CASE(
-    test_crash_count_is_not_raised_for_a_send_if_a_crash_would_prove_nothing)
+PLAIN_CASE(test_caller_can_note_a_send_without_counting_a_crash_in_advance)
 {
     struct crash_marks t;
 

@@ -139,7 +139,8 @@ CASE(test_ttl_becomes_the_expirytime_attribute)
 }
 
 /* Builds the event of a row that was put a minute ago, before the clock was set.
- * The row's boot id consists of bytes with the value 7. */
+ * Every byte of the row's boot id is 7, so a test can choose whether the current
+ * boot is the same one. */
 static void build_old_row(struct envelope_fixture *p, const char *headers)
 {
     build_frame_ok(
@@ -172,7 +173,8 @@ CASE(test_event_time_is_corrected_or_omitted_if_the_clock_was_not_set)
     assert_string_equal(json(p, "$.timequality"), "text bad");
 }
 
-/* Checks how a consumer sees each payload, with and without a content type. */
+/* Checks the event's data and content type for many payloads, which are put with
+ * and without a content type. */
 CASE(test_payload_can_be_recovered_from_the_event)
 {
 #define JSON "'application/json'"
@@ -312,9 +314,9 @@ CASE(test_baggage_header_is_not_sent)
     assert_null(memmem(p->f.payload, p->f.payload_len, "secret", 6));
 }
 
-/* A trigger checks the headers of each new row. Invalid headers can still get into
- * the outbox: a writer may bypass the trigger, or SQLite may accept them as valid
- * JSON. */
+/* The envelope must check the headers itself, although a trigger checks each new
+ * row. A writer may bypass that trigger, and SQLite's JSON check accepts text that
+ * is not valid UTF-8. */
 CASE(test_headers_with_malformed_json_or_invalid_utf8_are_refused)
 {
     static const struct {

@@ -61,8 +61,9 @@ static void run_seconds(struct relay *r, int count)
         relay_run_ms(r, 1000);
 }
 
-/* In the first turn, sends fail for 29 seconds, and the relay keeps the connection.
- * In the second, they fail for 31 seconds, and the relay aborts it. */
+/* The loop runs twice. The first time, sends fail for 29 seconds, and the relay
+ * keeps the connection. The second time, they fail for 31 seconds, and the relay
+ * aborts the connection. */
 CASE(test_link_that_rejects_every_send_for_30_seconds_is_aborted)
 {
     struct relay *r = bench_up(b);

@@ -46,9 +46,10 @@ CASE(test_damaged_row_is_dropped_only_after_older_rows_are_settled)
 }
 
 /*
- * Rows are dropped for two different reasons between two saves of the cursor.
+ * One row has expired and the next is damaged. The relay drops both before it saves
+ * its cursor, but must still record each drop with its own reason.
  */
-CASE(test_damage_and_expiry_are_recorded_separately)
+CASE(test_damaged_row_and_expired_row_get_separate_loss_records)
 {
     struct relay *r;
 
@@ -136,7 +137,7 @@ CASE(test_unreadable_page_stops_only_its_lane)
     zero_leaf_of_row(b, 500);
     b->r.out->auto_settle = 1;
     r = bench_up(b);
-    relay_run_ms(r, 2500); /* ends before the outbox is rebuilt */
+    relay_run_ms(r, 2500); /* too short for the outbox to be rebuilt */
     assert_int_equal(fake_count(r->out, "alarm"), 1);
     assert_in_range(r->out->count, 300, 510);
     assert_has(live_state(r), "stalled=corrupt\n");
@@ -162,7 +163,7 @@ CASE(test_nothing_is_purged_from_a_damaged_file)
     zero_leaf_of_row(b, 330);
     b->r.out->auto_settle = 1;
     r = bench_up(b);
-    relay_run_ms(r, 2500); /* ends before the outbox is rebuilt */
+    relay_run_ms(r, 2500); /* too short for the outbox to be rebuilt */
     assert_true(r->out->count > 256);
     assert_true(postbag__storage_is_damaged(&r->e.storage, b->w.sim.mono_us) ||
                 postbag__repair_suspects_damage(&r->e.repair));

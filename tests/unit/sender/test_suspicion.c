@@ -77,7 +77,8 @@ PLAIN_CASE(test_failed_connects_are_not_counted_against_a_row)
     assert_int_equal(s.disconnects, 0);
 }
 
-PLAIN_CASE(test_rows_are_sent_singly_after_one_disconnect_that_blames_a_row)
+PLAIN_CASE(
+    test_rows_are_sent_singly_once_the_broker_blames_a_disconnect_on_a_row)
 {
     struct suspicion s = {0};
 
@@ -86,7 +87,8 @@ PLAIN_CASE(test_rows_are_sent_singly_after_one_disconnect_that_blames_a_row)
     assert_int_equal(suspicion_isolates(&s), 1);
 }
 
-PLAIN_CASE(test_sending_singly_ends_when_all_interrupted_rows_are_settled)
+PLAIN_CASE(
+    test_rows_in_flight_at_a_hang_up_are_sent_singly_until_all_are_answered)
 {
     struct suspicion s = {0};
 
@@ -108,8 +110,8 @@ PLAIN_CASE(test_row_is_set_aside_if_it_was_alone_in_flight_at_three_disconnects)
      * "a". */
     assert_int_equal(simulate_hang_up(&s, 2, "a", 0), SUSPICION_NONE);
     assert_int_equal(simulate_hang_up(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
-    /* If the relay could not store that the row is set aside, the next disconnect
-     * gives the same verdict again. */
+    /* The relay may fail to store that the row is set aside. So another disconnect
+     * with this row in flight must give the verdict again. */
     assert_int_equal(simulate_hang_up(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
 }
 
@@ -124,7 +126,7 @@ PLAIN_CASE(test_disconnect_counts_against_a_row_only_if_it_was_sent_alone)
     assert_int_equal(simulate_hang_up(&s, 0, "b", 0), SUSPICION_NONE);
 }
 
-PLAIN_CASE(test_sending_singly_ends_when_each_row_is_answered_or_set_aside)
+PLAIN_CASE(test_rows_are_sent_singly_until_each_is_answered_or_set_aside)
 {
     struct suspicion s = {0};
 
@@ -137,7 +139,7 @@ PLAIN_CASE(test_sending_singly_ends_when_each_row_is_answered_or_set_aside)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-PLAIN_CASE(test_suspect_dies_only_if_other_rows_were_answered)
+PLAIN_CASE(test_hang_up_kills_a_suspect_only_if_other_rows_were_answered)
 {
     struct suspicion s = {0};
 
@@ -241,8 +243,9 @@ PLAIN_CASE(test_ack_timeout_is_not_counted_if_no_row_was_skipped)
 }
 
 /* Normally an ack timeout counts against a row only if the broker has answered a
- * later row.  But an unanswered row can block all later rows, for example with a
- * window of one.  Its ack timeouts must then count without that evidence. */
+ * later row. But an unanswered row can keep all later rows from being sent, for
+ * example with a window of one. No later row can then be answered, so the timeouts
+ * must count against the blocking row anyway. */
 PLAIN_CASE(test_unanswered_row_that_blocks_others_is_set_aside)
 {
     static const enum suspicion_verdict expected[] = {
@@ -271,7 +274,7 @@ PLAIN_CASE(test_unanswered_row_is_set_aside_while_rows_are_sent_singly)
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_SET_ASIDE);
 }
 
-PLAIN_CASE(test_unanswered_suspect_dies_only_if_other_rows_are_answered)
+PLAIN_CASE(test_ack_timeout_kills_a_suspect_only_if_other_rows_were_answered)
 {
     struct suspicion s = {0};
 
@@ -283,7 +286,7 @@ PLAIN_CASE(test_unanswered_suspect_dies_only_if_other_rows_are_answered)
 
 /* ---- quota exceeded ---- */
 
-PLAIN_CASE(test_row_that_exceeds_the_quota_on_its_own_is_set_aside)
+PLAIN_CASE(test_row_that_exceeds_the_brokers_quota_on_its_own_is_set_aside)
 {
     struct suspicion s = {0};
 
@@ -298,7 +301,7 @@ PLAIN_CASE(test_row_that_exceeds_the_quota_on_its_own_is_set_aside)
         SUSPICION_SET_ASIDE);
 }
 
-PLAIN_CASE(test_row_is_not_set_aside_if_other_rows_used_up_the_quota)
+PLAIN_CASE(test_row_is_not_set_aside_if_other_rows_used_up_the_brokers_quota)
 {
     struct suspicion s = {0};
 
@@ -328,7 +331,8 @@ PLAIN_CASE(test_disconnects_unrelated_to_rows_are_ignored)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-PLAIN_CASE(test_accepted_message_resets_the_counter_of_set_aside_rows)
+PLAIN_CASE(
+    test_count_of_rows_set_aside_is_reset_when_the_broker_accepts_a_message)
 {
     struct suspicion s = {0};
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests how the broker's profile affects sending: rows that were put before the
- * profile applied, and the limit on bytes in flight.
+ * Tests how a broker profile affects sending. A profile's limits also apply to rows
+ * that were put before the profile was set. A profile can also limit the bytes in
+ * flight.
  */
 #include "sender/sender.h"
 
@@ -181,7 +182,8 @@ CASE(test_profile_limits_the_packet_bytes_in_flight)
     used = r->out->count;
     assert_true(used * packet <= 65536 && (used + 1) * packet > 65536);
     /*
-     * A full window is not an error.  Each PUBACK frees space for one packet.
+     * Reaching the limit on bytes in flight is not an error. Each PUBACK makes room
+     * for one more packet.
      */
     assert_ok(r->err);
     assert_int_equal(r->errors, 0);
@@ -243,8 +245,9 @@ static void keep_topic(void *ctx, const struct fake_sent *s)
 
 CASE(test_message_id_is_added_once_to_an_iothub_topic)
 {
-    /* Each entry has the topic that is put, and the parts of the sent topic before
-     * and after the message id.  NULL means that the topic is sent unchanged. */
+    /* Each entry has three strings: the topic that is put, the sent topic up to the
+     * message id, and the rest of the sent topic after the id. If the last two are
+     * NULL, the topic is sent unchanged. */
     static const char *const all[][3] = {
         {EVENTS, EVENTS "/$.mid=", ""},
         {EVENTS "/", EVENTS "/$.mid=", ""},
