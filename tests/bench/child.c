@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* A system under test that commits, and then lets another program publish. The
- * argument child=COMMAND names that program. The program reads one byte from stdin
- * for each message to publish. It writes 's' to stdout once it is ready, and again
- * for each message that it has stored. It writes 'a' for each PUBACK. */
+/*
+ * Lets the benchmark measure an external program that publishes messages. The
+ * argument child=COMMAND names the program. After each commit, the benchmark asks
+ * the program to publish one message.
+ *
+ * The protocol uses single bytes:
+ *
+ * - The program reads one byte from stdin for each message to publish.
+ * - It writes 's' to stdout once it is ready, and after it has stored each message.
+ * - It writes 'a' for each PUBACK.
+ */
 #include <pthread.h>
 #include <semaphore.h>
 #include <sys/socket.h>

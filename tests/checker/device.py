@@ -135,7 +135,8 @@ class Device:
     def scan(self, expected=()):
         """Adds the outbox's new rows to `messages`.  `expected` lists, in
         order, the messages that the checker has just put with `postbag put`.
-        Any other new row counts as stored by the relay."""
+        Any other new row is taken to be a message that the relay itself has
+        put, such as a reply."""
         newest = len(self.messages)
         rows = {seq: row for seq, *row in self.db.execute(
             "SELECT seq, id, topic, CAST(payload AS BLOB), priority, dest"
@@ -161,10 +162,14 @@ class Device:
             self.note_overflow()
 
     def put_by_sql(self, messages):
-        """Inserts the messages in one transaction.  Returns the size limits,
-        the backlog before and after the transaction, the accepted messages,
-        and the first refusal.  That refusal is a pair of the refused message
-        and the backlog at that moment.  It is None if all were accepted."""
+        """Inserts the messages in one transaction.  Returns:
+
+        - the size limits;
+        - the backlog before the transaction, and the backlog after it;
+        - the accepted messages;
+        - the first refused message and the backlog at that moment, as a pair,
+          or None if all messages were accepted.
+        """
         accepted, refusal = {}, None
         with transaction(self.db, "IMMEDIATE"):
             self.scan()

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Models the rules of [forward] sections, and lists the rules that a seed may
-choose.
+"""Models the rules of [forward] sections, and lists the rules from which a
+checker run chooses at random.
 
-A side is LOCAL or REMOTE, and `1 - side` is the other one.
+A `side` names one of the two brokers, LOCAL or REMOTE.  `1 - side` is the
+other broker.
 """
 from collections import namedtuple
 
@@ -65,10 +66,10 @@ def keeps_session(sections):
 # The prefix of the topics that are forwarded to the remote broker.
 # options.needs_receipt has a copy of this string.
 OUT = "gw/local/"
-# The forwarding rules that a seed may choose.  Some rules make the relay
-# subscribe to topics that it also publishes.  Each rule's value lists the
-# brokers at which that happens.  A seed may choose a rule only if all those
-# brokers use MQTT 5.
+# The forwarding rules from which a run chooses at random.  Some rules make the
+# relay subscribe to topics on which it also publishes.  This dictionary maps
+# each rule to the brokers at which that happens.  A run may choose the rule
+# only if all those brokers use MQTT 5.
 RULES = {
     Rule("up/#", "out", ("", OUT)): (),
     Rule("up/a", "out", ("", OUT + "first/")): (),
@@ -92,9 +93,10 @@ EXCLUDES = ("+/secret", "site/down/secret", "cloud/+/secret")
 # The relay reports the state of its link on these topics, at the local and at
 # the remote broker.  They match forwarding rules, but must not be forwarded.
 STATE_TOPICS = ("up/link", "cloud/down/link")
-# The topics to publish on, at the local and at the remote broker.  Topics of
-# rules with the direction `both` are in both lists.  No rule matches
-# private/#.
+# Two lists of topics for the checker to publish on: one for the local broker
+# and one for the remote broker.  A rule with the direction `both` has topics
+# in each list.  The topics under private/ match no rule, so they must not be
+# forwarded.
 TOPICS = [[f"{start}/{end}" for start in (*starts, OUT + "same", "private")
            for end in ("a", "b", "secret")] for starts in (
     ("up", OUT + "plain", "site/own", "set"),

@@ -40,15 +40,17 @@ class Message:
     dest: str | None = None
     id: str | None = None
     seq: int = 0
-    put_at: float = 0  # a time at or before the put
-    put_by: float = 0  # a time at or after the commit
+    # The checker knows the time of the put only roughly.  It lies between
+    # `put_at` and `put_by`.
+    put_at: float = 0
+    put_by: float = 0
     # Whether a later put ran with a size limit and overflow = drop_oldest, and
     # so may have dropped this message.
     may_overflow: bool = False
     # Whether a later put ran with overflow = drop_oldest, and so may have
     # dropped this message if the disk was full.
     may_yield: bool = False
-    # What the operator did to this message:
+    # How often the operator replayed this message.
     replays: int = 0
     # How often a reload turned off receipts for this message while it was
     # unconfirmed.  After each such reload, the relay may send it once more.
@@ -82,16 +84,22 @@ class Send:
     batched: bool = False
     # Whether the message needs a receipt, or None if that is unknown.
     receipt: bool | None = False
-    # What became of the PUBLISH: "passed" on to the broker, "lost" although it
-    # was acknowledged, or "refused".
+    # What the checker's proxy did with the PUBLISH:
+    #
+    # - "passed": it forwarded the message to the broker.
+    # - "lost": it acknowledged the message, but discarded it.
+    # - "refused": it refused the message.
     fate: str = "passed"
     acked: bool = False  # it got a PUBACK that reports success
-    doubted: bool = False  # the relay may not have recorded the PUBACK
+    # Whether the relay may have missed the PUBACK or failed to save it.  If
+    # so, the checker allows the relay to send the message again.
+    doubted: bool = False
     retain: bool = False
 
     @property
     def is_readable(self):
-        """Whether it has the envelope that the example consumer needs."""
+        """Whether the back end can read this message.  It needs the envelope's
+        id and source for that."""
         return self.id is not None and self.source is not None
 
 
@@ -103,7 +111,8 @@ class State:
     # For each lane, the seq up to which receipts have arrived.  It is empty if
     # the relay uses no receipts.
     confirmed: dict = field(default_factory=dict)
-    held: dict = field(default_factory=dict)  # seq: Held
+    # Maps the seq of each held row to its Held record.
+    held: dict = field(default_factory=dict)
     owed: set = field(default_factory=set)
     losses: list = field(default_factory=list)
     # The seqs of the rows that are stored above their lane's cursor.
@@ -114,7 +123,8 @@ class State:
     paused: bool = False
     max_bytes: int = 0
     # What `postbag lost ls`, `postbag ls` and the view outbox_status reported
-    # just before the tables were read:
+    # just before the tables were read.  The checker verifies these reports
+    # too.
     shown_losses: list = field(default_factory=list)
     shown_dropped: set = field(default_factory=set)
     shown_confirmed: set = field(default_factory=set)
@@ -144,7 +154,8 @@ class Trail:
     has_other_dest: bool = False
     # The database's messages by seq, without those that a restore erased.
     messages: dict = field(default_factory=dict)
-    sends: dict = field(default_factory=dict)  # Message: [Send]
+    # Maps each Message to the list of its Sends.
+    sends: dict = field(default_factory=dict)
     # Each set of options that the relay has had, as (start time, options).
     options: list = field(default_factory=list)
     # The payload of each command that the relay received, including repeats.

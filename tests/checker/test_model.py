@@ -99,14 +99,14 @@ class Controls(unittest.TestCase):
         message.rewound = True
         self.expect()
 
-    def test_unauthorized_message_dies_only_with_max_attempts(self):
+    def test_denied_message_may_die_if_max_attempts_is_set(self):
         self.send(self.put(), "refused")
         self.state.held = {1: Held("dead", "refused: not authorized")}
         self.expect("dead_of_acl")
         self.trail.options.append((5, {**OPTIONS, "max_attempts": 3}))
         self.expect()
 
-    def test_unauthorized_message_may_die_once_its_topic_accepts_another(self):
+    def test_denied_message_may_die_if_a_later_one_on_its_topic_arrives(self):
         self.send(self.put())
         self.send(self.put(), "refused")
         self.send(self.put("gw/other"))
@@ -182,7 +182,7 @@ class Controls(unittest.TestCase):
         self.trail.commands.append(b"c1")
         self.expect()
 
-    def test_backlog_may_grow_only_by_the_part_of_a_put_above_max_bytes(self):
+    def test_oversized_message_may_grow_a_full_backlog_by_its_excess(self):
         def put(overflow, size, growth):
             return [({"max_rows": 0, "max_bytes": 80, "overflow": overflow},
                      Backlog(9, 900), Backlog(9, 900 + growth),
@@ -202,7 +202,7 @@ class Controls(unittest.TestCase):
         self.state.settled_rows = 3000
         self.assertTrue(model.unbounded_log([self.trail], self.state))
 
-    def test_lane_that_stalls_below_its_receipt_window_is_a_violation(self):
+    def test_stalled_lane_is_a_violation_if_its_receipt_window_has_room(self):
         self.put(lane=3)
         self.state.pending = {1}
         self.assertTrue(model.held_up(self.view()))
@@ -211,7 +211,7 @@ class Controls(unittest.TestCase):
         self.state.paused = True
         self.assertFalse(model.held_up(self.view()))
 
-    def test_time_until_a_receipt_is_overdue_starts_again_at_a_reconnect(self):
+    def test_reconnect_extends_the_deadline_for_a_receipt(self):
         self.now = 100
         send = self.send(self.put(), "lost")
         self.state.confirmed = dict.fromkeys(LANES, 0)
@@ -220,7 +220,7 @@ class Controls(unittest.TestCase):
         self.trail.connected_at = send.at + 2
         self.assertFalse(model.overdue(self.view(), "OK", send.at + 2))
 
-    def test_expiry_warning_is_required_only_when_a_lost_message_expired(self):
+    def test_expiry_warning_must_appear_only_if_a_lost_message_expired(self):
         report = {"findings": [
             {"state": "WARNING", "check": "receipts_expired", "text": ""}]}
         self.assertTrue(model.false_alarm(self.view(), report, set()))
@@ -229,7 +229,7 @@ class Controls(unittest.TestCase):
         self.assertTrue(model.silent_loss(self.view(), "OK"))
         self.assertFalse(model.silent_loss(self.view(), "WARNING"))
 
-    def test_matching_class_reassigns_an_item_so_that_another_one_fits(self):
+    def test_matcher_moves_an_item_to_make_room_for_another(self):
         matching = Matching({"ttl": 1, "limit": 1})
         matching.add("either", ["ttl", "limit"])
         matching.add("expired", ["ttl"])

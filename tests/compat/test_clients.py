@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Runs a program that was written for a released client library, both with
-that library and with today's.
+"""Tests that programs written for a released Python or Node client still work.
 
-The program gets a copy of replies.db that today's relay has drained.  It
-checks the results of its own calls.  The file client/sent.json lists the
-messages that the released relay sent after the program had run.
+Each program runs twice: with the released client library, and with today's. It
+works on a copy of the released database replies.db, which today's relay has
+drained first.  The program checks the results of its own calls.
+
+The relay then sends the program's messages.  They must match those that the
+released relay sent, which are listed in client/sent.json.
 """
 import json
 import os
@@ -37,8 +39,9 @@ class Clients(release.Case):
         self.copy("replies.db")
         broker = self.broker(name=f"broker{self.databases}")
         self.drain(broker)
-        # Run a copy of the program. The original lies beside the released
-        # client, and would import that one instead of `client`.
+        # Run a copy of the program. The original is in the released client's
+        # folder, so it would always import the released client instead of
+        # `client`.
         subprocess.run(
             [interpreter, shutil.copy(program, self.folder), self.db_path],
             env={**os.environ, "PYTHONPATH": str(client),

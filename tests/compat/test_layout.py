@@ -66,12 +66,12 @@ class Layout(unittest.TestCase):
         errors = self.errors(release.INCLUDE, self.releases, CPUS)
         self.assertFalse(list(errors), "".join(errors.values()))
 
-    def test_new_field_in_trailing_padding_fails_even_if_struct_grows(self):
+    def test_new_field_in_trailing_padding_fails_the_layout_check(self):
         self.assert_refused(
             ("postbag.h", OPTIONS, "uint32_t added; const char *more;\n"),
             "postbag_config.added", ["amd64"])
 
-    def test_new_field_in_padding_that_only_arm_has_fails_on_arm(self):
+    def test_layout_check_refuses_a_new_field_in_arm_only_padding(self):
         self.assert_refused(
             ("admin.h", "const char *topic_prefix; /**< NULL: all */\n",
              "void (*added)(void *ctx, int n);\n"),

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: MIT
-"""The files that a release's `postbag setup` wrote keep their meaning.
+"""Tests that today's relay still understands the configuration files that
+`postbag setup` wrote in an earlier release.
 
-0.5.0:
-  setup.ini          for gw1, whose back end answered; its database is setup.db
-  setup-fleet.ini    from --offline --name '${device}'
-  setup-metered.ini  the same with --metered and --receipts
+Release 0.5.0 wrote these files, and read each of them without a warning:
 
-The release read each of them without a warning.  The tests change only paths
-and addresses, two waits that would make them slow, and how long ids are kept.
+- setup.ini is for the device gw1, whose back end answered during the setup.
+  Its database is setup.db.
+- setup-fleet.ini was written with --offline --name '${device}'.
+- setup-metered.ini was written with those flags, --metered and --receipts.
+
+The tests change only paths, addresses, two long delays, and the time for which
+command ids are kept.
 """
 import json
 import os
@@ -86,9 +89,9 @@ class Device(Case):
         sent = self.subscriber(self.mosquitto, topic="gw/gw1/t",
                                login=("-t", "gw/gw1/res/#"))
         db = self.database()
-        # The recorded database contains a finished command with a fixed date.
-        # Keep ids for ten years, so that the relay still recognizes the repeat
-        # of that command below.
+        # The test repeats a finished command from the recorded database. That
+        # command's date is fixed, so its id would expire one day. Keep ids for
+        # ten years, so that the relay still recognizes the repeat.
         relay, health = self.start("setup.ini", "gw1", (
             "reply_dead = 1", "reply_dead = 1\ninbox_keep_s = 315360000"))
         self.assert_kept(release.lines("json-keys-health-receipts.txt"),

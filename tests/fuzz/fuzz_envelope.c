@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Fuzzes the code that wraps an outbox row in its envelope. Any row must be
- * either refused or built into an MQTT message. That message must carry the
- * row's payload and id, also when it is built again. */
+/* Fuzzes the code that wraps an outbox row in its envelope. The code must either
+ * refuse the row or build an MQTT message that carries the row's payload and id.
+ * Each message is built twice, and both results are checked. */
 #include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
@@ -108,10 +108,12 @@ static void check_frame(const struct postbag_frame *f, const struct row *r,
     const struct topic_rule *rule =
         postbag__profile_rule(postbag_profile_find("any"), r->topic);
 
-    /* Two kinds of message keep their payload unchanged, so check them as messages
-     * without an envelope. One is an MQTT 3.1.1 message on a topic with a fixed
-     * format. The other is a message forwarded from another broker, which may have
-     * its own id. */
+    /*
+     * Two kinds of message get no envelope, so check them as ENVELOPE_RAW:
+     *
+     * - an MQTT 3.1.1 message on a topic whose payload format the profile fixes;
+     * - a message forwarded from another broker, which may have its own id.
+     */
     if ((version == 4 && rule->is_fixed_format) || postbag__is_forwarded(r))
         kind = ENVELOPE_RAW;
     MUST(strcmp(f->topic, r->topic) == 0);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Fuzzes the JSON object builder. SQLite must read back every member. */
+/* Fuzzes the JSON object builder. SQLite must be able to parse the built object and
+ * find every member in it. */
 #include <sqlite3.h>
 #include <string.h>
 

@@ -78,9 +78,10 @@ class Feedback(rig.Case):
     def test_deliberate_commands_to_oneself_are_handled(self):
         self.start()
         self.handler_puts("'' || NEW.rowid", when="NEW.rowid < 40")
-        # To detect loops, the gateway records its handlers' messages in
-        # outbox_meta. Add an old record of a message that never came back; the
-        # gateway must delete it.
+        # To detect loops, the gateway records in outbox_meta each message that
+        # a handler puts. Add an old record of a message that never came back
+        # as a command. The last assertion checks that the gateway deletes this
+        # record.
         self.own.run("INSERT INTO outbox_meta VALUES ('echo', 16630),"
                      " ('echo:0000000000000000000000000001', x'00')")
         self.own.put("first of a chain", "gw/1/cmd")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The proxy that other tests rely on adds no fault of its own."""
+"""Tests that the fault-injecting proxy, which other tests rely on, causes no
+unintended faults."""
 import socket
 import unittest
 

@@ -78,7 +78,8 @@ class SizeLimits(rig.Case):
         self.db.wait_settled()
         self.assertRegex(self.db.value("SELECT error FROM outbox_held"),
                          "profile aws: .* max_packet is 131072")
-        self.assert_growth_below(20)  # encoding would need 2 * 12 MiB
+        # Encoding the event would have used twice its size of 12 MiB.
+        self.assert_growth_below(20)
 
     def start_put(self, *how):
         subprocess.run([rig.COMMAND, "init", self.db_path], check=True,
@@ -109,7 +110,7 @@ class SizeLimits(rig.Case):
             pipe.flush()
             self.assert_too_large(put)
 
-    def test_put_takes_a_large_payload_that_is_allowed(self):
+    def test_postbag_put_accepts_a_payload_of_exactly_max_payload_bytes(self):
         subprocess.run([rig.COMMAND, "init", self.db_path, "--max-payload",
                         str(MIB)], check=True, capture_output=True)
         for how, end in ((["-"], b""), (["--lines"], b"\r\n")):

@@ -42,7 +42,8 @@ class Case(routes.Case):
         self.write("pin", pin + "\n")
 
     def uri_file(self, uri):
-        """Writes the URI to a PEM file, as pkcs11-provider does."""
+        """Writes the URI to a PEM file in the format of pkcs11-provider, and
+        returns the file's path."""
         body = der(0x30, der(0x1A, b"PKCS#11 Provider URI v1.0")
                    + der(0x0C, uri.encode()))
         return self.write("uri.pem", (
@@ -142,7 +143,7 @@ class TokenKey(Case):
         self.assertEqual(relay.end(), 0)
         self.assertNotIn("4712", relay.err())
 
-    def test_wrong_pin_is_tried_only_once_with_a_uri_in_a_pem_file(self):
+    def test_wrong_pin_is_tried_only_once_if_a_pem_file_names_the_key(self):
         broker = self.make_token()
         relay = self.relay(
             *self.route("ssl"), self.cert, f"key_file = {self.uri_file(KEY)}",
@@ -162,7 +163,7 @@ class TokenKey(Case):
         self.assertNotIn("rejected", relay.err())
         self.assertNotIn(" as gw ", broker.err())
 
-    def test_relay_check_flag_warns_of_a_missing_pin_file(self):
+    def test_configuration_check_warns_of_a_missing_pin_file(self):
         pin = self.path("pin")
         for source in (f"?pin-source=file:{pin}", f";pin-source={pin};id=%01"):
             check = (rig.COMMAND, "relay", "--check", "--config", self.config(
@@ -207,8 +208,9 @@ class TokenKey(Case):
 
 class RealProvider(TokenKey):
     """Repeats the tests of TokenKey with a real OpenSSL PKCS#11 provider and
-    no OpenSSL engine. A provider looks for tokens only once, and would miss a
-    token that appears later. So the test for that case is switched off."""
+    no OpenSSL engine. Two tests are switched off. One needs an engine. In the
+    other, the token appears late, but a provider looks for tokens only
+    once."""
 
     test_relay_connects_once_the_token_with_its_rsa_key_appears = None
     test_openssl_engine_is_used_if_the_provider_finds_no_token = None
@@ -252,8 +254,9 @@ class MockProvider(Case):
 
 
 class TpmKey(Case):
-    """Tests a key in a TPM. A TPM checks the key's password only when the key
-    signs, not when it is loaded."""
+    """Tests a key in a TPM. This case needs its own test, because a TPM
+    notices a wrong password only when the key signs, not when the key is
+    loaded."""
 
     def tpm(self, line):
         return self.tool(*line.split(), env=self.env)

@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Compile every statement of the core.  Prints each fault and exits with 1.
+"""Checks that every SQL statement in Postbag's core compiles.
 
     sql.py CC [ROOT]
 
-The product compiles a statement at its first use, so a broken one could hide
-in a rare path.  This finds the calls of src/db/query.h in the preprocessed
-sources, and compiles their texts against docs/schema.sql.  It also compares
-their parameters with the call's arguments.
+Postbag compiles a statement only at its first use, so a broken statement could
+hide in code that rarely runs.
+
+This script searches the preprocessed sources for calls of the functions in
+src/db/query.h.  It compiles each call's SQL against docs/schema.sql.  It also
+checks that the call binds as many values as the SQL has parameters.  If it
+finds faults, it prints them and exits with 1.
 """
 import ast
 import contextlib
@@ -86,7 +89,7 @@ def make_database(root, sources):
     db.create_function("postbag_json", 1, str)
     db.execute("CREATE TABLE app(id INTEGER PRIMARY KEY AUTOINCREMENT)")
     # The code that rebuilds a damaged database writes to SQLite's schema
-    # table.
+    # table. Its statements compile only with this pragma.
     db.execute("PRAGMA writable_schema=ON")
     for code in sources.values():
         for text in map(value, re.findall(LITERALS, code)):

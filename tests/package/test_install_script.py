@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""install.sh tells each kind of user what is missing.
+"""Tests that install.sh tells the user which packages are missing and how to
+install them.
 
-Its PATH has mocks of dpkg, apt and sudo, so nothing is installed.
+The script runs with mocks of dpkg, apt and sudo, so nothing is installed.
 """
 import shutil
 import subprocess
@@ -47,7 +48,7 @@ class Install(unittest.TestCase):
         self.mock_debian()
         self.assert_advice()
 
-    def test_user_whom_sudo_refuses_is_told_what_to_run_as_root(self):
+    def test_user_is_told_what_to_run_as_root_if_sudo_fails(self):
         self.mock_debian()
         self.mock("sudo", "exit 1")
         self.assert_advice()

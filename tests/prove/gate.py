@@ -36,8 +36,10 @@ def found_seeds():
 def environment(section, seed):
     """Returns the environment variables that set a test's size and seed.
 
-    A job has a seed if the test once failed with it in `tests/run --search`.
-    The search uses the largest test size, so such a job uses that size too."""
+    `seed` is None, or a seed with which the test once failed in `tests/run
+    --search`.  That search uses the largest test size, so repeating the
+    failure needs that size too.
+    """
     if seed is None:
         return section.build.size
     return {**sections.LARGEST, "POSTBAG_SEED": seed}

@@ -1,29 +1,32 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An in-memory disk for the real SQLite, implemented as a VFS. At any point, a
- * test can kill a process, cut the power or make a call fail. The same seed
- * always gives the same result.
+ * An in-memory disk for crash tests, implemented as a VFS for the real SQLite. At
+ * any point, a test can kill a process, cut the power or make a call fail. The same
+ * seed always gives the same result.
  *
- * A power cut keeps all synced data. Each change since a file's last sync may
- * be kept or lost, and a write may be kept in part, sector by sector. Files are
- * independent of each other, and the order of changes is not respected.
+ * A power cut follows these rules:
  *
- * A new file's name is durable after the file's first sync. A deletion is
- * durable after a sync of the folder. SQLite syncs the folder with the first
- * sync of a new journal or WAL, and when it asks for that in xDelete.
- * Preallocation (SQLITE_FCNTL_SIZE_HINT) is an ordinary change of the file's
- * size. The -shm is memory that a database's connections share. It disappears
- * with the last connection, and in a power cut.
+ * - All synced data survives.
+ * - Each unsynced change may survive or be lost, regardless of the order of the
+ *   changes and of what happens to other files.
+ * - An unsynced write may also survive in part, sector by sector.
+ * - A new file's name survives if the file has been synced once.
+ * - A deletion survives if the folder was synced afterwards. The folder is synced
+ *   at the first sync of a new journal or WAL, and when SQLite passes the sync flag
+ *   to xDelete.
+ * - Preallocation (SQLITE_FCNTL_SIZE_HINT) counts as a change of the file's size.
+ * - The -shm file is lost. It is only memory that a database's connections share,
+ *   so it also disappears when the last connection closes.
  *
- * A simulated process is just a number. A connection belongs to the process
- * that was current when it was opened. After a process is killed, its calls
- * fail with SQLITE_IOERR and change nothing, its -shm mappings become private,
- * and its locks are released. So a test can kill the code under test at any
- * point, let it run to its end without effect, and close it without leaks.
+ * A simulated process is just a number. A connection belongs to the process that
+ * was current when the connection was opened. After a process is killed, its calls
+ * fail with SQLITE_IOERR and change nothing. Its -shm mappings become private, and
+ * its locks are released. The killed code can therefore run to its end without any
+ * effect, and the test can then close it without leaks.
  *
- * This VFS also supplies SQLite's clock, random numbers and sleep, which are
- * global for all files. Use it from one thread only. An error in the simulation
- * itself aborts the test program.
+ * This VFS also supplies SQLite's clock, random numbers and sleep, which all disks
+ * share. Use it from one thread only. An error in the simulation itself aborts the
+ * test program.
  */
 #ifndef POSTBAG_TESTS_MEMDISK_H
 #define POSTBAG_TESTS_MEMDISK_H
@@ -36,8 +39,9 @@ struct memdisk;
 /* Which unsynced changes survive a power cut. */
 enum memdisk_left {
     MEMDISK_NOTHING,
-    MEMDISK_ALL,  /* all changes survive, as when only the processes die */
-    MEMDISK_TORN, /* all survive, but the last write only in some sectors */
+    MEMDISK_ALL, /* all changes survive, as when only the processes die */
+    /* All changes survive, except some sectors of the last write. */
+    MEMDISK_TORN,
     MEMDISK_SOME, /* each change survives, is lost, or survives in part */
     MEMDISK_LEFTS
 };
@@ -144,9 +148,11 @@ void memdisk_sector(struct memdisk *d, unsigned bytes);
 
 /*
  * Sets a callback that runs just before each change to the disk. NULL removes the
- * callback. The creation of a file is reported as MEMDISK_OPEN. When the callback
- * runs, all data that was reported as durable must already be on the disk. The
- * callback may kill processes, cut the power, and open connections to other disks.
+ * callback. `how` is the kind of change, with MEMDISK_OPEN for a file's creation.
+ *
+ * The callback is a place to test a power cut: all data that was reported as
+ * durable must be on the disk by then. The callback may kill processes, cut the
+ * power, and open connections to other disks.
  */
 void memdisk_watch(struct memdisk *d,
     void (*changing)(void *ctx, enum memdisk_call how), void *ctx);

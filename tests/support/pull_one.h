@@ -8,11 +8,13 @@
 #include "postbag/postbag.h"
 
 /*
- * Fetches one command from the inbox, runs the handler and marks the command
- * done, all in one transaction of `w`. On the way, it calls the port's `hook`
- * with the names "handle.*", at which a test can crash the process. An error
- * means that no command is due, that the transaction was rolled back, or that
- * its outcome is unknown. In each case, call again.
+ * Fetches one command from the inbox, runs the handler and marks the command done,
+ * all in one transaction of `w`. Between these stages it calls the port's `hook`
+ * with a name that starts with "handle.", so that a test can crash the process
+ * there.
+ *
+ * An error means that no command is due, that the transaction was rolled back, or
+ * that its outcome is unknown. In each case, call this function again.
  */
 int pull_one(const struct postbag_port *port, struct postbag_writer *w,
     postbag_handler handler, void *ctx);

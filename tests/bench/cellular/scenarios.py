@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What is measured on one link.  Each scenario returns a dict of figures."""
+"""The scenarios of the cellular benchmark.  Each one runs on an emulated link
+and returns a dict of measurements."""
 import random
 import statistics
 import time
@@ -97,11 +98,16 @@ def windows(
     first_s=600,
     size=0,
 ):
-    """Alternates long outages with short windows of radio coverage.  With
-    `outage` = "route", the device loses its route; otherwise the link silently
-    drops all packets.  An alarm is put in each outage, and the next window
-    counts as used if that alarm arrives.  If `size` is not 0, a bulk message
-    of that size is also queued."""
+    """Alternates long outages with short windows of radio coverage, and counts
+    the windows that the device manages to use.
+
+    An alarm is put during each outage.  The next window counts as used if that
+    alarm arrives in it.
+
+    If `outage` is "route", the device loses its route during an outage.
+    Otherwise the link silently drops all packets.  If `size` is not 0, one
+    bulk message of that size is put during the first outage.
+    """
 
     def cover(is_up):
         link.is_silent = not is_up
@@ -137,10 +143,13 @@ def windows(
 
 
 def bill(link, server, device, every_s=60, minutes=60, speed=1):
-    """Measures the MB that 30 days would use, with a 65-byte reading every
-    `every_s` seconds, or with no readings if that is 0.  There is no packet
-    loss and no reconnect.  Finally it sends a command, to check that the NAT
-    has kept the connection."""
+    """Measures the data use in MB, scaled up to 30 days.  The device sends a
+    65-byte reading every `every_s` seconds, or none if `every_s` is 0.  The
+    link loses no packets and is never cut.
+
+    At the end, the server sends a command, to check that the NAT has kept the
+    connection open.
+    """
     link.shape = link.shape._replace(loss=0)
     link.nat_s /= speed
     start_online(link, server, device)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The standard cases, their targets, and the chart."""
+"""Defines the standard cases of the cellular benchmark and the targets that
+they must meet.  Also draws the chart of the results."""
 from emulator import PROFILES
 
 SIZES = (200, 2000, 16000, 60000)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Counts SQLite's instructions and reads on every connection of the process,
- * and compares them between a store of N rows and one of 10 N. */
+/* Measures how an operation's cost grows with the database. It counts SQLite's
+ * instructions and reads on every connection of the process. Then it compares the
+ * counts for a database of N rows with those for 10 * N rows. */
 #ifndef POSTBAG_BENCH_METER_H
 #define POSTBAG_BENCH_METER_H
 
@@ -8,7 +9,8 @@
 
 struct sqlite3;
 
-/* Empties the page caches, so that the next operation reads all that it uses. */
+/* Empties the page caches, so that every page that the next operation uses is
+ * counted as a read. */
 void meter_cool(void);
 void meter_start(void);
 /* Ends a measurement of `repeats` runs of an operation. With ten times the rows,
@@ -19,8 +21,9 @@ void meter_flat(const char *operation, int repeats);
  * much as the database file grows. */
 void meter_once(const char *operation, struct sqlite3 *db);
 
-/* Calls `run` with N and with 10 N rows, and prints a line for each measurement.
- * Returns how many missed their bound.  N is $POSTBAG_ROWS, or 1024. */
+/* Calls `run` with N rows and with 10 * N rows, and prints a line for each
+ * measurement. Returns the number of measurements that grew more than allowed. N is
+ * $POSTBAG_ROWS, or 1024 by default. */
 int meter_compare(
     const char *name, void (*run)(const void *mix, int rows), const void *mix);
 

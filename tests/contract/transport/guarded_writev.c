@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Replaces libc's writev in the tests. If Paho was built with
-   PAHO_HIGH_PERFORMANCE, this writev calls postbag_paho_writev, as paho.h advises.
-   With any other Paho, this writev makes the plain system call. */
+/* Protects the tests against a double free in Paho by replacing libc's writev, as
+   paho.h advises.  The double free aborts the process only if Paho was built with
+   PAHO_HIGH_PERFORMANCE.  So this writev calls postbag_paho_writev with such a
+   build, and otherwise makes the plain system call. */
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests the transport's `cork` operation.  While it is on, the transport queues
- * outgoing messages until the next PUBACK arrives.  The linker wraps
- * MQTTAsync_send, so the tests can count the messages passed to Paho, and can
- * block or fail a call.
+ * Tests the transport's `cork` operation, which turns buffering on or off.  While
+ * buffering is on, the transport holds back outgoing messages until the next PUBACK
+ * arrives.
+ *
+ * The linker wraps MQTTAsync_send.  This lets the tests count the messages passed
+ * to Paho, and make a call block or fail.
  */
 #include <MQTTAsync.h>
 #include <netinet/in.h>
@@ -40,8 +42,8 @@ int __wrap_MQTTAsync_send(MQTTAsync handle, const char *topic, int len,
         (void)sem_post(&stopped);
         (void)sem_wait(&goes_on);
     } else if (stops_at != 0) {
-        /* The test blocks another call of this function.  The real MQTTAsync_send
-           would wait for the blocked thread, so fail this call instead. */
+        /* The test keeps another thread blocked in this function.  The real
+           MQTTAsync_send would wait for that thread, so fail this call instead. */
         return MQTTASYNC_FAILURE;
     }
     return __real_MQTTAsync_send(handle, topic, len, payload, qos, retained, r);
@@ -52,9 +54,8 @@ static void cork(struct rig *rig, unsigned is_on)
     rig->transport->ops->cork(rig->transport, is_on);
 }
 
-/* Turns `cork` on, which makes the transport queue messages until a PUBACK
-   arrives, and sends three messages.  The first goes out at once, but the broker
-   withholds its PUBACK.  The other two stay in the queue. */
+/* Turns buffering on, and sends three messages.  The first goes out at once.  The
+   broker withholds its PUBACK, so the other two stay in the transport's buffer. */
 static struct rig *begin(void **state, const char *first)
 {
     struct rig *rig = rig_fake((const char *const[]){"hold=1", NULL});
@@ -176,10 +177,10 @@ static void wait_for_the_test(void *ctx, const struct postbag_frame *f)
     (void)sem_wait(&goes_on);
 }
 
-/* Normally a PUBACK makes the transport send its queued messages.  Here the broker
-   has closed the connection before Paho reads the PUBACK, so the transport must not
-   send them. */
-CASE(test_buffered_messages_are_not_sent_if_the_puback_is_read_after_a_close)
+/* Normally a PUBACK makes the transport send its buffered messages.  Here the
+   broker closes the connection before Paho reads the PUBACK.  The transport must
+   not send the messages on that closed connection. */
+CASE(test_buffered_messages_are_not_sent_after_the_broker_closes_the_connection)
 {
     struct rig *rig = begin(state, "x");
     pthread_mutex_lock(&rig->r.lock);

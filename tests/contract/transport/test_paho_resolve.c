@@ -178,7 +178,7 @@ CASE(test_hanging_lookup_is_reused_by_the_next_attempt)
     assert_int_equal(resolver_calls(), 1);
 }
 
-CASE(test_attempt_on_another_host_name_fails_while_a_lookup_hangs)
+CASE(test_connecting_to_a_second_host_fails_while_the_first_dns_lookup_hangs)
 {
     rig->config.uri = "tcp://broker.test, tcp://spare.test";
     connect_and_hang(rig);
@@ -226,7 +226,7 @@ CASE(test_lookup_that_races_with_disconnect_causes_no_late_event)
 /* ---- addresses ----------------------------------------------------------- */
 
 /* The name has two addresses.  Nobody listens on the first, 127.0.0.9. */
-CASE(test_next_address_is_tried_after_a_refusal)
+CASE(test_next_address_is_tried_after_a_refused_connection)
 {
     static const char *const two[] = {"127.0.0.9", "127.0.0.1", NULL};
     resolver_answer_with(two);
@@ -268,7 +268,8 @@ CASE(test_attempts_alternate_between_ipv6_and_ipv4)
     rig_up(rig);
 }
 
-CASE_WITH(set_up, tear_down, test_ipv6_is_reached_by_address_and_name)
+CASE_WITH(
+    set_up, tear_down, test_transport_connects_over_ipv6_by_address_and_by_name)
 {
     static const char *const six[] = {"::1", NULL};
     char more[64];
@@ -284,7 +285,7 @@ CASE_WITH(set_up, tear_down, test_ipv6_is_reached_by_address_and_name)
     struct broker_options options = {.config = more};
     rig_free(*state);
     struct rig *rig = *state = rig_new(broker_start_mosquitto(&options));
-    /* mosquitto may listen on ::1 later than on 127.0.0.1. */
+    /* mosquitto may open its IPv6 port later than its IPv4 port, so wait for it. */
     assert_int_equal(resources_wait_port6(port), 1);
     resolver_answer_with(six);
     rig->config.uri = uris;

@@ -150,9 +150,9 @@ CASE(test_client_with_a_broker_assigned_id_resumes_its_session)
     rig_free(other);
 }
 
-/* Connects again, and this time the broker assigns no client id. `line` is text
- * that names a client id. Asserts that it occurs `count` times in the broker's
- * log. */
+/* Reconnects, to check which client id the transport now uses. This time the broker
+ * assigns no id. `line` is the broker's log text for the expected id, and must
+ * occur `count` times in the log. */
 static void expect_next_id(struct rig *rig, const char *line, unsigned count)
 {
     broker_tell(rig->broker, "set assignedid=");

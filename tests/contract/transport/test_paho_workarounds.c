@@ -50,7 +50,7 @@ static void expect_new(const char *uri, const char *refusal)
         assert_non_null(strstr(why.text, refusal));
 }
 
-PLAIN_CASE(test_proxy_in_the_environment_is_refused_with_advice_to_unset_it)
+PLAIN_CASE(test_proxy_environment_variable_is_refused_with_advice_to_unset_it)
 {
     mock_version = "1.3.13";
     setenv("http_proxy", "http://127.0.0.1:9", 1);

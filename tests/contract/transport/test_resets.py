@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Tests Paho under connection resets and failed attempts, against mosquitto.
+"""Tests Paho with mosquitto when connections are reset or fail to open.
 
-The tests look for a double free in Paho.  An ordinary build of Paho reports
-one in its trace, and a build with PAHO_HIGH_PERFORMANCE aborts.
+The tests look for a double free in Paho.  An ordinary build of Paho reports a
+double free in its trace.  A build with PAHO_HIGH_PERFORMANCE aborts instead.
 
-The script paho_builds sets POSTBAG_PAHO_LAUNCHER to a command, one word per
-line, that starts a program with another build of Paho.
+POSTBAG_PAHO_LAUNCHER can hold a command prefix, one word per line, that makes
+a program use another build of Paho.  The script paho_builds sets it.
 """
 import os
 import socket

@@ -1,18 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An application puts messages and a relay sends them, on a disk that loses power
- * (power_cut.h). Each disk image must meet these conditions:
+ * A fixture that checks the outbox after power cuts. An application puts messages
+ * and a relay sends them. Meanwhile, power_cut.h produces disk images, each of
+ * which holds the files that a power cut could leave.
  *
- * - The database passes SQLite's integrity check. A sample of the images must also
- *   pass Postbag's own verification.
+ * Each image must meet these conditions:
+ *
+ * - The database passes SQLite's integrity check.
  * - Everything that a writer committed with synchronous=FULL is present.
- * - Every message that was sent is present, whatever the writer's setting.
+ * - Every message that was sent is present, even without synchronous=FULL.
  * - A state change and its message are both present or both absent.
  * - Only settled messages are purged.
  * - Dead messages stay dead, and requeued messages are not dead.
  * - No message has changed its id.
- * - In a sample of the images, the next relay sends every message that got no
- *   PUBACK, with the same id as before and in order per key.
+ *
+ * Only some images get these two further checks:
+ *
+ * - The database passes Postbag's own verification.
+ * - A new relay sends every message that got no PUBACK, with the same id as before
+ *   and in order per key.
  */
 #ifndef POSTBAG_TESTS_OUTBOX_CUT_H
 #define POSTBAG_TESTS_OUTBOX_CUT_H
@@ -30,7 +36,8 @@ struct cut_history {
     int is_requeuing; /* a requeue is under way and may be on disk already */
     int key;          /* the number of its key, or 0 if it has no key */
     int rank;         /* 1 for the first message sent, 2 for the second, ... */
-    size_t packet;    /* 1 + the index of the packet that last carried it */
+    /* Identifies the message's latest send: its index among all sends, plus 1. */
+    size_t packet;
     char id[40];
 };
 

@@ -201,7 +201,8 @@ int power_cut_is_sound(struct sqlite3 *db)
     return is_sound;
 }
 
-/* Suppresses the output of negative controls, which have many findings. */
+/* Set during a control, which is a run with a deliberate fault. It suppresses the
+ * output, which would list many expected violations. */
 static int is_quiet;
 
 static int tell(
@@ -239,8 +240,9 @@ int power_cut_is_verified(const char *path)
  * percentage of the total for all power-cut tests. */
 static uint64_t images_of(unsigned share)
 {
-    /* Ignore POSTBAG_PROVE if POSTBAG_SEED is set. Such a run repeats a known
-     * failure, which shows in the first scenario, so few images are enough. */
+    /* POSTBAG_PROVE selects the largest number of images, unless POSTBAG_SEED is
+     * set too. A run with a given seed repeats a known failure. That failure
+     * appears in the first scenario, so a small number of images is enough. */
     int is_largest =
         getenv("POSTBAG_PROVE") != NULL && getenv("POSTBAG_SEED") == NULL;
     uint64_t hundreds = is_largest                       ? 11000

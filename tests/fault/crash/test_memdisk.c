@@ -221,7 +221,8 @@ CASE(test_watch_callback_runs_before_each_change_to_a_file)
     fill(b, 0, 'b');
     assert_int_equal(b->seen_count, 3);
     assert_int_equal(b->seen[0], MEMDISK_WRITE);
-    assert_int_equal(b->pending[0], 1); /* the file's creation */
+    /* The one unsynced change is the file's creation. */
+    assert_int_equal(b->pending[0], 1);
     assert_int_equal(b->seen[1], MEMDISK_SYNC);
     assert_int_equal(b->pending[1], 2);
     assert_int_equal(b->seen[2], MEMDISK_SIZE);

@@ -72,8 +72,9 @@ static void forget(struct backend *b, uint64_t stream, int64_t upto)
         b->got[seq] &= ~stream;
 }
 
-/* Returns the bit that stands for this stream id in b->got. If the table is full,
- * a new stream replaces the oldest one. */
+/* Returns the bit that stands for this stream id in b->got, the record of received
+ * messages. An unknown id is added to b->streams. If that array is full, the id
+ * replaces the oldest one. */
 static uint64_t find_stream(struct backend *b, const char *stream)
 {
     unsigned i = 0;
@@ -116,9 +117,13 @@ static void send_answer(struct world *w, const char *text, size_t len)
     }
 }
 
-/* Writes to `out` those seqs from low to high that the back end has received, and
- * returns the text's length. If a message is missing for the second time, it is
- * marked may_repeat, because the relay is then allowed to resend it. */
+/*
+ * Writes to `out` those seqs from low to high that the back end has received, and
+ * returns the text's length.
+ *
+ * The relay may resend a message once the back end has twice reported it missing.
+ * So the second such report sets the message's may_repeat.
+ */
 static size_t look_up(
     struct world *w, uint64_t stream, int64_t low, int64_t high, char *out)
 {
@@ -161,11 +166,13 @@ static void answer(struct world *w, const char *question)
     len += (size_t)sprintf(text + len, "]}");
     forget(&w->backend, stream, floor);
     trace_line(w, "question %.300s", member(question, "floor"));
-    if (is_lost(w)) /* send a truncated receipt first */
+    /* As a random fault, send a truncated receipt first. */
+    if (is_lost(w))
         send_answer(w, text, len - 1);
     if (!is_lost(w))
         send_answer(w, text, len);
-    if (is_lost(w)) /* send the receipt twice */
+    /* As a random fault, send an extra copy of the receipt. */
+    if (is_lost(w))
         send_answer(w, text, len);
 }
 

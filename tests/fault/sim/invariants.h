@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The invariants, each checked by the function of the same name. Packet
- * invariants are checked when a packet is sent, row invariants when the row is
- * read, and the others after each step or at the end of the episode.
+ * The checks for the simulation's invariants. Each invariant has a function of the
+ * same name, such as S4_no_loss.
+ *
+ * The sections below group the functions by when they run: while a row is read,
+ * when a packet is sent, or after each step. Some run at the end of the episode.
  */
 #ifndef POSTBAG_SIM_INVARIANTS_H
 #define POSTBAG_SIM_INVARIANTS_H
@@ -20,7 +22,8 @@ void check_step(struct world *w);
 /* Checks a message that a relay passes to the transport. */
 void check_attempt(struct world *w, struct process *p, struct message *m,
     uint64_t message_hash);
-/* Checks the result of postbag_find against the transaction's outcome. */
+/* Checks that postbag_find has correctly reported whether the transaction `txn` was
+ * stored. */
 void check_found(struct world *w, int txn, int is_stored);
 /* Runs the final checks of an episode, once all messages are sent and all
  * commands are finished. */
@@ -80,18 +83,24 @@ void R1_consumer_has_all(struct world *w);
 
 /* ---- rules for a wrong ACL ---- */
 
-/* Checks a message that has just become dead. The rule applies if max_attempts
- * and held_max_* are unset. A message may then die of "not authorized" only if
- * the broker has accepted a later message on the same topic. */
+/* Checks that a wrong ACL has not killed the message `m`, which has just become
+ * dead. A message may die of "not authorized" only if the broker has accepted a
+ * later message on the same topic. This rule applies only if max_attempts and
+ * held_max_* are unset. */
 void A1_not_dead_of_the_acl(
     struct world *w, const struct message *m, const char *error);
 /* Checks that the relay drops messages for lack of disk space (with the reason
  * dead_overflow) only after the broker has accepted at least one message. */
 void A2_nothing_gives_way_in_vain(struct world *w);
-/* Both functions return the index of a message that is still waiting, or -1. A3
- * is used while the ACL is wrong. It looks for a message on an allowed topic,
- * and only if max_attempts and held_max_* are unset. A4 is used after the ACL
- * is corrected. It looks for a message that the ACL had denied. */
+/*
+ * Both functions look for a message that should have been delivered but still
+ * waits. They return its index, or -1 if there is none.
+ *
+ * - A3 runs while the ACL is wrong, and looks at the allowed topics. It applies
+ *   only if max_attempts and held_max_* are unset.
+ * - A4 runs after the ACL is corrected, and looks at the messages that the ACL had
+ *   denied.
+ */
 int A3_allowed_one_that_waits(const struct world *w);
 int A4_denied_one_that_waits(const struct world *w);
 

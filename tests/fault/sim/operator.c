@@ -20,8 +20,8 @@ static struct postbag_admin *open_admin(struct world *w)
     return postbag_admin_open(&admin, &c, NULL) == POSTBAG_OK ? admin : NULL;
 }
 
-/* Resets the model's record of a message that an operator has requeued. Later
- * messages of its key may already have been sent. */
+/* Resets the model's record of a message that an operator has requeued. From now
+ * on, the message may be sent again, even after later messages of its key. */
 static void note_requeued(struct message *m)
 {
     m->state = 0;

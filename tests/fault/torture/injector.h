@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The program has a single fault injector. It is armed with the kind
- * of call that fails, the number of that call, and whether later calls fail
- * too. The wrappers for memory, the port, the transport and locks consult it at
- * each call. It is not thread-safe.
+ * The fault injector makes chosen calls fail, so that the tests can check how
+ * Postbag handles each error.
+ *
+ * A test arms it with a fault_spec (which kind of call fails) and a fault_trigger
+ * (when it fails). The wrappers for memory, the port, the transport and locks then
+ * ask it whether each call must fail.
+ *
+ * The program has a single injector, which is not thread-safe.
  */
 #ifndef POSTBAG_TORTURE_INJECTOR_H
 #define POSTBAG_TORTURE_INJECTOR_H
@@ -31,8 +35,8 @@ struct fault_spec {
     int is_half; /* for the disk: the write fails halfway */
 };
 
-/* Selects the calls that fail. With for_good, all calls after the nth fail
- * too. */
+/* Selects which calls fail. If `for_good` is set, call number `nth` and all later
+ * calls fail. */
 struct fault_trigger {
     /* The number of the call that fails, from 1. With 0, random calls fail. */
     uint64_t nth;
@@ -66,9 +70,10 @@ uint64_t injector_call_count(void);
 uint64_t injector_failure_count(void);
 /* Returns the code with which this call must fail, or 0 if it may proceed. */
 int injector_check(enum fault_group group, int call);
-/* After injector_record, the injector records which kinds of calls occur, until
- * injector_disarm is called. injector_has_recorded returns 1 if the kind of
- * call that `fault_spec` targets was recorded. */
+/* injector_record starts recording which kinds of call occur, and injector_disarm
+ * stops it. The tests use this record to skip faults in calls that a scenario never
+ * makes. injector_has_recorded returns 1 if `fault_spec` targets a recorded kind of
+ * call. It always returns 1 if hooks are set. */
 void injector_record(void);
 int injector_has_recorded(const struct fault_spec *fault_spec);
 /* Returns the armed fault, or NULL. */

@@ -49,8 +49,9 @@ const struct scenario scenario_init = {.name = "init",
     .act = act_init,
     .check = check_init};
 
-/* Drops the inbox's tables, as another program might. postbag_admin_init must
- * recreate them, and record that in outbox_meta in the same transaction. */
+/* Drops the inbox's tables, as another program might. postbag_admin_init must then
+ * recreate the tables. In the same transaction, it must add the entry 'recreated'
+ * to outbox_meta. */
 static void set_up_dropped(struct torture *t)
 {
     fixture_admin(t);
@@ -196,9 +197,10 @@ static int list(struct torture *t)
         return err;
     EXPECT(t, t->numbers[0] == TESTDB_SETTLED + TESTDB_WAITING, "%lld messages",
         (long long)t->numbers[0]);
-    /* Record that count_row has called postbag_row_is_unconfirmed. count_row cannot
-     * record this itself with the macro NOTE, because NOTE would reset the
-     * harness's state during the call of postbag_admin_list. */
+    /* The harness records which public functions the tests call. count_row has
+     * called postbag_row_is_unconfirmed, so record that call now. Recording resets
+     * the harness's error state, so it had to wait until postbag_admin_list had
+     * returned. */
     torture_begin(t, "postbag_row_is_unconfirmed");
     return POSTBAG_OK;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Scenarios of firmware that claims requests and pulls commands. */
+/* Scenarios in which firmware uses the inbox directly. For example, it claims the
+ * id of a request, or fetches commands with postbag_inbox_next. */
 #include "scenarios.h"
 
 #include <string.h>
@@ -71,7 +72,8 @@ static int serve(struct torture *t)
     return err;
 }
 
-/* The effect, its message and the state 'done' must commit together. */
+/* Checks that three things were committed together or not at all: the application's
+ * state change, its outbox message, and the request's state 'done'. */
 static void check_claim(struct torture *t, int err)
 {
     int64_t state = fixture_get(t, "SELECT n FROM state");

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Scenarios of a relay with receipts or batches. The broker acknowledges some
- * messages and then loses them. t->sent records only the messages that reach the
- * back end. So the final check (ending.h) fails for any message that counts as
- * delivered although the back end never got it.
+ * Scenarios of a relay with receipts or batches.
+ *
+ * In the scenarios with receipts, the broker acknowledges some messages and then
+ * loses them. The relay must not treat those as confirmed. To check this, t->sent
+ * records only the messages that reach the back end. The final check (ending.h)
+ * fails if a message counts as delivered but is missing from t->sent.
  */
 #include "scenarios.h"
 
@@ -20,14 +22,15 @@ struct variant {
     uint32_t batch_max;
     unsigned mqtt_version;
     int rounds;
-    /* A query on what became of the messages. It must return 1 if no fault was
-     * injected. */
+    /* An SQL query that checks the scenario's result. It must return 1 if no fault
+     * was injected. */
     const char *outcome;
 };
 
 static struct {
     void (*deliver)(void *ctx, const struct fake_sent *s);
-    unsigned copies[SEQS]; /* counts the acknowledged copies by seq */
+    /* For each seq, how often the broker has acknowledged that message. */
+    unsigned copies[SEQS];
     unsigned batches;
     char question[512];
     char unpacked[TEXT]; /* the last input of deflate */
@@ -233,7 +236,8 @@ SCENARIO(receipts, set_up, .receipt_topics = "#", .mqtt_version = 5,
 SCENARIO(receipts_batched, set_up, .receipt_topics = "#", .batch_max = 4,
     .mqtt_version = 4, .rounds = 24, .outcome = lapsed);
 
-/* The broker refuses a batch, and then each of its messages. */
+/* Makes the broker refuse a batch, and also refuse its messages when they are
+ * resent one by one. */
 static void set_up_refused(struct torture *t)
 {
     set_up(t);

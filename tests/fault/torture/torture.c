@@ -105,9 +105,14 @@ static int is_an_answer(int err)
     return err == POSTBAG_ENOTFOUND || err == POSTBAG_EAGAIN;
 }
 
-/* Returns 1 if the function returned EIO and reported that a commit's outcome is
- * unknown. This error is allowed where ENOSPC or ENOMEM is expected, because a
- * commit may still take effect after the WAL index runs out of space or memory. */
+/*
+ * Returns 1 if the function returned EIO and reported that a commit's outcome is
+ * unknown.
+ *
+ * The tests accept this error in place of ENOSPC or ENOMEM. If SQLite runs out of
+ * space or memory while it updates the WAL index, the commit fails but may still
+ * take effect later.
+ */
 static int is_unknown_commit(
     const struct torture *t, const char *function, int err)
 {
@@ -221,9 +226,9 @@ static int acts(struct torture *t, const struct fault_spec *fault_spec,
     return err;
 }
 
-/* Returns 1 if this trial is the scenario's first to end in this state: the same
- * database contents and the same sent messages. The final check depends only on
- * that state, so the caller skips it for a repeated state. */
+/* Returns 1 if no earlier trial of this scenario ended in the current state. The
+ * state consists of the database contents and the sent messages. The final check
+ * depends only on that state, so the caller runs it only for a new state. */
 static int is_new(struct torture *t)
 {
     static const struct scenario *of;

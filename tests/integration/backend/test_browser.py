@@ -125,7 +125,7 @@ class Page(unittest.TestCase):
                 self.assertGreater(light / dark, 4.5, text)
                 self.assertEqual(luminance(fill) == dark, scheme == "dark")
 
-    def test_request_to_loopback_under_a_foreign_host_name_is_refused(self):
+    def test_local_server_refuses_a_request_for_a_foreign_host_name(self):
         self.browser.get(f"http://other.test:{self.port}/")
         self.assertIn("must be localhost", self.find("body").text)
 

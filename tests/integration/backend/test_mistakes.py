@@ -40,7 +40,7 @@ class Short(Case):
         self.wait_count("effect", 20)
         self.assertEqual(self.count("postbag_message"), 0)
 
-    def test_observer_stops_when_a_real_worker_starts_on_its_database(self):
+    def test_worker_in_observe_mode_stops_when_a_real_worker_starts(self):
         self.worker(STORE, "--alone").popen.kill()
         refused = self.worker("--observe", "--alone", until="using")
         self.assert_refused(refused)
@@ -54,7 +54,7 @@ class Short(Case):
         self.assert_refused(observer)
         self.assertEqual(self.count("postbag_message"), 1)
 
-    def test_readme_example_of_in_order_accepts_a_message_without_a_key(self):
+    def test_ordering_example_in_the_readme_accepts_a_keyless_message(self):
         Path("example.py").write_text(
             pages.only_block("port/backend/README.md", "### Order", "py"))
         self.worker("--handler=example:handle", "--alone")
@@ -83,7 +83,7 @@ class Long(Case):
         self.assertNotIn("retire",
                          self.worker(STORE, "--consumer=billing").err())
 
-    def test_cli_hints_at_other_consumers_that_have_dead_letters(self):
+    def test_dead_subcommand_names_other_consumers_with_dead_letters(self):
         self.stderr("init")
         self.assertEqual(self.stderr("dead", "list"), "")
         self.server.sql(

@@ -153,11 +153,15 @@ class Link(faultproxy.Proxy):
             not one.packets and not one.gone for one in list(self.links))
 
     def wake_paho(self, is_needed):
-        """Speeds up connects by sending the relay a PINGRESP every 30 ms while
-        is_needed() is true. Paho before 1.3.16 takes up to two seconds to
-        notice a new socket while its other sockets are silent. A PINGRESP ends
-        that wait, and Postbag never sees it. If IS_FULL is set, no PINGRESP is
-        sent."""
+        """Makes the relay connect faster, by sending it a PINGRESP every 30 ms
+        while is_needed() is true.
+
+        Paho before 1.3.16 takes up to two seconds to notice a new socket while
+        its other sockets are silent. A PINGRESP on one of those sockets ends
+        that wait. Paho does not pass the PINGRESP on to Postbag.
+
+        In a full test run (IS_FULL), this method does nothing.
+        """
         def wake():
             if is_needed():
                 for one in list(self.links):
@@ -258,13 +262,17 @@ class ForwardCase(RelayCase):
 
 
 class TwoWayCase(ForwardCase):
-    """A base class for tests that forward in both directions. `site` is a
-    client of the local broker, and `cloud` of the upstream broker. MARKS are
-    extra topic rules for each relay. settle() sends messages through them to
-    wait for all earlier messages."""
+    """A base class for tests that forward in both directions.
+
+    `site` is a client of the local broker, and `cloud` is a client of the
+    upstream broker. Each relay gets the extra topic rules in MARKS. settle()
+    sends marker messages on those topics. When the markers arrive, all earlier
+    messages have been forwarded.
+    """
     MARKS = ("mark/out out", "mark/in in")
     # Tests often wait until the relay has saved its cursor, so PACE shortens
-    # the delay before that save. A run with IS_FULL keeps the default delay.
+    # the delay before that save. A full test run (IS_FULL) keeps the default
+    # delay.
     PACE = "" if IS_FULL else "ack_delay_ms = 20\n"
     marks = 0
 
@@ -291,9 +299,9 @@ class TwoWayCase(ForwardCase):
         self.cloud = self.peer(self.upstream)
 
     def link(self, broker, kind=Link):
-        """Returns a new proxy in front of the broker. While any proxy of the
-        test waits for a CONNECT, this one sends the relay PINGRESPs. They make
-        Paho notice its new socket sooner."""
+        """Returns a new proxy in front of the broker. To speed up the relay's
+        connects, the proxy sends PINGRESPs (see wake_paho) whenever one of the
+        test's proxies is waiting for a CONNECT."""
         link = kind(broker)
         self.addCleanup(link.close)
         self.links.append(link)
@@ -301,9 +309,9 @@ class TwoWayCase(ForwardCase):
         return link
 
     def waking(self, broker):
-        """Returns a URI for the broker. Unless IS_FULL is set, the URI leads
-        through a proxy that keeps sending the relay PINGRESPs. They make Paho
-        notice the relay's other new connections without delay."""
+        """Returns a URI for the broker. To speed up the relay's connects, the
+        URI leads through a proxy that keeps sending PINGRESPs (see wake_paho).
+        A full test run (IS_FULL) gets the broker's own URI instead."""
         if IS_FULL:
             return broker.uri()
         link = Link(broker)
@@ -353,8 +361,9 @@ class TwoWayCase(ForwardCase):
 
     def settle(self):
         """Waits until the relay has forwarded all earlier messages. To do so,
-        it sends a marker message through the relay in each direction. A second
-        round also waits for any message that the relay wrongly sends back."""
+        it sends a marker message through the relay in each direction. It does
+        this twice, so that any message that the relay wrongly sends back to
+        its origin has arrived too."""
         for _ in range(2):
             self.cross(self.site, "mark/out", self.cloud)
             self.cross(self.cloud, "mark/in", self.site)

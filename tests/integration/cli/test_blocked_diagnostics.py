@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The relay still delivers and stops when its diagnostic output blocks."""
+"""Tests that the relay still delivers messages, and can still be stopped,
+while its log or other diagnostic output is blocked."""
 import contextlib
 import fcntl
 import glob
@@ -59,9 +60,10 @@ class Blocked(RelayCase):
         fill(pipe)
         relay = self.start(pipe)
         self.delivers()
-        # Make the relay log an error during a reload. The destination does not
-        # exist, which the relay notices only after it has stopped its engine.
-        # It then restarts with the old configuration.
+        # Make the relay log an error during a reload, by configuring a
+        # destination that does not exist. The relay notices this mistake only
+        # after it has stopped its engine. It then restarts with the old
+        # configuration, which changes the epoch.
         epoch = "SELECT epoch FROM outbox_dest"
         before = self.sql(epoch)
         self.config(self.port, more="[postbag]\ndest = missing\n")

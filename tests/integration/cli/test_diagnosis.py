@@ -37,7 +37,7 @@ class Diagnosis(RelayCase):
             self.assertIn("begins or ends with a blank", result.err)
             self.assertNotIn("sesame", result.err)
 
-    def test_the_log_and_the_status_and_check_subcommands_show_a_refusal(self):
+    def test_refusal_is_shown_by_two_subcommands_and_in_the_log(self):
         self.put("plant/door", "x")
         relay = self.relay(self.strict_broker().port)
         reason = "on plant/door: not authorized (0x87)"
@@ -91,7 +91,7 @@ class Diagnosis(RelayCase):
         wait_for(lambda: relay.log_text().count("link: connected") == 2,
                  "the relay connects again")
 
-    def test_old_message_causes_no_warning_while_its_puback_is_unsaved(self):
+    def test_old_message_causes_no_age_warning_once_it_is_acknowledged(self):
         self.sql("INSERT INTO outbox(topic, payload, created_ms) VALUES"
                  " ('gw/t', '', (strftime('%s') - 600) * 1000)")
         self.relay(self.broker().port, more="[postbag]\nack_delay_ms = 1m\n")

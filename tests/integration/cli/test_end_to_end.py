@@ -128,7 +128,7 @@ class Setup(EndToEnd):
                 {"client_id = client", "source = /gateways/client",
                  "receipt_topics = gw/client/#"}, set(file.read().split("\n")))
 
-    def test_without_a_back_end_setup_warns_of_missing_receipts(self):
+    def test_setup_warns_of_missing_receipts_if_no_back_end_runs(self):
         self.start_broker()
         self.assert_fails(self.setup("--receipts"), "receipt",
                           "no back end subscribes.*start postbag-backend")
@@ -182,7 +182,7 @@ class Setup(EndToEnd):
             with self.subTest(words):
                 self.assert_fails(self.setup(url=url), step, words)
 
-    def test_acl_lines_printed_by_a_failed_setup_make_the_next_one_pass(self):
+    def test_setup_passes_once_the_broker_has_the_acl_that_it_suggested(self):
         self.start_broker("")
         result = self.setup("--name", "gw1")
         self.assert_fails(result, "publish", "not authorized")
@@ -230,7 +230,7 @@ class Setup(EndToEnd):
         self.assertNotRegex(text, rf"= {re.escape(socket.gethostname())}\n")
 
     @unittest.skipUnless(os.geteuid() == 0, "not permitted: setuid")
-    def test_setup_fails_if_the_user_in_owner_flag_cannot_read_tls_files(self):
+    def test_setup_fails_if_the_given_owner_cannot_read_the_tls_files(self):
         self.start_broker()
         self.assert_fails(self.setup("--owner", "nobody"), "TLS",
                           "Permission denied.*chown")
@@ -283,7 +283,7 @@ class Doctor(EndToEnd):
     def test_doctor_has_no_side_effects_in_two_connection_mode(self):
         self.leaves_no_trace(single_connection=0)
 
-    def test_doctor_keeps_commands_that_the_broker_queued_for_a_firmware(self):
+    def test_doctor_does_not_consume_commands_queued_at_the_broker(self):
         broker = self.broker()
         self.db = self.path("gw.db")
         self.ini = self.config(
@@ -311,7 +311,7 @@ class Doctor(EndToEnd):
             "connect": "ok", "login": "ok", "publish": "untested"})
         self.refused(USAGE, "--config", "doctor", self.db, "--end-to-end")
 
-    def test_doctor_blames_the_acl_for_a_refused_subscribe_or_a_hang_up(self):
+    def test_doctor_blames_the_acl_if_subscribing_or_publishing_fails(self):
         for step, setting in (("subscribe", "subrefuse=135"),
                               ("subscribe", "subcut=c"),
                               ("publish", "cuttopic=h")):
@@ -346,14 +346,14 @@ class BesideRelay(EndToEnd):
                      "all steps", interval=0.2)
         self.assertEqual(self.mosquitto.err().count(" as client "), 1)
 
-    def test_doctor_reports_a_wrong_acl_before_the_first_message(self):
+    def test_doctor_reports_a_wrong_acl_before_any_message_is_put(self):
         self.start_broker()
         self.configure("--name", "gw1")
         self.start_relay()
         self.assertEqual(self.steps(REFUSED)["publish"], "failed")
         self.assertIn("ACL", self.said)
 
-    def test_doctor_blames_the_acl_for_a_hang_up_after_a_refusal(self):
+    def test_doctor_blames_the_acl_if_a_disconnect_follows_a_refusal(self):
         self.db = self.path("gw.db")
         acl = self.write("acl", "topic read #\n")
         broker = self.broker("allow_anonymous true", f"acl_file {acl}",
@@ -369,7 +369,7 @@ class BesideRelay(EndToEnd):
             self.assertRegex(self.said, "t: not authorized.*ACL")
             relay.process.send_signal(signal.SIGCONT)
 
-    def test_doctor_only_warns_about_an_earlier_refused_health_message(self):
+    def test_doctor_reports_a_refused_health_message_as_only_a_warning(self):
         self.db = self.path("gw.db")
         self.put("t", "x")
         relay = self.relay(self.broker().port)

@@ -117,7 +117,7 @@ class Inputs(CliTest):
             self.refused(USAGE, "an id is a UUID, such as 0", *command, "--id",
                          "order-42")
 
-    def test_version_is_printed_and_a_missing_database_suggests_init(self):
+    def test_cli_prints_its_version_and_suggests_init_without_a_database(self):
         self.assertEqual(self.ok("--version"), self.ok("version"))
         self.refused(NOT_FOUND, "postbag init", "put", self.path("new.db"),
                      "t", "-m", "x")

@@ -119,7 +119,7 @@ class Lists(TerminalCase):
                     self.assertRegex(text, wanted)
                     self.assertNotIn("\x1b", text)
 
-    def test_narrow_terminal_shows_ids_and_numbers_whole_or_not_at_all(self):
+    def test_ids_and_numbers_are_never_truncated_on_a_narrow_terminal(self):
         self.fill()
         uuid = self.json("ls", self.db)[0]["id"]
         for width in range(10, 250, 17):
@@ -140,7 +140,7 @@ class Lists(TerminalCase):
         self.assertEqual([columns_of(line.split("not auth")[0])
                           for line in lines], [head.index("ERROR")] * 3)
 
-    def test_unknown_terminal_width_falls_back_to_env_columns_or_to_80(self):
+    def test_columns_variable_or_80_is_used_if_the_width_is_unknown(self):
         self.put(TOPICS[2], "x")
         for width, variable, wanted in ((50, "70", 50), (0, "70", 70),
                                         (0, "", 80), (0, "-5", 80)):
@@ -177,11 +177,14 @@ class Status(TerminalCase):
         self.wait_for_status(link="up")
 
     def put_in_lanes(self, priorities):
-        """Inserts one message for each digit in `priorities`. The tests need
-        these messages to be delivered but not yet saved as delivered. The
-        relay saves its progress at a lane's first message. With separate
-        commits, that save could cover earlier messages, so this uses one
-        transaction."""
+        """Inserts one message for each digit in `priorities`, all in one
+        transaction.
+
+        The tests need messages that are delivered but not yet saved as
+        delivered. However, the relay saves its progress when a lane gets its
+        first message. With separate commits, that save could record the
+        delivery of the earlier messages.
+        """
         self.sql(*("INSERT INTO outbox(topic, payload, priority)"
                    f" VALUES ('t', '1', {lane})" for lane in priorities))
 
@@ -231,9 +234,9 @@ class Status(TerminalCase):
         self.assertRegex(self.seen("show", "3", *self.ini), "state +deliv")
         self.assertEqual(self.ok("ls", *self.ini).count(" sending "), 4)
 
-        # Freeze the relay, and then add a message, so that the relay's state
-        # file is out of date. In real use, too, the state file can be a second
-        # old and miss the newest messages.
+        # Freeze the relay and then add a message, so that the relay's state
+        # file does not know of that message. This also happens in real use,
+        # where the state file can be a second old.
         self.rewrite_state(self.running, rate_delivered_milli=10 ** 9)
         self.sql("INSERT INTO outbox(topic, payload, created_ms)"
                  " VALUES ('t', '', (strftime('%s') + 60) * 1000)")
@@ -271,7 +274,7 @@ class Status(TerminalCase):
 
 
 class Progress(TerminalCase):
-    def test_relay_with_once_flag_does_not_mix_progress_bar_and_log(self):
+    def test_relay_keeps_its_progress_bar_apart_from_its_log_lines(self):
         self.put_many(30)
         port = self.broker().port
         config = self.config(port, more="[postbag]\nbulk_rate = 15\n"
@@ -286,7 +289,7 @@ class Progress(TerminalCase):
             self.assert_fits(bar, 39)
         self.assertNotIn("delivered in", self.once(config).err)
 
-    def test_relay_with_once_flag_shows_why_it_has_not_exited_yet(self):
+    def test_progress_bar_shows_what_the_relay_awaits_before_it_exits(self):
         port = self.broker().port
         for more, why in (("60s", r"saving \(ack_delay_ms\)"),
                           ("10\nreceipt_topic = r", "waiting for receipts")):

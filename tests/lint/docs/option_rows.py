@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: MIT
 """Builds the option tables of docs/configuration.md by running `postbag`.
 
-Most facts come from `postbag relay --options`, but it lacks two.  The defaults
-of options that the database stores are read from a new database.  The words
-that an option allows are read from the error message for a wrong word.
+Most facts come from `postbag relay --options`.  Two come from elsewhere:
+
+- If the database stores an option, its default is read from a new database.
+- If an option allows only certain words, they are read from the error message
+  that `postbag` prints for a wrong word.
 """
 import collections
 import contextlib
@@ -19,8 +21,8 @@ Option = collections.namedtuple("Option", "name default low high unit help")
 # The `unit` of an option whose value is text.  For such an option, `low` and
 # `high` limit the text's length.
 TEXT = "text"
-# If a text option allows at most this many bytes, its value is one of a fixed
-# set of words.
+# This script assumes that a text option with a length limit of at most this
+# many bytes accepts only a fixed set of words.
 MAX_CHOICE_BYTES = 32
 SUFFIXES = {
     "ms": (("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000),

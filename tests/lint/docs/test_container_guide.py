@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Follows the guide to containers with a mock engine: namespaces and chroot.
-If postbag is linked dynamically, its libraries are copied into the image."""
+"""Tests the guide to containers by following its steps.
+
+A mock container engine, made of namespaces and chroot, runs the image.  If
+postbag is linked dynamically, its libraries are copied into the image.
+"""
 import json
 import os
 import re

@@ -3,9 +3,11 @@
  * A firmware that reports its memory use:  cross_firmware URI DATABASE COUNT
  *
  * It puts COUNT messages of 200 bytes, ten per transaction, and steps the engine
- * until the broker has them. Its wall clock is fixed in 2040. It prints, as JSON,
- * the peak heap use between calls (including SQLite, Paho and OpenSSL) and the
- * peak stack use.
+ * until the broker has them. Its wall clock is fixed in 2040, to test dates beyond
+ * the 32-bit limit of 2038.
+ *
+ * It prints its peak stack use and its peak heap use as JSON. The heap is measured
+ * between calls of Postbag, and includes SQLite, Paho and OpenSSL.
  */
 #include <malloc.h>
 #include <pthread.h>

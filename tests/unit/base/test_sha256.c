@@ -51,7 +51,7 @@ PLAIN_CASE(test_fips_example_messages_give_the_published_hashes)
     }
 }
 
-PLAIN_CASE(test_a_million_bytes_give_the_published_sum)
+PLAIN_CASE(test_a_million_bytes_give_the_published_hash)
 {
     static char text[1000000];
     char hex[65];
@@ -63,7 +63,7 @@ PLAIN_CASE(test_a_million_bytes_give_the_published_sum)
 }
 
 /* Covers the block and padding boundaries, with many chunk sizes. */
-PLAIN_CASE(test_sum_does_not_depend_on_how_the_input_is_split)
+PLAIN_CASE(test_hash_does_not_depend_on_how_the_input_is_split)
 {
     char text[200];
     char whole[65];
@@ -80,7 +80,7 @@ PLAIN_CASE(test_sum_does_not_depend_on_how_the_input_is_split)
     }
 }
 
-PLAIN_CASE(test_sum_changes_if_the_boundary_between_fields_moves)
+PLAIN_CASE(test_hash_changes_if_the_boundary_between_fields_moves)
 {
     struct sha256 h;
     uint8_t a[SHA256_BYTES];

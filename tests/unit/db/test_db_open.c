@@ -213,7 +213,7 @@ CASE(test_db_path_resolves_a_symbolic_link)
     postbag__db_close(&db);
 }
 
-CASE(test_open_sets_synchronous_to_full_if_the_flag_db_full_is_given)
+CASE(test_open_sets_synchronous_to_full_on_request)
 {
     struct db db;
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* A write turn holds the gate, which is an in-process lock, and then SQLite's
- * write lock. However the turn ends, it must release both and restore the
- * connection's own busy timeout. */
+/* Tests write turns. A write turn is the period in which one thread may write to
+ * the database. The thread first takes the gate, an in-process lock, and then
+ * SQLite's write lock. Whether the turn succeeds or fails, it must release both
+ * locks and restore the connection's original busy timeout. */
 #include "db/write_turn.h"
 
 #include <sqlite3.h>
@@ -99,7 +100,7 @@ CASE(test_lock_wait_of_zero_keeps_the_busy_timeout_of_the_connection)
     assert_ended(f, 0);
 }
 
-CASE(test_error_passed_by_the_caller_rolls_back_and_is_returned)
+CASE(test_ending_a_write_turn_with_an_error_rolls_back_the_transaction)
 {
     assert_ok(begin(f, TURN_WAIT_MS));
     insert(f);
@@ -163,7 +164,7 @@ CASE(test_wait_for_the_in_process_lock_shortens_the_busy_timeout)
     }
 }
 
-CASE(test_releasing_a_turn_rolls_back_open_work_and_keeps_earlier_commits)
+CASE(test_releasing_a_write_turn_rolls_back_only_the_open_transaction)
 {
     assert_ok(postbag__turn_take(&f->db, &f->shared, 0, TURN_WAIT_MS));
     assert_ok(postbag__begin(&f->db, DB_NORMAL));

@@ -142,10 +142,10 @@ CASE(test_free_pages_do_not_count_as_free_space_on_a_copy_on_write_disk)
     assert_int_equal(p.free_bytes, 100000);
 }
 
-/* A purge does not shrink the database file, so it frees no disk space. On a
- * copy-on-write file system, even reusing the purged pages needs free space. So
- * puts must be refused before the free space falls to min_free_bytes. Otherwise
- * they would still be refused after a purge. */
+/* On a copy-on-write file system, a purge frees database pages but no disk space.
+ * If puts had used all space down to min_free_bytes, they would stay refused after
+ * a purge. So Postbag refuses puts earlier, which leaves a margin. The pages that a
+ * purge frees then make this margin available to puts. */
 CASE(test_copy_on_write_disk_accepts_puts_again_after_a_purge)
 {
     use_copy_on_write(d);
@@ -186,7 +186,7 @@ CASE(test_no_put_is_refused_if_the_free_space_is_unknown)
     assert_int_equal(p.free_fill, 0);
 }
 
-CASE(test_puts_are_refused_if_and_only_if_the_disk_is_1000_per_mille_full)
+CASE(test_puts_are_refused_exactly_when_the_disk_is_reported_as_full)
 {
     static const struct {
         int64_t free_bytes, fill;

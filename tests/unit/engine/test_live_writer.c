@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests that messages are still sent while a write of the relay's status file (the
- * live state) hangs.  The threads are real.  A mock of replace_file hangs. */
+/* Tests that the relay keeps sending while a write of its state file hangs.  The
+ * test uses real threads, and a mock of the port's replace_file that blocks. */
 #include <stdatomic.h>
 #include <time.h>
 

@@ -50,8 +50,8 @@ static void expect_it_waits_for_room(struct inbox_world *w)
     expect_error(w, "outbox is full");
     assert_int_equal(effects(w), 0);
     /*
-     * The retry delay has grown to retry_cap_ms. These retries do not count as
-     * attempts. Their delay still grows, because each retry writes to the disk.
+     * These retries use no attempts, but each one writes to the disk. To limit
+     * those writes, the retry delay still grows. It has now reached retry_cap_ms.
      */
     assert_int_equal((next_us - w->mono_us) / 1000, 4 * WORLD_RETRY_BASE_MS);
     temp_db_run(&w->t, "UPDATE outbox_cursor SET settled_rows = 1");
@@ -85,7 +85,7 @@ static enum postbag_outcome write_or_retry(
  * The handler's UPDATE fires a trigger that puts a message. The outbox is full, so
  * the UPDATE itself fails.
  */
-CASE(test_command_uses_no_attempt_if_its_trigger_finds_the_outbox_full)
+CASE(test_command_uses_no_attempt_if_a_full_outbox_makes_an_sql_trigger_fail)
 {
     fill_outbox(w);
     temp_db_run(&w->t, "CREATE TRIGGER tells AFTER UPDATE ON app BEGIN"
@@ -118,8 +118,8 @@ static enum postbag_outcome exhaust_memory(
 
 /*
  * The handler makes all of SQLite's allocations fail. The worker must still roll
- * back and release the write lock. This is its first rollback, so no earlier one
- * has prepared the ROLLBACK statement.
+ * back and release the write lock. This is the worker's first rollback, so it
+ * cannot reuse a ROLLBACK statement that an earlier rollback prepared.
  */
 CASE(test_write_lock_is_released_when_sqlite_runs_out_of_memory)
 {

@@ -366,7 +366,7 @@ CASE(test_missing_id_is_replaced_by_the_content_hash_if_configured)
     assert_memory_not_equal(a.id, b.id, SHA256_BYTES);
 }
 
-CASE(test_command_without_an_id_gets_a_new_one_each_time_in_unprotected_mode)
+CASE(test_unprotected_mode_generates_a_new_id_for_each_command_that_lacks_one)
 {
     struct postbag_frame f = frame("open");
     struct identity a;
@@ -407,7 +407,7 @@ CASE_OF(set_up, tear_down, struct world *w,
  * Two requesters may both number their Correlation Data from 1. The content hash
  * includes the response topic, so that their commands are not taken for duplicates.
  */
-CASE(test_content_hash_covers_the_response_topic_if_the_id_is_correlation_data)
+CASE(test_same_correlation_data_with_another_response_topic_gives_another_hash)
 {
     struct postbag_frame f = frame("open");
     struct identity a;
@@ -422,7 +422,7 @@ CASE(test_content_hash_covers_the_response_topic_if_the_id_is_correlation_data)
     assert_memory_not_equal(a.content, b.content, SHA256_BYTES);
 }
 
-CASE(test_ids_derived_for_conflicting_commands_differ_by_content)
+CASE(test_commands_with_one_id_but_different_content_get_different_derived_ids)
 {
     const struct postbag_property p[] = {{"id", "1"}};
     struct postbag_frame f = frame("a");

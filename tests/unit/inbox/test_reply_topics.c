@@ -101,7 +101,7 @@ static void expect(struct fixture *f, const char *query, const char *values)
 #define STATES "SELECT state || seen AS x FROM inbox ORDER BY arrival"
 #define TOPICS "SELECT topic AS x FROM outbox ORDER BY seq"
 
-CASE(test_each_consumer_has_its_own_id_and_reply_topic)
+CASE(test_each_consumer_has_its_own_rules_for_command_ids_and_reply_topics)
 {
     world_add(f->w, "own", "#", handle, f);
     assert_int_equal(SET(f, .identity = "{topic:2}-{query:a b}",
@@ -147,8 +147,8 @@ CASE(test_payload_values_cannot_add_levels_or_wildcards_to_a_reply_topic)
         assert_int_equal(f->reply_err, POSTBAG_ENOTFOUND);
     }
     /*
-     * Neither value gives a reply topic. With 255 digits, the whole topic is too
-     * long. With 256 digits, the value itself is too long.
+     * A value of 255 or 256 digits must give no reply topic. With 255 digits, the
+     * whole topic is too long. With 256 digits, the value itself is too long.
      */
     for (int digits = 255; digits <= 256; digits++) {
         (void)snprintf(payload, sizeof(payload), "{\"v\":\"%0*d\"}", digits, 1);
@@ -158,7 +158,7 @@ CASE(test_payload_values_cannot_add_levels_or_wildcards_to_a_reply_topic)
     expect(f, TOPICS, "res/{topic:1}/{topic:1}");
 }
 
-CASE(test_templated_reply_topic_is_refused_unless_option_reply_topics_allows_it)
+CASE(test_reply_topic_from_a_template_must_match_option_reply_topics)
 {
     start(f, "any", "#");
     assert_int_equal(SET(f, .reply_topic = "{topic:2}/x"), POSTBAG_OK);

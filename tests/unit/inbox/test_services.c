@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The command and reply formats of cloud services, services that do not answer, and
- * brokers that reorder commands. The tests use a mock transport and a simulated
- * clock.
+ * Tests commands that come from cloud services. It covers their command and reply
+ * formats, a service that does not answer, and a broker that reorders commands. The
+ * tests use a mock transport and a simulated clock.
  */
 #include "command_fixture.h"
 
@@ -16,7 +16,7 @@ static size_t polls_after_s(struct engine_fixture *d, int64_t seconds)
     return fake_count(d->out, JOBS "start-next");
 }
 
-CASE(test_aws_start_next_request_is_repeated_until_it_is_accepted)
+CASE(test_request_for_the_next_aws_job_is_repeated_until_it_is_accepted)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
@@ -34,7 +34,7 @@ CASE(test_aws_start_next_request_is_repeated_until_it_is_accepted)
     assert_int_equal(polls_after_s(d, 600), 4);
 }
 
-CASE(test_aws_job_notification_is_stored_if_the_filter_matches_any_thing_name)
+CASE(test_aws_job_is_stored_if_the_filter_has_a_wildcard_for_the_thing_name)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
@@ -177,9 +177,9 @@ CASE(test_same_id_under_a_new_request_number_is_a_duplicate)
     static const char *const topics[][2] = {{"a/request/1", "a/request/22"},
         {"a/req/1", "a/req/2"}, {"rpc/1", "rpc/2"}, {"a/?$rid=1", "a/?$rid=x"},
         /*
-         * In the remaining pairs, the two topics belong to different calls. Both
-         * commands still have the same id, so the second one is a conflict and
-         * becomes dead.
+         * In the remaining pairs, the second topic is not just the first with a new
+         * request number. So the second command is a different command that reuses
+         * an id, and it becomes dead.
          */
         {"a/req/1", "b/req/1"}, {"a/myreq/1", "a/myreq/2"},
         {"a/req/1", "a/req/"}, {"a/req/1", "a/req/1x"}};
@@ -223,7 +223,7 @@ CASE(test_json_members_of_a_cloudevent_act_as_mqtt_properties)
         "due|r|6162 due|-|00FF due|-| due|-|");
 }
 
-CASE(test_error_says_so_if_a_json_payload_is_wrapped_in_quotes)
+CASE(test_error_text_points_out_quotes_around_a_json_payload)
 {
     open_with_consumer(d, "#", NULL);
     assert_ok(deliver(d, "cmd/a", "'{\"id\":1}'"));
@@ -278,8 +278,9 @@ CASE(test_each_consumer_follows_its_own_options)
 }
 
 /*
- * A server that has given up on a call repeats it under a new request number,
- * before the command has run. The reply must go to the newer request.
+ * A server's RPC call times out before the gateway has handled it. The server then
+ * repeats the call with a new request number. The reply must go to the newer
+ * request.
  */
 CASE(test_repeated_rpc_call_is_answered_on_its_newest_response_topic)
 {
@@ -310,7 +311,7 @@ CASE(test_cloudevent_id_is_found_in_the_payload_without_a_json_path)
     assert_string_equal(inbox(d, "state, source, id"), "due|s|7");
 }
 
-CASE(test_two_consumers_of_aws_jobs_cause_only_one_start_next_request)
+CASE(test_next_aws_job_is_requested_only_once_for_two_consumers)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
@@ -325,7 +326,7 @@ CASE(test_two_consumers_of_aws_jobs_cause_only_one_start_next_request)
     assert_string_equal(inbox(d, "consumer, id"), "a|j/1 b|j/1");
 }
 
-CASE(test_aws_start_next_request_is_repeated_if_the_latest_answer_rejects_it)
+CASE(test_request_for_the_next_aws_job_is_repeated_after_a_rejection)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";

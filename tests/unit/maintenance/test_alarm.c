@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* on_pressure is called promptly and exactly once for each change of level. */
+/* Tests that the callback on_pressure is called promptly, and exactly once, each
+ * time the outbox's fill level changes to another step, such as 50 or 80 %. */
 #include "maintenance/alarm.h"
 
 #include "postbag/pressure.h"

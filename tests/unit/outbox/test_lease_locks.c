@@ -78,7 +78,7 @@ CASE(test_standby_takes_over_at_once_when_both_other_relays_have_died)
     assert_takeover(t, NEXT_CHECK_MS);
 }
 
-CASE(test_takeover_from_a_dead_owner_takes_lease_ms_if_a_hung_relay_has_a_lock)
+CASE(test_standby_waits_for_lease_ms_while_a_hung_relay_holds_a_lock_file)
 {
     relay_kill(&t->owner);
     assert_no_takeover(t, 3000);
@@ -86,8 +86,7 @@ CASE(test_takeover_from_a_dead_owner_takes_lease_ms_if_a_hung_relay_has_a_lock)
 }
 
 /* A standby whose takeover fails must release both of the lease's lock files.
- * Otherwise, if another relay took over, it would find both files locked and could
- * lock neither. */
+ * Otherwise another relay that takes over would have no file left to lock. */
 CASE(test_standby_holds_no_lock_file_between_takeover_attempts)
 {
     relay_kill(&t->hung);
@@ -99,8 +98,8 @@ CASE(test_standby_holds_no_lock_file_between_takeover_attempts)
     assert_takeover(t, 200);
 }
 
-/* Lets a new relay take the lease while others hold both lock files. The new owner
- * therefore holds no lock file. Then releases both files. */
+/* Creates an owner that has the lease but no lock file. To do so, it keeps both
+ * files locked while a new relay takes over. Afterwards it unlocks both files. */
 static void replace_owner_without_a_lock(struct trio *t)
 {
     struct postbag_lock *second;

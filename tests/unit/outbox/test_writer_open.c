@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests which connections a writer accepts, and how a writer cooperates with
- * the engine in its process. Both take the gate, an in-process lock, before
- * SQLite's write lock. After a commit, the writer wakes the relay and tells it
- * whether the commit was synced. */
+/*
+ * Tests which connections a writer accepts, and how a writer cooperates with the
+ * engine in its process:
+ *
+ * - The writer and the engine both take the gate, an in-process lock, before they
+ *   take SQLite's write lock.
+ * - After a commit, the writer wakes the relay and tells it whether the commit was
+ *   synced.
+ */
 #include <sqlite3.h>
 #include <stdlib.h>
 
@@ -149,8 +154,8 @@ CASE(test_writer_requires_wal_mode_and_utf8_and_the_outbox_tables)
     expect_unfit(d, "PRAGMA journal_mode=WAL", POSTBAG_ESCHEMA);
 }
 
-/* The application's tables and an attached outbox are in two files, and SQLite
- * would not commit both atomically. */
+/* An attached outbox is in a different file from the application's tables. SQLite
+ * would not commit changes to both files atomically. */
 CASE(test_writer_refuses_an_outbox_in_an_attached_database)
 {
     struct tempdb other;
@@ -320,8 +325,8 @@ static int veto(void *ctx)
     return 1;
 }
 
-/* A failed commit must not mark its seq as synced to disk. The next commit reuses
- * that seq, and would count as synced even if it made no sync. */
+/* A failed commit must not mark its message's seq as synced to disk. The next
+ * message gets the same seq, so it would wrongly count as synced too. */
 CASE(test_failed_commit_is_not_durable_and_wakes_no_relay)
 {
     struct shared *shared = postbag__engine_shared(d->engine);

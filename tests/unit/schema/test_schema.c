@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The tables can be created in a database that is in use.  Their triggers guard
- * against invalid plain SQL, and the application's objects stay unchanged. */
+/* Tests Postbag's tables and triggers.  Creating them in an application's database
+ * must leave the application's own objects unchanged.  The triggers must refuse
+ * invalid changes by plain SQL. */
 #include "schema/schema.h"
 
 #include <sqlite3.h>
@@ -107,8 +108,9 @@ CASE(test_schema_of_a_newer_version_is_refused)
         POSTBAG__MAX_PAYLOAD_DEFAULT);
 }
 
-/* A database without a valid schema_version counts as corrupt. If other tables
- * of Postbag are missing too, the error is POSTBAG_ESCHEMA instead. */
+/* A database counts as corrupt if its schema_version is missing or invalid, or if
+ * the whole table outbox_meta is missing. If a second table is missing too, the
+ * error is POSTBAG_ESCHEMA instead. */
 CASE(test_schema_without_a_version_is_reported_as_corrupt)
 {
     static const char *const damages[] = {
@@ -225,7 +227,7 @@ CASE(test_payload_keeps_its_type_and_bytes)
         " text|e|text||- text|z|blob||-");
 }
 
-CASE(test_byte_total_is_stored_every_256_rows)
+CASE(test_total_of_outbox_bytes_is_stored_every_256_rows)
 {
     sql_run(t->app, "INSERT INTO outbox(topic, payload)"
                     " WITH RECURSIVE n(i) AS (VALUES(1) UNION ALL"
@@ -348,7 +350,7 @@ CASE(test_newest_row_cannot_be_deleted)
     assert_string_equal(sql_text(t->app, "SELECT seq FROM outbox"), "3 4");
 }
 
-CASE(test_replace_cannot_overwrite_a_row_even_with_recursive_triggers)
+CASE(test_sql_replace_cannot_overwrite_a_row_even_with_recursive_triggers)
 {
     sql_run(t->app, "PRAGMA recursive_triggers=ON;"
                     "INSERT INTO outbox(topic, payload) VALUES ('t', 'p')");
@@ -406,7 +408,7 @@ CASE(test_new_destination_starts_at_the_oldest_row)
         "3");
 }
 
-CASE(test_byte_total_is_stored_at_once_after_a_large_row)
+CASE(test_large_row_updates_the_stored_total_of_outbox_bytes_at_once)
 {
     sql_run(t->app, "INSERT INTO outbox(topic, payload) VALUES"
                     " ('t', zeroblob(4096)), ('t', zeroblob(4097)), ('t', '')");

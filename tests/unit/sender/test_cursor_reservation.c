@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * While the link is down, the reservation of unsent rows is released, so that
- * coalescing and limits may drop them.  After a clean stop, no acknowledged
- * message is sent again.
+ * Tests what the relay does with undelivered rows at a disconnect and at a stop.
+ *
+ * - After a disconnect, the relay releases its reservation of unsent rows.
+ *   Coalescing and size limits can then drop those rows.
+ * - At a clean stop, the relay saves its progress, so that the next relay does not
+ *   resend acknowledged messages.
  */
 #include <sqlite3.h>
 
@@ -61,9 +64,9 @@ CASE(test_saving_the_cursor_after_a_disconnect_reserves_no_unsent_rows)
         "1|3");
 }
 
-/* The killed relay had reserved seqs beyond the five stored rows. The next
- * relay releases only those unused seqs. The five rows stay reserved, because
- * the killed relay may have sent any of them. */
+/* A relay reserves seqs in advance, so the killed relay had reserved more than the
+ * five stored rows. The next relay releases only the seqs that have no row yet. The
+ * five rows stay reserved, because the killed relay may have sent any of them. */
 CASE(test_only_stored_rows_stay_reserved_after_a_relay_is_killed)
 {
     struct relay *r = bench_up(b);
@@ -176,7 +179,7 @@ CASE(test_no_acknowledged_message_is_resent_after_a_clean_stop)
         sql_get(b->w.t.app, "SELECT sum(delivered) FROM outbox_cursor"), 6);
 }
 
-CASE(test_clean_stop_saves_unacknowledged_messages_as_held_rows_in_order)
+CASE(test_clean_stop_holds_overtaken_messages_and_keeps_their_order)
 {
     relay_close(overtaken(b));
     assert_string_equal(held(b), "a1 retry 0, a2 behind 0, a3 behind 0");
@@ -192,10 +195,10 @@ CASE(test_clean_stop_respects_held_max_per_key)
     assert_string_equal(held(b), "");
 }
 
-/* The relay has read row 9, the first message on the topic "value". It has not
- * reserved that row, because the row waits for k1, which has the same key. Then
- * a put replaces row 9 with a newer value, and counts row 9 as dropped. So the
- * relay must not copy row 9 to outbox_held when it stops. */
+/* Row 9 is the first message on the topic "value". It waits for k1, which has the
+ * same key, so the relay has read row 9 but has not reserved it. A later put then
+ * drops row 9 by coalescing. When the relay stops, it must not revive the dropped
+ * row by copying it to outbox_held. */
 CASE(test_clean_stop_does_not_hold_a_row_that_a_writer_dropped)
 {
     struct relay *r;
@@ -226,7 +229,7 @@ CASE(test_clean_stop_does_not_hold_a_row_that_a_writer_dropped)
  * key, but the next relay must leave it in the log. If the relay held every
  * later row of the key, it would copy the key's whole backlog to
  * outbox_held. */
-CASE(test_later_row_stays_in_the_log_after_a_stop_held_older_rows_of_its_key)
+CASE(test_rows_held_at_a_stop_do_not_cause_later_rows_to_be_held)
 {
     relay_close(overtaken(b));
     relay_init(&b->r, &b->w);
@@ -236,10 +239,16 @@ CASE(test_later_row_stays_in_the_log_after_a_stop_held_older_rows_of_its_key)
     assert_string_equal(held(b), "a1 retry 0, a2 behind 0, a3 behind 0");
 }
 
-/* Puts `rows` messages with the key "a". The broker refuses the first message
- * once, so the others become held. The retry of the first message succeeds.
- * Then this function puts "late" with the same key, and "b" with another key.
- * The relay reads up to 12 rows ahead, so it sees both new rows. */
+/*
+ * Builds a queue of held rows for the key "a", and then puts two new rows:
+ *
+ * - It puts `rows` messages with the key "a".
+ * - The broker refuses the first message, so all of them become held.
+ * - The broker accepts the retry of the first message. The others stay held.
+ * - It puts "late" with the key "a", and "b" with another key.
+ *
+ * The relay reads up to 12 rows ahead, so it sees both new rows.
+ */
 static struct relay *long_queue(struct bench *b, int rows)
 {
     struct relay *r;
@@ -300,8 +309,9 @@ CASE(test_clean_stop_holds_nothing_if_pubacks_came_in_order)
     assert_string_equal(held(b), "");
 }
 
-/* Puts and delivers 30 rows of 1 kB per second while the cursor is rarely saved.
- * Asserts that the size limit drops nothing. */
+/* Puts and delivers 30 rows of 1 kB per second. The cursor is rarely saved, so
+ * delivered rows pile up beyond the size limit. Asserts that the limit still drops
+ * nothing. */
 static void put_and_deliver(struct bench *b)
 {
     b->r.options.overflow = "drop_oldest";

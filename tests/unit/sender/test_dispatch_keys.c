@@ -135,11 +135,15 @@ CASE(test_order_of_held_messages_survives_a_restart)
     assert_string_equal(held(b), "");
 }
 
-/* The messages a1 and a2 share a key. The broker accepts a1 but refuses a2, so a2
- * is held. The cursor cannot pass a1, because an older message is still in flight.
- * After a kill, the next relay therefore resends a1. This time the broker refuses
- * a1, so a2 must wait for a1. */
-CASE(test_held_row_waits_if_an_older_row_of_its_key_is_refused_after_a_crash)
+/*
+ * This test makes a row wait for an older row that was accepted once before:
+ *
+ * - a1 and a2 share a key. The broker accepts a1 but refuses a2, so a2 is held.
+ * - An older message is still in flight, so the cursor stays before a1.
+ * - The relay is killed, and the next relay resends a1.
+ * - This time the broker refuses a1, so a2 must wait for a1.
+ */
+CASE(test_key_keeps_its_order_if_a_row_resent_after_a_crash_is_refused)
 {
     struct relay *r = bench_up(b);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* After each commit, the relay refreshes its copy of the held rows.  In these tests
- * that refresh fails.  The committed result must still count exactly once, and the
- * next step repeats the refresh. */
+/* After each commit, the relay rereads the held rows into RAM.  These tests make
+ * that read fail.  The committed change, such as a delivery, must still be counted
+ * exactly once.  The relay's next step must repeat the read. */
 #include "sender/sender.h"
 
 #include "failing_sql.h"
@@ -165,9 +165,9 @@ static int64_t slow_clock_us(void *sim)
     return ((struct sim_port *)sim)->mono_us += 1000;
 }
 
-/* The clock advances each time it is read, as on a slow device. A relay step
- * therefore reads the held rows some time after the step began. That difference
- * must not keep the step from sending a due retry. */
+/* The clock advances each time it is read, to imitate a slow device. So when a
+ * relay step reads the held rows, the time is already later than at the step's
+ * start. The step must still send a retry that is due. */
 CASE(test_retry_is_sent_despite_steady_puts_on_a_slow_device)
 {
     struct relay *r = holding(b, 1000);

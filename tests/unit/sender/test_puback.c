@@ -388,9 +388,9 @@ CASE(test_relay_does_not_busy_loop_if_a_retry_is_due_after_a_quota_error)
     assert_string_equal(fake_topics(r->out, 2), "t1 t2");
 }
 
-/* A held row is a copy of a row in the outbox. It is retried only after the cursor
- * has passed that original. Otherwise a crash after the copy's delivery would make
- * the relay send the original too. */
+/* A held row is a copy of a row in the outbox. The relay retries the copy only
+ * after the cursor has passed the original. Otherwise, if it delivered the copy and
+ * then crashed, the next relay would also send the original. */
 CASE(test_held_row_is_retried_only_after_the_cursor_has_passed_it)
 {
     struct relay *r = sending(b, 2);

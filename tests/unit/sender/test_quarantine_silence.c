@@ -18,9 +18,10 @@ static int64_t has_error(struct bench *b, const char *like)
 
 /* ---- one message is never answered ---- */
 
-/* The cursor cannot pass the unanswered message "bad". The relay reads only a
- * limited number of rows beyond the cursor, and sends them all on the first
- * connection. So on later connections, "bad" is the only message in flight. */
+/* The broker never answers "bad", so the cursor cannot pass it. The relay reads
+ * only a limited number of rows beyond the cursor, so the rest of the backlog is
+ * stuck. After a reconnect, "bad" is the only message in flight. The relay must
+ * still identify it as the cause, and hold it. */
 CASE(test_unanswered_message_is_held_and_the_others_arrive)
 {
     struct relay *r = bench_up(b);
@@ -75,7 +76,9 @@ CASE(test_unanswered_suspect_dies_only_after_another_message_is_accepted)
     assert_int_equal(delivered(b), 11);
 }
 
-/* After two disconnects, the relay sends one row at a time. */
+/* The test causes two disconnects, after which the relay sends only one row at a
+ * time. The unanswered row "bad1" then keeps all others waiting until the relay
+ * holds it. */
 CASE(test_unanswered_row_that_is_sent_alone_does_not_block_others)
 {
     struct relay *r = bench_up(b);
@@ -183,7 +186,7 @@ CASE(test_other_rows_arrive_although_an_unanswered_row_fills_window_bytes)
 /* ---- not the message's fault ---- */
 
 LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_rows_sent_one_by_one_use_no_attempt_during_a_day_without_pubacks)
+    test_day_without_pubacks_uses_no_attempt_if_rows_are_sent_singly)
 {
     struct relay *r;
 
@@ -203,7 +206,7 @@ LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
     assert_int_equal(delivered(b), 40);
 }
 
-CASE(test_rows_in_a_full_window_use_no_attempt_during_hours_without_pubacks)
+CASE(test_hours_without_pubacks_use_no_attempt_if_the_window_is_full)
 {
     struct relay *r;
 
@@ -308,9 +311,9 @@ CASE(test_unanswered_row_is_not_suspected_if_all_others_exceed_the_quota)
 /* ---- quota exceeded ---- */
 
 /*
- * Runs a broker for `tenths` tenths of a second. It disconnects with "quota
- * exceeded" when a topic starts with `poison`, or when a connection sends more than
- * `quota` messages.
+ * Simulates a broker for `tenths` tenths of a second. The broker disconnects with
+ * "quota exceeded" if a message's topic starts with `poison`, or if it receives
+ * more than `quota` messages on one connection.
  */
 static void meter(struct relay *r, int tenths, const char *poison, int quota)
 {

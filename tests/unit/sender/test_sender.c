@@ -150,7 +150,7 @@ CASE(test_sender_reserves_two_windows_of_rows_in_advance)
 
 /* ---- crashes ---- */
 
-CASE(test_crash_before_a_cursor_save_causes_only_duplicates)
+CASE(test_crash_before_a_cursor_save_causes_duplicates_but_no_loss)
 {
     struct relay *r = bench_up(b);
     char id[40];

@@ -143,9 +143,9 @@ CASE(test_newest_row_with_a_ttl_but_no_usable_timestamp_is_found)
     }
 }
 
-/* The range runs from the first to the last held row that has a TTL but no usable
- * timestamp.  Dead rows are included. */
-CASE(test_seq_range_of_held_rows_without_a_timestamp_is_found)
+/* postbag__ttl_unstamped reports the first and the last seq of the held rows that
+ * have a TTL but no usable timestamp.  Dead rows count as held here. */
+CASE(test_query_finds_the_first_and_last_held_row_that_lacks_a_timestamp)
 {
     struct live_rows who;
     int64_t newest;
