@@ -11,9 +11,9 @@ from lab import Row
 # The log counts as purged when fewer rows than this remain.  A running relay
 # purges only whole batches of rows, so some rows always remain.
 PURGED = 640
-# The rows of backlog for measurements in which a writer keeps committing
-# during the purge.  In those, the log shrinks by only one row per commit.  So
-# a larger backlog makes the measurement take longer.
+# The size of the backlog, in rows, when a writer keeps committing while the
+# relay purges.  The log then shrinks by only one row per commit, so a larger
+# backlog would make the measurement take longer.
 PACED_BACKLOG = 4000
 SLOW_FLASH = {"flash": 1, "pause_us": 5000}
 FIXED_SQLITE = 3051003

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Random messages.  A run has a few Styles, each of which imitates one program
-that puts messages."""
+"""Generates the random messages that the checker puts.  A run uses a few
+`Style` objects, each of which imitates one program that puts messages."""
 import itertools
 import random
 import uuid
@@ -20,8 +20,9 @@ JSON_VALUES = ('1', '-0.50', '1e3', 'true', 'null', '"a b"', '"\\u00e9 \\""',
 BLANKS = ("", "", " ", "\n", "\t", "\r\n")
 OWN_PROPERTIES = {"source": "plc7", "sequence": "42", "type": "reading",
                   "unit": "kWh", "id": None}
-# The topic for forwarded messages whose publisher has already set the user
-# property `source`, `id` or `sequence`.
+# Forwarded messages use this topic if their publisher sets its own user
+# property `source`, `id` or `sequence`.  The topic tells proxy.py not to
+# predict whether such a message needs a receipt.
 FOREIGN_TOPIC = "local/foreign"
 
 Publication = namedtuple("Publication", "topic payload properties retain",

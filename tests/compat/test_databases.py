@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Today's build accepts and drains released databases, and has the same DDL.
+"""Tests that today's build works with the databases of earlier releases.
+
+It must open each database, send its messages, and create the same schema.
+The sample databases are listed below, under the release that wrote them.
 
 0.1.0:
-  schema-1.db     a few messages and a command; max_rows alone
+  schema-1.db     a few messages and a command; the only limit is max_rows
   states.db       three destinations, messages and commands in every state;
                   its relay crashed with a message in flight
   reject.db       full by max_rows and inbox_max_rows, with limits in bytes
@@ -27,14 +30,15 @@
   streams.db      schema 2; stored receipt options, unconfirmed messages of
                   three relay runs, and a message in outbox_owed that was
                   coalesced
-  copies.db       like streams.db, after a change of receipt_topics copied
-                  unconfirmed messages to outbox_held
+  copies.db       like streams.db, but receipt_topics was then changed, which
+                  copied unconfirmed messages to outbox_held
   forward.db      two rules that forward in both directions; their filters, the
                   retained values that the relay has seen, and waiting messages
                   in each direction
-  metered.db      the limit on added bytes that a crashed relay leaves on a
-                  small disk, and a put with an unsynchronized clock
-  rebuilt.db      after the rebuild of a damaged outbox suspended auto_vacuum
+  metered.db      a relay crashed on a small disk, and left its limit on the
+                  bytes that plain SQL may add; a put with an unsynchronized
+                  clock
+  rebuilt.db      a damaged outbox was rebuilt, which suspended auto_vacuum
 0.4.0:
   parked.db       150 refused messages of two topics, some of which wait until
                   their topic is accepted; the index outbox_held_retained
@@ -49,7 +53,7 @@
   retained.db     a rule that forwards in both directions; its brokers, the
                   retained values that the relay has seen, a value that waits
                   to replace another, and a count of lost messages
-  recreated.db    after init recreated a dropped outbox_cursor
+  recreated.db    outbox_cursor was dropped, and `postbag init` recreated it
   commands.db     a stored reply_priority, a requeued command, and a retained
                   one without an id; the index inbox_content, whose 1500 other
                   commands were deleted with SQL
@@ -79,11 +83,11 @@ from release import frozen, query
 
 NAMES = [path.name for path in release.files("*.db")]
 WIRE = release.samples("wire.json")
-# These databases have no expected packets in wire.json. Release 0.2.0 wrongly
-# skipped messages of false-range.db, so its output cannot serve as a
-# reference. The replies in replies.db get new ids in each run, so
-# test_state.py checks them instead. It also checks the long backlogs of
-# parked.db and urgent.db.
+# These databases have no expected packets in wire.json:
+# - false-range.db: release 0.2.0 wrongly skipped some of its messages, so that
+#   release's output cannot serve as a reference.
+# - replies.db: its replies get new ids in each run. test_state.py checks them.
+# - parked.db and urgent.db: test_state.py checks their long backlogs.
 WITHOUT_WIRE = ["false-range.db", "replies.db", "parked.db", "urgent.db"]
 # Selects the definitions of Postbag's tables, indexes and triggers. The table
 # outbox_name is left out, because only a relay with a client id creates it.
@@ -97,12 +101,14 @@ ADDED = {"outbox_alike", "outbox_held_alike", "inbox_retry"}
 # new database lacks them.
 ON_DEMAND = {"outbox_held_retained", "inbox_content", "outbox_overtaken",
              "outbox_detach", "outbox_discard"}
-# With overflow = drop_oldest, these triggers had another definition before
-# 0.4.0. Today's relay replaces it, so the old text is not compared.
+# With overflow = drop_oldest, these triggers had different SQL before 0.4.0.
+# Today's relay replaces the old triggers, so the schema test does not compare
+# their SQL with today's.
 DROPPING = {"outbox_limit_rows", "outbox_limit_bytes"}
-# Today's relay also replaces the trigger outbox_limit_room, which refuses puts
-# on a nearly full disk. Each pair holds a piece of the trigger's old SQL and
-# the piece that replaces it.
+# The trigger outbox_limit_room refuses puts on a nearly full disk. Its SQL has
+# changed in two places, and today's relay replaces the old trigger. Each pair
+# is (old SQL, new SQL). The schema test applies both changes before it
+# compares.
 GUARD_WHEN = ("WHEN NEW.boot IS NULL",
               "WHEN ifnull(substr(NEW.boot, 9, 1) = x'00', 1)")
 GUARD_SLACK = ("BETWEEN 1 +", "BETWEEN iif(NEW.priority > 0, 8192, 1) +")
@@ -113,10 +119,10 @@ def destinations(name):
 
 
 def with_first_source(name, message):
-    """Returns the expected `message`, with the `source` attribute that it had
-    when it was first sent. The samples of 0.3.0 need this correction. That
-    release wrongly resent a message with the newly configured `source`, so a
-    back end counted the message twice."""
+    """Corrects an expected `message` that was recorded from release 0.3.0.
+    After the option `source` changed, that release wrongly resent messages
+    with the new value, so a back end counted them twice. Returns the message
+    with its original `source`, as today's relay must send it."""
     for source, in frozen(name, "SELECT json_extract(value, '$.source') FROM"
                           " outbox_meta WHERE key = 'receipts/main' AND"
                           " json_extract(value, '$.has_sources') IS NULL"):

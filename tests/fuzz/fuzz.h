@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Shared code of the fuzz targets. Each target is a file fuzz_<name>.c with
- * libFuzzer's entry point, which replay.c calls for each file of a corpus. A
- * failed MUST aborts the program.
+ * Shared code of the fuzz targets. Each target is a file fuzz_<name>.c that
+ * defines libFuzzer's entry point. replay.c can also call that entry point, once
+ * for each file of a corpus. A target checks its results with the macro MUST,
+ * which aborts the program on a failure.
  */
 #ifndef POSTBAG_TESTS_FUZZ_H
 #define POSTBAG_TESTS_FUZZ_H

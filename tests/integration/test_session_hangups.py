@@ -14,7 +14,7 @@ class HangUps(session_cases.Case):
         broker.tell("set subcut=")
         self.firmware.wait_err("filter admin/#: granted now")
 
-    def test_unsubscribe_that_makes_the_broker_disconnect_is_given_up(self):
+    def test_engine_stops_unsubscribing_if_that_makes_the_broker_hang_up(self):
         broker = self.fake_broker("unsubcut=1")
         self.start_subscribed(broker, "commands=cmd/#", "failing=meter/#")
         self.stop()

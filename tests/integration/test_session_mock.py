@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The inbound session on a mock broker, for faults that mosquitto cannot be
-made to show."""
+"""Tests the MQTT session in which commands arrive. A mock broker injects
+faults that mosquitto cannot produce."""
 import rig
 import session_cases
 
@@ -27,7 +27,7 @@ class Mock(session_cases.Case):
         self.assertRegex(self.cli("metrics"),
                          r"inbound_session_expiry_seconds\{.*\} 3600\n")
 
-    def test_refused_filter_is_requested_until_it_is_granted(self):
+    def test_refused_subscription_is_retried_until_it_is_granted(self):
         broker = self.fake_broker("subrefuse=0x87")
         self.start(broker, "commands=cmd/#")
         self.wait_live("filters_refused", 1)

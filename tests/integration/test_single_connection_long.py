@@ -24,13 +24,13 @@ class FullDisk(single.Case):
         if words is SINGLE:
             self.assertLessEqual(self.count("Sending PUBLISH to"), 3)
 
-    def test_small_command_is_handled_once_sending_frees_a_full_disk(self):
+    def test_small_command_is_handled_after_a_full_disk_has_drained(self):
         self.recovers(2000, SINGLE)
 
-    def test_medium_command_is_handled_once_sending_frees_a_full_disk(self):
+    def test_medium_command_is_handled_after_a_full_disk_has_drained(self):
         self.recovers(100000, SINGLE)
 
-    def test_large_command_is_handled_once_sending_frees_a_full_disk(self):
+    def test_large_command_is_handled_after_a_full_disk_has_drained(self):
         self.recovers(400000, SINGLE)
 
     def test_medium_command_survives_a_full_disk_on_two_connections(self):
@@ -49,10 +49,13 @@ class FullDisk(single.Case):
 
 
 class RoomForOneCopy(single.Case):
-    """The disk is full, and the database file has room for only one copy of
-    the command. Counting an attempt rewrites the command's row, which needs
-    room for a second copy. That write must not make the database larger than
-    its file. The file cannot grow, so every later checkpoint would fail."""
+    """The disk is full, and the free pages in the database file have room for
+    only one copy of the command. Counting an attempt rewrites the command's
+    row, which needs room for a second copy.
+
+    That write must not add pages to the database. A checkpoint would have to
+    copy those pages from the WAL into the file, which cannot grow. So every
+    later checkpoint would fail."""
 
     def start(self, *words):
         super().start(*words)

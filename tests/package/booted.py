@@ -35,8 +35,9 @@ cat /etc/group.plain >/etc/group
 
 
 def make_image():
-    """Builds an image with more users, in which /etc/group and /etc/postbag
-    can be made writable."""
+    """Builds the guest's disk images, with the extra user accounts in USERS.
+    The groups go into /etc/group.plain, from which the tests reset
+    /etc/group."""
     shutil.rmtree(WORK, ignore_errors=True)
     etc = WORK / "overlay/etc"
     etc.mkdir(parents=True)
@@ -143,9 +144,9 @@ class Unit(unittest.TestCase):
         wait_for("the command has ended", outcome)
         return outcome()
 
-    def test_the_guest_reaches_only_the_forwarded_port(self):
-        """qemu maps 10.0.2.2 to the host's loopback interface.  Its option
-        restrict=on must block that address."""
+    def test_the_emulated_gateway_can_reach_only_the_brokers_port(self):
+        """qemu normally lets the guest reach the host's loopback interface at
+        10.0.2.2.  The qemu option restrict=on must block that address."""
         guest.run("nc -w 60 broker 1883 -e true")
         self.assertNotEqual(guest.attempt(
             f"nc -w 10 10.0.2.2 {backend.plain_port} -e true")[0], 0)
@@ -158,7 +159,7 @@ class Unit(unittest.TestCase):
                  lambda: "b.db-witness" in guest.run("ls /data/gw"))
         self.assert_relays("firmware", "/data/gw/b.db")
 
-    def test_reload_fails_on_a_bad_file_and_the_relay_goes_on(self):
+    def test_relay_keeps_running_if_a_reload_finds_an_invalid_config(self):
         self.start_in_data(service="SystemCallFilter=@setuid")
         guest.run("echo 'colour = red' >>/etc/postbag/a.ini")
         self.assertNotEqual(
@@ -192,7 +193,7 @@ class Unit(unittest.TestCase):
             "adjtimex -q -f 1 || printf refused",
             "SystemCallFilter=@setuid"), "done||refused")
 
-    def test_forbidden_system_call_gives_an_error_that_names_the_filter(self):
+    def test_error_of_a_handler_killed_by_sigsys_names_systemcallfilter(self):
         self.assertRegex(
             self.handle("exec swapoff /data/none", "SystemCallFilter=@setuid"),
             r"^dead\|.*signal 31 \(SIGSYS.*SystemCallFilter")

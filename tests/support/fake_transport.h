@@ -62,10 +62,11 @@ struct fake_transport {
     /* Stands for the client id. The operation `is_rival` reports a conflict
      * between two transports that have the same non-NULL pointer here. */
     const char *client;
-    /* These fields script the operation `transfers`. It returns
-     * is_transferring, which is 1 while the broker has yet to accept some sent
-     * bytes. It also reports `taken`, the number of bytes that the broker has
-     * accepted so far. Each call adds `takes` to that number. */
+    /* These fields let a test simulate a slow link. The operation `transfers` uses
+     * them as follows:
+     * - It returns is_transferring: 1 means that bytes still wait to be sent.
+     * - It reports `taken` as the number of bytes that the broker has accepted.
+     * - Before that, it adds `takes` to `taken`, to simulate progress. */
     int is_transferring;
     uint64_t taken, takes;
     /* If auto_settle is set, each sent message gets its PUBACK at once, with the
@@ -87,7 +88,8 @@ struct fake_transport {
     /* The operation `destroy` increments this counter, unless the pointer is
      * NULL. */
     unsigned *destroyed;
-    const struct postbag_profile *checked; /* the argument of the last check */
+    const struct postbag_profile
+        *checked; /* the last profile given to `check` */
     struct fake_sent sent[FAKE_SENDS];
     size_t count;
     size_t in_flight, most_in_flight;

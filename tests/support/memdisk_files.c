@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The files of an in-memory disk (memdisk.h). Each file has its current bytes
- * and a list of the changes since its last sync, with the data that each change
- * replaced. A sync just clears the list. A power cut undoes the listed changes
- * and then reapplies some of them.
+ * Implements the files of an in-memory disk (memdisk.h), and the effect of a power
+ * cut on them.
+ *
+ * Each file has its current bytes and a list of the changes since its last sync.
+ * Each change keeps the bytes that it replaced, so that it can be undone. A sync
+ * just clears the list. A power cut undoes the listed changes, and then reapplies
+ * some of them.
  */
 #include <stdio.h>
 #include <stdlib.h>

@@ -237,8 +237,8 @@ static int close_file(sqlite3_file *f)
     return SQLITE_OK;
 }
 
-/* If *arg is negative, copies the flag to *arg. Otherwise sets the flag from
- * *arg. */
+/* Implements a file control that reads or sets a flag. If *arg is negative, copies
+ * the flag to *arg. Otherwise sets the flag from *arg. */
 static int flag(int *flag, int *arg)
 {
     if (*arg < 0)
@@ -290,9 +290,10 @@ static int characteristics(sqlite3_file *f)
 /* ---- files by name ----------------------------------------------------- */
 
 /*
- * Returns the database handle that owns a journal or WAL path, or NULL. SQLite
- * passes the same pointer that it derived from the database's name, so
- * comparing pointers identifies the connection, and thus the process.
+ * Finds out which connection, and thus which simulated process, makes a call that
+ * names a journal or WAL by its path. Returns that connection's database handle,
+ * or NULL. The paths are compared as pointers, because each connection has its own
+ * copy of these strings and always passes that copy.
  */
 static const struct handle *database_of(
     const struct memdisk *d, const char *path)

@@ -2,17 +2,21 @@
 /*
  * Command-line options that inject faults into the test firmware:
  *
- *   die_at=POINT     raise SIGKILL at a named crash point: a hook of the port,
- *                    a point that the program passes to trouble_pass, or
- *                    "accept.sync" or "handle.sync", which are in the fdatasync
- *                    of the transaction that stores or handles a command
+ *   die_at=POINT     raise SIGKILL at the crash point POINT (see below)
  *   die_after=N      die the N-th time that the point is reached (default 1)
- *   fail_commits=N   make N in 1000 fdatasyncs of those transactions fail with
- *                    EIO; seed=N seeds the random choice
+ *   fail_commits=N   make N in 1000 fdatasyncs fail with EIO, but only in the
+ *                    transactions that store or handle a command
+ *   seed=N           seed the random choice of those fdatasyncs
  *   tell_accepts=1   print "accept OUTCOME US" on standard output each time the
- *                    transport delivers a command; OUTCOME is POSTBAG_OK or an
- *                    error, and US is the call's duration in microseconds,
- *                    for which the transport's lock was held
+ *                    transport delivers a command. OUTCOME is POSTBAG_OK or an
+ *                    error. US is the duration of the delivery in microseconds.
+ *                    The transport's lock is held for that time.
+ *
+ * POINT is one of:
+ * - a name that the library passes to the port's `hook`;
+ * - a name that the program passes to trouble_pass;
+ * - "accept.sync", the fdatasync of the transaction that stores a command;
+ * - "handle.sync", the fdatasync of the transaction that handles a command.
  */
 #ifndef POSTBAG_TEST_TROUBLE_H
 #define POSTBAG_TEST_TROUBLE_H

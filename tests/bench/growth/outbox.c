@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* Measures the cost of a put, a send and a health check. It measures twice, the
- * second time with ten times as many stored messages. The engine and its database
- * are real. The clock and the transport are mocks. */
+/*
+ * Checks that a put, a send and a health check stay cheap as the outbox grows.
+ * Each is measured twice, the second time with ten times as many stored messages.
+ * The engine and its database are real. The clock and the transport are mocks.
+ */
 #include <sqlite3.h>
 
 #include "meter.h"
@@ -26,7 +28,7 @@ struct mix {
     int is_large;   /* a measured put is as large as 20 stored messages */
     int is_refused; /* the put fails, because nothing can be dropped */
     int has_receipts;
-    int has_second_dest; /* a second destination has no running relay */
+    int has_second_dest; /* add a second destination, which has no relay */
 };
 
 #define PRIORITY(sql) .values = sql ", NULL, NULL, NULL"
@@ -266,9 +268,10 @@ static void measure_checks(void)
 static void run(const void *one, int rows)
 {
     mix = one;
-    /* While a second destination has no relay, nothing is purged. Most of a send's
-     * cost then comes from reading ahead in the log. Double the rows in that case,
-     * so that even the smaller of the two runs has enough rows to read ahead. */
+    /* A second destination without a relay prevents all purging. Most of a send's
+     * cost then comes from reading the next rows of the log in advance. Double the
+     * number of rows in that case, so that even the measurement with the smaller
+     * outbox has enough rows to read. */
     stored_rows =
         mix->has_second_dest && mix->stored == PENDING ? 2 * rows : rows;
     put_rows = 0;

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""client.py DB LOG: handles commands with the Python client.  Each run is
-appended to LOG, and inserts a row into the table `effect`.  The payload's
-second word selects the outcome."""
+"""client.py DB LOG: handles commands with the Python client.
+
+Each call of the handler appends a line to LOG and inserts a row into the table
+`effect`.  A payload is "ID KIND".  KIND selects what else the handler does,
+such as "reject" or "fail"."""
 import sys
 import time
 from pathlib import Path

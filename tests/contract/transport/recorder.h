@@ -47,7 +47,7 @@ struct recorder {
     unsigned settled;
     uint32_t order[RECORDER_TOKENS];
     struct outcome outcomes[RECORDER_TOKENS];
-    unsigned has_text; /* the last `settled` event had a text */
+    unsigned has_text; /* 1 if the last `settled` event set settled_text */
     char settled_text[400];
 
     unsigned arrivals;

@@ -41,7 +41,7 @@ static void expect_refused(
         fail_msg("\"%s\" does not begin with %s", why.text, begins_with);
 }
 
-PLAIN_CASE(test_required_options_are_enough)
+PLAIN_CASE(test_config_with_only_the_required_options_is_accepted)
 {
     struct postbag_paho_config c = good();
     expect_good(&c);
@@ -59,7 +59,7 @@ PLAIN_CASE(test_missing_required_option_is_refused)
     expect_refused(&c, "client_id:");
 }
 
-PLAIN_CASE(test_will_without_its_topic_is_refused)
+PLAIN_CASE(test_last_will_options_without_will_topic_are_refused)
 {
     struct postbag_paho_config c = good();
     c.will_payload = "gone";
@@ -277,7 +277,7 @@ PLAIN_CASE(test_password_together_with_password_file_is_refused)
     expect_refused(&c, "password_file: cannot be combined with password");
 }
 
-PLAIN_CASE(test_ssl_uri_needs_a_tls_build_and_valid_options)
+PLAIN_CASE(test_ssl_uri_is_accepted_only_in_a_tls_build_with_valid_tls_options)
 {
     struct postbag_paho_config c = good();
     c.uri = "ssl://h:8883";
@@ -350,7 +350,7 @@ PLAIN_CASE(test_newer_struct_is_accepted_if_its_unknown_fields_are_zero)
     expect_good(&c.known);
 }
 
-PLAIN_CASE(test_newer_struct_with_an_unknown_field_set_returns_eversion)
+PLAIN_CASE(test_newer_struct_is_refused_if_an_unknown_field_is_nonzero)
 {
     struct postbag_transport *t = NULL;
     struct newer c = {.known = good(), .unknown = 1};

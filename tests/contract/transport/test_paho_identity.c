@@ -44,7 +44,7 @@ CASE(test_certificate_and_key_may_be_one_file)
     tls_up_again(begin(state, "client-both.pem", NULL));
 }
 
-CASE(test_missing_certificate_is_reported)
+CASE(test_missing_client_certificate_is_reported)
 {
     tls_refused(begin(state, NULL, NULL), "wants a client certificate",
         "cert_file", NULL);
@@ -69,7 +69,7 @@ static const struct broker_options with_certificate_tls12 = {
     .config = "require_certificate true\nuse_identity_as_username true\n",
 };
 
-CASE(test_missing_certificate_is_reported_in_tls_1_2)
+CASE(test_missing_client_certificate_is_reported_in_tls_1_2)
 {
     struct rig *rig = tls_mosquitto(state, &with_certificate_tls12);
     tls_refused(rig, "does it want a client certificate?", "cert_file", NULL);

@@ -62,7 +62,7 @@ CASE(test_wrong_server_name_is_refused)
     tls_refused(rig, "for localhost, not for broker.example", NULL);
 }
 
-CASE(test_address_in_the_certificate_is_accepted)
+CASE(test_certificate_for_the_brokers_ip_address_is_accepted)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-address"});
@@ -70,7 +70,7 @@ CASE(test_address_in_the_certificate_is_accepted)
     tls_up_again(rig);
 }
 
-CASE(test_ipv6_address_in_the_certificate_is_accepted)
+CASE(test_certificate_for_the_brokers_ipv6_address_is_accepted)
 {
     struct rig *rig = tls_mosquitto(
         state, &(struct broker_options){
@@ -114,7 +114,7 @@ CASE(test_server_name_ignores_a_trailing_dot)
     assert_int_equal(broker_count(rig->broker, "sni=localhost"), 1);
 }
 
-CASE(test_address_is_not_sent_as_sni)
+CASE(test_ip_address_is_not_sent_as_sni)
 {
     const char *const settings[] = {"tls=server-address", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -125,7 +125,7 @@ CASE(test_address_is_not_sent_as_sni)
 
 /* ---- chains -------------------------------------------------------------- */
 
-CASE(test_unknown_ca_is_refused_and_named)
+CASE(test_unknown_ca_is_refused_and_the_error_names_it)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = tls_file(rig, "other-ca.pem");
@@ -223,7 +223,7 @@ CASE(test_alpn_is_offered)
     assert_int_equal(broker_count(rig->broker, "alpn=x-amzn-mqtt-ca"), 1);
 }
 
-CASE(test_second_alpn_protocol_can_be_selected)
+CASE(test_broker_can_select_the_second_of_two_offered_alpn_protocols)
 {
     const char *const settings[] = {"tls=server", "alpn=mqtt", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -333,10 +333,10 @@ CASE(test_two_transports_with_the_same_options_connect_at_once)
     rig_free(two);
 }
 
-/* Connects two transports at once, and checks that each uses its own trusted
-   CAs. The second transport trusts a CA that did not sign the broker's
-   certificate. Both connect to an IP address, because with a host name their
-   lookups would finish in an unpredictable order. */
+/* Connects two transports at once, and checks that each uses its own trusted CAs.
+ * The second must fail, because its CA did not sign the broker's certificate.
+ * `host` is an IP address, because two lookups of a host name would finish in an
+ * unpredictable order. */
 static void expect_own_trust(void **state, const char *host)
 {
     struct rig *one = tls_mosquitto(
@@ -412,7 +412,7 @@ CASE(test_ipv6_handshake_of_another_paho_client_is_unaffected)
 
 /* ---- other mistakes ------------------------------------------------------ */
 
-CASE(test_error_for_a_plain_tcp_port_asks_whether_it_speaks_tls)
+CASE(test_error_for_a_plain_tcp_port_suggests_that_the_port_lacks_tls)
 {
     struct rig *rig = rig_fake(NULL);
     *state = rig;

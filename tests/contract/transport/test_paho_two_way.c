@@ -16,9 +16,9 @@
 
 enum { PATIENCE_MS = 10000, LARGE_BYTES = 16 << 20 };
 
-/* While `stalls` is set, a partial write stores its socket in `stalled_fd`.
-   Further writes to that socket fail with EAGAIN.  This keeps Paho in the middle of
-   a packet. */
+/* These let a test stop Paho in the middle of a packet. While `stalls` is set, the
+ * writev below watches for a large packet that is written only in part. It stores
+ * that socket in `stalled_fd`, and makes further writes to it fail with EAGAIN. */
 static atomic_int stalls, stalled_fd = -1;
 
 ssize_t writev(int fd, const struct iovec *parts, int count)
@@ -130,7 +130,7 @@ static void send_retained(struct rig *rig, const char *payload)
     assert_true(recorder_wait(&rig->r, &rig->r.settled, token + 1));
 }
 
-CASE(test_two_way_subscription_marks_retained_replays_and_omits_own_messages)
+CASE(test_two_way_subscription_flags_replays_and_does_not_echo_own_messages)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct postbag_subscription list[] = {

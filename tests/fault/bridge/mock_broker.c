@@ -147,11 +147,13 @@ int mock_step(struct mock_broker *b, unsigned budget)
 
 /* ---- the transport ---- */
 
-/* Opens a connection, and decides which queued replays survive. A replay is a
- * retained message that the broker sends after a SUBSCRIBE. It survives in two
- * cases. With KEEPS_ID, it still carries the hint that marks it as a replay. With
- * HAS_NO_IDS, the broker will not replay the topic again. In other cases it is
- * dropped, because it would look like a new message. */
+/* Opens a connection, and decides what happens to the replays that are still
+ * queued from the previous one. A replay is a retained message that the broker
+ * sends after a SUBSCRIBE. The decision depends on replay_mode:
+ * - KEEPS_ID: they stay, because they are still marked as replays.
+ * - HAS_NO_IDS: they stay, because the broker will not replay their topics again.
+ * - Any other mode: they are dropped, because the relay would mistake them for new
+ *   messages. */
 static int open_link(struct postbag_transport *t,
     const struct postbag_connect *c,
     const struct postbag_transport_events *events)

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* A fixture for tests of the in-memory disk. They write directly to a file that
- * SQLite has opened but never reads, and inspect it after a power cut. */
+/*
+ * A fixture for tests of the in-memory disk. SQLite opens a file on that disk, but
+ * never reads it. A test writes arbitrary bytes to the file through the VFS, and
+ * inspects the file after a power cut.
+ */
 #ifndef POSTBAG_TESTS_MEMDISK_BENCH_H
 #define POSTBAG_TESTS_MEMDISK_BENCH_H
 
@@ -20,7 +23,8 @@ struct bench {
     sqlite3_file *file;
     unsigned char *bytes;
     long len; /* -1 if the file does not exist */
-    /* The calls that the watch callback saw. */
+    /* For each call of the memdisk_watch callback: the kind of disk call, and the
+     * number of unsynced changes at that moment. */
     enum memdisk_call seen[10];
     size_t pending[10];
     int seen_count;

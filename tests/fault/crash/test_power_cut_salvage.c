@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests power cuts during a salvage. With or without its WAL, the new database
- * must either hold all messages and application rows, or refuse to open.
+ * Tests power cuts during a salvage. After a cut, the new database must either
+ * hold all messages and application rows, or refuse to open. This must be true
+ * even if its WAL is deleted.
  */
 #include "power_cut.h"
 
@@ -151,7 +152,7 @@ static void salvage(struct power_cut *c)
     end(&s);
 }
 
-PLAIN_CASE(test_salvaged_database_is_complete_or_does_not_open_after_a_cut)
+PLAIN_CASE(test_power_cut_in_a_salvage_leaves_no_partial_database_that_opens)
 {
     power_cut_prove("F12_salvage", salvage, 5);
 }
@@ -168,7 +169,7 @@ static void into_an_open_one(struct power_cut *c)
     end(&s);
 }
 
-PLAIN_CASE(test_negative_control_detects_an_incomplete_database_that_opens)
+PLAIN_CASE(test_check_fails_if_an_incomplete_database_can_be_opened)
 {
     power_cut_control("F12_salvage", "no_mark", into_an_open_one, APART);
 }

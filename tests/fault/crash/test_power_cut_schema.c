@@ -134,9 +134,11 @@ static void ensure(struct schema_cut *s)
     assert_ok(make_tables(s, s->cut->disk));
 }
 
-/* With an even seed, the database is missing or uses a rollback journal. With an
- * odd seed, it uses a WAL. The application then keeps a connection open, so that
- * closing Postbag's connection does not checkpoint the WAL. */
+/* Creates Postbag's tables while power cuts are simulated. The seed selects the
+ * initial state:
+ * - Even: the database is missing, or uses a rollback journal.
+ * - Odd: the database uses a WAL. The application keeps a connection open, so that
+ *   closing Postbag's connection does not checkpoint the WAL. */
 static void migrate(struct power_cut *c)
 {
     static const char *const modes[] = {NULL, "DELETE", "TRUNCATE"};
@@ -173,7 +175,8 @@ static int run_each(void *ctx, int count, char **values, char **names)
     return sqlite3_exec(ctx, values[0], NULL, NULL, NULL) == SQLITE_OK ? 0 : 1;
 }
 
-/* Creates the same tables, but each in its own transaction. */
+/* A negative control: creates Postbag's tables with one transaction for each, so
+ * that a power cut can leave only some of them. */
 static void one_by_one(struct power_cut *c)
 {
     struct memdisk *other = memdisk_new(1);
@@ -199,8 +202,7 @@ static void one_by_one(struct power_cut *c)
     memdisk_free(other);
 }
 
-PLAIN_CASE(
-    test_power_cut_test_fails_if_tables_are_created_in_separate_transactions)
+PLAIN_CASE(test_check_fails_if_the_tables_are_created_in_separate_transactions)
 {
     power_cut_control("F12_migrate", "no_transaction", one_by_one, APART);
 }

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A model of the back end ("consumer") behind a broker that loses messages after
- * their PUBACK. It follows "Receipts" in docs/wire-format.md. It processes
- * packets after random delays, so the relay's request for a receipt (a
- * "question") can overtake a message. Nothing here runs unless params.loses is
- * set.
+ * Simulates a back end ("consumer") that sends receipts, as described under
+ * "Receipts" in docs/wire-format.md. The broker in front of it loses some messages
+ * after it has acknowledged them.
+ *
+ * The back end processes each packet after a random delay. So the relay's request
+ * for a receipt can overtake a message.
+ *
+ * Only episodes that set params.loses use this back end.
  */
 #ifndef POSTBAG_SIM_BACKEND_H
 #define POSTBAG_SIM_BACKEND_H
@@ -23,7 +26,7 @@ struct queued {
     /* The message's index in model.messages, or -1 for a request for a receipt. */
     int message;
     int64_t seq;
-    /* The JSON of the request, or the message's stream id. */
+    /* For a request, its JSON payload. For a message, its stream id. */
     char text[BACKEND_TEXT];
 };
 
@@ -33,7 +36,8 @@ struct backend {
     int64_t away_until_us;
     char streams[BACKEND_STREAMS][33];
     unsigned stream_count;
-    /* got[seq] has one bit per stream, set if that seq has arrived in it. */
+    /* The messages that the back end has received. Bit i of got[seq] is set if the
+     * message with this seq has arrived under the stream id streams[i]. */
     uint64_t got[MODEL_MESSAGES + 1];
 };
 

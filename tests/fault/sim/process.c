@@ -43,9 +43,10 @@ void process_leave(struct world *w, struct process *before)
 
 /* ---- crashes ---- */
 
-/* Adds one to the crash count of each message whose latest PUBACK went to p. The
- * crash may have come before p saved that PUBACK. The next relay would then
- * conclude that the message was in flight during the crash. */
+/* Counts the crash of process p against each message whose latest PUBACK went to
+ * p. The process may have crashed before it saved that PUBACK. The next relay
+ * would then blame the message for the crash, and the model must allow for
+ * that. */
 static void forget_answers(const struct process *p)
 {
     struct model *model = &p->world->model;
@@ -353,8 +354,9 @@ void process_stop(struct process *p)
     struct process *before = process_enter(p);
     int err;
 
-    /* Close the connection that the invariant checks use. Do it first, because
-     * SQLite checkpoints the WAL when the last connection closes. */
+    /* Close the invariant checks' connection before the process closes its own.
+     * SQLite checkpoints the WAL when the last connection closes, and that last
+     * connection should not be the one of the checks. */
     observer_close(w);
     firmware_forget(p);
     err = p->bag == NULL ? POSTBAG_OK : postbag_stop(p->bag, 300);

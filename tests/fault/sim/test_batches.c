@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Episodes with pipelined keys and with batches. */
+/* Runs simulated episodes in which the relay sends batches, or sends several
+ * messages of a key without waiting (key_order = pipelined). */
 #include "unit.h"
 
 #include "trials.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Each of SQLite's allocations fails in turn. */
+/* Tests how Postbag copes when SQLite runs out of memory. The trials make one of
+ * SQLite's allocations after another fail. */
 #include <sqlite3.h>
 #include <stdio.h>
 

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Makes each SQL statement that the library prepares or runs fail, one per
- * trial. A loop would multiply the trials, so a repeated statement fails only
- * at its first occurrence. A statement counts as repeated if its text, its
- * caller and the statement before it are all the same. With POSTBAG_PROVE=1,
- * every occurrence gets a trial.
+ * Tests how the library handles a failed SQL statement. Each trial makes one
+ * statement fail when it is prepared or run.
+ *
+ * A statement in a loop would need many similar trials. So only its first
+ * occurrence gets a trial. Two occurrences count as the same if they have the same
+ * SQL text, the same caller and the same preceding statement.
+ *
+ * With POSTBAG_PROVE=1, every occurrence gets a trial.
  */
 #include <stdlib.h>
 
@@ -14,8 +17,9 @@
 
 enum { CALLS = 4096 };
 
-/* `called` has a hash for each distinct statement call of this trial. `last` is
- * the hash of the previous statement. */
+/* is_new() uses these to recognize a repeated statement. `called` has a hash for
+ * each distinct occurrence so far in this trial. `last` is the hash of the
+ * previous statement. */
 static uint64_t called[CALLS];
 static size_t called_count;
 static uint64_t last;

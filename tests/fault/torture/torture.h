@@ -1,17 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Injects a failure at each call of a scenario in turn.
+ * Tests that the public functions survive a failure at any point, such as a failed
+ * allocation or an I/O error.
  *
- * In a scenario, firmware or a tool uses some public functions. It has a setup,
- * an action (the "act") and a check. A "trial" is one run of the act in which
- * the k-th call of a kind fails, either once or from then on (injector.h).
+ * A "scenario" calls some public functions as firmware or a tool would. It has a
+ * setup, an action (the "act") and a check.
  *
- * After the act, faults are switched off. Every error must be one that the
- * function documents. No lock may be held, and no change may be half done. A
- * failed act must succeed when it is repeated. A relay must then deliver every
- * message, postbag_admin_verify must find nothing, and nothing may have leaked.
+ * A "trial" runs the act with one injected fault (injector.h). For example, the
+ * third allocation fails, either alone or with all later ones. The next trial
+ * makes a later call fail.
  *
- * Each program runs one group of faults over all scenarios.
+ * After the act, the fault is switched off. The trial passes if:
+ * - each function returned only errors that it documents;
+ * - no lock is held, and no change is half done;
+ * - a failed act succeeds when it is repeated;
+ * - a relay then delivers every message;
+ * - postbag_admin_verify finds no problem, and nothing has leaked.
+ *
+ * Each test program in this folder injects one group of faults, such as disk
+ * errors, into the scenarios.
  */
 #ifndef POSTBAG_TORTURE_TORTURE_H
 #define POSTBAG_TORTURE_TORTURE_H
@@ -31,12 +38,14 @@
 
 enum { IDS = 4, DELIVERIES = 512 };
 
-/* A frame that was sent. */
+/* A message that a relay has sent. The final check compares these records with the
+ * rows in the outbox. */
 struct delivery {
     long long seq;
     char id[40];
     char key[40];
-    /* 1 if the scenario sent it, and 0 if the relay of the final check did. */
+    /* 1 if it was sent during the scenario. 0 if it was sent afterwards, by the
+     * relay that the final check runs. */
     int is_in_act;
 };
 
@@ -58,7 +67,7 @@ struct torture {
     int in_final_check;
     int is_retry;   /* the scenario is being repeated after a failure */
     int is_disk;    /* the injected fault is an I/O error */
-    int is_unknown; /* a COMMIT ended with EIO */
+    int is_unknown; /* a commit gave EIO, so it may or may not have happened */
     struct postbag_id ids[IDS];
     int64_t numbers[4]; /* for the scenario's own use */
     unsigned handled;
@@ -92,13 +101,15 @@ enum scenario_flag {
         1,                  /* skip the final relay and its checks (ending.h) */
     SCENARIO_LOCKS = 2,     /* the scenario may still hold locks after act() */
     SCENARIO_EXCLUSIVE = 4, /* the scenario needs exclusive database access */
-    SCENARIO_NO_IDS = 8,    /* the sent frames do not identify their messages */
-    /* A short run uses this scenario only for failures of SQL statements. */
+    SCENARIO_NO_IDS = 8,    /* the sent messages carry no ids to check */
+    /* The scenario is slow. So a short run (the default, see main.c) injects only
+     * failures of SQL statements into it. */
     SCENARIO_LONG = 16,
-    /* Even in a short run, each of Postbag's allocations is made to fail. */
+    /* A short run normally makes only a sample of Postbag's allocations fail. In
+     * this scenario, each allocation gets a trial. */
     SCENARIO_EACH = 32,
-    /* A short run skips this scenario for failures of SQL statements, because
-     * another scenario runs the same statements. */
+    /* Another scenario runs the same SQL statements. So a short run does not
+     * inject failures of SQL statements into this one. */
     SCENARIO_SAME = 64
 };
 
@@ -112,8 +123,8 @@ extern const struct scenario *const torture_scenarios[];
 #define CALL(t, function, ...) \
     torture_end((t), #function, \
         (torture_begin((t), #function), function(__VA_ARGS__)))
-/* Calls a public function that returns no error code, and records that the tests
- * have called it. */
+/* Calls a public function that returns no error code. The call is recorded,
+ * because a test checks that the scenarios use every public function. */
 #define NOTE(t, function, ...) \
     (torture_begin((t), #function), function(__VA_ARGS__))
 /* Like NOTE, for a function without arguments. */
@@ -147,9 +158,11 @@ extern void (*torture_before)(struct torture *t);
 extern void (*torture_after)(struct torture *t);
 
 /* Runs a scenario once with the fault `fault_spec`, and returns the number of
- * calls that failed. A failed check is recorded in t->wrong. If `fault_spec` is
- * NULL, nothing fails, and the run records which kinds of calls occur
- * (injector_record). */
+ * calls that were made to fail. A failed check is recorded in t->wrong.
+ *
+ * If `fault_spec` is NULL, nothing fails. Such a run records which kinds of calls
+ * the scenario makes (injector_record), so that faults of other kinds can be
+ * skipped. */
 uint64_t torture_trial(struct torture *t, const struct scenario *scenario,
     const struct fault_spec *fault_spec, const struct fault_trigger *when);
 /* Returns 1 if a scenario has called the function. */

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The command postbag-backend, with mosquitto and real gateways."""
+"""Tests the program postbag-backend, with mosquitto and real gateways."""
 import contextlib
 import http.client
 import json
@@ -302,7 +302,7 @@ class Long(Case):
         (sends,), = self.rows(1, "SELECT sends FROM postbag_command")
         self.assertGreater(sends, 1)
 
-    def test_message_with_a_property_paho_refuses_does_not_block_others(self):
+    def test_message_with_a_bom_in_a_property_does_not_block_others(self):
         broker = self.broker()
         worker = self.start("run", broker.uri())
         worker.pause()
@@ -318,7 +318,7 @@ class Long(Case):
         self.assertEqual(self.rows(1, "SELECT payload FROM postbag_dead"),
                          [(b"bom",)])
 
-    def test_invalid_value_of_the_db_option_creates_no_file(self):
+    def test_init_refuses_an_invalid_db_option_and_creates_no_file(self):
         before = set(Path().iterdir())
         for place in "host=127.0.0.1 user=app", "service=prod", "$DB", "":
             for program in ([*PROGRAM, "init", f"--db={place}"], [

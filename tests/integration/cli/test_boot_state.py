@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A device without a battery clock, and with a new machine id at each boot."""
+"""Tests Postbag on a device that forgets things at each boot: its clock has no
+battery, and its machine id changes."""
 import ctypes
 import errno
 import json
@@ -77,8 +78,8 @@ class Clock(ForwardCase):
             self.init()
             self.put_under("plain", None)
             self.put_under("allowed", ALLOW)
-            # With FAIL but no errno, the filter makes adjtimex return 0.  That
-            # result means that the clock is synchronized.
+            # FAIL makes the system call return an errno.  Here that errno is
+            # 0, so adjtimex returns 0, which means "synchronized".
             self.put_under("synchronized", FAIL)
             self.put_under("unreadable", FAIL | errno.EPERM)
             self.put_under("fatal", KILL)

@@ -13,8 +13,9 @@ RULES = ('heat both 1 "" gw/', 'mode in 1 "" gw/')
 
 
 class Habits(Link):
-    # `rename` is a function that changes the Subscription Identifier of each
-    # PUBLISH from the broker. If it returns 0, the identifier is removed.
+    # If set, `rename` is a function that maps the Subscription Identifier of
+    # each PUBLISH from the broker to a new one. A result of 0 removes the
+    # identifier.
     rename = None
     ignores_no_local = replays_nothing = False
 
@@ -80,15 +81,15 @@ class Replays(Case):
         self.cloud.send("gw/heat", "18", retain=1)
         self.assert_crossed(back=[("mode", "auto", 1), ("heat", "18", 1)])
 
-    def test_old_retained_value_without_a_subscription_id_is_not_resent(self):
+    def test_replay_is_ignored_even_if_it_lacks_its_subscription_id(self):
         self.assert_setting_survives(lambda n: 0 if n % 2 else n)
 
-    def test_old_retained_value_with_a_new_subscription_id_is_harmless(self):
+    def test_replay_that_looks_new_does_not_overwrite_a_newer_value(self):
         self.assert_setting_survives(lambda n: n + n % 2,
                                      repeated=[("mode", "auto", 1)])
         self.assert_check(0)
 
-    def test_live_message_is_forwarded_even_with_an_old_subscription_id(self):
+    def test_new_message_is_forwarded_even_if_it_is_marked_as_a_replay(self):
         self.begin()
         far = self.habits(self.upstream, rename=lambda n: n - 1 + n % 2)
         self.cloud.send("gw/mode", "auto", retain=1)
@@ -97,7 +98,7 @@ class Replays(Case):
         self.assert_crossed(back=[("mode", "auto", 1)] * 2)
 
     @LONG
-    def test_old_retained_value_is_recognized_without_subscription_ids(self):
+    def test_replay_is_ignored_if_the_broker_sends_no_subscription_ids(self):
         self.assert_setting_survives(lambda n: 0)
 
 
@@ -118,21 +119,24 @@ class NoReplay(Case):
         self.cloud.send("gw/heat", "answer", retain=1)
         self.assert_crossed(back=[("heat", "answer", 1)])
 
-    def test_remote_value_is_forwarded_after_the_relay_sent_a_backlog(self):
+    def test_remote_value_comes_in_after_a_backlog_went_out_on_its_topic(self):
         self.assert_answer_crosses("123")
 
-    def test_remote_value_is_forwarded_after_a_send_without_an_envelope(self):
+    def test_remote_value_comes_in_after_a_raw_message_went_out(self):
         self.assert_answer_crosses("1", postbag="envelope = raw")
 
-    def test_remote_value_is_forwarded_after_a_backlog_without_envelopes(self):
+    def test_remote_value_comes_in_after_a_raw_backlog_went_out(self):
         self.assert_answer_crosses("123", postbag="envelope = raw")
 
     def confirm(self, waiting, later=()):
-        """Simulates a local device that confirms a value by publishing it
-        back. First the cloud publishes the retained values in `waiting`, while
-        the local broker is unreachable. When that broker is reachable, the
-        cloud publishes those in `later`. Then the device publishes the value
-        18 back. Returns the payloads that the relay forwards upstream."""
+        """Simulates a local device that confirms the value 18 by publishing it
+        back. Returns the payloads that the relay forwards upstream.
+
+        1. The cloud publishes the retained values in `waiting`, while the
+           relay cannot reach the local broker.
+        2. The local broker becomes reachable, and those values arrive.
+        3. The cloud publishes the retained values in `later`.
+        4. The device publishes 18."""
         self.begin()
         near = self.link(self.local)
         near.down()
@@ -151,10 +155,10 @@ class NoReplay(Case):
         self.settle()
         return [one[1] for one in self.cloud.take_news()]
 
-    def test_remote_value_that_arrived_late_can_be_published_back(self):
+    def test_device_can_confirm_a_remote_value_that_an_outage_delayed(self):
         self.assertEqual(self.confirm(["17", "18"]), ["18"])
 
-    def test_remote_value_can_be_published_back_after_a_newer_one_came(self):
+    def test_device_can_confirm_a_remote_value_after_a_newer_one_arrived(self):
         self.assertEqual(self.confirm(["18"], later=["19"]), ["18"])
 
     def begin_with_values(self):
@@ -171,7 +175,7 @@ class NoReplay(Case):
         self.cloud.send("gw/mode", "auto", retain=1)
         self.assert_crossed(back=[("heat", "18", 1), ("mode", "auto", 1)])
 
-    def test_values_published_again_just_after_a_reconnect_are_forwarded(self):
+    def test_values_republished_just_after_a_reconnect_are_forwarded(self):
         far = self.begin_with_values()
         self.store_offline(far, ["99"], 1)
         self.mend(far)
@@ -180,7 +184,7 @@ class NoReplay(Case):
         self.assert_check(0)
 
     @LONG
-    def test_dropping_a_retained_value_that_may_be_new_causes_a_warning(self):
+    def test_relay_warns_if_it_drops_a_retained_value_that_may_be_new(self):
         far = self.begin_with_values()
         self.ok("pause", self.db)
         self.wait_log(self.relays[0], "paused")
@@ -236,7 +240,7 @@ class Echoes(Case):
         self.site.send("heat", "1")
         self.assert_crossed(out=[("gw/heat", "1", 0)])
 
-    def test_remote_message_that_a_local_client_repeats_is_sent_upstream(self):
+    def test_message_that_a_local_client_republishes_goes_back_upstream(self):
         self.begin()
         self.bridge(*RULES)
         for value in "12":
@@ -247,7 +251,7 @@ class Echoes(Case):
 
 
 class Sessions(Case):
-    def test_outbound_only_relay_restores_values_on_a_restarted_broker(self):
+    def test_outbound_relay_resends_retained_values_after_broker_restart(self):
         self.begin()
         self.site.send("heat", "18", retain=1)
         relay = self.forward(filter="heat", local=self.waking(self.local))
@@ -259,7 +263,7 @@ class Sessions(Case):
         self.assertNotIn("may be lost", relay.log_text())
 
     @LONG
-    def test_lost_session_is_noticed_if_the_broker_lowers_the_keep_alive(self):
+    def test_lost_session_is_noticed_even_if_the_broker_caps_keep_alive(self):
         self.begin(upstream=["max_keepalive 120"])
         self.site.send("heat", "18", retain=1)
         relay = self.bridge(*RULES, mqtt="keepalive_s = 300")

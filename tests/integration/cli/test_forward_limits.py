@@ -28,8 +28,8 @@ class Stingy(Link):
     # If true, the next CONNECT gets Clean Start, so the broker drops the
     # session.
     forgets = False
-    # The proxy passes on none of the relay's messages until this many have
-    # arrived.
+    # The proxy holds back the relay's first messages until it has received
+    # this many. They are then all in flight together.
     answers_after = 0
 
     def __init__(self, broker):
@@ -73,7 +73,7 @@ class Case(TwoWayCase):
 
 
 class Grants(Case):
-    def test_messages_come_in_even_if_the_local_broker_refuses_a_filter(self):
+    def test_inbound_forwarding_works_if_a_local_subscription_is_refused(self):
         self.begin()
         near = self.stingy(self.local)
         near.grant = NOT_AUTHORIZED
@@ -105,7 +105,7 @@ class Grants(Case):
                     relay.log_text())
 
     @LONG
-    def test_a_refused_state_topic_is_logged_and_blocks_nothing(self):
+    def test_forwarding_continues_if_the_broker_refuses_the_state_topic(self):
         self.begin()
         near = self.link(self.local)
         near.refusals = {"0": NOT_AUTHORIZED, "1": NOT_AUTHORIZED}
@@ -159,15 +159,17 @@ class WayIn(Case):
                          expected)
 
     def test_a_temporary_refusal_is_retried_up_to_max_attempts(self):
-        """All five messages are in flight together, so "e" is accepted at
-        once. That shows that the topic is allowed, so "d" is dead at its next
-        "not authorized", after only two attempts."""
+        """All five messages are in flight together, so the broker accepts "e"
+        at once. The relay thus learns that the topic is allowed, and blames
+        "not authorized" on the message "d" itself. So "d" becomes dead at its
+        second refusal, while "a" to "c" get three attempts."""
         self.assert_attempts([3, 3, 3, 2], answers_after=5)
 
-    def test_a_probe_uses_an_attempt_if_max_attempts_is_set(self):
-        """With a Receive Maximum of 1, "e" waits behind "d". No accepted
-        message shows that the topic is allowed. So the relay retries "d" as a
-        probe of the topic, until "d" has used all three attempts."""
+    def test_probe_of_a_refused_topic_counts_towards_max_attempts(self):
+        """With a Receive Maximum of 1, "e" waits behind "d". The broker has
+        accepted no message yet, so the whole topic may be forbidden. The relay
+        therefore retries "d" as a probe, until "d" has used all three
+        attempts."""
         self.assert_attempts([3, 3, 3, 3], connack=b"\x21\0\1")
 
     def refuse_the_first(self):
@@ -235,7 +237,7 @@ class WayIn(Case):
 
 class Sessions(Case):
     @LONG
-    def test_relay_resubscribes_if_it_loses_a_session_with_a_full_inbox(self):
+    def test_relay_with_a_full_inbox_resubscribes_after_a_lost_session(self):
         self.begin()
         near, far = self.link(self.local), self.stingy(self.upstream)
         relay = self.bridge("cmd in", local=near.uri(), upstream=far.uri(),
@@ -251,7 +253,7 @@ class Sessions(Case):
         self.cross(self.cloud, "cmd", self.site)
 
     @LONG
-    def test_full_inbox_is_delivered_promptly_after_many_reconnects(self):
+    def test_full_inbox_drains_promptly_even_after_many_reconnects(self):
         self.begin()
         near, far = self.link(self.local), self.link(self.upstream)
         relay = self.bridge("cmd in", local=near.uri(), upstream=far.uri(),
@@ -270,7 +272,7 @@ class Sessions(Case):
                  or "7" in self.site.payloads(), "message 7", 15)
 
     @LONG
-    def test_relay_resubscribes_if_it_loses_a_session_with_a_full_outbox(self):
+    def test_relay_with_a_full_outbox_resubscribes_after_a_lost_session(self):
         self.begin()
         self.ok("pause", self.db)
         near = self.stingy(self.local)
@@ -325,7 +327,7 @@ class Storage(Case):
         self.assert_crossed(on("t", NUMBERS), on("t", NUMBERS))
         self.wait_counters(forward_lost=0, forwards_blocked=0)
 
-    def test_retained_message_and_its_meta_row_are_stored_atomically(self):
+    def test_retained_message_is_not_stored_if_recording_its_value_fails(self):
         self.begin()
         relay = self.bridge("up out", "down in")
         self.spoil("INSERT ON outbox_meta"
@@ -338,7 +340,7 @@ class Storage(Case):
         self.mend()
         self.assert_crossed([("up", "1", 1)], [("down", "2", 1)])
 
-    def test_a_delivery_that_cannot_be_recorded_is_not_repeated(self):
+    def test_message_is_forwarded_once_even_if_marking_it_done_fails(self):
         self.begin()
         near = self.link(self.local)
         relay = self.bridge("cmd in", local=near.uri())
@@ -360,7 +362,7 @@ class Storage(Case):
         self.assert_crossed()
 
     @LONG
-    def test_relay_clears_excess_retained_records_and_resends_the_value(self):
+    def test_too_many_records_of_retained_values_are_cleared_at_start(self):
         records = "FROM outbox_meta WHERE key GLOB 'forward-retained/*'"
         self.begin()
         self.site.send("t", "1", retain=1)

@@ -27,8 +27,9 @@ class Reload(TwoWayCase):
         self.begin()
 
     def connects(self):
-        """Returns how often the relay has connected, as a pair: to the local
-        broker for [forward local], and to the upstream broker."""
+        """Returns two counts of the relay's connections: those that the
+        section [forward local] made to the local broker, and those made to the
+        upstream broker."""
         return (self.local.err().count("-local (p5"),
                 self.upstream.err().count(" as gw "))
 
@@ -58,7 +59,7 @@ class Reload(TwoWayCase):
         self.assertIn("b was taken by another session", relay.log_text())
         self.wait_for_status(forward_sessions_lost=1)
 
-    def test_a_changed_section_leaves_the_other_connections_alone(self):
+    def test_changing_one_forward_section_keeps_the_other_connections(self):
         far = self.waking(self.upstream)
         relay = self.bridge("t both", upstream=far)
         for topic in ("a", "b"):
@@ -101,7 +102,7 @@ class Reload(TwoWayCase):
         self.assertNotRegex(self.upstream.err().split(" as gw ")[-1],
                             "Sending PUBLISH to gw ")
 
-    def test_new_inbound_rule_during_a_connect_gets_a_persistent_session(self):
+    def test_inbound_rule_added_during_connect_gets_a_persistent_session(self):
         far = SlowLink(self.upstream)
         self.addCleanup(far.close)
         parts = {"local": self.waking(self.local), "upstream": far.uri()}
@@ -178,7 +179,7 @@ class Reload(TwoWayCase):
         self.reload(relay, upstream=far, forward=other)
         self.site.until("kept")
 
-    def test_local_broker_outage_is_still_reported_after_engine_restart(self):
+    def test_restarted_engine_still_reports_a_local_broker_outage(self):
         near = self.link(self.local)
         near.down()
         relay = self.launch(local=near.uri())
@@ -218,7 +219,7 @@ class Reload(TwoWayCase):
         self.assertFalse(os.path.exists(self.path("app-a.db")))
 
     @LONG
-    def test_a_reload_of_the_same_file_tries_a_failed_database_again(self):
+    def test_reload_retries_a_database_whose_relay_failed_to_start(self):
         for name in "ab":
             self.ok("init", self.path(f"app-{name}.db"))
         self.ok("dest", "add", self.path("app-b.db"), "cloud")

@@ -39,7 +39,7 @@ class InitSql(RelayCase):
             by_line.execute("ROLLBACK")
             self.assertEqual(dump(by_line), dump(self.connect()))
 
-    def test_a_relay_delivers_from_a_file_that_was_not_in_wal_mode(self):
+    def test_relay_delivers_even_if_the_script_ran_without_wal_mode(self):
         self.db = self.path("app.db")
         self.connect(self.db).executescript(self.ok("init", "--sql"))
         self.put_many(3000)
@@ -60,7 +60,7 @@ class InitSql(RelayCase):
         db.executescript(self.ok("init", "--sql", "--max-payload", "5"))
         self.assertEqual(list(db.iterdump()), before)
 
-    def test_script_fails_on_a_table_name_clash_or_an_incomplete_outbox(self):
+    def test_script_refuses_a_conflicting_table_or_an_incomplete_outbox(self):
         for path, change, name in (
                 (":memory:", "CREATE TABLE Inbox(x)", "Inbox"),
                 (self.db, "DROP TABLE outbox", "outbox_cursor")):
@@ -72,7 +72,7 @@ class InitSql(RelayCase):
                 db.executescript(self.ok("init", "--sql"))
             self.assertEqual(dump(db), before)
 
-    def test_init_with_sql_flag_refuses_other_flags_that_need_a_database(self):
+    def test_the_sql_flag_cannot_be_combined_with_database_flags(self):
         self.refused(USAGE, "no DB", "init", "--sql", self.db)
         for flag in ("--profile=aws", "--dest=a", "--page-size=512",
                      "--prepare=8M", "--single-process", "--sector-padding",

@@ -155,8 +155,8 @@ class Ways(RelayCase):
         wait_for(lambda: "database_damage" in self.findings(), "the repair")
 
     def salvage_of_held_messages(self):
-        # The second destination still needs the messages, so they are not
-        # purged from the table `outbox`.
+        # Add a second destination that has no relay. The messages stay pending
+        # for it, which keeps them in the table `outbox`.
         self.ok("dest", "add", self.db, "cloud")
         self.make_dead()
         self.spoil_table("outbox_held")
@@ -209,15 +209,15 @@ class Ways(RelayCase):
         self.ok("replay", self.db, "--from", "1")
         self.assertEqual(self.status()["held_retry"], 4)
 
-    def test_salvage_lowers_the_seq_in_outbox_overtaken_to_the_log_end(self):
+    def test_salvage_lowers_an_overtaking_seq_that_is_beyond_the_log(self):
         self.insert(column="retain", value=1)
         self.insert(column="retain, priority", value="1, 3")
         self.drain()
-        # outbox_overtaken has the seq of the retained message that overtook an
-        # older one. Pretend that this seq was 99, and that its outbox row was
-        # lost. New messages will reuse the seqs below 99. They would count as
-        # overtaken and lose their RETAIN flag, so salvage must lower the
-        # stored seq.
+        # The second retained message has overtaken the first, and its seq is
+        # stored in outbox_overtaken. Change that seq to 99, as if the end of
+        # the log had been lost. New messages would get seqs below 99, count as
+        # overtaken, and lose their RETAIN flag. To prevent that, the salvage
+        # must lower the stored seq.
         self.sql("UPDATE outbox_overtaken SET seq = 99")
         self.salvage()
         self.assertEqual(self.sql("SELECT seq FROM outbox_overtaken"), [(3,)])

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""`postbag setup` creates a database with pages of 1 KiB. These tests fill a
-small disk with such a database, and check the warning about sector padding."""
+"""Tests databases with pages of 1 KiB, which `postbag setup` creates. Such a
+database must drain after it has filled a small disk. With sector padding, the
+relay must warn that the pages are too small."""
 import unittest
 
 import test_small_disk
@@ -69,7 +70,7 @@ class Padding(BySetup):
         self.assertFalse(self.is_warned(""))
         self.assertTrue(self.is_warned("sector_padding = 1"))
 
-    def test_no_page_size_warning_is_logged_if_init_had_sector_padding(self):
+    def test_database_created_for_padding_causes_no_page_size_warning(self):
         self.db = self.path("padded.db")
         self.ok("init", self.db, "--sector-padding")
         self.setup()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""check, the metrics and the health message report the same problems, also
-after a restart."""
+"""Tests that `postbag check`, the metrics and the health message all report
+the same problems, even after the relay restarts."""
 import json
 import os
 import pathlib
@@ -134,7 +134,7 @@ class Verdict(RelayCase):
         self.start("receipt_topic = gw/r\nraw_topics = gw/raw\n")
         self.wait_for_status(delivered=2, unconfirmed=1, receipts_exempt=1)
 
-    def test_relay_logs_risky_settings_for_command_ids_and_replies(self):
+    def test_relay_warns_about_reused_ids_and_replies_that_need_receipts(self):
         relay = self.start("receipt_topic = gw/r\nreply_topics = gw/res\n"
                            "[consumer a]\nfilter = gw/cmd\n")
         self.command(b'{"id":"door"}\n' * 3)
@@ -145,8 +145,8 @@ class Verdict(RelayCase):
 
     def fill(self, mib, rows):
         """Puts messages until a small disk is full, and runs `postbag check`
-        after each put. Returns the fraction of the puts after which it did not
-        warn."""
+        after each put. Returns how late the check began to warn, as the
+        fraction of the puts that gave no warning."""
         if not CAN_MOUNT:
             self.skipTest("not permitted: mount")
         disk = self.path("disk")

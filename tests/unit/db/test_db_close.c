@@ -96,10 +96,10 @@ PLAIN_CASE(test_close_keeps_the_wal_valid_while_another_connection_is_open)
     assert_int_equal(rows_after("true"), 1);
 }
 
-/* The sync of the database file fails at the close, so the WAL may have the only
- * durable copy of the row. The test then simulates a power cut that undoes the
- * unsynced pages, by copying the backup over the database file. The row must still
- * be readable from the WAL. */
+/* The close fails to sync the database file, so the WAL may hold the only durable
+ * copy of the row. The close must therefore keep the WAL valid. To check that, the
+ * test copies the backup over the database file, as if a power cut had undone the
+ * unsynced pages. The row must still be readable. */
 PLAIN_CASE(test_close_keeps_the_wal_valid_if_the_database_sync_fails)
 {
     for (int is_copied = 0; is_copied <= 1; is_copied++) {
@@ -131,7 +131,7 @@ PLAIN_CASE(test_close_without_a_commit_writes_nothing)
 /* A command handler may keep a prepared statement on Postbag's connection after
  * postbag_close. SQLite then delays the close until that statement is
  * finalized. */
-PLAIN_CASE(test_close_delayed_by_an_open_statement_still_invalidates_the_wal)
+PLAIN_CASE(test_wal_is_invalidated_even_if_an_open_statement_delays_the_close)
 {
     sqlite3_stmt *kept;
 

@@ -130,7 +130,7 @@ CASE(test_error_text_of_an_earlier_call_is_not_reported)
     assert_null(strstr(w->db.fault.text, "nowhere"));
 }
 
-CASE(test_success_leaves_the_last_error_unchanged)
+CASE(test_successful_statement_leaves_the_last_error_unchanged)
 {
     fails(w, "SELECT * FROM nowhere", POSTBAG_ESCHEMA, SQLITE_ERROR);
     assert_ok(postbag__exec(&w->db, "SELECT 1"));

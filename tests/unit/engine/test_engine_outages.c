@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Simulates a day and a month without a network, on the virtual clock. No
- * message has an attempt counted or becomes dead, and all are delivered
- * afterwards. The relay connects as often as the backoff allows.
+ * Simulates outages of a day and of a month, on the virtual clock. An outage must
+ * not use up any message's attempts or make it dead. All messages must be
+ * delivered afterwards. Meanwhile, the relay must try to connect as often as its
+ * backoff allows.
  */
 #include "engine/engine.h"
 

@@ -65,7 +65,8 @@ CASE(test_default_options_are_valid_for_every_profile)
     }
 }
 
-CASE(test_inbound_transport_is_unused_if_the_profile_allows_one_connection)
+CASE(
+    test_profile_that_allows_only_one_connection_disables_the_inbound_transport)
 {
     struct fake_transport *inbound = fake_transport_new();
     unsigned destroyed = 0;

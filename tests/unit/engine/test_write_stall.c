@@ -25,8 +25,7 @@ PLAIN_CASE(test_locked_database_is_reported_once_after_five_seconds)
         WRITE_STALL_SAME);
 }
 
-PLAIN_CASE(
-    test_brief_database_locks_between_commits_are_not_reported_as_a_stall)
+PLAIN_CASE(test_briefly_locked_database_is_not_reported_as_a_stall)
 {
     struct write_stall s = {0};
 

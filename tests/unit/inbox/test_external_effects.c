@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests the patterns of docs/commands.md for effects outside the database, which a
- * rollback cannot undo. Each test interrupts one pattern and restarts it. The test
- * then shows that, without the pattern, the effect is repeated or lost.
+ * Tests the patterns in docs/commands.md that make an effect outside the database
+ * happen once. A rollback cannot undo such an effect.
+ *
+ * Each test interrupts an application that follows one pattern, and lets it try
+ * again. For comparison, the test then shows that the effect is repeated or lost
+ * without the pattern.
  */
 #include "inbox_world.h"
 

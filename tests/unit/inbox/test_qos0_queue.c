@@ -102,7 +102,7 @@ static int deliver_id(
     return deliver_frame(d, &f);
 }
 
-CASE(test_commands_beyond_a_mebibyte_of_queue_are_lost_and_counted)
+CASE(test_commands_that_do_not_fit_in_the_1_mib_queue_are_counted_as_lost)
 {
     struct engine_fixture *d = *state;
 
@@ -136,7 +136,7 @@ CASE(test_time_in_the_queue_counts_towards_the_expiry_of_a_command)
     assert_has(lines, "it expired before it could be stored");
 }
 
-CASE(test_closing_stores_queued_commands_that_fit_and_logs_the_rest)
+CASE(test_closing_the_engine_stores_the_queued_commands_that_fit_in_the_inbox)
 {
     struct engine_fixture *d = open_full(state);
 

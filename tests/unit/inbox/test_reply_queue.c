@@ -91,9 +91,9 @@ CASE(test_engine_without_consumers_sends_waiting_replies_once_they_fit)
 }
 
 /*
- * Stores two replies that wait for room in the outbox. Their topics are marked as
- * not yet checked, as if plain SQL had stored them. So the engine's option
- * reply_topics decides whether they are sent.
+ * Stores two replies that wait for room in the outbox. Clears their column
+ * is_allowed, as if plain SQL had stored them. The engine must therefore check
+ * their topics against its option reply_topics before it sends them.
  */
 static void keep_unchecked(struct engine_fixture *d)
 {
@@ -114,11 +114,11 @@ CASE(test_waiting_reply_to_a_forbidden_topic_is_dropped_and_logged)
 }
 
 /*
- * This engine's reply_topics forbids the topics of the two waiting replies. The
- * engine must keep them anyway. Their consumer runs in another engine, whose
- * reply_topics may allow those topics.
+ * This engine's reply_topics forbids the topics of the two waiting replies. But
+ * the replies belong to a consumer in another engine, whose reply_topics may allow
+ * them. So this engine must not drop them.
  */
-CASE(test_engine_without_consumers_keeps_replies_that_its_reply_topics_forbids)
+CASE(test_engine_without_consumers_does_not_drop_replies_to_forbidden_topics)
 {
     fill_outbox(d);
     open_engine(d);
@@ -184,14 +184,14 @@ CASE(test_postbag_reply_or_keep_fails_outside_a_transaction)
 }
 
 /*
- * A reply to a cloud service (here an RPC response) waits without a priority, and
- * becomes urgent when it moves to the outbox. Even so, it must overtake a bulk
- * reply that is also waiting for room.
+ * A reply to a cloud service (here an RPC response) becomes urgent only when it
+ * moves to the outbox. While it waits for room, it has no priority. It must still
+ * overtake an older bulk reply that is waiting too.
  */
 CASE(test_reply_to_a_cloud_service_overtakes_waiting_bulk_replies)
 {
     fill_outbox(d);
-    /* The outbox then has room for an urgent message, but not for bulk. */
+    /* Raise the limit, so that an urgent message fits but bulk does not. */
     d->c.max_rows = 9;
     open_with_consumer(d, "cmd/#", NULL);
     keep("re/1", 1);
@@ -221,7 +221,7 @@ CASE(test_many_replies_that_wait_for_room_are_sent_in_order)
         assert_int_equal(strtol(d->out->sent[8 + i].topic + 3, NULL, 10), i);
 }
 
-CASE(test_waiting_replies_to_repeated_commands_fill_at_most_half_of_the_inbox)
+CASE(test_replies_to_duplicate_commands_cannot_fill_the_inbox)
 {
     static const char zeros[300];
     const struct postbag_message m = {

@@ -132,17 +132,19 @@ CASE(test_link_backoff_uses_its_whole_range)
         sim_pass_ms(&w->sim, 1);
         (void)step(w);
         (void)next_try(w);
-        /* After the second failure, the backoff is at most 2 * BASE_MS.  If the
-         * random source fails, the wait is in the middle of its range. */
+        /* After the second failure, the backoff is at most 2 * BASE_MS. If the
+         * port gives no random bytes, the link waits about half of that. */
         assert_in_range(next_try(w), 2 * BASE_MS * all[i].part / 10,
             2 * BASE_MS * all[i].part / 10 + (all[i].err != 0) * 101);
     }
 }
 
-/* Lets three connects fail and the fourth succeed.  Then loses the link after
- * life_ms.  was_used says that a message was sent on the link.  `proved` says that
- * the broker answered a message.  Returns the link's failure count, which
- * determines the next backoff. */
+/* Returns the link's failure count, which determines the next backoff, after this
+ * sequence: three connects fail, the fourth succeeds, and the link is lost life_ms
+ * later.
+ *
+ * Set was_used to simulate that a message was sent on the link. Set `proved` to
+ * simulate that the broker answered a message. */
 static uint32_t failures_after(
     struct link_fixture *w, int64_t life_ms, int was_used, int proved)
 {
@@ -163,7 +165,7 @@ static uint32_t failures_after(
     return w->l.failures;
 }
 
-CASE(test_backoff_reset_after_sending_needs_a_stable_link_and_a_broker_answer)
+CASE(test_used_link_resets_its_backoff_only_if_it_was_stable_and_got_an_answer)
 {
     assert_int_equal(failures_after(w, STABLE_MS, 1, 1), 1);
     assert_int_equal(failures_after(w, STABLE_MS - 1, 1, 1), 4);
@@ -188,8 +190,8 @@ CASE(test_lowering_the_failure_count_shortens_the_backoff)
     assert_int_equal(w->l.next_us - w->sim.mono_us, 2 * BASE_MS * 1000);
     assert_has(w->log, "next try in 2000 ms");
     assert_int_equal(wait_after(w, 1000, POSTBAG_ELINK, 0), 4 * BASE_MS);
-    /* A request to lower the failure count to 9, which is above the current count,
-     * must not lengthen the wait. */
+    /* The failure count is already below 9. So a request to lower it to 9 must
+     * leave the wait unchanged. */
     postbag__link_ease(&w->l, w->sim.mono_us, 9, "eased");
     assert_int_equal(w->l.next_us - w->sim.mono_us, 4 * BASE_MS * 1000);
 }
@@ -202,7 +204,7 @@ CASE(test_backoff_after_a_quota_error_cannot_be_shortened)
     assert_int_equal(w->l.next_us - w->sim.mono_us, SLOW_MS * 1000);
 }
 
-CASE(test_failure_count_is_lowered_only_while_the_link_is_waiting)
+CASE(test_failure_count_can_be_lowered_only_during_a_backoff)
 {
     int64_t next_us;
 
@@ -237,7 +239,7 @@ CASE(test_link_waits_after_a_refused_connect)
     assert_int_equal(w->l.state, LINK_WAITING);
 }
 
-CASE(test_loss_right_after_connecting_is_reported_as_link_down)
+CASE(test_link_reports_a_connection_that_is_lost_right_after_connecting)
 {
     postbag__link_start(&w->l, w->sim.mono_us);
     (void)step(w);
@@ -271,7 +273,7 @@ CASE(test_connection_number_skips_values_whose_low_16_bits_are_zero)
     assert_int_equal(w->t->connect.generation, 0x10001);
 }
 
-CASE(test_link_aborts_on_a_reported_failure_only_if_it_is_connected)
+CASE(test_reporting_a_failure_aborts_the_link_only_if_it_is_connected)
 {
     postbag__link_fail(&w->l, w->sim.mono_us, "x");
     assert_int_equal(w->l.state, LINK_OFF);

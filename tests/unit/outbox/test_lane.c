@@ -93,9 +93,9 @@ CASE(test_settled_rows_are_counted_by_their_outcome)
     assert_int_equal(l->gain.passed, 1);
 }
 
-/* `gain` collects the ledger changes that are not yet saved. Its array `replaced`
- * gets one range of seqs for each series of consecutive coalesced rows. When the
- * array is full, further coalesced rows extend its last range. */
+/* The lane's field `gain` collects the ledger changes that are not yet saved. Each
+ * run of consecutive coalesced rows is stored as one range of seqs in
+ * gain.replaced. When that array is full, later runs extend its last range. */
 CASE(test_each_run_of_coalesced_rows_is_recorded_as_its_own_range)
 {
     enum { LAST = POSTBAG__LANE_RANGES - 1 };
@@ -124,7 +124,7 @@ CASE(test_settled_row_is_not_counted_until_the_cursor_passes_it)
     assert_int_equal(l->gain.rows, 0);
 }
 
-CASE(test_lane_release_resets_rows_in_flight_to_ready_but_keeps_settled_rows)
+CASE(test_releasing_a_lane_makes_its_rows_in_flight_ready_again)
 {
     for (int64_t seq = 101; seq <= 103; seq++)
         postbag__lane_push(l, seq, 10, 0)->state = ENTRY_FLYING;
@@ -359,8 +359,9 @@ CASE(test_lane_reports_whether_a_key_has_an_older_unsettled_row)
     assert_int_equal(postbag__lane_has_older(l, 2), 0);
 }
 
-/* An entry in outbox_lost has only one reason. So the lane cannot drop an
- * expired row while it has an unsaved range of damaged rows. */
+/* The lane collects dropped rows in one range, which it later saves as an entry of
+ * outbox_lost. An entry has only one reason. So the lane cannot drop an expired
+ * row until it has saved its range of damaged rows. */
 CASE(test_damaged_and_expired_rows_do_not_share_a_range_of_lost_rows)
 {
     for (int64_t seq = 101; seq <= 103; seq++)

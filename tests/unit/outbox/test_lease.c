@@ -124,10 +124,10 @@ CASE(test_owner_from_an_earlier_boot_is_replaced_even_if_lock_files_fail)
     assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-/* The stored lease is from another boot, but relay `a` holds the lock file.
- * Relay `b` must conclude that `a` is about to take the lease. If `b` also took
- * the lease, both relays would send until one of them wrote to the database and
- * so learned that it was replaced. */
+/* The stored lease is from another boot, so its owner is dead. But relay `a` holds
+ * the lock file, which means that `a` is about to take the lease. So relay `b`
+ * must wait. If both took the lease, both would send, until the replaced one
+ * noticed the takeover at its next write to the database. */
 CASE(test_standby_does_not_take_over_at_once_while_the_lock_file_is_held)
 {
     store_lease_of_another_boot(p);
@@ -307,7 +307,7 @@ CASE(test_replaced_owner_can_take_over_again)
     assert_int_equal(saved_cursor(p), 1);
 }
 
-CASE(test_idle_new_owner_takes_the_lock_file_that_the_old_owner_releases)
+CASE(test_new_owner_takes_the_released_lock_file_even_while_it_is_idle)
 {
     p->b.out->auto_settle = 1;
     relay_put(&p->a, "t", 1);
@@ -373,7 +373,7 @@ CASE(test_transaction_holds_the_in_process_writer_lock_until_it_ends)
     assert_nothing_held(p);
 }
 
-CASE(test_failed_begin_leaves_no_transaction_open_and_no_lock_held)
+CASE(test_transaction_that_fails_to_begin_leaves_no_lock_held)
 {
     struct lease *l = &p->a.e.lease;
 
@@ -392,7 +392,7 @@ static int commit_other_writer(void *db, int earlier_calls)
     return earlier_calls == 0;
 }
 
-CASE(test_begin_fails_if_a_takeover_commits_while_it_waits_for_the_write_lock)
+CASE(test_owner_that_is_replaced_while_waiting_for_the_write_lock_cannot_write)
 {
     struct sqlite3 *engine = p->a.e.db.handle;
 

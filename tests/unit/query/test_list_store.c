@@ -224,7 +224,7 @@ static int keep_reason(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-PLAIN_CASE(test_show_row_gives_the_reason_why_a_row_was_dropped)
+PLAIN_CASE(test_details_of_a_dropped_row_include_the_reason)
 {
     static const struct {
         const char *dest;
@@ -247,7 +247,7 @@ PLAIN_CASE(test_show_row_gives_the_reason_why_a_row_was_dropped)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_show_row_agrees_with_the_status_view_for_every_row)
+PLAIN_CASE(test_details_of_every_row_agree_with_the_status_view)
 {
     static const char *const dests[] = {"main", "cloud"};
     struct temp_db t;
@@ -296,7 +296,7 @@ static int keep_payload(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-PLAIN_CASE(test_show_row_finds_a_row_that_is_published_dead_or_passed)
+PLAIN_CASE(test_published_dead_and_passed_rows_can_each_be_shown)
 {
     struct temp_db t;
     struct postbag_id id = {.b = {1}};

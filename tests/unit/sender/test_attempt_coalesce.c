@@ -63,8 +63,9 @@ CASE(test_only_the_last_value_put_offline_is_sent)
 {
     struct relay *r = bench_up(b);
 
-    /* Send one message first. With it, the relay also reserves the next seqs for
-     * sending, before their rows are put. */
+    /* Send one message first. That makes the relay reserve a range of seqs for
+     * sending, including seqs that no row has yet. The later values must coalesce
+     * despite that reservation. */
     r->out->auto_settle = 1;
     put(b, "first", "", "");
     relay_run_ms(r, 5000);
@@ -102,9 +103,9 @@ CASE(test_value_in_flight_is_not_replaced)
     expect_balance(b);
 }
 
-/* A row that was reserved for sending stays in the outbox when a newer value
- * replaces it. Its state must be "dropped". This must also hold when the relay
- * moves its cursor past two such rows in one save. */
+/* When a newer value replaces a reserved row, that row stays in the outbox.
+ * outbox_status must show it as "dropped". The test replaces two such rows, and
+ * the relay moves its cursor past both in one save. */
 CASE(test_replaced_rows_that_were_reserved_are_shown_as_dropped)
 {
     struct relay *r = bench_up(b);
@@ -275,8 +276,8 @@ CASE(test_value_refused_twice_is_replaced_by_a_newer_value)
 }
 
 /*
- * The row is for another destination, so this relay skips it as "passed". A newer
- * value then replaces it. The ledger must still count it once.
+ * The row "a" is for another destination, so this relay skips it as "passed". The
+ * newer value "b" then replaces it. The ledger must count "a" only once.
  */
 CASE(test_replaced_row_of_another_destination_is_counted_once)
 {

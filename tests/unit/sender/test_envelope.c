@@ -46,7 +46,7 @@ CASE(test_mqtt5_sends_the_attributes_as_user_properties)
     assert_int_equal(p->f.is_text, 0);
 }
 
-CASE(test_row_with_only_topic_and_payload_gets_required_attributes_on_mqtt5)
+CASE(test_minimal_row_gets_the_required_cloudevents_attributes_on_mqtt5)
 {
     build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', 'text'");
     assert_string_equal(properties(p),
@@ -91,8 +91,8 @@ CASE(test_time_header_overrides_the_put_time_on_mqtt5)
 }
 
 /* Builds the frame of a row that was put during boot 7, before the clock was set.
- * `boot` and wall_ms describe the present.  Returns the first property whose name
- * starts with "time". */
+ * `boot` and wall_ms are the boot id and the wall clock when the frame is built.
+ * Returns the property `time`, or else `timequality`, as "name=value". */
 static const char *time_of_old_row(
     struct envelope_fixture *p, int boot, int64_t wall_ms, const char *headers)
 {

@@ -36,9 +36,11 @@ static void check_head(struct bench *b, int bad, int most_s)
     relay_put(r, "bad", bad);
     relay_put(r, "good", 100);
     assert_true(seconds_to_finish(b, 100, bad) < most_s);
-    /* The limit is the first connection, plus two that end with a full window in
-     * flight, plus four per bad message. A bad message ends three connections while
-     * it is sent alone, and a fourth when it is retried as a suspect. */
+    /* The relay may need these connections, and no more:
+     * - the first one;
+     * - two that the broker ends while a full window is in flight;
+     * - four per bad message: it ends three connections in which it is sent alone,
+     *   and a fourth when it is retried as a suspect. */
     assert_true(r->out->connects <= 1u + 2 + 4 * (unsigned)bad);
 }
 
@@ -52,8 +54,9 @@ CASE(test_three_poison_messages_delay_a_backlog_by_under_a_minute)
     check_head(b, 3, 60);
 }
 
-/* Ten bad messages in a row look like a broker that ends every connection.  So the
- * reconnect backoff grows to its maximum until a message is accepted. */
+/* With ten bad messages in a row, the broker seems to end every connection. So the
+ * reconnect backoff grows to its maximum, and stays there until the broker accepts
+ * a message. */
 CASE(test_ten_poison_messages_delay_a_backlog_by_under_47_minutes)
 {
     check_head(b, 10, 2800);

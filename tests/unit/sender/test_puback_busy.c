@@ -100,7 +100,7 @@ static struct relay *sending_held(struct bench *b, size_t n)
     return r;
 }
 
-CASE(test_retried_row_is_not_resent_while_its_result_waits_for_the_write_lock)
+CASE(test_held_row_is_not_resent_while_the_relay_waits_to_save_its_result)
 {
     static const int reasons[] = {0, REFUSED, TOO_LARGE};
     struct relay *r = sending_held(b, 3);
@@ -148,10 +148,11 @@ CASE(test_refused_row_is_not_resent_while_the_database_is_locked)
     assert_int_equal(postbag__sender_status(r->sender).in_flight, 0);
 }
 
-/* Three PUBACKs arrive while another writer locks the database, and then the link
- * is lost.  The PUBACKs of u1 and u2 need no write, so those rows count as
- * delivered.  The PUBACK of the held row t1 needs a write, so t1 is sent again. */
-CASE(test_row_is_resent_if_the_link_is_lost_while_its_puback_waits_for_the_lock)
+/* Three PUBACKs arrive while another writer locks the database. Then the link is
+ * lost. The relay can handle the PUBACKs of u1 and u2 without writing, so it does
+ * not resend those rows. But t1 is a held row, whose delivery must be written to
+ * the database. That write never happened, so t1 is sent again. */
+CASE(test_held_row_is_resent_if_the_link_is_lost_before_its_puback_is_saved)
 {
     struct relay *r = sending_held(b, 1);
 

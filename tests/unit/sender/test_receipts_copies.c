@@ -29,10 +29,10 @@ static void restore(struct bench *b, sqlite3 *backup)
     assert_int_equal(sqlite3_close(backup), SQLITE_OK);
 }
 
-/* Restores the backup and puts new rows. They reuse the seqs 1 to 100, which
- * the consumer has already seen on the old rows. The first copy of each new row
- * is lost before it reaches the consumer. Asserts that the relay resends the
- * new rows, instead of treating them as confirmed. */
+/* Restores the backup and puts 150 new rows. The first 100 get seqs that the
+ * consumer has already received with the old rows. The first send of each new row
+ * is lost on the way to the consumer. Asserts that the relay resends all new rows,
+ * instead of treating the reused seqs as confirmed. */
 static void assert_new_rows_arrive(struct bench *b, sqlite3 *backup)
 {
     struct relay *r = next_relay(b);
@@ -47,7 +47,7 @@ static void assert_new_rows_arrive(struct bench *b, sqlite3 *backup)
     assert_int_equal(count_of("got WHERE topic GLOB 'new*'"), 150);
 }
 
-CASE(test_old_receipts_confirm_no_new_row_after_a_restore)
+CASE(test_receipts_from_before_a_restore_do_not_confirm_new_rows)
 {
     struct relay *r = bench_up(b);
     sqlite3 *backup = back_up(b);
@@ -70,7 +70,7 @@ CASE(test_new_rows_arrive_after_restoring_a_backup_made_with_receipts_off)
     assert_new_rows_arrive(b, backup);
 }
 
-CASE(test_receipt_for_an_old_row_does_not_confirm_a_held_row_with_its_seq)
+CASE(test_held_row_that_reuses_a_seq_after_a_restore_needs_its_own_receipt)
 {
     struct relay *r;
     sqlite3 *backup;
@@ -96,7 +96,7 @@ CASE(test_receipt_for_an_old_row_does_not_confirm_a_held_row_with_its_seq)
 
 /* The SQL below imitates a run of release 0.2.0.  That release takes the lease and
  * moves the cursors, but does not record under which stream it sent the rows. */
-CASE(test_rows_sent_by_an_older_release_after_a_restore_need_new_receipts)
+CASE(test_old_receipts_do_not_confirm_rows_that_an_older_release_sent)
 {
     struct relay *r = bench_up(b);
     sqlite3 *backup = back_up(b);

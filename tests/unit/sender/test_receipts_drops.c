@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Receipts together with coalescing, expiry and drop_oldest. */
+/* Tests what happens to unconfirmed messages under the rules that drop messages:
+ * coalescing, expiry and drop_oldest. */
 #include "mock_consumer.h"
 #include "outbox/limit_store.h"
 #include "recovery/released_limits.h"
@@ -21,7 +22,8 @@ static const char *losses(struct bench *b)
 }
 
 /*
- * Puts and delivers enough other rows for the purge to delete the older ones.
+ * Puts and delivers 600 rows on another topic. That is enough to make the relay
+ * purge the earlier rows from the log.
  */
 static void put_other_rows(struct relay *r)
 {
@@ -48,7 +50,7 @@ static struct relay *lose_open(struct bench *b)
     return r;
 }
 
-CASE(test_lost_value_is_not_resent_once_a_newer_value_has_replaced_it)
+CASE(test_unconfirmed_value_is_not_resent_after_a_newer_value_replaces_it)
 {
     struct relay *r = lose_open(*state);
 
@@ -59,7 +61,7 @@ CASE(test_lost_value_is_not_resent_once_a_newer_value_has_replaced_it)
     assert_string_equal(losses(*state), "coalesced|1|9");
 }
 
-CASE(test_lost_value_stays_replaced_even_after_the_newer_value_is_purged)
+CASE(test_replaced_value_is_not_resent_even_after_the_newer_value_is_purged)
 {
     struct relay *r = lose_open(*state);
 
@@ -73,7 +75,7 @@ CASE(test_lost_value_stays_replaced_even_after_the_newer_value_is_purged)
 }
 
 CASE_OF(set_up, tear_down, struct bench *b,
-    test_a_lost_value_is_resent_if_no_newer_value_replaces_it)
+    test_unconfirmed_value_is_resent_if_no_newer_value_replaces_it)
 {
     struct relay *r = lose_open(b);
 
@@ -86,7 +88,7 @@ CASE_OF(set_up, tear_down, struct bench *b,
     assert_string_equal(losses(b), "");
 }
 
-CASE(test_replaced_value_is_not_resent_when_receipts_are_turned_off)
+CASE(test_turning_receipts_off_does_not_resend_a_replaced_value)
 {
     struct relay *r = lose_open(*state);
 
@@ -98,7 +100,7 @@ CASE(test_replaced_value_is_not_resent_when_receipts_are_turned_off)
     assert_string_equal(losses(*state), "coalesced|1|9");
 }
 
-CASE(test_new_value_replaces_a_value_being_resent_after_receipts_are_turned_off)
+CASE(test_unconfirmed_value_can_still_be_replaced_after_receipts_are_turned_off)
 {
     struct relay *r;
 

@@ -164,8 +164,8 @@ CASE(test_rows_for_another_destination_are_skipped)
         "4|4|2|2");
 }
 
-/* Whoever deletes an unsent row is responsible for counting it in the ledger.  If
- * the relay counted the missing row too, it would be counted twice. */
+/* Whoever deletes an unsent row must count it in the ledger. So the relay must not
+ * count a missing row, or that row would be counted twice. */
 CASE(test_deleted_row_is_skipped_without_being_counted)
 {
     struct relay *r;
@@ -212,9 +212,10 @@ CASE(test_rows_are_sent_without_a_sync_if_skip_sync_before_send_is_set)
 }
 
 /*
- * Sends one row that is already marked as durable.  Returns 1 if the relay synced
- * the database nevertheless.  Such a sync is detected by the next row, which then
- * becomes durable too.
+ * Sends one row, and returns 1 if the relay synced the database in that step. The
+ * row is marked as durable beforehand, so the row itself gives no reason to sync.
+ * To detect a sync, the outbox holds one more row, which only a sync makes
+ * durable.
  */
 static int send_syncs(struct relay *r)
 {
@@ -232,7 +233,7 @@ static int send_syncs(struct relay *r)
 /* With receipts, the relay syncs each reservation before it sends the reserved
  * rows.  If a power cut undid a reservation, its unconfirmed rows would look
  * unsent, and overflow = drop_oldest could drop them. */
-CASE(test_each_reservation_is_synced_once_with_receipts)
+CASE(test_each_reservation_is_synced_once_if_receipts_are_on)
 {
     b->r.out->link.receive_max = 1;
     b->r.options.window = 16; /* so a reservation covers 33 rows */
@@ -250,10 +251,10 @@ CASE_WITH(bench_set_up, bench_tear_down,
     struct bench *b = *state;
 
     b->r.options.skip_sync_before_send = 1;
-    test_each_reservation_is_synced_once_with_receipts(state);
+    test_each_reservation_is_synced_once_if_receipts_are_on(state);
 }
 
-CASE(test_a_reservation_needs_no_sync_without_receipts)
+CASE(test_reservation_is_not_synced_if_receipts_are_off)
 {
     b->r.out->link.receive_max = 1;
     assert_false(send_syncs(bench_up(b)));
