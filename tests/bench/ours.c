@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Postbag as the system under test. It accepts any of its options as NAME=VALUE.
+ * Lets the benchmark measure Postbag. Any Postbag option can be given as
+ * NAME=VALUE. The benchmark can choose between two systems:
  *
- * `postbag` runs as in a firmware, with its own thread, Paho and a broker. With
- * commands=1, each handled command counts as a PUBACK.
- *
- * `stepped` gives the same counts in every run. It steps the engine after each
- * commit, against the mocks of sink.h. With offline=1 it never connects.
+ * - `postbag` runs as in a firmware, with its own thread, Paho and a broker. With
+ *   commands=1, it receives commands, and the benchmark counts each handled command
+ *   as it would count a PUBACK.
+ * - `stepped` has no thread, so that its counts are the same in every run. It calls
+ *   postbag_step after each commit, and uses the mock port and transport of sink.h.
+ *   With offline=1, it never connects.
  *
  * sqlite_version=N overrides the SQLite version that Postbag sees.
  */

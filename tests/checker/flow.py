@@ -33,7 +33,8 @@ TURNOVER = 10
 MIXED = (100, 4000, 60000, 500000)
 MAX_PAYLOAD = 512 * 1024
 TOPIC = "gw/flow"
-DIGITS = 8  # a payload starts with its number
+# Each payload starts with its message's number, which has this many digits.
+DIGITS = 8
 # Small messages are put together, in one transaction or one `postbag put`, up
 # to this many bytes.
 BATCH_BYTES = {"sql": 16000, "cli": 64000}
@@ -99,7 +100,8 @@ class Writer:
 
     def __init__(self, gateway, case):
         self.gateway, self.case = gateway, case
-        self.accepted = set()  # (number, size)
+        # The (number, payload size) of each message that the outbox accepted.
+        self.accepted = set()
         self.bytes = 0
         self.refusal = None
         self._rng = random.Random(rig.SEED)

@@ -123,8 +123,8 @@ class ForwardWorld(SuiteWorld):
                     "client_id": section.name,
                     "mqtt_version": self.plan.versions[LOCAL],
                     "topic": list(section.rules),
-                    # Either value must work, because all messages here have
-                    # QoS 1.
+                    # drop_qos0 must make no difference, because all messages
+                    # here have QoS 1. So try both values.
                     "drop_qos0": self.plan.seed % 2,
                     "mark_incoming": int(self.plan.seed % 4 == 3),
                     "retain": "yes" if section.retain else "no",
@@ -144,7 +144,7 @@ class ForwardWorld(SuiteWorld):
         self.local_proxy.is_up = True
         super().heal()
 
-    # Events of the plan: each public method carries out the event of its name.
+    # Each public method below carries out the plan's event of the same name.
 
     def publish(self, _, side, count, retained, seed):
         rng = random.Random(seed)
@@ -197,15 +197,15 @@ class ForwardWorld(SuiteWorld):
         if not relay.is_running() or relay.was_standby:
             self.reload(relay, "restart", {})
             return
-        # Send SIGHUP directly. self.reload() would cut the connection to the
-        # remote broker, but here the relay must decide which connections to
-        # end.
+        # Send SIGHUP directly instead of calling self.reload(), which would
+        # cut the connection to the remote broker. The relay itself must decide
+        # which connections to end.
         relay.configure(relay.chosen)
         count = self.notifications.reloads
         relay.process.signal(signal.SIGHUP)
         rig.wait_for(lambda: self.notifications.reloads > count, "a reload")
 
-    # What the checker observes, as input for the rules
+    # The methods below collect what happened, so that the rules can check it.
 
     def view(self):
         history = self.history

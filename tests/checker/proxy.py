@@ -118,8 +118,9 @@ class Proxy(faultproxy.Proxy):
         # filter).
         self.filters = set()
         self.closed_at = []  # when each connection ended
-        # Set if a connection ended so early that the relay may have missed a
-        # CONNACK that reported no session.
+        # Set if a connection ended so early that the relay may not have read
+        # the CONNACK. If that CONNACK reported no session, the relay then does
+        # not know that the broker has lost its data.
         self.failed_first_connect = False
         # Whether the relay may end its session by connecting with Clean Start.
         self.may_end_session = False

@@ -66,7 +66,7 @@ class Forwarding(Case):
                           in ("up/a", "up/b", "b")], ["x/up/a", "y/up/b", "b"])
         self.assertIsNone(section.cross(REMOTE, "x/up/a"))
 
-    def test_message_must_be_forwarded_if_there_was_a_subscription(self):
+    def test_message_must_be_forwarded_if_the_relay_had_subscribed_to_it(self):
         self.publish(REMOTE, "gw/down/a", filters=frozenset())
         self.expect()
         one = self.publish(REMOTE, "gw/down/a")
@@ -76,7 +76,7 @@ class Forwarding(Case):
         send.acked = False
         self.expect("lost")
 
-    def test_broker_data_loss_does_not_excuse_losing_an_outbox_message(self):
+    def test_outbox_message_must_arrive_even_if_a_broker_lost_its_data(self):
         one = self.publish(LOCAL, "up/a")
         self.history.wipes[LOCAL].append(self.tick())
         self.expect()
@@ -149,7 +149,7 @@ class Forwarding(Case):
         self.history.breaks[REMOTE].append(first.at)
         self.expect()
 
-    def test_duplicate_outbox_row_is_allowed_only_after_local_disconnect(self):
+    def test_message_may_be_stored_twice_only_if_the_local_link_broke(self):
         one = self.publish(LOCAL, "up/a")
         for _ in range(2):
             self.store("gw/up/a", one.payload)
@@ -181,7 +181,7 @@ class Forwarding(Case):
         self.assertFalse(forward_model.resent(view, send.at))
         self.assertTrue(forward_model.resent(view, send.at - 1))
 
-    def test_relay_must_resend_a_retained_value_if_it_saw_the_data_loss(self):
+    def test_retained_value_must_be_resent_if_a_connack_shows_data_loss(self):
         one = self.publish(LOCAL, "up/a", retain=True)
         self.history.wipes[REMOTE].append(self.tick())
         values = [{"up/a": one.payload}, {}]
@@ -189,7 +189,7 @@ class Forwarding(Case):
         self.history.missed_connack = (False, True)
         self.assertFalse(forward_model.diverged(View(self.history), values))
 
-    def test_new_rule_must_forward_older_retained_values_except_echoes(self):
+    def test_new_rule_must_forward_old_values_unless_the_relay_sent_them(self):
         one = self.publish(LOCAL, "set/a", retain=True, filters=frozenset())
         values = [{"set/a": one.payload}, {}]
         self.assertTrue(forward_model.diverged(View(self.history), values))
@@ -243,7 +243,7 @@ class Commands(Case):
         self.command(state="due")
         self.expect("C1")
 
-    def test_handler_may_run_again_only_once_per_kill_of_its_process(self):
+    def test_each_kill_of_a_handlers_process_allows_one_extra_run(self):
         self.kills["relay"].append(self.tick())
         self.command(attempts=(1, 2))
         self.kills["client"].append(self.tick())
@@ -260,7 +260,7 @@ class Commands(Case):
         one.attempts.pop()
         self.expect("C2")
 
-    def test_command_with_one_attempt_must_not_run_again_after_a_kill(self):
+    def test_killed_command_must_not_run_again_if_max_attempts_is_1(self):
         one = self.command(limit=1, state="dead")
         self.expect("C2")
         self.kills["relay"].append(self.tick())
@@ -289,7 +289,7 @@ class Commands(Case):
         one.effects = 2
         self.expect("C4")
 
-    def test_done_command_has_one_reply_that_arrives_or_is_dead(self):
+    def test_done_command_needs_one_reply_which_must_arrive_or_be_dead(self):
         self.command()
         reply, = self.outbox.rows
         self.store(reply.topic, reply.payload, reply.id)

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Today's relay gets the unconfirmed messages in released databases confirmed.
+"""Tests that today's relay gets receipts for the unconfirmed messages in
+databases that older releases wrote.
+
 The back end is the example consumer of release 0.2.0."""
 import json
 import os
@@ -81,7 +83,7 @@ class Receipts(Case):
                                  HELD)
         self.assertEqual(len(self.expected), 13)
 
-    def test_unconfirmed_messages_are_confirmed_after_an_upgrade(self):
+    def test_messages_left_unconfirmed_by_an_old_release_get_receipts(self):
         self.pass_for_original()
         self.finish(self.mosquitto, self.expected)
         self.assertEqual(self.status()["dead"], 2)
@@ -100,8 +102,9 @@ class Streams(Case):
     PAYLOADS = (b"owed", b"newest", b"second run", b"third run", b"pending")
 
     def complete(self, name, **options):
-        """Relays a copy of the database `name` until all is confirmed.
-        Returns, by payload, the stream id that each message was sent with."""
+        """Runs a relay on a copy of the database `name` until every message is
+        confirmed. Returns a dictionary that maps each payload to the stream id
+        with which it was sent."""
         self.copy(name)
         self.pass_for_original()
         broker = self.broker()
@@ -135,7 +138,7 @@ class Streams(Case):
 
 
 class Sources(Case):
-    def test_messages_keep_the_source_of_their_first_send(self):
+    def test_resent_messages_keep_their_original_source_attribute(self):
         self.copy("sources.db")
         self.pass_for_original()
         broker = self.broker()
@@ -162,7 +165,7 @@ class FalseRange(Case):
         self.copy("false-range.db")
         self.ok("init")
 
-    def test_cli_reports_no_stored_message_as_dropped(self):
+    def test_cli_does_not_report_stored_messages_as_dropped(self):
         self.assertEqual(self.status()["unconfirmed"], 70)
         rows = json.loads(self.ok("ls", "--limit", "99", "-o", "json"))
         self.assertEqual([row["state"] for row in rows], 70 * ["published"])

@@ -112,7 +112,7 @@ class State030(Case):
             "correlation_data": "c1", "payload": b"in 2".hex(),
             "properties": ["unit:C"]})
 
-    def test_replay_of_an_outdated_forwarded_value_is_not_retained(self):
+    def test_replay_subcommand_does_not_replace_a_newer_retained_value(self):
         self.open("forward.db")
         broker = self.broker()
         self.relay_once(broker.uri(), keep_rows=10)
@@ -121,7 +121,7 @@ class State030(Case):
         retained = self.subscriber(broker, topic="gw/cfg/out")
         self.assertEqual(rig.wait_for(retained.payloads, "a value"), ["out 2"])
 
-    def test_relay_drops_the_full_disk_trigger_when_space_is_free(self):
+    def test_relay_removes_the_insert_limit_trigger_if_the_disk_has_room(self):
         db = self.open("metered.db")
         with self.assertRaisesRegex(sqlite3.DatabaseError, "is full"):
             db.put_many(0, 20, 60000)
@@ -132,7 +132,7 @@ class State030(Case):
         db.put_many(0, 20, 60000)
         self.assertEqual(db.wait_settled()["delivered"], 22)
 
-    def test_vacuum_restores_auto_vacuum_after_a_table_was_rebuilt(self):
+    def test_vacuum_subcommand_enables_auto_vacuum_in_a_rebuilt_database(self):
         self.copy("rebuilt.db")
         self.ok("vacuum")
         db = self.database()
@@ -211,7 +211,7 @@ class State040(Case):
         self.assertEqual(counts["delivered"], counts["put"])
         self.assertEqual(db.value("PRAGMA auto_vacuum"), 2)
 
-    def test_upgrade_keeps_the_forwarders_retained_values_and_loss_count(self):
+    def test_upgrade_keeps_the_stored_state_of_forwarding(self):
         db = self.open("retained.db")
         self.assertEqual(self.status()["forward_lost"], 1)
         remote = self.broker_with_session("gw", "none")
@@ -251,7 +251,7 @@ class State040(Case):
             self.assertEqual("dropped 1 of Postbag's tables" in report,
                              is_reported, report)
 
-    def test_requeued_command_is_answered_with_the_stored_priority(self):
+    def test_reply_to_a_requeued_command_gets_the_stored_priority(self):
         db = self.open("commands.db")
         command = json.loads(self.ok("inbox next", "valve", "-o", "json"))
         self.assertEqual(command["id"], "requeued")

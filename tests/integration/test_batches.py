@@ -121,7 +121,7 @@ class Batches(rig.Case):
                      "message 0 is sent")
         return numbers(self.proxy.sent)[:-1]
 
-    def test_pipelining_pauses_for_topic_changes_retain_and_coalesce(self):
+    def test_topic_change_or_retain_flag_or_coalescing_pauses_pipelining(self):
         self.put([1, 2, 3], key="a")
         self.put([4, 5, 6], key="b", topic=lambda n: "tut"[n - 4])
         self.put([7, 8, 9], key="c", retain=lambda n: int(n == 8))
@@ -130,7 +130,7 @@ class Batches(rig.Case):
         self.assertEqual(self.unanswered("key_order=pipelined"),
                          [1, 2, 3, 4, 7, 10, 12])
 
-    def test_less_than_one_window_of_messages_overtakes_a_refused_one(self):
+    def test_refused_message_is_overtaken_by_less_than_one_window(self):
         def once(sent):
             is_first = numbers(self.proxy.sent).count(10) == 0
             return 0x87 if numbers([sent]) == [10] and is_first else None
@@ -183,7 +183,7 @@ class Batches(rig.Case):
         self.assertEqual(numbers([batch]), [20, 21])
         self.assertIn(dict(batch.properties)[EXPIRY], range(1, 61))
 
-    def test_raw_batches_and_payloads_that_look_like_batches_get_a_frame(self):
+    def test_raw_batches_and_lookalike_payloads_get_a_batch_header(self):
         given = [b"", b"\0\xff", b"a" * 300, b"\xffPB\0"]
         self.put(range(4), payload=given.__getitem__,
                  topic=lambda n: "tu"[n // 3])
@@ -191,7 +191,7 @@ class Batches(rig.Case):
         self.assertEqual(list(map(payloads, passed)), [given[:3], given[3:]])
         self.assertEqual([sent.payload[3] for sent in passed], [1, 0])
 
-    def test_raw_batch_takes_only_headerless_rows_of_one_content_type(self):
+    def test_raw_batch_has_one_content_type_and_no_rows_with_headers(self):
         self.put([1, 2], content_type="a/b")
         self.put([3, 4])
         self.put([5, 6], headers='{"a":"b"}')
@@ -213,7 +213,7 @@ class Batches(rig.Case):
         self.assertEqual(self.held(), [])
         self.assertLess(len(self.proxy.accepts), 12)
 
-    def test_refused_batch_is_split_in_order(self):
+    def test_refused_batch_is_split_and_its_messages_stay_in_order(self):
         self.put(range(1, 201), key="k")
         passed = self.drain(*BATCH, verdict=lambda sent: (
             0x99 if 100 in numbers([sent]) else None))

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A command that mosquitto retains is handled once, also after the inbox has
-forgotten its id."""
+"""Tests that a command that mosquitto retains is handled only once, even after
+the inbox has forgotten the command's id."""
 import rig
 
 

@@ -167,7 +167,7 @@ class Handlers(Case):
                            self.server.uri(), self.db_path)
         self.assertEqual(self.send("reset", "now"), (ANSWERED, ""))
 
-    def test_relay_ini_example_answers_and_rejects_commands(self):
+    def test_example_relay_configuration_answers_and_rejects_commands(self):
         config = write_relay_ini(self.folder, self.server, self.db_path)
         self.start_gateway(rig.COMMAND, "relay", "--config", config,
                            cwd=EXAMPLES)

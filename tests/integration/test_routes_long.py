@@ -40,10 +40,12 @@ class Contract(routes.Case):
 
 
 class Resets(routes.Case):
-    """Paho can free memory twice after a connection reset. Over plain TCP, a
-    program prevents that with postbag_paho_writev. The test gateway does not
-    use that function. So these tests show that Postbag's own WebSocket and
-    proxy code prevents the double free."""
+    """Paho can free memory twice after a connection reset. Over WebSocket or a
+    proxy, Postbag's own code must prevent that.
+
+    Over plain TCP, a program prevents it with postbag_paho_writev. The test
+    gateway does not use that function, so the function cannot hide a fault in
+    these tests."""
 
     def survives(self, scheme, is_proxied=False):
         subscriber = self.subscriber(self.listeners())

@@ -1,19 +1,26 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Check what a static link takes from the libraries, without --gc-sections.
+"""Checks that a statically linked program contains only the modules that it
+needs, even without --gc-sections.
 
     linked.py NM RECEIVER SENDER WRITER APP FILE OBJECT...
 
-RECEIVER is a program that registers a consumer.  SENDER only sends, and WRITER
-only puts.  APP sends with postbag_app_open; FILE calls postbag_app_open_file.
+NM is the nm tool, and each OBJECT is an object file of the libraries. The
+other arguments are the programs to check:
+- RECEIVER registers a consumer.
+- SENDER only sends.
+- WRITER only puts.
+- APP sends with postbag_app_open.
+- FILE calls postbag_app_open_file.
 """
 import re
 import subprocess
 import sys
 
-# The inbox modules that every program with an engine links, even if it only
-# sends.  Another process may receive or pull commands, so every engine checks
-# the inbox's options, stores its limits and purges its old rows.
+# These inbox modules are linked into every program that has an engine, even
+# one that only sends. The reason is that another process may receive or pull
+# commands in the same database. So every engine checks the inbox's options,
+# stores the inbox's limits and purges old commands.
 FOR_ANY_ENGINE = ("identity/identity_options|versions/order|template"
                   "|inbox_limit|inbox_retention|inbox_yield|retained")
 INBOX = (rf"inbox/(?!({FOR_ANY_ENGINE})$)"

@@ -24,9 +24,9 @@ struct bytes {
 };
 
 /*
- * A change to a file, recorded so that it can be undone and reapplied. The
- * file's buffer `kept` stores the new bytes at offset `fresh`, and the old bytes
- * at offset `was_at`.
+ * A change to a file. It is recorded so that a simulated power cut can undo it, and
+ * perhaps apply it again. The bytes are stored in the file's buffer `kept`: the new
+ * ones at offset `fresh`, and the overwritten ones at offset `was_at`.
  */
 enum change_kind { MADE, WRITTEN, SIZED, DELETED };
 
@@ -67,8 +67,9 @@ struct handle {
     int is_dead;
     int deletes; /* delete the file on close */
     int is_new;  /* set for a new journal whose folder is not synced yet */
-    /* For a main database: SQLite's pointers to its path and to the paths of
-     * its journal and WAL. */
+    /* Set only for a main database: SQLite's own pointers to the paths of the
+     * database, its journal and its WAL. When SQLite later passes `journal` or
+     * `wal` to the VFS, the pointer shows which connection is calling. */
     const char *spelt, *journal, *wal;
     int level; /* the file lock held, such as SQLITE_LOCK_SHARED */
     int keeps_wal, is_powersafe;
@@ -77,8 +78,8 @@ struct handle {
     int is_mapped;
     unsigned shared, exclusive; /* bit masks of the locks held */
     volatile void *views[SHM_REGIONS];
-    /* Set after the process was killed: `views` are then private copies of the
-     * -shm. */
+    /* Set once the process was killed. `views` then point to private copies of the
+     * -shm, so that the killed process cannot change the shared one. */
     int has_own_views;
 };
 
@@ -110,7 +111,9 @@ struct memdisk {
     void *died_ctx;
     void (*changing)(void *ctx, enum memdisk_call how);
     void *changing_ctx;
-    struct file *last; /* the file of the last change, if that was a write */
+    /* The file that the disk's last change wrote to, or NULL if that change was no
+     * write. A power cut with MEMDISK_TORN tears only this write. */
+    struct file *last;
 };
 
 /* ---- memdisk_files.c: file contents and their changes ---- */
@@ -121,8 +124,8 @@ __attribute__((noreturn, format(printf, 1, 2))) void memdisk_stop(
 struct file *memdisk_file(const struct memdisk *d, const char *name);
 struct file *memdisk_make_file(struct memdisk *d, const char *name);
 void memdisk_free_files(struct memdisk *d);
-/* The first four functions change a file and add the change to its list of
- * unsynced changes. file_sync clears that list. */
+/* file_make, file_write, file_resize and file_delete each change a file, and add
+ * the change to the file's list of unsynced changes. file_sync clears that list. */
 void file_make(struct file *f);
 void file_write(struct file *f, size_t at, const void *data, size_t len);
 void file_resize(struct file *f, size_t size);
@@ -137,7 +140,7 @@ void file_copy(struct file *to, const struct file *from);
 /*
  * Sets `to` to the state that `from` would have after a power cut. `to` and `from`
  * may be the same file. Set is_last if the disk's last change was a write to
- * `from`.
+ * `from`, because MEMDISK_TORN tears only that write.
  */
 void file_cut(struct file *to, const struct file *from, enum memdisk_left left,
     uint64_t seed, size_t sector, int is_last);
@@ -177,7 +180,8 @@ int shm_map(
 int shm_lock(sqlite3_file *f, int first, int count, int flags);
 void shm_barrier(sqlite3_file *f);
 int shm_unmap(sqlite3_file *f, int deletes);
-/* For a killed process: makes the handle's mappings private and frees its locks. */
+/* Detaches a killed process's handle from the -shm. The handle loses its locks, and
+ * its mappings become private copies. */
 void shm_die(struct handle *h);
 
 #endif

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Starts two idle child processes of the test firmware. The first execs another
- * program, and dies with its parent. The second only forks, and keeps its
- * inherited descriptors until the test kills it.
+ * Gives the test firmware two idle child processes, so that a test can check the
+ * effects of what they inherit:
+ * - The first child execs `sleep`, and dies with the firmware.
+ * - The second child does not exec, so it keeps all inherited descriptors. It
+ *   outlives the firmware until the test kills it.
  */
 #ifndef POSTBAG_TEST_OFFSPRING_H
 #define POSTBAG_TEST_OFFSPRING_H

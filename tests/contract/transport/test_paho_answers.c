@@ -234,7 +234,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 
 /* ---- a broker that does not respond -------------------------------------- */
 
-CASE(test_abort_fails_the_messages_in_flight_to_a_silent_broker)
+CASE(test_aborting_the_connection_fails_all_unanswered_messages)
 {
     struct rig *rig = rig_again(state, "silent=1");
     rig_up(rig);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A byte image of a gateway's database with known content, and ways to damage it.
+ * Creates damaged databases for tests. It builds a gateway's database with known
+ * content, keeps the files' bytes in memory, and damages copies of them.
  */
 #ifndef POSTBAG_TESTS_DAMAGE_H
 #define POSTBAG_TESTS_DAMAGE_H
@@ -21,7 +22,8 @@ struct known {
     size_t len;
     int64_t seq;
     int is_pending; /* in the log, and not yet delivered */
-    uint32_t page;  /* its leaf page; 0 if the WAL is not empty */
+    /* The database page that stores the message, or 0 if the WAL has frames. */
+    uint32_t page;
 };
 
 /* The key and the leaf page of a row in a table other than the outbox. */
@@ -39,7 +41,8 @@ struct original {
     size_t count;
     struct stored states[STORED_MOST], commands[STORED_MOST];
     size_t state_count, command_count;
-    /* Marks the pages that are needed to find rows or their delivery state. */
+    /* Marks the pages that are needed to find rows or their delivery state. If such
+     * a page is damaged, the salvage is allowed to lose rows on intact pages. */
     uint8_t is_vital[PAGES_MOST];
 };
 
@@ -75,7 +78,8 @@ struct damaged {
 
 const char *damage_name(enum damage_kind kind);
 uint64_t damage_random(uint64_t *seed);
-/* Copies `o` and damages the copy as the seed selects. Free it with damage_free. */
+/* Fills `d` with a damaged copy of `o`. The seed selects the damage. Free `d` with
+ * damage_free. */
 void damage_make(struct damaged *d, const struct original *o,
     const struct original *other, uint64_t *seed);
 void damage_free(struct damaged *d);

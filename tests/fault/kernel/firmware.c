@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The guest's firmware:  firmware NAME SYNCHRONOUS GAP_MS [option=value ...]
+ * The firmware that runs inside the virtual machine:
  *
- * Each transaction increments a counter in /tmp/NAME/gw.db and puts a message
- * that starts with the new value.  /tmp/NAME.size has the size of the next
- * payload; 0 pauses.  A command adds a row to the table effect and is answered.
+ *   firmware NAME SYNCHRONOUS GAP_MS [option=value ...]
+ *
+ * Each transaction increments a counter in /tmp/NAME/gw.db, and puts a message that
+ * starts with the counter's new value. The firmware reads the size of each payload
+ * from the file /tmp/NAME.size. While that size is 0, it puts nothing.
+ *
+ * For each incoming command, it adds a row to the table `effect` and replies.
+ *
  * Each line of output starts with NAME.
  */
 #include <stdarg.h>
@@ -92,8 +97,8 @@ static size_t next_size(void)
     return size;
 }
 
-/* Puts a message whose payload is the counter n and then random printable text.
- * JFFS2 and UBIFS can hardly compress such text. */
+/* Puts a message whose payload is the counter n, followed by printable text. The
+ * text is random so that JFFS2 and UBIFS cannot compress it much. */
 static int put(struct postbag_writer *w, long n, size_t size)
 {
     static char payload[LARGEST];

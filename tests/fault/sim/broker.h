@@ -50,7 +50,9 @@ struct wire {
     int lost_err, lost_reason;
     int is_mute; /* nothing reaches the broker any more */
     int is_deaf; /* nothing from the broker reaches the relay any more */
-    int is_cut;  /* The fault SWIZZLE has cut this link, so connecting fails. */
+    /* Set while the injected fault SWIZZLE (marks.h) keeps this link cut.
+     * Connection attempts then fail. */
+    int is_cut;
     int64_t suback_us;
     /* The filters of the SUBSCRIBE that is answered at suback_us. */
     struct postbag_subscription *requests;
@@ -60,8 +62,10 @@ struct wire {
     int is_withheld;   /* the relay withholds the current command's PUBACK */
     int next_command;  /* index of the next command to deliver */
     uint32_t receive_max;
-    int failures;       /* consecutive failed connection attempts */
-    int64_t failing_us; /* time of the first of these attempts */
+    /* The number of consecutive failed connection attempts, and the time of the
+     * first one. They are used to check that the relay backs off. */
+    int failures;
+    int64_t failing_us;
     struct flight flights[FLIGHTS];
     int flight_count;
 };
@@ -70,12 +74,15 @@ struct broker {
     struct wire wires[WIRES];
     int64_t away_until_us, heal_us;
     uint64_t publishes, acks;
-    /* The numbers of the connection and the packet that are being checked. */
+    /* Identify the connection and the packet that the relay is sending now. The
+     * check of key order uses them to see whether two messages share a connection
+     * or a batch. */
     uint64_t connection, packet;
     int is_batch;
 };
 
-/* Returns a transport, which postbag_open takes over. */
+/* Returns a new simulated transport. Pass it to postbag_open, which then owns
+ * it. */
 struct postbag_transport *wire_new(
     struct world *w, struct process *p, int is_inbound);
 /* Runs the events that are due now. */

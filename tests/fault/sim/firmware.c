@@ -70,9 +70,13 @@ static int is_lost(struct process *p)
     return 1;
 }
 
-/* Rolls back the open transaction when a process ends. If an earlier COMMIT had an
- * unknown outcome, firmware.retry still names that transaction at the next start.
- * This models a firmware that keeps its message ids in a file. */
+/*
+ * Rolls back the open transaction when a process ends.
+ *
+ * firmware.retry is deliberately kept. It names a transaction whose COMMIT had an
+ * unknown outcome, which the firmware looks up after its restart. A real firmware
+ * could do that by keeping its message ids in a file.
+ */
 void firmware_forget(struct process *p)
 {
     if (p->firmware.txn >= 0)
@@ -321,7 +325,8 @@ static void settle_unknown(struct process *p)
     f->retry = -1;
     count_event(w, FOUND);
     if (!is_stored && model_is_committed(w, m) && model_may_drop(w, m))
-        is_stored = 1; /* it was stored, and dropped later */
+        /* m was committed, but a rule has dropped it since. Do not put it again. */
+        is_stored = 1;
     check_found(w, old, is_stored);
     if (is_stored)
         roll_back(p);

@@ -149,8 +149,9 @@ void R1_consumer_has_all(struct world *w)
 {
     for (int i = 0; w->p.loses != 0 && i < w->model.message_count; i++) {
         const struct message *m = &w->model.messages[i];
-        /* overflow = drop_oldest drops only unsent messages. So it does not
-         * explain why the back end lacks a message that got a PUBACK. */
+        /* A message that got a PUBACK may be missing only if it was discarded, or
+         * may have expired or been coalesced. overflow = drop_oldest is no excuse,
+         * because it drops only unsent messages. */
         int is_excused = m->acked == 0 || m->is_discarded ||
                          model_may_expire(w, m) || model_may_be_replaced(w, m);
 
@@ -195,9 +196,10 @@ static int may_take_over(const struct world *w, const struct process *p)
            boot_ms(w) >= previous->lease_until;
 }
 
-/* Returns the process that holds a relay's lock file, or NULL. A relay takes
- * "-relay2-main" when it replaces one that still holds "-relay-main". So the
- * holder of "-relay2-main" is preferred. */
+/* Returns the process that holds a relay's lock file, or NULL. There are two such
+ * files. A relay locks "-relay2-main" when it replaces a relay that still holds
+ * "-relay-main". If both are locked, this returns the holder of "-relay2-main",
+ * which is the newer relay. */
 static struct process *who_has_a_lock(struct world *w)
 {
     struct process *first = NULL;
@@ -213,10 +215,13 @@ static struct process *who_has_a_lock(struct world *w)
     return first;
 }
 
-/* Returns the process that acquired the lease. If a process did so while it
- * preempted another, that is the one. Otherwise it is the process whose relay ran
- * in this step. If no relay ran, the lease changed in an earlier step, and the lock
- * files identify the process. */
+/*
+ * Returns the process that acquired the lease. The first case that applies decides:
+ * - A process acquired the lease while it preempted another process.
+ * - A process's relay ran in this step, so that process acquired the lease.
+ * - No relay ran, so the lease changed in an earlier step. The lock files then
+ *   identify the process.
+ */
 static struct process *who_took_over(struct world *w)
 {
     if (w->nested_owner != NULL)
@@ -299,8 +304,9 @@ void S12_bounds(struct world *w)
 {
     const struct postbag_config *c = &w->p.config;
 
-    /* held_max_rows does not count requeued messages. The relay may also hold one
-     * message beyond the limit. All new messages then wait for that one. */
+    /* held_max_rows does not count requeued messages, so subtract them. Add 1,
+     * because the relay may hold one message beyond the limit before it makes all
+     * new messages wait. */
     if (c->held_max_rows != 0 &&
         w->seen.held - w->seen.requeued > (int64_t)c->held_max_rows + 1)
         violation(
@@ -310,9 +316,9 @@ void S12_bounds(struct world *w)
             w, "S12_bounds", "%" PRId64 " messages wait", w->seen.waiting);
 }
 
-/* Checks that the number of expired messages is at most the number of messages that
- * may have outlived their TTL. Within one boot, a jump of the wall clock must not
- * make a message expire. */
+/* Checks that no message expired early, for example because the wall clock jumped
+ * within one boot. The relay may drop only as many messages for their age as could
+ * really have outlived their TTL. */
 void S13_clocks_that_jump(struct world *w)
 {
     int64_t old = 0;

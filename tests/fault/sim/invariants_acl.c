@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Rules for a wrong ACL: see invariants.h. */
+/* The invariants that apply when the broker's ACL wrongly denies messages. See
+ * invariants.h. */
 #include <inttypes.h>
 #include <string.h>
 

@@ -157,9 +157,9 @@ static void clear_held(struct world *w)
     }
 }
 
-/* Checks one row of outbox_held, and copies its state to m. A command's reply can
- * be put more than once, and then has several rows. In that case the caller passes
- * only the last row. */
+/* Checks one row of outbox_held, and copies its state to m. If m is a reply that
+ * was put more than once, it has several rows, and the caller passes only the
+ * newest. */
 static void read_held_row(struct world *w, sqlite3_stmt *s, struct message *m)
 {
     char state = text(s, 1)[0];

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The public functions, and the errors that each one's comment documents. They
- * are parsed from the headers in include/postbag, so that there is no second
- * list to keep up to date.
+ * Lets a test check that a public function returns only documented errors.
+ *
+ * The functions and their errors are parsed from the comments in include/postbag,
+ * so there is no second list to keep up to date.
  */
 #ifndef POSTBAG_TORTURE_CONTRACT_H
 #define POSTBAG_TORTURE_CONTRACT_H
@@ -16,10 +17,13 @@ const char *contract_name(size_t i);
 /* Returns the function's index, or -1 if there is no such function. */
 int contract_find(const char *function);
 
-/* Returns 1 if the function's comment documents this error. A comment that says "as
- * postbag_x" also documents the errors of postbag_x. The errors that admin.h lists
- * for all its calls count too. If the comment names no error, every error is
- * allowed. */
+/*
+ * Returns 1 if `function` may return `err`. That is so in these cases:
+ * - The function's comment names the error.
+ * - The comment says "as postbag_x", and postbag_x may return the error.
+ * - The function is in admin.h, which lists the error for all its functions.
+ * - The comment names no error at all.
+ */
 int contract_allows(const char *function, int err);
 
 #endif

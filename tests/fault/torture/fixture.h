@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* The handles and transports that the scenarios use. They are opened before fault
- * injection begins. Afterwards, each call to the port or to a transport asks the
- * fault injector (injector.h) whether it should fail. */
+/* Opens the handles and transports that the scenarios use, before fault injection
+ * begins. Once it has begun, each call to the port or to a transport asks the fault
+ * injector (injector.h) whether it should fail. */
 #ifndef POSTBAG_TORTURE_FIXTURE_H
 #define POSTBAG_TORTURE_FIXTURE_H
 
 #include "torture.h"
 
-/* Identifies the port call that starts a thread, so that a fault can be injected
- * into it. Its number follows those of enum sim_call. */
+/* enum sim_call numbers the port calls that can be made to fail. This adds a number
+ * for the port call that starts a thread. */
 enum { FUSE_THREAD_START = SIM_CALLS };
 
 /* Setup and teardown of one trial. */

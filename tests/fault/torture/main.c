@@ -1,16 +1,25 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The main loop of every program. For each scenario and each fault, it fails
- * call k = 1, 2, ... until the act makes fewer than k calls. The call fails
- * either once or from then on.
+ * The main loop that all test programs in this folder share. torture.h explains
+ * scenarios and trials.
  *
- * By default, the run is short: k grows in ever larger steps, except for
- * statement faults. Each scenario gets only some of the faults, and only the
- * statement program runs the long scenarios.
+ * For each scenario and each kind of fault, the loop runs a series of trials. The
+ * first trial makes call 1 fail, the next one call 2, and so on. The series ends
+ * when the scenario makes too few calls to reach the chosen one. A fault has two
+ * modes: only the chosen call fails, or all later calls fail too.
  *
- * POSTBAG_FULL=1 gives each scenario more faults. POSTBAG_PROVE=1 tries every
- * fault in both modes, at each k up to 16 and then in steps of a quarter. With
- * it, POSTBAG_EACH=N tries each k up to N, which takes hours for a large N.
+ * By default, the run is kept short:
+ * - The series skips more and more calls. Faults in SQL statements, and allocation
+ *   faults in scenarios with SCENARIO_EACH, skip none.
+ * - Each scenario may get only some of the kinds of fault.
+ * - Only the program built from statements.c runs the long scenarios.
+ *
+ * These environment variables make the run longer:
+ * - POSTBAG_FULL=1 gives each scenario more kinds of fault.
+ * - POSTBAG_PROVE=1 tries every fault in both modes. It tries calls 1 to 16, and
+ *   then raises the call's number by about 25 % for each trial.
+ * - POSTBAG_EACH=N, together with POSTBAG_PROVE=1, replaces that 16 with N. A large
+ *   N takes hours.
  *
  * If scenarios are named on the command line, only those run.
  */
@@ -37,7 +46,7 @@ static uint64_t trials;
  * are only sampled, in growing steps. */
 static uint64_t all_up_to;
 static int is_small;
-/* A scenario runs with only a share of the kinds of fault: 1 / one_in. */
+/* To save time, each scenario is tried with only one in `one_in` kinds of fault. */
 static size_t one_in = 1;
 static struct torture current;
 
@@ -73,9 +82,13 @@ static int is_each(const struct scenario *scenario)
                (scenario->flags & SCENARIO_EACH) != 0);
 }
 
-/* Returns 1 if this trial is skipped to save time. Each scenario gets only some of
- * the faults. A fault has two modes: it strikes once, or it lasts. A short run
- * tries both modes on the first BOTH_UP_TO calls, and one mode on later calls. */
+/*
+ * Returns 1 if this trial is skipped to save time. There are two reasons:
+ * - The scenario is not tried with this kind of fault at all (see one_in).
+ * - The run is short, and the failing call comes after the first BOTH_UP_TO calls.
+ *   Such a call is tried in only one mode: either it alone fails, or all later
+ *   calls fail too.
+ */
 static int is_left_out(const struct scenario *scenario, size_t fault_spec,
     const struct fault_trigger *when)
 {

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Makes each allocation of the library, its ports and its transport fail, one
- * per trial. To do so, the linker wraps libc's allocation functions in all
- * statically linked code. SQLite and Paho are shared libraries, so their
- * allocations do not fail. */
+/*
+ * Tests how Postbag copes when it runs out of memory. Each trial makes a chosen
+ * allocation fail in the library, its ports or its transport.
+ *
+ * The linker wraps libc's allocation functions, but only in statically linked code.
+ * SQLite and Paho are shared libraries, so their allocations do not fail.
+ */
 #include <stdlib.h>
 #include <string.h>
 

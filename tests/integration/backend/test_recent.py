@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Runs the tests with paho-mqtt 2 and recent versions of psycopg, Django and
-SQLAlchemy, which Debian 12 lacks.
+"""Runs the back end's tests with packages that Debian 12 lacks: paho-mqtt 2
+and recent versions of psycopg, Django and SQLAlchemy.
 
-With POSTBAG_PROVE=1 the benchmark runs too. POSTBAG_RECENT_BACKEND names a
-prefix that has PACKAGES; without it, micromamba installs them from
-conda-forge.
+POSTBAG_RECENT_BACKEND may name a folder in which PACKAGES are installed. If
+they are missing, micromamba installs them from conda-forge.
+
+With POSTBAG_PROVE=1, the benchmark runs too.
 """
 import os
 import subprocess

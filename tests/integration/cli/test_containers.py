@@ -70,7 +70,8 @@ class Containers(RelayCase):
     def test_tools_in_another_container_report_a_healthy_relay(self):
         self.start_relay()
         same_path = [self.db, "--run-dir", self.run_dir]
-        # LXC and systemd-nspawn give each container its own boot id.
+        # Prepare a different boot id, because LXC and systemd-nspawn give each
+        # container its own.
         boot = self.write("boot", f"{uuid.uuid4()}\n")
         # Run a copy of postbag, because user 4711 may have no access to the
         # build tree.
@@ -98,7 +99,7 @@ class Containers(RelayCase):
         relay.process.wait()
         self.assertIn("no relay is running", self.output(*check, code=2))
 
-    def test_state_of_another_database_at_the_same_path_is_ignored(self):
+    def test_state_file_of_another_database_at_the_same_path_is_ignored(self):
         os.mkdir(self.path("other"))
         self.ok("init", self.path("other/gw.db"))
         config = self.write("other.ini", (

@@ -78,7 +78,7 @@ class Retained(TwoWayCase):
             "the newer values")
         self.assertEqual(self.retained(self.local)["set/l"], "3")
 
-    def test_outdated_local_broker_is_updated_if_mark_incoming_is_set(self):
+    def test_mark_incoming_lets_the_relay_update_a_stale_local_broker(self):
         self.begin_with_values(local=self.persistence("local"))
         self.restart_with(*RULES, forward="mark_incoming = yes")
         self.cloud.send("gw/set/r", "old", retain=1)
@@ -106,7 +106,7 @@ class Retained(TwoWayCase):
         self.restart_with(*RULES, forward="exclude = set/l")
 
     @LONG
-    def test_new_local_prefix_gets_values_without_a_resend_upstream(self):
+    def test_retained_values_appear_under_a_new_local_prefix(self):
         self.begin_with_values()
         self.restart_with(*RULES[:2], "set/# both 1 new/ gw/")
         wanted = {"new/set/l", "new/set/r"}
@@ -114,7 +114,7 @@ class Retained(TwoWayCase):
                  "the values under the new prefix")
 
     @LONG
-    def test_changing_a_rule_from_out_to_both_causes_no_full_resend(self):
+    def test_changing_one_rules_direction_resends_no_unrelated_value(self):
         self.begin_with_values()
         self.restart_with(*RULES[:2], 'set/# out 1 "" gw/')
         self.site.send("set/l", "2", retain=1)
@@ -153,8 +153,9 @@ class Retained(TwoWayCase):
         self.assert_crossed([("gw/set/l", "ours", 1)],
                             [("set/l", "theirs", 1)])
         self.stop(self.relay)
-        # Publish the incoming value again with the relay's properties, as if
-        # it had reached the local broker after "ours".
+        # Simulate that the forwarded value "theirs" reached the local broker
+        # after "ours". To do so, publish it there again, with the user
+        # properties that mark it as forwarded by the relay.
         self.site.send("set/l", "theirs", mark, retain=1)
         self.bridge(*RULES, **self.parts)
         self.assert_crossed(out=[("gw/set/l", "theirs", 1)])
@@ -216,7 +217,7 @@ class Retained(TwoWayCase):
         self.assertEqual(self.cloud.take_news(), [])
 
     @LONG
-    def test_values_are_restored_even_if_relay_stops_while_connecting(self):
+    def test_lost_values_are_restored_despite_a_stop_during_the_connect(self):
         self.begin_with_values()
         self.near.down()
         self.local.restart()
@@ -249,7 +250,7 @@ class Retained(TwoWayCase):
         self.assert_restored_around_new_value()
 
     @LONG
-    def test_restore_keeps_a_newer_local_value_while_the_outbox_is_full(self):
+    def test_full_outbox_does_not_let_an_old_value_replace_a_newer_one(self):
         self.begin_with_values(postbag="max_rows = 16")
         self.far.down()
         self.local.restart()
@@ -307,7 +308,7 @@ class Retained(TwoWayCase):
         self.mend(self.far)
         self.assert_converges()
 
-    def test_coalescing_keeps_a_retained_value_if_an_unretained_follows(self):
+    def test_unretained_message_does_not_coalesce_away_a_retained_one(self):
         self.begin_with_values(forward="coalesce = yes")
         self.change_offline()
         stored = self.stored()
@@ -325,7 +326,7 @@ class Retained(TwoWayCase):
         self.assert_crossed()
 
     @LONG
-    def test_redelivered_old_local_value_is_not_sent_upstream(self):
+    def test_forwarded_value_is_not_sent_back_after_a_lost_puback(self):
         self.begin_with_values()
         self.near.down()
         self.near.loses_pubacks = True
@@ -339,8 +340,9 @@ class Retained(TwoWayCase):
         self.assert_crossed(back=[("set/r", "2", 1)])
 
     def overtake(self, reason, options=""):
-        """Makes the retained value "new" reach the upstream broker while the
-        earlier value "old" of the same topic is refused with `reason`."""
+        """Makes the retained value "new" overtake the earlier value "old" of
+        the same topic. The upstream broker refuses "old" with `reason`, and
+        accepts "new"."""
         self.begin_with_values(
             postbag="retry_base_ms = 10\nretry_cap_ms = 50\n" + options)
         self.far.down()
@@ -448,7 +450,7 @@ class Retained(TwoWayCase):
         wait_for(lambda: self.sql(
             "SELECT 1 FROM outbox_held WHERE attempts > 1"), "a retry")
 
-    def test_a_retried_value_is_retained_if_it_is_the_newest(self):
+    def test_retried_value_keeps_its_retain_flag_if_it_is_the_newest(self):
         self.hold()
         self.site.send("up/b", "other", retain=1)
         self.cloud.until("other")
@@ -483,7 +485,7 @@ class Retained(TwoWayCase):
         self.site.until("2")
         self.assertEqual(self.retained(self.local)["set/r"], "3")
 
-    def test_a_forbidden_value_does_not_replace_a_newer_local_one(self):
+    def test_value_refused_by_the_acl_does_not_replace_a_newer_local_one(self):
         self.begin_with_values(postbag="retry_base_ms = 10\nretry_cap_ms = 50")
         self.near.refusals = {"2": NOT_AUTHORIZED}
         self.cloud.send("gw/set/r", "2", retain=1)

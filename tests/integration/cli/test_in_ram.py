@@ -105,7 +105,7 @@ class InRam(RelayCase):
         self.expect(self.overlay(self.mount("r w", "tmpfs", "nr_inodes=999")))
 
     @LONG
-    def test_overlay_is_reported_even_after_its_tmpfs_is_unmounted(self):
+    def test_overlay_on_an_unmounted_tmpfs_is_still_reported_as_ram(self):
         upper = self.mount("rw", "tmpfs", "size=77m")
         folder = self.overlay(upper)
         mounts.unmount(upper)

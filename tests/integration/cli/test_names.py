@@ -134,7 +134,7 @@ class Image(NameCase):
         result = self.set_up_image("--username", "${serial}")
         self.assertIn("username has a ${ that stays as it is", result.err)
 
-    def test_name_file_from_the_guide_sets_the_device_name_and_username(self):
+    def test_device_name_can_come_from_a_file_as_the_guide_describes(self):
         said = self.set_up_image("--name=${device}", "--password-file=/no").out
         self.assertIn("give --name '${certificate}'", said)
         line, = re.findall(r"`device = (file:\S+)`", GUIDE)
@@ -161,12 +161,12 @@ class Config(NameCase):
             self.assertEqual(self.ok("config", *words, *flags,
                                      env={"SERIAL": "it's \"7\""}), out)
 
-    def test_config_subcommand_prints_db_path_without_the_device_name(self):
+    def test_config_subcommand_needs_no_device_name_to_print_the_db_path(self):
         self.assertEqual(
             self.ok("config", "db", "-c", self.file("client_id = ${serial}")),
             "/data/a b.db\n")
 
-    def test_config_command_names_the_cause_of_each_failure(self):
+    def test_config_subcommand_names_the_cause_of_each_failure(self):
         for words, mqtt, db in (
                 ("SERIAL is not set", "client_id = ${serial}", "a.db"),
                 ("client_id is missing", "", "a.db"),
@@ -233,7 +233,7 @@ class WrongName(NameCase):
             self.assert_says('name "0a1b" differs from its earlier name "gw1"')
             self.assertEqual(self.running.stop(), OK)
 
-    def test_name_change_is_reported_while_the_old_backlog_is_refused(self):
+    def test_name_change_is_reported_while_old_topics_are_refused(self):
         self.ran_offline_as("0a1b")
         self.put("gw/0a1b/data", "x")
         self.without_certificate()
@@ -254,7 +254,7 @@ class WrongName(NameCase):
         self.start("0a1b")
         self.assert_says('name "0a1b" differs from its earlier name "gw1"')
 
-    def test_wrong_name_is_reported_on_mqtt_311_if_receipts_are_missing(self):
+    def test_relay_logs_a_wrong_device_name_even_on_mqtt_311(self):
         self.edit(keepalive_s="60\nmqtt_version = 4", receipt_s="1")
         self.put("gw/0a1b/data", "x")
         self.start("0a1b")

@@ -40,7 +40,7 @@ class ReplyTopic(ConsumerCase):
         self.assertEqual(self.sql("SELECT ttl_ms FROM outbox"),
                          [(300000,)] * 2)
 
-    def test_invalid_reply_and_identity_options_are_refused_by_name(self):
+    def test_error_names_the_invalid_reply_or_identity_option(self):
         for line, word in (("reply_topic = res/{topic}", "reply_topic must"),
                            ("reply_topic = res/#", "reply_topic must"),
                            ("identity = query", "identity: 'query'"),

@@ -126,8 +126,8 @@ class Btrfs(Service):
         self.mount("btrfs", 128)
         shm = pathlib.Path(self.db + "-shm")
         shm.unlink()
-        # Create an ordinary -shm file, as an older release of Postbag would
-        # have left it.
+        # Create a -shm file with copy-on-write left on, as an older release of
+        # Postbag would have done.
         shm.write_bytes(bytes(32768))
         os.chown(shm, NOBODY, NOBODY)
         relay = self.start(self.nowhere())
@@ -147,11 +147,11 @@ class Btrfs(Service):
         self.start(self.port)
         self.wait_for_status(link="up", pending=0)
 
-    def test_copy_on_write_shm_file_on_a_full_btrfs_causes_an_error_exit(self):
+    def test_relay_exits_if_btrfs_fills_and_its_shm_is_copy_on_write(self):
         self.mount("btrfs", 128)
         self.sql("SELECT count(*) FROM outbox")
-        # Plain SQLite, not Postbag, creates the -shm file here, so btrfs
-        # treats it as copy-on-write.
+        # Postbag turns copy-on-write off for the -shm file. To leave it on,
+        # let plain SQLite create the file and keep it open.
         first = sqlite3.connect(self.db)
         self.addCleanup(first.close)
         first.execute("SELECT count(*) FROM outbox").fetchall()
@@ -184,8 +184,8 @@ class Running(Service):
 
 
 class ReadOnly(Running):
-    # The relay's state file is on the disk that becomes read-only, so the
-    # relay cannot report the failure through that file.
+    # Put the relay's state file on the disk that becomes read-only. The
+    # failure must be reported even though the relay cannot write that file.
     RUN_DIR = "disk/run"
 
     def test_ext4_that_turns_read_only_is_reported_as_a_stall(self):
@@ -221,7 +221,7 @@ class SeveralDatabases(RelayCase):
         disk = os.statvfs(self.path("disk"))
         return disk.f_bavail * disk.f_frsize / MIB
 
-    def test_twelve_databases_leave_most_of_the_disk_to_a_busy_one(self):
+    def test_one_busy_database_among_twelve_can_fill_most_of_the_disk(self):
         os.mkdir(self.path("disk"))
         mounts.small_disk(self.path("disk"), 64 * MIB)
         self.addCleanup(mounts.unmount, self.path("disk"))

@@ -80,8 +80,9 @@ class Production(harness.CliTest):
 
     def test_each_reading_alarm_and_command_has_one_effect(self):
         self.follow()
-        # While the back end is down, acknowledged messages wait in the broker.
-        # Killing the broker then loses those copies.
+        # Make the broker lose messages that it has acknowledged. They wait in
+        # the broker while the back end is down, and are lost when the broker
+        # is killed.
         self.kill("backend")
         self.send()
         self.wait_for_reading()

@@ -20,7 +20,8 @@ PLAIN_CASE(test_more_than_a_thousand_puts_a_second_count_as_a_burst)
 {
     struct burst b = {0};
 
-    /* A damaged database can give any seq, which must not cause an overflow. */
+    /* A damaged database can contain any seq. Even the lowest one must not cause an
+     * overflow. */
     assert_false(postbag__burst_is_on(&b, 1000000, INT64_MIN));
     assert_false(postbag__burst_is_on(&b, 2000000, 0));
     assert_int_equal(puts_in_burst(&b, 1000), 0);

@@ -107,7 +107,7 @@ CASE(test_cached_statement_has_no_old_bindings)
     assert_string_equal(sql_text(d->t.app, "SELECT * FROM x"), "7|8 9|NULL");
 }
 
-CASE(test_result_columns_keep_their_types_when_bound_to_another_statement)
+CASE(test_values_copied_between_statements_keep_their_types)
 {
     assert_ok(SQL_GET_ROW(&d->db, &d->s, "SELECT 0, 1.5, x'61', 4"));
     assert_ok(SQL_RUN(&d->db, "INSERT INTO x VALUES (?1, ?2), (?3, ?4)",
@@ -273,7 +273,7 @@ CASE(test_rollback_keeps_the_error_text_of_the_failed_statement)
     postbag__rollback(&d->db);
 }
 
-CASE(test_deny_transactions_blocks_statements_that_could_end_a_transaction)
+CASE(test_statements_that_could_end_a_transaction_can_be_blocked)
 {
     static const char *const all[] = {"BEGIN", "COMMIT", "ROLLBACK",
         "SAVEPOINT s", "ATTACH ':memory:' AS m", "END", "PRAGMA query_only=1",

@@ -130,8 +130,8 @@ CASE(test_admin_connections_use_single_process_and_sector_padding)
     assert_ok(postbag_admin_salvage(&c, &how, NULL, NULL));
     assert_true(seen.all >= 8);
     assert_int_equal(seen.single, seen.all);
-    /* The salvage reads the old database through one connection without
-     * sector_padding. */
+    /* Exactly one connection lacks sector_padding: the one through which the
+     * salvage reads the old database. */
     assert_int_equal(seen.padded, seen.all - 1);
     assert_int_equal(size_of(d->t.path, "-shm"), -1);
     assert_int_equal(size_of(to, "-shm"), -1);
@@ -155,7 +155,7 @@ CASE(test_single_process_reader_leaves_the_wal_and_shm_files_unchanged)
     assert_int_equal(size_of(d->t.path, "-shm"), -1);
 }
 
-CASE(test_writer_whose_connection_lacks_an_engine_option_is_refused)
+CASE(test_writer_is_refused_unless_its_connection_has_the_engines_file_options)
 {
     struct postbag_fault why;
 
@@ -265,9 +265,10 @@ CASE(test_path_is_not_parsed_as_a_uri_with_sector_padding)
     assert_int_equal(seen.padded, seen.all);
 }
 
-/* Returns whether the next write to the WAL would touch a sector that contains part
- * of the last commit. Padding does not count as part of the commit. SQLite pads by
- * repeating the commit's last frame. */
+/* Returns whether a power cut during the next write to the WAL could damage the
+ * last commit. It could if that write touches a sector that contains part of the
+ * commit. Padding does not count as part of the commit. It can be recognized
+ * because it repeats the commit's last frame. */
 static int is_last_commit_exposed(const struct engine_fixture *d)
 {
     unsigned char last[8];
@@ -297,7 +298,7 @@ CASE(test_sector_padding_keeps_the_next_write_out_of_the_last_commits_sector)
     assert_false(is_last_commit_exposed(d));
 }
 
-CASE(test_commit_shares_a_sector_with_the_next_write_without_sector_padding)
+CASE(test_next_write_touches_the_last_commits_sector_if_padding_is_off)
 {
     open_engine(d);
     assert_true(is_last_commit_exposed(d));
@@ -338,7 +339,8 @@ CASE(test_writer_pads_its_commits_if_the_database_has_sector_padding_stored)
     for (int i = 0; i < 2; i++) {
         sql_run(c.db, "PRAGMA wal_checkpoint(TRUNCATE)");
         assert_ok(postbag_begin(w));
-        /* This writes one WAL frame. */
+        /* This writes only one WAL frame. So only padding can make the WAL as large
+         * as is asserted below. */
         sql_run(c.db, "PRAGMA user_version = 1");
         assert_ok(postbag_commit(w));
         assert_true(size_of(d->t.path, "-wal") > FRAME + SECTOR);

@@ -56,7 +56,7 @@ PLAIN_CASE(test_malformed_text_stays_malformed)
         expect(texts[i], "malformed");
 }
 
-PLAIN_CASE(test_an_escaped_nul_cannot_shorten_a_value)
+PLAIN_CASE(test_string_with_an_escaped_nul_is_malformed)
 {
     expect("{a:'b\\0c'}", "malformed");
     expect("{a:'b\\x00c'}", "malformed");

@@ -129,12 +129,12 @@ CASE(test_bursts_of_large_rows_leave_space_for_checkpoints)
     assert_bursts_leave_room(b, IN_PAYLOAD, 60000, 5);
 }
 
-CASE(test_bursts_of_small_headers_leave_space_for_checkpoints)
+CASE(test_bursts_of_rows_with_small_headers_leave_space_for_checkpoints)
 {
     assert_bursts_leave_room(b, IN_HEADERS, 300, 4);
 }
 
-CASE(test_bursts_of_large_headers_leave_space_for_checkpoints)
+CASE(test_bursts_of_rows_with_large_headers_leave_space_for_checkpoints)
 {
     assert_bursts_leave_room(b, IN_HEADERS, 60000, 5);
 }
@@ -149,17 +149,17 @@ static struct bench *with_pages_of(struct bench *b, int bytes)
     return b;
 }
 
-CASE(test_bursts_leave_space_for_checkpoints_with_small_pages)
+CASE(test_bursts_leave_space_for_checkpoints_if_pages_are_small)
 {
     assert_bursts_leave_room(with_pages_of(b, 1024), IN_PAYLOAD, 60000, 5);
 }
 
-CASE(test_half_page_rows_leave_space_for_checkpoints_with_large_pages)
+CASE(test_half_page_rows_leave_space_for_checkpoints_if_pages_are_large)
 {
     assert_bursts_leave_room(with_pages_of(b, 32768), IN_PAYLOAD, 16500, 1);
 }
 
-CASE(test_file_that_reserves_space_is_deleted_once_the_disk_is_large)
+CASE(test_spare_file_is_deleted_after_the_disk_has_grown_large)
 {
     relay_run_ms(start_on_disk(b, 64 * MIB), 100);
     assert_true(disk.spare_bytes > 0);
@@ -185,9 +185,9 @@ static const char *stall(struct bench *b)
     return postbag__storage_stall_reason(&b->r.e.storage, b->w.sim.mono_us);
 }
 
-/* Replaces the WAL's xWrite to simulate a disk quota, under which the free
- * space still looks large. While `is_over_quota` is set, a frame's header is
- * written but its page is refused. */
+/* Replaces the WAL's xWrite to simulate a disk quota: writes fail although the disk
+ * reports much free space. While `is_over_quota` is set, the short header of a WAL
+ * frame can still be written, but the page that follows it cannot. */
 static int write_within_quota(
     sqlite3_file *file, const void *buf, int len, sqlite3_int64 at)
 {
@@ -230,9 +230,9 @@ CASE(test_clean_stop_removes_the_cap_on_plain_sql_inserts)
     disk.path = NULL;
     assert_in_range(put_burst(b, IN_PAYLOAD, 60000), 3 * MIB, 4 * MIB);
     assert_non_null(strstr(sqlite3_errmsg(b->w.t.app), "outbox is full"));
-    /* Free disk space just before the relay stops, so that the relay never measures
-     * it. The stop must remove the cap on INSERTs anyway, or the large INSERT below
-     * would fail. */
+    /* Make disk space free just before the relay stops, so that the relay has no
+     * time to notice it. The relay must still remove the cap on INSERTs when it
+     * stops. Otherwise the large INSERT below would fail. */
     b->w.sim.room.free_bytes = 32 * MIB;
     relay_close(&b->r);
     sql_run(b->w.t.app,
@@ -320,7 +320,7 @@ CASE(test_puts_resume_after_an_outage_filled_the_disk)
     assert_outages_end(b, 60000);
 }
 
-CASE(test_puts_resume_after_a_full_disk_with_copy_on_write)
+CASE(test_puts_resume_after_a_copy_on_write_disk_was_full)
 {
     b->w.sim.is_copy_on_write = 1;
     assert_outages_end(b, 60000);
@@ -333,8 +333,8 @@ CASE(test_puts_resume_after_a_full_disk_despite_keep_s)
 }
 
 /* The option keep_s keeps delivered rows, but the relay must purge them early when
- * puts lack space. Here min_free_bytes is so small that puts are refused before the
- * free space falls that low. The relay must purge nevertheless. */
+ * puts lack space. Here min_free_bytes is tiny, so puts are refused while the free
+ * space is still above it. The relay must purge early in that case too. */
 CASE(test_full_disk_overrides_keep_s_even_if_min_free_bytes_is_tiny)
 {
     b->r.options.keep_s = 86400;
@@ -359,7 +359,7 @@ CASE(test_large_puts_resume_after_an_outage_filled_the_disk)
     assert_outages_end(b, LARGE_BYTES);
 }
 
-CASE(test_large_puts_resume_after_a_full_disk_with_copy_on_write)
+CASE(test_large_puts_resume_after_a_copy_on_write_disk_was_full)
 {
     b->w.sim.is_copy_on_write = 1;
     b->r.options.max_payload = LARGE_BYTES;

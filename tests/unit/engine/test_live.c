@@ -132,7 +132,8 @@ CASE(test_relay_without_the_lease_is_shown_as_a_standby)
 
 CASE(test_largest_values_fit_in_the_file)
 {
-    char error[280]; /* as long as a link's error text */
+    /* The longest error text that a link can have. */
+    char error[280];
 
     memset(error, 'e', sizeof(error) - 1);
     error[sizeof(error) - 1] = '\0';
@@ -291,7 +292,7 @@ CASE(test_run_dir_that_is_too_long_is_refused)
         POSTBAG_ETOOBIG);
 }
 
-CASE(test_open_fails_if_the_boot_id_cannot_be_read)
+CASE(test_opening_the_state_file_fails_if_the_boot_id_cannot_be_read)
 {
     w->sim.fails[SIM_BOOT_ID] = POSTBAG_EIO;
     assert_int_equal(postbag__live_open(

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One statement in the middle of a transaction fails once. The error is
- * reported, nothing is left half-done or open, and the next try succeeds.
+ * Each test makes one statement fail in the middle of a transaction. The error must
+ * be reported, nothing may be left half-done or open, and the next try must
+ * succeed.
  */
 #include "failing_sql.h"
 #include "inbox/inbox_retention.h"
@@ -16,7 +17,7 @@ enum { DENIED = 0x87 };
 /* ---- deleting held rows that have expired ---- */
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_failed_drop_of_expired_held_rows_ends_its_transaction)
+    test_transaction_is_rolled_back_if_dropping_an_expired_held_row_fails)
 {
     struct relay *r;
 
@@ -54,7 +55,7 @@ static int64_t stored(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-CASE(test_command_is_refused_if_its_deferred_successor_cannot_be_made_due)
+CASE(test_command_is_not_stored_if_releasing_the_deferred_next_version_fails)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};
@@ -149,7 +150,7 @@ CASE(test_purge_of_the_inbox_is_atomic)
 
 /* Creating the table outbox_filler fails with ENOMEM.  The cleanup then fails too,
  * because that table does not exist. */
-PLAIN_CASE(test_prepare_returns_the_first_of_two_errors)
+PLAIN_CASE(test_postbag_prepare_returns_the_first_of_two_errors)
 {
     struct tempdb t;
     struct sim_port sim;

@@ -52,7 +52,7 @@ static enum postbag_outcome take_long(
     return POSTBAG_DONE;
 }
 
-PLAIN_CASE(test_slow_consumers_are_listed_after_quick_ones_in_the_order_added)
+PLAIN_CASE(test_quick_consumers_are_listed_before_slow_ones)
 {
     const char *const wanted[] = {"q1", "q2", "q3", "s1", "s2"};
     const struct consumer slow[] = {

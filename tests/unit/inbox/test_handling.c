@@ -12,7 +12,7 @@
 
 /* ---- outcomes --------------------------------------------------------- */
 
-CASE(test_handlers_row_and_message_commit_together_with_the_done_state)
+CASE(test_handler_writes_commit_together_with_the_done_state)
 {
     script.put = 1;
     world_deliver(w, "1", NULL);
@@ -358,8 +358,8 @@ static void expect_nothing_happened(struct inbox_world *w)
     assert_int_equal(in_state(w, "due"), 1);
     script.kill = 0;
     /*
-     * A new process commits the attempt count before it first runs a handler. So
-     * the attempt that crashed has been counted.
+     * The attempt that crashed has been counted, because a new process commits the
+     * attempt count before it runs its first handler.
      */
     assert_int_equal(temp_db_get(&w->t, "SELECT attempts FROM inbox"), 1);
     world_pass_ms(w, WORLD_RETRY_BASE_MS);

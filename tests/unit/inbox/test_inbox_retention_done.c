@@ -133,9 +133,9 @@ CASE(test_age_of_rows_dated_1970_starts_at_the_first_purge_with_a_valid_clock)
 }
 
 /*
- * Inserts ten commands that became done 5 ms after the start of boot 1. Then adds
- * INBOX_KEEP_NEWEST newer rows. A purge always keeps that many of the newest rows,
- * so without them it could never delete the ten.
+ * Inserts ten commands that became done 5 ms after the start of boot 1. A purge
+ * always keeps the newest INBOX_KEEP_NEWEST rows. So this also adds that many newer
+ * rows, which lets a purge delete the ten.
  */
 static void put_of_boot(struct world *w, int64_t processed_ms)
 {
@@ -301,7 +301,7 @@ CASE(test_purge_rescans_from_the_oldest_row_when_over_the_limit)
     assert_int_equal(forgotten(w), 15);
 }
 
-CASE(test_rows_purged_for_age_are_not_counted_as_purged_for_the_limit)
+CASE(test_only_rows_purged_for_done_max_rows_count_as_forgotten)
 {
     put(w, 10, "done", NOW - 2 * HOUR);
     put(w, 10, "done", NOW);
@@ -311,7 +311,7 @@ CASE(test_rows_purged_for_age_are_not_counted_as_purged_for_the_limit)
     assert_int_equal(forgotten(w), 2);
 }
 
-CASE(test_purge_at_the_row_limit_reports_the_age_of_the_youngest_deleted_row)
+CASE(test_purge_reports_the_age_of_the_youngest_row_deleted_for_done_max_rows)
 {
     const struct inbox_purge p = {.now = {.wall_ms = NOW},
         .keep_ms = HOUR,

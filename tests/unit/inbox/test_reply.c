@@ -176,7 +176,7 @@ CASE(test_headers_set_by_the_handler_override_those_of_the_command)
     expect_header(w, "correlation_data", "c-1");
 }
 
-CASE(test_reply_headers_must_be_an_object)
+CASE(test_reply_headers_must_be_a_json_object)
 {
     static const char *const all[] = {"{", "[1]", "text", "1"};
 

@@ -50,7 +50,7 @@ CASE(test_holding_a_row_a_second_time_changes_nothing)
     assert_int_equal(postbag__held_exists(&s->h, 2), 0);
 }
 
-CASE(test_held_stats_count_live_and_dead_rows)
+CASE(test_held_stats_count_waiting_and_dead_rows_separately)
 {
     struct held_stats stats;
 
@@ -154,7 +154,7 @@ static void assert_seeks_due_times(const char *plan)
     assert_null(strstr(plan, "(dest=? AND priority=?)"));
 }
 
-CASE(test_held_queries_for_due_rows_use_index_seeks)
+CASE(test_queries_for_due_held_rows_use_an_index)
 {
     const struct due now = at(100);
     int64_t ms;

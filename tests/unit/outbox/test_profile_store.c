@@ -261,7 +261,7 @@ CASE(test_setting_the_same_profile_again_writes_nothing)
 
 /* The test installs a different trigger under the same name, as a library
  * version with other limits would have done. */
-CASE(test_stale_trigger_is_replaced)
+CASE(test_setting_a_profile_replaces_its_outdated_trigger)
 {
     assert_ok(set(t, "main", "aws", NULL));
     sql_run(t->app, "DROP TRIGGER outbox_profile_6D61696E;"

@@ -160,10 +160,14 @@ CASE(test_closing_a_writer_leaves_the_file_locks_of_sqlite_unchanged)
         sql_text(t.app, "PRAGMA journal_mode=DELETE"), "delete");
 }
 
-/* A guard is a port object that protects a connection's file locks. Each guard
- * locks one of 510 bytes of the database file. The test creates and frees 510 more
- * guards, so one of them uses the same byte as the writer's guard. Freeing that one
- * also releases the writer's locks. */
+/*
+ * A guard is a port object that protects a connection's file locks. Each guard
+ * locks one of 510 bytes of the database file.
+ *
+ * The test creates and frees 510 more guards, so that one of them uses the same
+ * byte as the writer's guard. Freeing that guard releases the writer's locks too.
+ * The writer's next commit must take them again.
+ */
 CASE(test_writer_retakes_file_locks_that_another_handle_released)
 {
     struct flock in_use = {
@@ -193,7 +197,7 @@ CASE(test_writer_refuses_to_open_on_a_connection_whose_wal_was_deleted)
     assert_has(why.text, "locks");
 }
 
-CASE(test_commit_through_a_version_3_port_fails_after_the_wal_was_deleted)
+CASE(test_commit_fails_on_a_deleted_wal_even_with_the_older_v3_port)
 {
     port = postbag_linux_port_v3();
     assert_ok(open_writer(&w));
@@ -384,9 +388,9 @@ CASE(test_in_memory_database_accepts_puts_only_without_an_engine)
     assert_has(why.text, "memory");
 }
 
-/* A thread that opens the database file, as another connection would. It stores
- * the descriptor in *fd with relaxed ordering, so that ThreadSanitizer sees no
- * synchronization. */
+/* A thread that opens the database file, as another connection would. It stores the
+ * descriptor in *fd with relaxed ordering. A stronger ordering would synchronize
+ * the threads, and so hide a data race from ThreadSanitizer. */
 static void *open_database(void *fd)
 {
     atomic_store_explicit((atomic_int *)fd, open(t.path, O_RDWR | O_CLOEXEC),
@@ -410,9 +414,9 @@ CASE(test_descriptor_opened_by_another_thread_causes_no_data_race)
     assert_ok(open_writer(&w));
     assert_ok(commit_one());
     assert_ok(pthread_join(thread, NULL));
-    /* The writer searches for an open descriptor of the database file, starting at
-     * the lowest number. Check that it must have found the other thread's
-     * descriptor first. */
+    /* The test is valid only if the writer came across the other thread's
+     * descriptor. The writer searches the descriptors from the lowest number up, so
+     * check that the other thread got the low number that was left free for it. */
     assert_int_equal(fd, lowest);
     assert_ok(close(fd));
 }

@@ -40,7 +40,7 @@ CASE(test_salvage_runs_no_trigger)
     assert_int_equal(sql_get(w->out, "SELECT count(*) FROM b"), 1);
 }
 
-CASE(test_salvage_reports_an_object_that_it_leaves_out)
+CASE(test_salvage_reports_an_index_that_it_cannot_recreate)
 {
     sql_run(w->t.app,
         "CREATE TABLE state(v); CREATE INDEX i ON state(v);"
@@ -79,7 +79,7 @@ CASE(test_salvage_continues_the_seq_numbering)
 static const char stream[] =
     "SELECT hex(value) FROM outbox_meta WHERE key = 'stream'";
 
-CASE(test_salvage_without_loss_keeps_the_stream)
+CASE(test_salvage_keeps_the_stream_id_if_no_row_is_lost)
 {
     char before[64];
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the limit on the bulk bytes in flight, which adapts to the link.  On the
- * simulated GPRS link, sending a packet takes one second.  The round trip adds one
- * more second. */
+/* Tests the limit on the bulk bytes in flight, which adapts to the link's speed.
+ * The tests simulate a GPRS link. Sending a packet takes one second, and its PUBACK
+ * arrives one second after that. */
 #include "sender/bulk_limit.h"
 
 #include "unit.h"
@@ -41,8 +41,9 @@ static void step(struct path *p, int64_t extra_s)
     p->window.packets -= PACKET;
 }
 
-/* Restarts the limit.  The limit then pauses sending until nothing is in flight, to
- * measure the round trip time again.  This function runs until that point. */
+/* Restarts the limit, and runs until nothing is in flight. After a restart, the
+ * limit pauses sending until then, so that it can measure the round trip time on an
+ * empty link. */
 static void run_until_drained(struct path *p)
 {
     postbag__bulk_limit_restart(&p->limit, 5 * SECOND);
@@ -71,7 +72,7 @@ PLAIN_CASE(test_bulk_limit_does_not_grow_after_one_late_puback)
     }
 }
 
-PLAIN_CASE(test_bulk_limit_grows_when_the_round_trip_stays_longer)
+PLAIN_CASE(test_bulk_limit_grows_after_a_lasting_rise_in_round_trip_time)
 {
     struct path p = {0};
 

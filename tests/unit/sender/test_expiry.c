@@ -320,7 +320,7 @@ CASE(test_offline_relay_drops_expired_rows_behind_rows_of_other_destinations)
         "701|700|1|701");
 }
 
-CASE(test_expired_urgent_row_is_dropped_offline_while_bulk_waits)
+CASE(test_offline_relay_drops_an_expired_urgent_row_despite_older_bulk)
 {
     struct relay *r = start_offline(b);
 
@@ -334,8 +334,8 @@ CASE(test_expired_urgent_row_is_dropped_offline_while_bulk_waits)
 }
 
 /* The relay has dropped the expired row "old" in memory, but has not saved the drop
- * yet.  A writer could now drop the same row by coalescing.  To prevent that, the
- * relay marks the row as reserved. */
+ * yet. If a writer now replaced that row by coalescing, it would be dropped twice.
+ * To prevent that, the relay marks the row as reserved. */
 CASE(test_row_dropped_as_expired_is_not_dropped_again_by_coalescing)
 {
     struct relay *r = start_offline(b);

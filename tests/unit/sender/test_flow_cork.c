@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests corking, in which the transport collects small writes as with TCP_CORK.
- * The relay corks it only while the next PUBACK is expected very soon. */
+/* Tests corking: a corked transport collects small writes and sends them together,
+ * as with TCP_CORK. The relay corks the transport only while it expects the next
+ * PUBACK very soon. */
 #include "sender/sender.h"
 
 #include "relay.h"

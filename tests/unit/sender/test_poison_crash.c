@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests a relay that starts after a crash: what it writes before a send, and
- * when it sends one row at a time.  Crashes are simulated with relay_kill;
- * test_poison_crash_counts.c kills real processes.
+ * Tests how a relay finds a message that makes it crash: which crash mark it writes
+ * before a send, and when it sends only one row at a time.
+ *
+ * Crashes are simulated with relay_kill. test_poison_crash_counts.c kills real
+ * processes.
  */
 #include "sender/sender.h"
 
@@ -39,8 +41,8 @@ CASE(test_clean_stop_counts_no_crash_against_a_row_in_flight)
 
 /*
  * A clean stop must leave held and dropped rows marked as reserved, even if they
- * were never sent. The outbox's triggers may drop any unreserved row, so they would
- * otherwise count these rows a second time.
+ * were never sent. These rows are already counted as settled. Without the mark, a
+ * trigger of the outbox could drop them, and would count them a second time.
  */
 CASE(test_clean_stop_keeps_held_rows_reserved)
 {
@@ -199,7 +201,7 @@ CASE(test_power_cut_after_a_disconnect_is_not_counted_as_a_crash)
     }
 }
 
-CASE(test_crash_count_is_lowered_after_a_disconnect_despite_a_locked_database)
+CASE(test_disconnect_lowers_the_crash_count_once_the_database_is_unlocked)
 {
     struct relay *r = &b->r;
 
@@ -296,7 +298,7 @@ CASE(test_rows_are_still_sent_one_at_a_time_after_another_crash)
     assert_string_equal(stored_crash_mark(b, 0), "4|4");
 }
 
-CASE(test_sending_one_row_at_a_time_ends_after_one_window_of_pubacks)
+CASE(test_relay_stops_sending_rows_singly_after_a_window_of_pubacks)
 {
     struct relay *r = &b->r;
 

@@ -38,8 +38,9 @@ CASE(test_message_that_causes_disconnects_is_held_and_then_dies)
                                          "%%and again%%' FROM outbox_held"),
         1);
     /*
-     * All others are delivered.  The bad message is sent twice with a full
-     * window, three times alone and once as a suspect.
+     * All other messages are delivered. The bad message is sent six times: twice
+     * among other messages, three times alone while the relay looks for the cause,
+     * and once more after it has become a suspect.
      */
     assert_int_equal(fake_count(r->out, "next"), 1);
     assert_int_equal(fake_count(r->out, "bad"), 6);
@@ -70,7 +71,7 @@ CASE(test_later_messages_of_a_key_wait_behind_its_suspect)
 }
 
 LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_no_message_dies_if_the_broker_hangs_up_on_all_for_a_day)
+    test_no_message_dies_if_every_send_causes_a_disconnect_for_a_day)
 {
     struct relay *r = bench_up(b);
     size_t sent;
@@ -82,8 +83,8 @@ LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
                                          " WHERE state = 'dead'"
                                          " OR attempts <> 0"),
         0);
-    /* The relay sends about one message per connection.  The mean reconnect delay
-     * at the longest backoff is 165 s, which gives 524 connections in a day. */
+    /* The relay sends about one message per connection. At the longest backoff, it
+     * reconnects every 165 s on average. So expect about 524 sends in a day. */
     assert_in_range(sent, 300, 600);
     serve(r, 4000, "-");
     assert_string_equal(held_now(b), "");

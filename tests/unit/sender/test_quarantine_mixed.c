@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests several kinds of poison message together. One kind causes a disconnect, one
- * is never answered, and one exceeds a quota. The relay must detect each of them,
- * and must deliver the good messages.
+ * Tests several kinds of poison message together. A poison message is one that the
+ * broker never accepts. One kind causes a disconnect, one is never answered, and
+ * one exceeds a quota. The relay must detect each of them, and must deliver the
+ * good messages.
  */
 #include "sender/sender.h"
 
@@ -89,9 +90,9 @@ static int out_of_order(const struct fake_transport *out)
     return count;
 }
 
-/* "close" has the same key as "bad", so it is held until "bad" is dead. After that,
- * the held message "close" and the pending message "silent" end the connection in
- * turn. */
+/* The message "close" has the same key as "bad", so it is held until "bad" is dead.
+ * From then on, two messages take turns at ending the connection: "close", which is
+ * held, and "silent", which is still pending. */
 CASE(test_two_messages_that_end_the_connection_in_turn_both_become_dead)
 {
     struct relay *r = up(b);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Rows that are read several at a time are sent as if each were read alone. */
+/* The relay reads several rows at a time. Tests that it sends the same messages as
+ * if it had read each row alone. */
 #include "sender/sender.h"
 
 #include <stdio.h>
