@@ -453,7 +453,7 @@ static void note_unanswered(struct message *m, int is_death, int is_batch)
         m->ends++;
 }
 
-static void forget_flights(struct wire *wire, int has_story_row)
+static void forget_flights(struct wire *wire, int reports_results)
 {
     struct world *w = wire->world;
 
@@ -462,8 +462,8 @@ static void forget_flights(struct wire *wire, int has_story_row)
 
         for (int k = 0; k < f->count; k++)
             note_unanswered(&w->model.messages[f->messages[k]],
-                wire->process->is_dying || !has_story_row, f->count > 1);
-        if (has_story_row)
+                wire->process->is_dying || !reports_results, f->count > 1);
+        if (reports_results)
             wire->up->settled(
                 wire->up->ctx, wire->flights[i].token, POSTBAG_ELINK, 0, NULL);
     }
