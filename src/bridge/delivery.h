@@ -43,13 +43,13 @@ struct delivery {
     size_t first, count, bytes;
     atomic_int must_empty; /* send nothing more until the ring is empty */
     int64_t next_check_ms; /* when to check the inbox for rows again */
-    /* The arrival number of a delivered row that still has to be deleted.
-     * incoming_finish keeps the inbox's newest row, so that its number is not
-     * reused, and deletes it in a later call.  This field must start as 0. */
+    /* The arrival number of a delivered row that still has to be deleted, or 0.
+     * incoming_finish does not delete the inbox's newest row, because SQLite would
+     * reuse its number.  It notes the row here, and deletes it in a later call. */
     int64_t kept;
-    /* The most results to record in one commit; 0 means no limit.  A limit is
-     * set only after a commit has failed, for example because the WAL was
-     * full. */
+    /* The most delivered rows to remove from the inbox in one commit; 0 means no
+     * limit.  A limit is set only after a commit has failed, for example because
+     * the WAL was full. */
     size_t record_max;
     /* How many times in succession the results could not be stored.  After too many
      * failures, the pause before the next try gets longer. */
@@ -57,7 +57,7 @@ struct delivery {
     /* The arrival number of the oldest row that was in flight when the link last
      * broke.  That row may have caused the break. */
     int64_t suspect;
-    int breaks; /* consecutive breaks with this same suspect */
+    int breaks; /* how many disconnects in a row had this suspect */
     struct throttle failures, refusals;
 
     struct blocked blocked;

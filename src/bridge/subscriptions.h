@@ -35,11 +35,12 @@ struct subscriptions {
  * error. */
 int subscriptions_prepare(
     struct subscriptions *s, const char *session, unsigned is_present);
-/* Returns 1 if two of the session's earlier filters may match this topic.  The
- * broker may then have queued a message on it twice.  Any thread may call this,
- * with store_lock held. */
+/* Returns 1 if two of the filters in s->earlier match this topic, or if those
+ * filters are not known yet.  The broker may then have queued two copies of a
+ * message on this topic.  Any thread may call this, with store_lock held. */
 int subscriptions_overlapped(const struct subscriptions *s, const char *topic);
-/* Returns 1 if the rules may now want a filter that is new to the session. */
+/* Returns 1 if the forwarding rules may need a filter that the session did not have
+ * before this connection. */
 int subscriptions_have_grown(const struct subscriptions *s);
 /* Logs a warning if the broker granted a shorter session expiry than we asked
  * for. */

@@ -10,12 +10,12 @@
 #include "db/db.h"
 #include "db/write_turn.h"
 
-/*
- * Tests write access by opening a file for writing.  A check of the permissions is
- * not enough: after a disk error, ext4 still passes that check, but refuses the
- * open.  The test opens the lock file, because closing one of SQLite's files would
- * drop SQLite's locks.
- */
+/* Tests write access by opening a file for writing.  Checking the permissions is
+ * not enough: after a disk error, ext4 reports that writing is permitted, but
+ * refuses to open a file for writing.
+ *
+ * The test uses Postbag's lock file, `lock_path`.  It must not use one of SQLite's
+ * files, because closing that file would drop SQLite's locks. */
 int postbag__test_access(
     struct db *db, const struct postbag_port *port, const char *lock_path)
 {

@@ -136,14 +136,14 @@ enum space_level {
 
 /* The state for resizing the spare file, a placeholder for disk space (spare.h). */
 struct spare {
-    /* Set while space is short.  The space for the next checkpoint is then
-     * preallocated in the database file, and not kept in the spare file as its
-     * "share".
+    /* Set while disk space is short.  The space for the next checkpoint is then
+     * preallocated in the database file.  Normally the spare file keeps that space,
+     * in the part that is called its "share".
      *
-     * The reason is that the allowance for plain SQL counts on this space, so the
-     * space must stay usable without a relay.  In the spare file it might not: if
-     * the relay crashed and the user went back to an older release, nothing would
-     * shrink that file. */
+     * The limit on inserts by plain SQL assumes that this space is usable even
+     * without a relay.  Space in the spare file might not be usable: if the relay
+     * crashed and the user went back to an older release, nothing would shrink that
+     * file. */
     int has_no_share;
     /* Set while an operator's command runs.  If the database has filled the disk,
      * the spare file is then freed all at once.  Normally it is freed in parts. */
@@ -191,8 +191,9 @@ struct disk_space {
     int is_tight;
 
     int64_t measured_us;
-    int is_stale;         /* a file was written since measured_us */
-    int64_t low_until_us; /* end of SPACE_LOW after a failed write */
+    int is_stale; /* a file was written since measured_us */
+    /* After a failed write, the level is at least SPACE_LOW until this time. */
+    int64_t low_until_us;
     struct room room;
     struct spare spare;
     enum guard_state guard;
@@ -219,9 +220,10 @@ int64_t postbag__disk_space_deadline(const struct disk_space *s);
  * free space was measured at now_us. */
 POSTBAG_CHECK int postbag__disk_space_resize_spare(
     struct disk_space *s, int64_t now_us);
-/* Returns 1 if the database file holds a large preallocation in place of the spare
- * file's share.  At a clean stop, the caller then moves that space to the spare
- * file, where another program's checkpoint cannot release it. */
+/* Returns 1 if much of the space for checkpoints is preallocated in the database
+ * file instead of in the spare file (see has_no_share).  At a clean stop, the
+ * caller then moves that space to the spare file.  In the database file, another
+ * program's checkpoint could release it. */
 int postbag__disk_space_holds_spare_share(const struct disk_space *s);
 /* Call this after a checkpoint has truncated the database file.  It grows the spare
  * file to take up the space that was freed. */

@@ -23,9 +23,9 @@ static size_t find_filter(const struct consumers *c, const char *filter)
     return i;
 }
 
-/* Finds the topic on which to ask the cloud service for the next job of this
- * filter.  Returns 0 if there is no such topic, or if the option reply_topics
- * forbids publishing to it. */
+/* Writes to `out` the topic on which to request the next job for a consumer with
+ * this filter.  Returns 1 on success.  Returns 0 if jobs cannot be requested for
+ * this filter, or if the option reply_topics forbids the topic. */
 static int find_topic(
     const struct polling *p, const char *filter, char out[TEMPLATE_RESULT_SIZE])
 {
@@ -39,13 +39,13 @@ static int find_topic(
 
 /* ---- the transport's thread ---- */
 
-/* Returns 1 if an announcement of a new job can be replaced by the answer to our
- * own request for that job.  `announcement` is the announcement's topic.
+/* The service has announced a job on the topic `announcement`.  Returns 1 if we can
+ * request that job, and use the service's answer as the command.
  *
- * The answer must reach the same consumers as the announcement.  It normally does,
- * because it is handled as if it had arrived on the announcement's topic.  The
- * exception is an answer whose real topic matches a consumer's filter.  That answer
- * keeps its real topic, so the result is 0. */
+ * That works only if the answer reaches the same consumers as the announcement.
+ * Normally it does, because the answer is handled as if it had arrived on the
+ * announcement's topic.  But an answer keeps its real topic if a consumer's filter
+ * matches that topic.  In that case this function returns 0. */
 static int answer_replaces(const struct polling *p, const char *announcement)
 {
     const struct consumers *c = p->consumers;
@@ -64,10 +64,10 @@ int postbag__polling_take(struct polling *p, const char *topic)
     const struct request_rule *rule =
         postbag__request_rule(p->consumers->profile, topic);
 
-    /* Keep p->unanswered up to date.  An answer that accepts a request lowers the
-     * count.  A rejected request must be repeated, so the count must then be at
-     * least 1.  It could be lower if we have counted a late answer to an earlier
-     * request. */
+    /* Count the requests that the service has yet to accept.  A request is repeated
+     * only while this count is above 0, so a rejection raises the count to at least
+     * 1.  (A late answer to an earlier request may have lowered the count too
+     * far.) */
     if (rule->alias != NULL)
         p->unanswered--;
     else if (rule->rejects_poll && p->unanswered <= 0)
@@ -133,9 +133,9 @@ static void put_requests(struct polling *p, int64_t now_us)
                                      ANSWER_CAP_MS, UINT32_MAX);
 }
 
-/* May the next job be requested?  The subscriptions must be acknowledged first.
- * Otherwise a change that the service announces right after its answer could be
- * missed. */
+/* Returns 1 if the next job may be requested.  The broker must first have
+ * acknowledged our subscriptions.  Otherwise we could miss a job that the service
+ * announces right after it has answered our request. */
 static int is_ready(const struct polling *p)
 {
     return p->link->state == LINK_UP && p->link->is_subscribed;

@@ -31,13 +31,13 @@ struct polling {
      * topic.  NULL turns requests off; pass NULL if their answers would arrive on
      * another connection. */
     const char *topics;
-    /* Set when a request was put into the outbox, so that the engine knows of that
-     * commit.  The engine clears it. */
+    /* Set when a job request was put into the outbox.  It tells the engine that the
+     * outbox has changed.  The engine clears it. */
     int has_put;
 
     /* The service has announced a change since the last step. */
     atomic_int is_wanted;
-    /* How many of the latest requests have no answer yet. */
+    /* How many of the latest job requests the service has yet to accept. */
     atomic_int unanswered;
     int64_t put_us;   /* when to queue the requests; 0 if they are queued */
     int64_t check_us; /* when the answers are overdue; 0 if none is expected */

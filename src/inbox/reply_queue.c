@@ -24,8 +24,8 @@ enum {
 
 struct batch {
     int64_t after; /* continue with the reply after this number */
-    /* How far the search for urgent replies has come.  It is copied to
-     * reply_queue.bulk_upto after the commit. */
+    /* The search for urgent replies has found only bulk replies up to this row
+     * number.  The value is copied to reply_queue.bulk_upto after the commit. */
     int64_t bulk_upto;
     int is_bulk_full;
     int is_over; /* no further reply can be moved to the outbox now */
@@ -91,9 +91,9 @@ static int visit(struct reply_queue *q, struct batch *b, struct reply_row *r)
     }
     result = offer(q, b, r);
     if (result == 1 && !b->is_bulk_full && r->n >= b->bulk_upto)
-        /* Restart the search for urgent replies, because deleting this reply may
-         * empty the table.  SQLite would then reuse the row numbers, and the search
-         * would skip new replies. */
+        /* This reply will be deleted, which may empty the table.  SQLite would then
+         * reuse the row numbers, and the search for urgent replies would skip new
+         * rows below bulk_upto.  So restart that search. */
         b->bulk_upto = 0;
     if (result != 0)
         return result;

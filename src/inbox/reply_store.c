@@ -38,7 +38,8 @@
     FIELD("ttl_ms") FIELD("priority") FIELD("retain")
 /* clang-format on */
 
-/* The running total of bytes in table inbox_reply, as stored in its last row. */
+/* Each row of inbox_reply stores a running total of the bytes added to the table.
+ * This expression gives the latest total, or 0 if the table is empty. */
 #define KEPT_TOTAL \
     "ifnull((SELECT total FROM main.inbox_reply ORDER BY n DESC LIMIT 1), 0)"
 
@@ -107,9 +108,9 @@ int postbag__kept_add(struct postbag_writer *w,
         SQL_BLOB(now.boot, sizeof(now.boot)), SQL_INT(now.mono_ms));
 }
 
-/* In the JSON of the column `reply`, the member `headers` must be a string whose
- * content is JSON.  json_object would embed a JSON value as a nested object.  So
- * the query appends '' to that value, which makes SQLite treat it as plain text. */
+/* The column `reply` is a JSON object.  Its member `headers` must be a string that
+ * contains JSON, not a nested object.  So the query concatenates the headers with
+ * '', which makes json_object treat them as plain text. */
 int postbag__kept_add_dead(struct postbag_writer *w, int64_t arrival,
     const char *status, const char *reason)
 {

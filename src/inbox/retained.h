@@ -28,9 +28,9 @@
 
 enum { RETAINED_TOPICS_MAX = 4096, RETAINED_PURGED_MAX = 32768 };
 
-/* Records a message that has the RETAIN flag.  Sets *is_known to 1 if the keys
- * in outbox_meta show that the consumer has received it before.  Otherwise the
- * message may still be a duplicate of a row in the inbox. */
+/* Records a message that has the RETAIN flag.  Sets *is_known to 1 if it recognizes
+ * the message as one that the consumer has received before.  If *is_known is 0, the
+ * caller must still check the inbox for a duplicate. */
 POSTBAG_CHECK int postbag__retained_note(struct db *db,
     const struct postbag_port *port, const char *consumer,
     const struct postbag_frame *f, const struct identity *identity,

@@ -38,8 +38,9 @@ struct checkpointer {
     struct shared *shared;
     int64_t page_size;
     int64_t frames; /* frames in the WAL when they were last counted */
-    /* A long WAL is first copied without the write lock, to block writers for less
-     * time.  This is the WAL's length in frames at the last such copy. */
+    /* A long WAL is first copied to the database without the write lock, so that
+     * writers are blocked for less time.  This field is the number of frames that
+     * the WAL had at the last such copy. */
     int64_t precopied;
     /* Set if a checkpoint was requested.  It is then due even if the WAL is
      * short. */

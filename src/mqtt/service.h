@@ -20,7 +20,8 @@ struct request_rule {
     const char *identity;
     /* Template for the reply's topic (inbox/template.h), or NULL. */
     const char *reply_topic;
-    /* The name of the query parameter in the topic that holds the expiry time. */
+    /* The topic may end in a URL query.  This names the query parameter that gives
+     * the command's expiry time. */
     const char *expiry;
     /* How long the service waits for the result; 0 for no limit. */
     uint16_t ttl_s;
@@ -55,8 +56,8 @@ struct reply_rule {
     /* The reply expires after this time.  If it were sent later, the service might
      * mistake it for the answer to another request. */
     uint16_t ttl_s;
-    /* The level of the reply's topic that gets an HTTP status, counted from 1; 0 if
-     * there is none. */
+    /* The reply's topic may contain an HTTP status code.  This is the topic level
+     * of that code, counted from 1, or 0 if there is none. */
     uint8_t status_level;
     /* The topic level that holds a job's id (inbox/job_store.h). */
     uint8_t job_level;

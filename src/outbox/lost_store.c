@@ -60,8 +60,8 @@ static int summarize_expendable(const struct dest *d)
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* Joins the oldest two entries that have the same reason into one entry, whose
- * range also spans the rows between them. */
+/* Frees an entry of outbox_lost by joining the oldest pair of entries with the same
+ * reason.  The joined range also includes the seqs between the two old ranges. */
 static int join_oldest(const struct dest *d)
 {
     int64_t older = 0;
@@ -188,9 +188,9 @@ int postbag__lost_cover(const struct dest *d, const char *reason, int64_t n)
 
 /* ---- wrong entries from the drop_oldest trigger of earlier releases ---- */
 
-/* If the query meets a damaged page, this returns 0 (no wrong entry) instead of
- * ECORRUPT.  An error would keep the relay from starting or from saving its
- * cursor. */
+/* If the query meets a damaged page, this function returns 0, as if all entries
+ * were correct.  Returning ECORRUPT would keep the relay from starting or from
+ * saving its cursor. */
 int postbag__lost_is_too_wide(const struct dest *d, int64_t after, int64_t upto)
 {
     int found =

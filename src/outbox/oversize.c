@@ -37,10 +37,11 @@ int postbag__oversize_limit(struct db *db)
     return before;
 }
 
-/* Measuring the columns is slow.  So the row is first read with a lowered limit on
- * the length of a value, and is measured only if that gives ETOOBIG.  If no column
- * is oversized, the cause was a large payload that max_payload allows.  The row is
- * then read again with the normal limit. */
+/* Checking the size of each column is slow, so it is avoided for ordinary rows.
+ * The row is first read with a lowered limit on the length of a value.  The sizes
+ * are checked only if that read fails with ETOOBIG.  If the check finds no
+ * oversized column, the long value was the payload, which may be that large.  The
+ * row is then read again with the normal limit. */
 int postbag__fetch_unless_oversize(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out)
 {

@@ -32,8 +32,9 @@ enum { BATCH_ROWS = 128 };
     "SELECT seq, topic, headers, priority, retain," \
     " length(CAST(topic AS BLOB)), " DROP_BYTES \
     ", ttl_ms, created_ms, boot, mono_ms"
-/* SQL condition for a settled log row o: it is addressed to destination ?1, and is
- * not held, copied to outbox_owed or dropped. */
+/* SQL condition: the settled log row o was delivered to destination ?1.  That is so
+ * if the row is addressed to ?1, and has no entry in outbox_held, outbox_owed or
+ * outbox_lost. */
 #define IS_DELIVERED \
     "ifnull(o.dest = ?1, 1) AND NOT EXISTS (" \
     "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = o.seq UNION ALL" \
@@ -111,8 +112,8 @@ static int list(const struct dest *d, struct lane_range range,
 }
 
 /* Lists the rows of `range` that are still unconfirmed according to the database.
- * For a real lane, it narrows the range to the rows between the saved cursors
- * `confirmed` and `acked`. */
+ * In the log, those are the rows between the saved cursors `confirmed` and `acked`.
+ * If range.lane is RECEIPT_OWED, the rows come from outbox_owed instead. */
 static int list_saved(const struct dest *d, struct lane_range range,
     const struct wire_rules *rules, unconfirmed_fn *each, void *ctx)
 {
@@ -323,14 +324,12 @@ int postbag__receipt_load(
     return err;
 }
 
-/*
- * Saves the lane's cursor `confirmed`, in three steps:
+/* Saves the seq up to which the lane is confirmed, in three steps:
  * - Flag each row of outbox_owed that a newer log row replaces by coalescing.  This
- *   comes first, because saving the cursor allows that log row to be deleted.
- * - Save the cursor.
- * - Delete the log rows that an earlier purge had to skip, if they are now
- *   confirmed.  purge_upto is the highest seq that was skipped.
- */
+ *   must come first, because the newer row may be deleted after the next step.
+ * - Store `confirmed` in outbox_receipt.
+ * - Delete the log rows that are now confirmed, if an earlier purge had to skip
+ *   them.  The column purge_upto has the highest seq that was skipped. */
 int postbag__receipt_save(const struct dest *d, int lane, int64_t confirmed)
 {
     int64_t skipped_after = 0;
@@ -360,8 +359,9 @@ int postbag__receipt_save(const struct dest *d, int lane, int64_t confirmed)
         SQL_TEXT(d->name), SQL_INT(lane), SQL_INT(skipped_after));
 }
 
-/* A batch of unconfirmed rows.  They are collected before any is changed, because
- * a change would modify the tables that the listing reads. */
+/* A batch of unconfirmed rows to which new receipt rules are applied.  The rows are
+ * collected first and changed afterwards, so that the tables do not change while a
+ * query reads them. */
 struct batch {
     const struct wire_rules *from, *to;
     int count;
@@ -391,8 +391,9 @@ static int collect(void *ctx, const struct row *row)
     return is_full(b);
 }
 
-/* Returns the seq up to which all rows have been collected: the last seq of a full
- * batch, and otherwise INT64_MAX. */
+/* Returns the seq up to which the batch covers the unconfirmed rows.  A full batch
+ * ends at its last row.  Any other batch has all remaining rows, so the result is
+ * INT64_MAX. */
 static int64_t end_of(const struct batch *b)
 {
     return is_full(b) ? b->rows[b->count - 1].seq : INT64_MAX;
@@ -514,9 +515,9 @@ static int change_rows(
     return err;
 }
 
-/* Applies changed receipt rules (c->to) to one batch of unconfirmed rows.  The rows
- * of outbox_owed go first, and then those of the lanes.  Handling a lane copies
- * rows to outbox_owed, so in the other order they would be handled twice. */
+/* Applies the new receipt rules (c->to) to one batch of unconfirmed rows.  It
+ * handles the rows in outbox_owed before those in the log.  Handling a log row can
+ * copy it to outbox_owed, so the opposite order would handle that row twice. */
 static int change_batch(const struct dest *d, const struct wire_rules *from,
     struct receipt_change *c)
 {

@@ -48,17 +48,17 @@ struct postbag_writer {
      * before the first pull. */
     struct pull_bookmarks *bookmarks;
     struct {
-        /* The number of consecutive reads that found PRAGMA synchronous below
-         * FULL.  After enough of them, it is not read again before
-         * refresh_us. */
+        /* How many times in a row PRAGMA synchronous was found to be below FULL.
+         * Reading it is slow, so after many such results the writer assumes the
+         * same result until refresh_us. */
         unsigned low_reads;
         int64_t refresh_us;
     } level; /* limits how often PRAGMA synchronous is read */
 };
 
-/* Opens a writer on the borrowed connection `handle`.  This call does not take
- * the process's write mutex (the gate), and does not begin a transaction.  The
- * worker thread takes those two steps itself when it uses a writer. */
+/* Opens a writer on the borrowed connection `handle`.  Opening neither takes the
+ * process's write mutex (the gate) nor begins a transaction.  The caller does both
+ * when it uses the writer. */
 POSTBAG_CHECK int postbag__writer_open(struct postbag_writer **out,
     struct sqlite3 *handle, const struct postbag_port *port,
     struct shared *shared, struct postbag_fault *why);

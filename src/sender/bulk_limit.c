@@ -11,9 +11,9 @@ enum {
     MIN_BYTES = 6144, /* TCP needs a few segments to repair a loss quickly */
     START_BYTES = 8192,
     MAX_BYTES = 1 << 28,
-    /* The number of round trips between two measurements of the round trip.
-     * Measuring is costly: bulk pauses until the link's queue is empty, and the
-     * link is then idle for one round trip. */
+    /* On a slow link, the round-trip time is measured again after about this many
+     * round trips.  Measuring is costly: bulk pauses until the link's queue is
+     * empty, and the link is then idle for one round trip. */
     TRIPS_PER_DRAIN = 32
 };
 
@@ -34,8 +34,9 @@ static void measure(
         return;
     if (b->trip_packet == 0) {
         b->trip_packet = packet;
-        /* A much longer delay may come from a lost TCP segment, and not from a
-         * slower link.  So measure once more before believing it. */
+        /* This delay may be much longer than the last one only because a TCP
+         * segment was lost.  So confirm a much longer delay with a second
+         * measurement. */
         b->is_in_doubt = !b->is_in_doubt && b->trip_ms != 0 &&
                          delay_ms > QUEUE_MS && delay_ms > b->trip_ms * 3 / 2;
         if (b->is_in_doubt) {
@@ -53,12 +54,14 @@ static void measure(
     b->measured_us = now_us;
 }
 
-/* Returns the longest PUBACK delay that can occur without any queueing on the link.
- * That is four round trips: the normal one, one more if the broker uses Nagle's
- * algorithm (mosquitto does), and two to repair a lost TCP segment.
+/* Returns how long a PUBACK may take even if nothing is queued on the link.
+ * `path_ms` is the time of one round trip.  A PUBACK may take four of them:
+ * - one as usual;
+ * - one more if the broker uses Nagle's algorithm, as mosquitto does;
+ * - two more to repair a lost TCP segment.
  *
- * On a slow link such as GPRS, the result is less than four round trips.  That
- * lowers the bulk limit, so alarms wait less, and it costs little throughput. */
+ * On a slow link such as GPRS, this function deliberately returns less.  The bulk
+ * limit is then lower, so alarms wait less.  Little throughput is lost. */
 static uint32_t unqueued_ms(uint32_t path_ms)
 {
     uint32_t ms = 4 * path_ms;
@@ -87,13 +90,13 @@ static uint32_t target_ms(const struct bulk_limit *b)
     return trip_ms > unqueued_ms(path_ms) ? trip_ms : unqueued_ms(path_ms);
 }
 
-/* Decides whether to pause bulk until the link's queue is empty, in order to
- * measure the round trip again.  There are two reasons to measure:
+/* Decides whether to measure the round trip again.  For a measurement, bulk pauses
+ * until the link's queue is empty.  There are two reasons to measure:
  * - The last measurement is old.  If the round trip has grown since, we would
  *   mistake the extra delay for queueing.
  * - Packets have become much smaller.  The last measurement includes the time to
- *   transmit a large packet.  Compared with it, a small packet would seem punctual
- *   even after waiting in a queue. */
+ *   transmit a large packet, so it is too long for small packets.  It would hide
+ *   the time that they spend in a queue. */
 static void plan_drain(struct bulk_limit *b, uint32_t packet, int64_t now_us)
 {
     b->is_draining |= packet < b->trip_packet - b->trip_packet / 3 ||
@@ -110,8 +113,8 @@ void postbag__bulk_limit_update(
 
     measure(b, slot->packet, delay_ms, now_us);
     fits = (int64_t)slot->flight * target_ms(b) / delay_ms;
-    /* Batches are sent until the bytes in flight exceed the limit.  So they
-     * overshoot it, on average by half a batch.  Aim lower by that much. */
+    /* The last batch that is sent takes the bytes in flight above the limit, on
+     * average by half a batch.  To make up for that, aim half a batch lower. */
     if (slot->more != 0)
         fits -= slot->packet / 2;
     if (delay_ms > QUEUE_MS)

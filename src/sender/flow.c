@@ -105,9 +105,9 @@ void postbag__flow_note_more(struct flow *f)
 /* Returns 1 if this send must leave part of the send window free for urgent
  * messages: one slot, and an eighth of the bytes.
  *
- * Bulk must do so, except on a turn that the option lane_share guarantees to it
- * (is_owed).  Urgent messages wait until such a turn is over.  Restricting bulk
- * would make the turn last longer, and so delay them. */
+ * This applies only to bulk, and there is one exception (is_owed).  The option
+ * lane_share guarantees bulk an occasional turn, during which urgent messages wait.
+ * Bulk may then use the whole window, so that its turn ends sooner. */
 static int leaves_room(const struct turn *t)
 {
     return t->lane == 0 && !t->is_owed;
@@ -130,9 +130,9 @@ int postbag__flow_has_bytes(
     return fits(f, t, f->window.bytes + bytes, f->ctx->config->window_bytes);
 }
 
-/* Records that the messages in flight block another message, by leaving no room for
- * it.  While the broker throttles us, they do not count as blocking, because the
- * throttling is then the cause of the wait. */
+/* Records that a message must wait because the messages in flight leave no room for
+ * it.  If the broker is throttling us, the throttling is the real cause of the
+ * wait, so is_blocking is cleared instead. */
 static void note_no_room(struct flow *f)
 {
     f->is_blocking = !postbag__flow_is_throttled(f);
@@ -143,10 +143,14 @@ static int is_paced(const struct flow *f, const struct turn *t)
     return t->lane == 0 || f->ctx->config->pace_all;
 }
 
-/* Decides whether a row may be sent now.  If the row does not fit into the send
- * window, all lanes stop for this step.  Otherwise small messages would take any
- * room that becomes free, and a large one would never fit.  With the option
- * pace_all, all lanes also stop while a row waits for the rate limit. */
+/* Decides whether a row may be sent now.
+ *
+ * If the row does not fit into the send window, all lanes stop for this step.  If
+ * they went on, their small messages would take any room that becomes free, and a
+ * large message would never fit.
+ *
+ * With the option pace_all, all lanes also stop while a row waits for the rate
+ * limit. */
 int postbag__flow_admit(
     struct flow *f, const struct turn *t, uint32_t bytes, int is_alone)
 {
@@ -299,11 +303,12 @@ void postbag__flow_note_puback(struct flow *f, int64_t now_us)
         f->allowed++;
 }
 
-/* Handles a send that the broker has turned down.  If the broker is throttling us,
- * the send window is halved, down to one slot.
+/* Handles a send that the broker has turned down, either to throttle us or because
+ * the packet id is in use.  Throttling halves the send window, which may leave a
+ * single slot.
  *
  * With a single slot, Paho may send each message a second late.  That is why the
- * option `window` has a higher minimum.  Here the delay is acceptable, because a
+ * option `window` is at least 16.  Here the delay is acceptable, because a
  * throttled link is slow anyway. */
 void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us)
 {
@@ -320,9 +325,9 @@ void postbag__flow_back_off(struct flow *f, int64_t now_us)
     f->retry_us = now_us + STORAGE_RETRY_US;
 }
 
-/* Returns 1 if the urgent messages in flight look like an alarm, which corking must
- * not delay.  They do unless they outnumber the bulk messages in flight.  In that
- * case they are taken for an urgent backlog. */
+/* Returns 1 if an alarm seems to be in flight.  Corking must not delay an alarm.
+ * Urgent messages count as an alarm if at least as many bulk messages are in
+ * flight.  Otherwise they count as an urgent backlog. */
 static int has_alarm(const struct flow *f)
 {
     uint32_t urgent = f->window.used - f->bulk.in_flight;

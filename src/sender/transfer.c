@@ -32,8 +32,8 @@ void postbag__transfer_start(
     (void)postbag__transfer_is_pending(l, &t->start);
 }
 
-/* Only the bytes of the tracked packet count as progress.  Bytes that follow it,
- * such as a PINGREQ, are ignored. */
+/* Updates how far the transfer of the packet has come.  Bytes that are sent after
+ * the packet, such as a PINGREQ, do not count as progress. */
 void postbag__transfer_update(
     struct transfer *t, const struct link *l, int64_t now_us)
 {

@@ -240,7 +240,7 @@ class State040(Case):
         self.assertEqual(relay.end(), 0, relay.err())
         self.assertEqual(self.status()["forward_lost"], 2)
 
-    def test_postbag_check_reports_recreated_tables_for_one_day(self):
+    def test_check_stops_reporting_a_recreated_table_after_one_day(self):
         self.copy("recreated.db")
         db = self.database()
         for hours, is_reported in ((23, True), (25, False)):

@@ -193,7 +193,7 @@ class Unit(unittest.TestCase):
             "adjtimex -q -f 1 || printf refused",
             "SystemCallFilter=@setuid"), "done||refused")
 
-    def test_error_of_a_handler_killed_by_sigsys_names_systemcallfilter(self):
+    def test_sigsys_in_a_handler_is_blamed_on_the_system_call_filter(self):
         self.assertRegex(
             self.handle("exec swapoff /data/none", "SystemCallFilter=@setuid"),
             r"^dead\|.*signal 31 \(SIGSYS.*SystemCallFilter")

@@ -125,7 +125,7 @@ class BusyBox(Case):
         os.kill(self.relay_pid(), signal.SIGKILL)
         self.wait_for_log("relaying", 2)
 
-    def test_reload_reaches_the_relay_and_reports_an_invalid_file(self):
+    def test_reload_reports_an_invalid_config_and_relay_keeps_running(self):
         self.configure()
         self.service("start")
         self.wait_for_log("relaying")
@@ -251,7 +251,7 @@ class Procd(Case):
         self.assertIn(["send_signal", "postbag"],
                       self.requests("reload_service"))
 
-    def test_procd_service_logs_its_wait_start_and_stop_with_priorities(self):
+    def test_procd_service_logs_each_event_at_the_right_syslog_priority(self):
         params = {r[1]: r[2:] for r in self.requests("start_service")
                   if r[0] == "set_param"}
         env = dict(pair.split("=", 1) for pair in params["env"])

@@ -199,10 +199,10 @@ static int is_quoted_json(const struct postbag_frame *f)
 #define ID_HAS_NO_NUL HAS_NO_NUL("?2")
 #define SOURCE_HAS_NO_NUL HAS_NO_NUL("'$.source'")
 
-/* ID_DIGITS is the exact text of an integer id.  A plain json_extract would round
- * an integer beyond 64 bits.  Given the same path twice, it returns a JSON array
- * "[id,id]" with all digits intact.  ID_DIGITS cuts the first id out of that
- * array. */
+/* ID_DIGITS gives the exact text of an integer id.  A plain json_extract would
+ * round an integer beyond 64 bits.  But if json_extract gets the same path twice,
+ * it returns the JSON array "[id,id]" with all digits intact.  ID_DIGITS cuts the
+ * first id out of that array. */
 #define ID_TWICE "json_extract(?1, ?2, ?2)"
 #define ID_DIGITS "substr(" ID_TWICE ", 2, instr(" ID_TWICE ", ',') - 2)"
 
@@ -317,8 +317,8 @@ static int search_location(struct identifier *i, const struct postbag_frame *f,
     return POSTBAG_OK;
 }
 
-/* A template_lookup.  It takes a field's value from the frame that was last passed
- * to postbag__identify. */
+/* Looks up the value of a template's field, such as {topic:3}.  The value comes
+ * from the frame that was last passed to postbag__identify. */
 static int look_up(
     void *ctx, const char *name, size_t len, char value[TEMPLATE_VALUE_SIZE])
 {

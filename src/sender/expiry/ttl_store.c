@@ -62,9 +62,10 @@ int postbag__ttl_held(const struct dest *d, int64_t after, struct ageing *out)
 
 /* ---- first-seen times ---- */
 
-/* Extends *live, the rows that may still be sent, by the unconfirmed rows, because
- * those may be resent.  An unconfirmed row in the log is treated as not settled.
- * One that was copied to outbox_owed is treated as held. */
+/* *live describes the rows that may still be sent.  This function adds the
+ * unconfirmed rows to it, because they may be resent.  It lowers live->settled to
+ * include those in the log.  It widens the range of held rows to include those in
+ * outbox_owed. */
 static int add_unconfirmed(const struct dest *d, struct live_rows *live)
 {
     int err = SQL_FIND(d->db,

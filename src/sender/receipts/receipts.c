@@ -64,11 +64,11 @@ static uint32_t first_sends_in_flight(const struct receipts *r, int lane)
     return weight;
 }
 
-/* Returns 1 if the lane may have another unconfirmed row.  Two limits apply:
- * - The option receipt_window counts all unconfirmed rows.
- * - The lane's own window shrinks when rows are lost.  It does not count rows that
- *   are still missing after a resend (`resting`).  Otherwise a few rows that never
- *   reach the consumer could fill it and stop the lane. */
+/* Returns 1 if the lane has room for another unconfirmed row.  Two limits apply:
+ * - The option receipt_window limits all unconfirmed rows of the lane.
+ * - The lane's adaptive window is a limit that shrinks when rows are lost.  It
+ *   ignores the rows that are still missing after a resend (`resting`).  If it
+ *   counted them, a few rows that never reach the back end could stop the lane. */
 static int has_room(const struct receipts *r, int lane, uint32_t unsent)
 {
     const struct lane_receipts *sums = &r->list.lanes[lane];
@@ -155,9 +155,9 @@ static int add_from_log(void *arg, const struct row *row)
     return err;
 }
 
-/* Adds the log's unconfirmed rows that an earlier relay delivered to the list.  One
- * call reads only some of them, because a relay of release 0.1.0 may have left very
- * many. */
+/* Extends r->list with the unconfirmed log rows that an earlier relay delivered.
+ * One call reads only some of these rows, because a relay of release 0.1.0 may have
+ * left very many. */
 static int read_log(struct receipts *r)
 {
     for (int i = 0; i < POSTBAG__LANES; i++) {
@@ -223,8 +223,8 @@ int postbag__receipts_load(struct receipts *r)
     if (!sender_uses_receipts(r->ctx))
         return switch_off(r);
     err = postbag__limits_read(r->ctx->db, &limits);
-    /* A row uses one place in the receipt window, plus one for every unit_bytes
-     * of its size.  Choose unit_bytes so that the full windows of all lanes
+    /* A row counts as one row against receipt_window, plus one for every unit_bytes
+     * of its size.  Choose unit_bytes so that the unconfirmed rows of all lanes
      * together take no more than max_bytes. */
     unit =
         limits.max_bytes / POSTBAG__LANES / r->ctx->config->receipt_window + 1;
@@ -241,9 +241,9 @@ static int may_adopt(const struct receipts *r)
     return r->is_on && !r->is_adopted && postbag__link_may_send(r->ctx->link);
 }
 
-/* Runs one step of the change from the stored receipt options to this relay's
- * options.  The step may move rows between tables, so the list of unconfirmed rows
- * is then read again. */
+/* Runs one step of replacing the receipt options in the database with this relay's
+ * options.  The step may move unconfirmed rows between tables, so r->list is
+ * reloaded afterwards. */
 static int adopt_options(struct receipts *r)
 {
     int64_t confirmed[POSTBAG__LANES] = {0};
@@ -305,9 +305,9 @@ void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
 
 /* ---- questions and answers ---- */
 
-/* Marks a row that the consumer's answer lacks, and sets when to ask again.  The
- * wait doubles with each resend, so that brief congestion does not use up the
- * row's attempts. */
+/* Marks a row as missing at the back end, and sets when to ask about it again.  The
+ * wait doubles with each resend, so that brief congestion does not use up the row's
+ * attempts. */
 static void note_missing(
     const struct receipts *r, struct receipt *row, int64_t now_us)
 {
@@ -317,10 +317,11 @@ static void note_missing(
     row->due_us = now_us + lesser(wait_us, interval_us(r));
 }
 
-/* Adapts the lane's window, its limit on unconfirmed rows, after an answer:
- * - If rows were lost, the window shrinks by their weight, but at most by half.
- * - If no row was lost, the window grows.
- * - If the lane has no backlog, the window returns to its full size.  Earlier
+/* Adapts the lane's limit on unconfirmed rows (`window`) after an answer:
+ * - If rows were lost, the limit shrinks by as much of it as those rows used, but
+ *   at most by half.
+ * - If no row was lost, the limit grows.
+ * - If the lane has no backlog, the limit returns to receipt_window.  Earlier
  *   losses then say nothing about the broker's present state. */
 static void adapt_window(
     struct receipts *r, int lane, uint32_t confirmed, uint32_t lost)
@@ -335,10 +336,11 @@ static void adapt_window(
         (uint32_t)lesser(window < MIN_WINDOW ? MIN_WINDOW : window, most);
 }
 
-/* Applies the consumer's answer to the rows that it was asked about.  If the
- * answer confirms a row that was missing before, the consumer must still be
- * working through a queue.  The missing rows after that one then get more time
- * before they count as lost. */
+/* Applies the back end's answer to the rows that the question asked about.
+ *
+ * The answer may confirm a row that an earlier answer reported as missing.  That
+ * shows that the back end is still catching up.  So later rows that are still
+ * missing get more time before they count as lost. */
 static void apply_answer(struct receipts *r, int64_t now_us)
 {
     uint32_t confirmed[POSTBAG__LANES] = {0};
@@ -372,19 +374,20 @@ static void apply_answer(struct receipts *r, int64_t now_us)
     postbag__unconfirmed_update(&r->list);
     for (int i = 0; i < POSTBAG__LANES; i++)
         adapt_window(r, i, confirmed[i], lost[i]);
-    /* A pause in deliveries makes the relay ask for receipts early.  Start
-     * measuring the pause now, so that the wait for this answer does not count as
-     * one. */
+    /* The relay asks for receipts early if nothing has been delivered for a while.
+     * Restart that timer, so that the time spent waiting for this answer does not
+     * count. */
     r->delivered_us = now_us;
-    /* Save the confirmations after ack_delay_ms.  They can be saved only up to the
-     * lanes' saved cursors, and by then those cursors are up to date. */
+    /* Save the confirmations after ack_delay_ms.  A row's confirmation can be saved
+     * only after its lane's cursor has been saved past that row.  Saving the cursor
+     * can take up to ack_delay_ms. */
     r->save_us = now_us + (int64_t)r->ctx->config->ack_delay_ms * 1000;
 }
 
-/* Returns the "floor", a seq that is sent to the consumer with each question.  It
- * tells the consumer that the relay is finished with all rows up to that seq, even
- * after a crash.  There is one exception: if an older held row is sent later, the
- * floor falls again. */
+/* Returns the "floor", a seq that each question carries.  It tells the back end
+ * that the relay will not send any row up to that seq again, even after a crash.
+ * Held rows are the exception: if a held row below the floor is sent later, the
+ * floor falls. */
 static int64_t find_floor(const struct receipts *r)
 {
     const struct window *w = &r->flow->window;
@@ -392,9 +395,9 @@ static int64_t find_floor(const struct receipts *r)
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
         const struct lane *l = &r->cursor->lanes[i];
-        /* An idle lane does not save its position.  Its old saved position would
-         * keep the floor from rising.  So for an idle lane, use the cursor in
-         * RAM. */
+        /* An idle lane does not save its cursor, so its saved cursor gets out of
+         * date and would keep the floor from rising.  For such a lane, use the
+         * cursor in RAM (`acked`). */
         int is_idle = r->lanes[i].confirmed >= l->saved && l->gain.rows == 0;
 
         floor = lesser(floor, is_idle ? l->acked : r->lanes[i].confirmed);
@@ -497,10 +500,10 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
     if (may_adopt(r))
         err = adopt_options(r);
     else
-        /* No change of the receipt options can run now.  If one was interrupted,
-         * make it start its check of outbox_owed again at the first row.  Before
-         * the change resumes, a save may add rows to that table, or a reconnect may
-         * change the MQTT version. */
+        /* A change of the receipt options may have been interrupted.  Make it check
+         * outbox_owed from the first row when it resumes.  Its earlier checks may
+         * be outdated by then: a save may add rows to that table, and a reconnect
+         * may change the MQTT version. */
         r->change.owed_after = 0;
     if (err >= 0 && !may_adopt(r))
         err = read_log(r);
@@ -541,7 +544,8 @@ const char *postbag__receipts_gives_up(const struct receipts *r, int64_t now_us)
 
 /* ---- saving ---- */
 
-/* Returns the seq up to which all unconfirmed rows of the lane are in the list. */
+/* Returns the seq up to which r->list is complete for this lane.  The lane may have
+ * later unconfirmed rows that are not in r->list yet. */
 static int64_t reach(const struct receipts *r, int lane)
 {
     return has_unread(r, lane) ? r->lanes[lane].read
@@ -553,11 +557,12 @@ static int64_t new_confirmed(const struct receipts *r, int lane)
     return lesser(reach(r, lane), r->list.lanes[lane].oldest - 1);
 }
 
-/* Returns 1 if this unconfirmed row must be copied to outbox_owed, so that the
- * purge can go on.  Without a copy, the row keeps all later rows of the log from
- * being purged.  Some of those may be finished, for example because they have
- * expired.  The row is copied once the finished rows outnumber the unconfirmed
- * ones. */
+/* Returns 1 if this unconfirmed row must be copied to outbox_owed.
+ *
+ * The purge of the log stops at an unconfirmed row, unless that row has such a
+ * copy.  So later rows stay in the log even if they are no longer needed, for
+ * example because they have expired.  The row is copied once these unneeded rows
+ * clearly outnumber the unconfirmed ones. */
 static int must_leave_log(const struct receipts *r, const struct receipt *row)
 {
     const struct lane_receipts *sums = &r->list.lanes[row->lane];

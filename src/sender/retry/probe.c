@@ -31,8 +31,9 @@ enum {
     /* The most waiting rows that a lane sends as probes after one backoff.  This
      * bounds the traffic if many topics are refused. */
     ROUND_PROBES = 12,
-    /* These limit the search for probes among the held rows.  The search may skip
-     * ROUND_SKIPS rows in one round, and pauses after every STEP_SKIPS. */
+    /* A search for probes skips the held rows that it cannot send.  It ends the
+     * round after ROUND_SKIPS such rows, and pauses after every STEP_SKIPS of
+     * them. */
     ROUND_SKIPS = 16384,
     STEP_SKIPS = 1024,
     /* After the broker has hung up because it refuses a topic, probes back off as
@@ -83,9 +84,9 @@ int postbag__probe_load(struct retry *r)
 /* Returns 1 if refused rows may be parked, so that they wait for a probe without
  * using up attempts.
  *
- * Parking is not allowed if the held queue has a fixed limit, and that limit is
- * either reached or very low.  Parked rows never die, so they would keep such a
- * queue full, and block all other rows for ever. */
+ * Parked rows never die.  If they filled a held queue with a fixed limit, they
+ * could block all other rows for ever.  So parking is off if such a limit has been
+ * reached, or is very low. */
 static int may_park(const struct retry *r)
 {
     const struct held_limit *limit = &r->held->limit;
@@ -109,7 +110,7 @@ void postbag__probe_note_waiting(struct retry *r, int lane)
 
 /* ---- the table of topics ---- */
 
-/* NULL if nothing is known of the topic. */
+/* Returns the entry of the topic with this hash, or NULL if there is none. */
 static struct topic *find(struct probe *p, uint32_t hash)
 {
     for (uint32_t i = 0; i < p->known; i++)
@@ -184,17 +185,19 @@ int postbag__probe_is_denial(const struct retry *r, int reason)
     return reason == REASON_NOT_AUTHORIZED && r->ctx->config->max_attempts == 0;
 }
 
-/* Decides what caused a refusal.  Returns 1 to blame the topic, or 0 to blame the
- * message, which then uses up an attempt.  It may also block the topic.
+/* Decides whether a refusal is the fault of the topic (returns 1) or of the message
+ * (returns 0).  A message that is at fault uses up an attempt.  After repeated
+ * refusals, this function also blocks the topic.
  *
- * The rules, in order:
- * - A blocked topic is always blamed.
- * - "Not authorized" (is_denial) is normally blamed on the topic.  But the message
- *   is blamed if the broker has accepted a later message of that topic.  If the
- *   broker has accepted only earlier ones, the message is blamed for its first
- *   refusal (is_new).
- * - Any other refusal is blamed on the message, unless it blocks the topic.  That
- *   can happen only after more than FIRST_REFUSALS messages were refused. */
+ * The first rule that applies decides:
+ * - If the topic is blocked, even by this call, the topic is at fault.
+ * - If is_denial ("not authorized") is 0, the message is at fault.  Such refusals
+ *   block a topic only after more than FIRST_REFUSALS messages were refused.
+ * - If the broker has accepted a later message of the topic, the refused message is
+ *   at fault.
+ * - If this is the message's first refusal (is_new), and the broker has accepted an
+ *   earlier message of the topic, the refused message is at fault.
+ * - Otherwise the topic is at fault. */
 static int is_topics_fault(
     struct retry *r, struct topic *topic, int is_denial, int is_new)
 {
@@ -246,12 +249,13 @@ void postbag__probe_note_hang_up(struct retry *r, const struct slot *slot)
     r->probe.has_hung_up = 1;
 }
 
-/* Delays the probes on a new connection, if the broker closed the last one to
- * refuse a topic.  Each refused probe would end the connection again, so the probes
- * wait for a long backoff.  Other topics use the connection meanwhile.
+/* Call this on a new connection.  Some brokers refuse a topic by disconnecting.  If
+ * that ended the last connection, a refused probe would end this one too.  So the
+ * probes wait for a long backoff, and other topics use the connection meanwhile.
  *
  * If there is no backlog, the first probe comes sooner.  Another disconnect then
- * does little harm, and the cause may only have been an expired token. */
+ * does little harm.  Also, the broker may have disconnected only because an access
+ * token had expired. */
 void postbag__probe_link_up(struct retry *r)
 {
     for (int i = 0; r->probe.has_hung_up && i < POSTBAG__LANES; i++) {
@@ -342,12 +346,13 @@ int postbag__probe_is_waiting(struct retry *r, const struct slot *slot)
 
 /* Decides whether a row is sent normally, is sent as a probe, or waits.
  *
- * `known` is NULL if the row's topic is not in the table.  Such a row is usually
- * sent normally.  But it may go only as a probe in two cases (is_dear), in which
- * more refusals would be costly:
- * - The row is parked, and no sweep has begun.
- * - Some topic is blocked, the broker has accepted nothing lately, and more
- *   refused rows could fill the disk. */
+ * `known` is the entry of the row's topic, or NULL if the topic has none.  A row
+ * without an entry is usually sent normally.  But in two cases further refusals
+ * would be costly (is_dear), so the row is treated as if its topic were blocked:
+ * - The row is parked, and no sweep of the parked rows has begun.
+ * - The row is not parked, but the broker seems to refuse everything: a topic is
+ *   blocked, and no message was accepted since.  This case applies only if space
+ *   for held rows is scarce. */
 static enum admission admission_of(
     struct retry *r, int lane, const struct topic *known, int is_parked)
 {

@@ -106,7 +106,7 @@ class Threads(Case):
             Path(f"/proc/{app.pid}/smaps").read_text())
         self.assertEqual(stacks, ["0", "0"])
 
-    def test_crash_in_a_command_runs_the_applications_signal_handler(self):
+    def test_application_can_catch_the_crash_of_a_command_handler(self):
         app = self.subscribed()
         self.command("quick", "crash")
         self.assert_ends(app, 42)
@@ -139,7 +139,7 @@ class Threads(Case):
         app.wait_out("stepped", steps + 1)
         app.kill()
 
-    def test_sigterm_stays_pending_if_blocked_before_a_command_runs(self):
+    def test_sigterm_stays_pending_if_blocked_before_a_handler_runs(self):
         for habits, step in (("block_before", b"."), ("", b"b")):
             app = self.subscribed(habits)
             app.popen.stdin.write(step)
@@ -148,7 +148,7 @@ class Threads(Case):
             app.wait_out("acted")
             self.assert_sigterm_waits(app)
 
-    def test_sigterm_stays_pending_if_blocked_while_a_command_runs(self):
+    def test_sigterm_stays_pending_if_blocked_while_a_handler_runs(self):
         app = self.subscribed()
         self.command("slow", "stay")
         app.wait_out("acted")
@@ -157,7 +157,7 @@ class Threads(Case):
         app.wait_out("acted")
         self.assert_sigterm_waits(app)
 
-    def test_sigwait_gets_its_signal_even_if_a_command_starts_meanwhile(self):
+    def test_command_handler_does_not_take_a_signal_away_from_sigwait(self):
         app = self.subscribed()
         app.popen.stdin.write(b"bw")
         app.wait_out("stepped")

@@ -402,7 +402,7 @@ PLAIN_CASE(test_handled_commands_and_their_effects_survive_a_power_cut)
     power_cut_prove("F11_handle", handle_commands, 10);
 }
 
-PLAIN_CASE(test_command_accepted_after_two_killed_attempts_survives_a_power_cut)
+PLAIN_CASE(test_command_survives_a_power_cut_after_two_kills_while_storing_it)
 {
     struct power_cut c = {.seed = 2};
 

@@ -168,7 +168,7 @@ class WholeDay(Case):
 
 
 class Healthy(Case):
-    def test_busy_gateway_stays_ok_with_each_configuration_file(self):
+    def test_busy_gateway_stays_healthy_with_each_configuration_file(self):
         for name, text in self.files():
             with self.subTest(name):
                 self.stays_ok(text, MINUTE, 97, 16 * MINUTE)

@@ -369,7 +369,7 @@ class BesideRelay(EndToEnd):
             self.assertRegex(self.said, "t: not authorized.*ACL")
             relay.process.send_signal(signal.SIGCONT)
 
-    def test_doctor_reports_a_refused_health_message_as_only_a_warning(self):
+    def test_doctor_only_warns_if_the_health_message_is_refused(self):
         self.db = self.path("gw.db")
         self.put("t", "x")
         relay = self.relay(self.broker().port)

@@ -78,7 +78,7 @@ class Retained(TwoWayCase):
             "the newer values")
         self.assertEqual(self.retained(self.local)["set/l"], "3")
 
-    def test_mark_incoming_lets_the_relay_update_a_stale_local_broker(self):
+    def test_stale_local_broker_is_updated_with_the_mark_incoming_option(self):
         self.begin_with_values(local=self.persistence("local"))
         self.restart_with(*RULES, forward="mark_incoming = yes")
         self.cloud.send("gw/set/r", "old", retain=1)
@@ -114,7 +114,7 @@ class Retained(TwoWayCase):
                  "the values under the new prefix")
 
     @LONG
-    def test_changing_one_rules_direction_resends_no_unrelated_value(self):
+    def test_changing_the_direction_of_a_rule_resends_no_unrelated_value(self):
         self.begin_with_values()
         self.restart_with(*RULES[:2], 'set/# out 1 "" gw/')
         self.site.send("set/l", "2", retain=1)
@@ -217,7 +217,7 @@ class Retained(TwoWayCase):
         self.assertEqual(self.cloud.take_news(), [])
 
     @LONG
-    def test_lost_values_are_restored_despite_a_stop_during_the_connect(self):
+    def test_lost_values_are_restored_after_relay_stops_while_connecting(self):
         self.begin_with_values()
         self.near.down()
         self.local.restart()

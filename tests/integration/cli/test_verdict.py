@@ -167,7 +167,7 @@ class Verdict(RelayCase):
     def test_check_warns_when_the_disk_is_80_percent_full(self):
         self.assertAlmostEqual(self.fill(16, 13), .8, delta=.05)
 
-    def test_check_warns_before_a_large_transaction_is_refused(self):
+    def test_check_warns_before_large_transactions_fill_the_disk(self):
         self.fill(4, 13)
 
 

@@ -181,7 +181,7 @@ class Handlers:
         self.assertEqual(self.kept("length(payload)"), [(70000,)])
         self.assertEqual(self.inbox("state, result"), [("done", None)])
 
-    def test_handler_that_is_async_commits_nothing(self):
+    def test_async_handler_fails_and_commits_nothing(self):
         self.store("async")
         self.once(maxAttempts=1)
         self.assertEqual(self.effects(), [])

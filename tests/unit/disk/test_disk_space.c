@@ -183,7 +183,7 @@ CASE(test_next_relay_removes_the_full_disk_trigger_of_a_killed_relay)
     assert_next_relay_removes_trigger(b);
 }
 
-CASE(test_next_relay_removes_the_trigger_if_a_lock_prevented_that_at_the_stop)
+CASE(test_next_relay_removes_a_full_disk_trigger_left_in_a_locked_database)
 {
     start_and_fill_disk(b);
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");

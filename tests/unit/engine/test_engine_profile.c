@@ -118,7 +118,7 @@ CASE(test_two_links_with_the_same_client_id_are_refused)
 
 /* The transport comes from a program that was built before ops.check existed, so
  * the engine must not call that function. */
-CASE(test_older_transport_is_not_asked_to_check_the_profile)
+CASE(test_profile_check_is_skipped_for_a_transport_without_a_check_function)
 {
     struct postbag_transport_ops older = *b->r.out->base.ops;
 

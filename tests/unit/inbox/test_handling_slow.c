@@ -395,7 +395,7 @@ CASE(test_handler_is_skipped_if_the_command_was_discarded_meanwhile)
     assert_string_equal(script.ids, "2 ");
 }
 
-CASE(test_discarded_command_stays_done_even_if_its_slow_part_then_rejects_it)
+CASE(test_slow_part_cannot_reject_a_command_that_was_discarded_meanwhile)
 {
     slow.meanwhile = discard;
     slow.outcome = POSTBAG_REJECT;

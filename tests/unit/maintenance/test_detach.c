@@ -603,7 +603,7 @@ CASE(test_waiting_batch_is_sent_before_detach_after_bytes_is_reached)
     assert_detached(p, 0);
 }
 
-CASE(test_batch_is_not_sent_early_after_detach_after_s_is_removed)
+CASE(test_batch_is_not_sent_early_once_the_detach_delay_is_turned_off)
 {
     open_a(p, 60, 0);
     relay_close(&p->a);

@@ -216,7 +216,7 @@ static void hold(int seq, const char *state)
         state, seq);
 }
 
-CASE(test_queries_find_which_held_row_a_newer_row_replaces)
+CASE(test_coalescing_queries_match_a_held_row_with_its_replacement)
 {
     int64_t seq = 0;
 

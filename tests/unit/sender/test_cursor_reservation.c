@@ -67,7 +67,7 @@ CASE(test_saving_the_cursor_after_a_disconnect_reserves_no_unsent_rows)
 /* A relay reserves seqs in advance, so the killed relay had reserved more than the
  * five stored rows. The next relay releases only the seqs that have no row yet. The
  * five rows stay reserved, because the killed relay may have sent any of them. */
-CASE(test_only_stored_rows_stay_reserved_after_a_relay_is_killed)
+CASE(test_reservation_of_a_killed_relay_is_cut_back_to_the_last_stored_row)
 {
     struct relay *r = bench_up(b);
     struct relay other;
@@ -107,7 +107,7 @@ CASE(test_full_outbox_can_drop_rows_after_a_disconnect)
 }
 
 /* The reservation is released only once per disconnect. */
-CASE(test_nothing_is_written_offline_once_the_reservation_is_released)
+CASE(test_offline_relay_writes_nothing_after_releasing_its_reserved_rows)
 {
     struct relay *r = bench_up(b);
     int64_t version;

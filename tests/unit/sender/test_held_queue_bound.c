@@ -57,7 +57,7 @@ static struct relay *revoked(struct bench *b)
     return bench_up(b);
 }
 
-CASE(test_new_rows_stay_in_the_log_at_the_held_limit)
+CASE(test_new_rows_are_not_sent_while_the_held_limit_is_reached)
 {
     struct relay *r = revoked(b);
 

@@ -68,7 +68,7 @@ CASE(test_row_is_held_once_if_rereading_the_held_rows_fails)
     assert_int_equal(r->out->count, 2);
 }
 
-CASE(test_refusal_counts_once_if_rereading_the_held_rows_fails)
+CASE(test_refusal_uses_only_one_attempt_if_rereading_the_held_rows_fails)
 {
     struct relay *r = holding(b, 1000);
 
