@@ -19,22 +19,24 @@
 
 struct blocked_topic {
     uint64_t hash;
-    /* 0 once the broker accepts the topic again.  The entry then remains only
-     * because older rows are still unsent. */
+    /* 0 once the broker accepts the topic again.  The entry is kept until the scan
+     * ends, because older rows of the topic must still be sent. */
     int is_blocked;
     /* The topic has not yet been probed in this round. */
     int needs_probe;
     /* Arrival number of the oldest refused inbox row. */
     int64_t oldest;
-    /* If a probe is refused, a later row is sent as a second probe.  The second
-     * probe is the topic's first row with an arrival number above `tried`. */
+    /* The highest arrival number among the topic's refused rows.  It selects the
+     * second probe, which follows a refused probe: that is the topic's first row
+     * after this number. */
     int64_t tried;
     int64_t second_until_ms; /* the second probe may be sent until this time */
     /* The arrival number of the accepted row that unblocked the topic. */
     int64_t accepted;
-    /* The value of `accepts` in struct blocked when this topic became blocked.  If
-     * that counter has risen since, the broker accepts other topics.  Only then may
-     * this topic's rows be made dead to free space in a full inbox. */
+    /* Shows whether the broker has accepted other topics since this one became
+     * blocked.  It is a copy of the counter blocked.accepts from that moment.  Only
+     * if the counter has risen may this topic's rows be made dead to free space in
+     * a full inbox. */
     uint64_t accepts;
 };
 
@@ -43,8 +45,8 @@ struct blocked {
     struct blocked_topic *topics; /* sorted by hash */
     size_t count;
     int is_probing;
-    /* The rounds of probes since the list was last empty.  The backoff between
-     * rounds grows with this number. */
+    /* How many rounds of probes have begun since the list was last empty.  The
+     * backoff between rounds grows with this number. */
     uint32_t rounds;
     /* The number of rows that the broker has accepted, on any topic. */
     uint64_t accepts;

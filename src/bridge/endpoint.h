@@ -12,19 +12,20 @@
 #include "bridge/reader.h"
 
 struct endpoint {
-    /* The subscriptions on this connection.  This field also has the pointers to
-     * the endpoint's context, broker and link. */
+    /* The subscriptions on this connection.  The endpoint also reaches its context,
+     * broker and link through the pointers in this struct. */
     struct subscriptions subscriptions;
     struct reader reader;
     /* The name under which the database stores this session's topic filters.  The
-     * remote broker can be a list of servers, so there the number of the connected
-     * server is appended. */
+     * remote broker can be a list of servers.  For that broker, the number of the
+     * connected server is appended when the name is used. */
     char session[256];
-    /* The limit on messages in flight, for the messages that bypass the
-     * database.  The endpoint's owner sets it. */
+    /* How many of the messages that bypass the database (direct.h) may be in flight
+     * at once.  The code that owns the endpoint sets this. */
     unsigned window;
-    /* The generation number of the last connection whose session was recorded in
-     * the database.  It ensures that this is done only once per connection. */
+    /* Ensures that the MQTT session is recorded in the database only once per
+     * connection.  It is the link's `generation` when the session was last
+     * recorded. */
     uint32_t prepared;
     int64_t opened_us;
     int64_t subscribe_us; /* earliest time for the next SUBSCRIBE */
@@ -32,7 +33,8 @@ struct endpoint {
     int lacks_filters;
     int is_blocked;
     struct throttle failures;
-    /* Counts refusals, to limit how often they are logged. */
+    /* Counts the messages that the broker refused, to limit how often a refusal is
+     * logged. */
     struct meter_problem refusals;
 };
 
@@ -44,8 +46,8 @@ void endpoint_close(struct endpoint *e);
  * delayed so that several messages are stored in one transaction. */
 void endpoint_observe(struct endpoint *e, enum link_phase phase, int may_defer);
 /* Call this after each step of the link.  It subscribes if needed, and sends queued
- * messages.  Returns the time of the next call.  Set is_down if this broker cannot
- * take messages: forwarding is then reported as blocked. */
+ * messages.  Returns the time at which to call it again.  Set is_down if this
+ * broker cannot take messages: forwarding is then reported as blocked. */
 int64_t endpoint_step(struct endpoint *e, int64_t now_us, int is_down);
 /* Queues a retained "1" or "0" on `topic`, to report whether the link is up.
  * Returns OK or an error. */

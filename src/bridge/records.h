@@ -67,9 +67,10 @@ struct crossing {
 
 /* Decides what to do with a message that may be a replay of an old retained value.
  * Returns an enum retained_action, or an error.  The caller sets facts->origin and
- * facts->is_own, and this function sets the other fields.  If it drops a message
- * without being sure that it is a replay, it adds 1 to the metric
- * forward_guesses. */
+ * facts->is_own, and this function sets the other fields.
+ *
+ * Sometimes a message is dropped on the mere guess that it is a replay.  The metric
+ * forward_guesses counts those messages. */
 int records_decide(struct bridge_context *ctx, const struct crossing *c,
     struct retained_facts *facts);
 /* Returns 1 if a retained value that we forward to this broker is still waiting in
@@ -99,18 +100,19 @@ int records_is_overtaken(struct store *s, const struct route *r,
  * records_forget_crossings and records_prepare can also use an open one.
  * records_sweep and records_sweep_orphans must be called outside a transaction. */
 
-/* Marks this broker's retained values as not yet forwarded, because the other
- * broker may have lost them.  Returns 1 if it marked any, 0 if not, or an
- * error. */
+/* Call this when the other broker may have lost its retained values.  It marks the
+ * values of `broker` as not yet forwarded, so that they will be forwarded again.
+ * Returns 1 if it marked any, 0 if not, or an error. */
 int records_forget_crossings(
     struct bridge_context *ctx, const struct route *broker);
 /* Call this before each SUBSCRIBE.  It notes which of the retained values that we
  * forward to this broker have already arrived there. */
 int records_prepare(struct bridge_context *ctx, struct route *broker);
-/* Call this after the broker has sent its retained values for a SUBSCRIBE.  It
- * deletes the records of values that the broker no longer has.  If we have
- * forwarded a clear that is not yet delivered, it sets *has_more, and must be
- * called again later. */
+/* Deletes the records of retained values that the broker no longer has.  Call it
+ * after the broker has sent its retained values for a SUBSCRIBE.
+ *
+ * A record must stay while we are forwarding a clear (an empty retained message) on
+ * its topic.  The function then sets *has_more, and must be called again later. */
 int records_sweep(
     struct bridge_context *ctx, struct route *broker, int *has_more);
 /* Deletes the records of retained values that belong to removed [forward]

@@ -240,7 +240,8 @@ static int may_prepare_shm(struct db *db, const struct postbag_port *port)
            port->is_copy_on_write(port->ctx, postbag__db_path(db));
 }
 
-/* Allocates the -shm file before the database is switched to WAL mode. */
+/* Switches the database to WAL mode.  If it is not in that mode yet, the -shm file
+ * is allocated first. */
 static int enter_wal(struct db *db, const struct postbag_port *port)
 {
     int err = POSTBAG_OK;
@@ -339,8 +340,8 @@ static int configure(struct db *db, const struct postbag_port *port,
     (void)sqlite3_extended_result_codes(db->handle, 1);
     (void)sqlite3_busy_handler(db->handle, wait_for_lock, db);
     postbag__db_defend(db, 1);
-    /* Set the locking mode before the first read, which then takes the
-     * exclusive lock and keeps it. */
+    /* Set the locking mode before the first read.  In EXCLUSIVE mode, that read
+     * takes the exclusive lock and keeps it. */
     err = mode == DB_ALONE ? postbag__exec(db, "PRAGMA locking_mode=EXCLUSIVE")
                            : POSTBAG_OK;
     /* Allocate the disk blocks of the -shm file before the first read.  That read
@@ -412,14 +413,15 @@ static int explain_open(
     return err;
 }
 
-/* Shrinks the spare file, so that an open can succeed on a full disk.  Returns 1 if
- * the file has shrunk.
+/* Shrinks the spare file, so that the database can be opened on a full disk.
+ * Returns 1 if the file has shrunk.
  *
- * Even an existing database may need space to open.  SQLite frees the blocks of the
- * -shm file at the first open or the last close, and another program may take them.
+ * Even an existing database may need space to open, for its -shm file.  SQLite
+ * frees that file's blocks at the first open or the last close, and another program
+ * may then take them.
  *
- * Many calls may be needed.  If root has used up the blocks that the file system
- * reserves for it, the freed space first goes back to that reserve. */
+ * The caller may have to call this many times.  File systems reserve some blocks
+ * for root.  If those are used up, the freed space first refills that reserve. */
 static int free_spare_space(struct db *db, const struct postbag_port *port)
 {
     const char *path;
@@ -598,9 +600,9 @@ void postbag__db_close(struct db *db)
         return;
     postbag__db_give_back(db);
     if (db->owned && db->handle != NULL) {
-        /* Unmap the -shm file, which we may have mapped while opening.  SQLite
-         * unmaps it only if it has opened the WAL, which happens at the first
-         * read. */
+        /* We may have mapped the -shm file while opening, so unmap it here.  SQLite
+         * would not do so if the connection has never read, because SQLite opens
+         * the WAL only at the first read. */
         postbag__shm_forget(db);
         postbag__close_and_clear_wal(db);
     }

@@ -12,8 +12,9 @@
  * such repeats is not encrypted. */
 enum { BLOCK = 512, MAX_BLOCKS = 512, MAX_REPEATS = 24 };
 
-/* Returns 1 if all of the file's first blocks look random.  An unencrypted database
- * has runs of zeros in its first pages, even if it is damaged. */
+/* Returns 1 if the file seems encrypted, because each of its first blocks looks
+ * random.  An unencrypted database has runs of zeros in its first pages, even if it
+ * is damaged. */
 static int looks_encrypted(sqlite3_file *file)
 {
     unsigned char block[BLOCK];
@@ -46,8 +47,9 @@ static uint32_t number_at(sqlite3_file *file, int64_t at)
                : 0;
 }
 
-/* Returns the newest SQLite version that has written the database, according to
- * page 1 in the file and its copies in the WAL. */
+/* Returns the newest SQLite version that has written the database.  SQLite stores
+ * its version in page 1.  This function reads that page from the database file, and
+ * every copy of it from the WAL. */
 static uint32_t newest_writer(struct db *db)
 {
     sqlite3_file *wal = postbag__db_wal(db);

@@ -23,8 +23,8 @@
 
 enum {
     TURN_GATE_MS = 50, /* longest wait for other threads of this process */
-    /* A value for lock_ms.  It is long enough to get the lock between two commits
-     * of a busy writer. */
+    /* A short wait for SQLite's write lock, to pass as lock_ms.  It is long enough
+     * to get the lock between two commits of a busy writer. */
     TURN_POLL_MS = 20
 };
 

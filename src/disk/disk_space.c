@@ -10,7 +10,7 @@
 
 enum {
     KIB = 1024,
-    /* A WAL of this size lets the relay drain the outbox. */
+    /* The relay needs room for a WAL of this size to drain the outbox. */
     LEAST_WAL_BYTES = 128 * KIB,
     SLACK_BYTES = 64 * KIB,
     /* Other programs fill and free the disk too.  So the free space is measured
@@ -55,14 +55,14 @@ void postbag__disk_space_note_full(struct disk_space *s, int64_t now_us)
 
 /* Returns the lowest value that the WAL's size limit may take.
  *
- * If postbag_prepare has allocated the WAL, the result is the size that was
- * requested there, plus an eighth.  The eighth covers the little extra that
- * postbag_prepare allocates.
+ * If postbag_prepare has allocated the WAL, the result is the size that its caller
+ * requested, plus an eighth.  The eighth is added because postbag_prepare allocates
+ * a little more than requested.
  *
- * Otherwise the result is half of the largest message.  Half is enough, because
- * such a message can also use the space that is preallocated in the database file.
- * That half is capped at an eighth of the disk, and then raised to at least
- * LEAST_WAL_BYTES. */
+ * Otherwise the result is half of the largest message size.  Half is enough,
+ * because such a message can also use the space that is preallocated in the
+ * database file.  The result is capped at an eighth of the disk, but is never less
+ * than LEAST_WAL_BYTES. */
 static int64_t least_wal_bytes(const struct disk_space *s)
 {
     const struct room *r = &s->room;
@@ -88,21 +88,22 @@ static int64_t file_share(
     const struct disk_space *s, int64_t ahead, int64_t wal_bytes)
 {
     const struct room *r = &s->room;
-    /* A checkpoint must be able to copy the whole WAL into the database file.
-       So the file needs half of the space that is available to both.  The
-       file's free pages count towards that half. */
+    /* The ideal share is half of the space that the database file and the WAL can
+     * use together.  A checkpoint can then copy the WAL even if the WAL has taken
+     * the other half.  The file's free pages count towards its half. */
     int64_t half =
         (r->disk_free_bytes + ahead + wal_bytes - r->free_page_bytes) / 2 /
         r->databases;
-    /* The largest share that still lets bulk puts be accepted, with a safety
-       margin. */
+    /* A share above this size would leave so little free space that bulk puts would
+     * be refused.  The value includes a safety margin. */
     int64_t unused = ahead + r->bytes - r->bulk_floor -
                      postbag__room_hysteresis(r) - DB_AHEAD_BYTES - SLACK_BYTES;
-    /* The usual preallocation, plus space to checkpoint a WAL of minimal size. */
+    /* The share that is kept even if puts need the space.  It is DB_AHEAD_BYTES,
+     * plus enough to checkpoint a WAL of minimal size. */
     int64_t floor = DB_AHEAD_BYTES + lesser(least_wal_bytes(s), wal_bytes);
-    /* The smallest share.  With it, the file has DB_AHEAD_BYTES to write into,
-     * counting its free pages.  On a very full disk it is less: it never exceeds
-     * the larger of `half` and `ahead`. */
+    /* The smallest share.  Together with the file's free pages, it normally gives
+     * the file DB_AHEAD_BYTES to write into.  A very full disk may lack that space,
+     * so the value is capped at the larger of `half` and `ahead`. */
     int64_t least =
         lesser(DB_AHEAD_BYTES - r->free_page_bytes, greater(half, ahead));
 
@@ -119,9 +120,9 @@ static void limit_wal(struct disk_space *s, int64_t capacity)
     const struct room *r = &s->room;
     int64_t bytes = least_wal_bytes(s);
 
-    /* Unless space is low, let the WAL grow larger.  Of its capacity, bulk_floor
-     * bytes must stay free, or bulk puts would be refused.  The WAL may take half
-     * of the rest. */
+    /* Unless space is low, allow a larger WAL.  The WAL must leave bulk_floor bytes
+     * free, or bulk puts would be refused.  It may take half of the capacity that
+     * remains. */
     if (s->level < SPACE_LOW)
         bytes = greater(bytes, (capacity - r->bulk_floor) / 2 / r->databases);
     /* Checkpoint at half of the limit, which leaves space for further commits. */
@@ -144,9 +145,9 @@ static void divide_space(struct disk_space *s, int64_t now_us)
     int64_t share;
 
     /* Estimate how many bytes bulk puts may still add.  They may use the room above
-     * bulk_floor, and most of the preallocated space.  They cannot use the
-     * preallocation that the database file keeps even on a full disk.  That is
-     * `floor` in file_share, rounded up here to 2 * DB_AHEAD_BYTES. */
+     * bulk_floor.  They may also use the preallocated space, except for the part
+     * that the database file always keeps.  That part (`floor` in file_share) is
+     * estimated here as 2 * DB_AHEAD_BYTES. */
     s->bulk_bytes = r->bytes - r->bulk_floor +
                     greater(ahead - (int64_t)2 * DB_AHEAD_BYTES, 0);
     s->must_yield = s->bulk_bytes < lesser(few_puts, r->disk_size_bytes / 2);
@@ -167,15 +168,16 @@ static void divide_space(struct disk_space *s, int64_t now_us)
        takes new blocks. */
     if (!r->is_copy_on_write) {
         share = file_share(s, ahead, r->wal_bytes);
-        /* The spare file already holds r->spare_share bytes of the share, which
-         * might leave too little for the database file.  So raise the share until
-         * the database file gets at least SPARE_AHEAD_BYTES, or the whole amount
-         * that file_share returned if that is less. */
+        /* The preallocated space (`share`) is split between the spare file and the
+         * database file.  The spare file's part is r->spare_share, which may leave
+         * too little for the database file.  So raise `share` until the database
+         * file gets SPARE_AHEAD_BYTES.  If file_share asked for less than that, the
+         * smaller amount is enough. */
         share = greater(
             share, r->spare_share + lesser(share, SPARE_AHEAD_BYTES(r)));
-        /* The database file gets the part of the share that the spare file does
-           not hold.  Its growth is capped at the free space, because an attempt
-           to grow further would fail completely. */
+        /* Preallocate the rest of `share` in the database file.  Do not grow the
+         * file by more than the free space, because such an attempt would fail
+         * completely. */
         s->file_bytes =
             r->page_bytes +
             lesser(share - r->spare_share,
@@ -188,10 +190,9 @@ static void divide_space(struct disk_space *s, int64_t now_us)
     limit_wal(s, r->disk_free_bytes + r->wal_bytes + ahead - share);
 }
 
-/* Returns 1 if disk space is short.  Space that is preallocated beyond the
- * usual DB_AHEAD_BYTES counts as free here.  That extra space is taken only
- * while space is short.  If it counted as used, it could keep the shortage from
- * ever ending. */
+/* Returns 1 if disk space is short.  During a shortage, this module preallocates
+ * more than the usual DB_AHEAD_BYTES.  That extra space counts as free here.
+ * Otherwise our own preallocation could keep the shortage from ever ending. */
 static int is_short(const struct room *r)
 {
     return postbag__room_is_short(r) &&
@@ -247,9 +248,9 @@ int64_t postbag__disk_space_deadline(const struct disk_space *s)
     return s->level >= SPACE_LOW ? s->measured_us + GUARDED_US : INT64_MAX;
 }
 
-/* Measures the free space if the deadline has come, or if the last measurement is
- * IDLE_US old.  The engine need not be woken for the second case, because even an
- * idle engine takes a step every poll_ms. */
+/* Measures the free space if postbag__disk_space_deadline has passed, or if the
+ * last measurement is IDLE_US old.  The IDLE_US case needs no deadline of its own,
+ * because even an idle engine takes a step every poll_ms. */
 int postbag__disk_space_measure(struct disk_space *s, int64_t now_us)
 {
     int err;

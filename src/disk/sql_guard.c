@@ -12,8 +12,8 @@
 #include "schema/fragments.h"
 #include "schema/meta_keys.h"
 
-/* Space that is left for the pages of other tables, and for the unused part of
- * the last row's page. */
+/* A safety margin that is subtracted from the allowance.  It leaves space for the
+ * pages of other tables, and for the unused part of the last row's page. */
 enum { SLACK_BYTES = 16 * 1024 };
 
 /* ---- the trigger; databases store its text, so it must not change ---- */
@@ -59,8 +59,8 @@ enum { SLACK_BYTES = 16 * 1024 };
     " AND (SELECT value FROM outbox_meta WHERE key = '" META_MAX_PAYLOAD "');"
 
 /* The trigger skips rows from postbag_put, because that function checks the space
- * itself.  It recognizes all other rows by their column `boot`.  Plain SQL leaves
- * `boot` NULL, and the Python and Node clients set its ninth byte to zero. */
+ * itself.  The column `boot` shows that a row comes from another writer: plain SQL
+ * leaves it NULL, and the Python and Node clients set its ninth byte to zero. */
 #define CREATE_GUARD \
     "CREATE TRIGGER " POSTBAG__ROOM_GUARD " BEFORE INSERT ON outbox" \
     " WHEN ifnull(substr(NEW.boot, 9, 1) = x'00', 1) BEGIN"
@@ -85,9 +85,9 @@ void postbag__sql_guard_forget(struct disk_space *space)
     space->guard = GUARD_UNKNOWN;
 }
 
-/* Returns the state that the trigger should have.  The trigger leaves
- * GUARD_CLOSED only when some extra space is free.  That keeps it from switching
- * back and forth, which would cost a write each time. */
+/* Returns the state that the trigger should have.  Once the state is GUARD_CLOSED,
+ * it stays so until some extra space is free.  Otherwise the state could switch
+ * back and forth, and each switch costs a write. */
 static enum guard_state wanted_state(const struct disk_space *space)
 {
     const struct room *r = &space->room;
@@ -105,9 +105,10 @@ static int is_metered(enum guard_state state)
     return state == GUARD_METERED || state == GUARD_URGENT;
 }
 
-/* Returns the allowance: how many bytes plain SQL may insert.  It can exceed the
- * space for bulk rows by about one message of the maximum size.  So, as with
- * postbag_put, the last bulk row may reach into the reserve for urgent messages. */
+/* Returns the allowance: how many bytes plain SQL may insert.  The allowance can
+ * exceed the space for bulk rows by about one message of the maximum size.  The
+ * last bulk row may therefore use some of the space that is kept for urgent
+ * messages.  postbag_put permits that too. */
 static int64_t allowance(const struct disk_space *space)
 {
     return lesser(
@@ -115,16 +116,14 @@ static int64_t allowance(const struct disk_space *space)
         greater(space->bulk_bytes, 0) + space->room.max_payload + SLACK_BYTES);
 }
 
-/*
- * Returns 1 if the allowance must be computed and stored anew, 0 if not, or an
- * error.  A renewal costs a write.  So it normally waits until half of the
+/* Returns 1 if the allowance must be computed and stored anew, 0 if not, or an
+ * error.  Such a renewal costs a write.  So it normally waits until half of the
  * allowance is used, or until a large message would be refused.
  *
- * The allowance is stored twice, once for each of the PAGE_BOUNDS.  Large rows use
- * up the allowance for `small` much sooner than the other, so it has its own check.
- * Without that check, a batch of small rows could be refused again and again, and
- * never cause a renewal.
- */
+ * The allowance is stored twice, once for each of the PAGE_BOUNDS, `small` and
+ * `large`.  The allowance for `small` is also checked separately, because large
+ * rows use it up much sooner.  Without that check, it could stay too low without
+ * causing a renewal, and a batch of small rows would be refused again and again. */
 static int needs_renewal(const struct disk_space *space)
 {
     int64_t wanted = allowance(space);
@@ -150,8 +149,8 @@ static int write_state(
     struct db *db = space->db;
     int err = POSTBAG_OK;
 
-    /* The caller must hold one write lock from measuring the free space until
-       allowed_bytes is stored. */
+    /* allowed_bytes is exact only if no other writer has used space since the
+     * measurement.  So the caller must have held the write lock since then. */
     assert(postbag__in_transaction(db));
     assert(state != GUARD_UNKNOWN);
     if (state != space->guard)

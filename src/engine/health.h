@@ -7,10 +7,10 @@
  * The health message bypasses the outbox, so it causes no write to flash and does
  * not wait behind a backlog.
  *
- * A broker may refuse the health message by disconnecting.  So if a connection ends
- * while its first health message is in flight, no outbox message becomes a suspect.
- * The health message is retried only after a backoff, so that outbox messages can
- * be sent meanwhile.
+ * A broker may refuse the health message by disconnecting.  Outbox messages must
+ * not be blamed for that.  So if a connection ends while its first health message
+ * is in flight, no outbox message becomes a suspect.  The health message is retried
+ * only after a backoff, so that outbox messages can be sent meanwhile.
  *
  * All functions run on the engine's thread.
  */
@@ -42,8 +42,8 @@ struct health {
     struct sender *sender;
     const struct link *link;
     const struct losses *losses;
-    /* When the subscription to commands ended.  It is 0 while the inbound link is
-     * up, off or still starting. */
+    /* When the inbound link, which receives commands, went down.  It is 0 while
+     * that link is up, switched off or still starting. */
     int64_t inbound_down_ms;
 
     struct health_news reported;
@@ -54,16 +54,18 @@ struct health {
     int64_t rest_us;
     /* PUBACK deadline; 0 if no health message is in flight */
     int64_t answer_us;
-    /* The send number of the last outbox message that was sent before the health
-     * message.  The health message's PUBACK timeout starts only when the messages
-     * up to that number are acknowledged.  This field then becomes 0. */
+    /* Keeps the health message from timing out while it is queued behind outbox
+     * messages.  Sends are numbered, and this is the number of the last send before
+     * the health message.  Once all sends up to it are acknowledged, this field
+     * becomes 0 and the PUBACK timeout starts. */
     uint64_t behind;
     uint32_t failures; /* consecutive failures */
-    /* The generation of the last connection that a health message may have ended.
-     * Outbox messages are not blamed for that disconnect. */
+    /* Identifies the last connection whose loss a health message may have caused,
+     * by its link->generation.  Outbox messages are not blamed for that
+     * disconnect. */
     uint32_t cut;
-    /* The generation of the last connection on which the broker accepted a health
-     * message, or 0 if it has accepted none yet. */
+    /* Identifies the last connection on which the broker accepted a health message,
+     * by its link->generation.  It is 0 if the broker has accepted none yet. */
     uint32_t accepted;
     int is_refused; /* the last PUBACK was a refusal */
     char text[HEALTH_BASE_BYTES + FINDINGS_BYTES];

@@ -42,10 +42,11 @@ static int write_error(const struct storage_state *s)
     return s->access_error != POSTBAG_OK ? s->access_error : s->commit_error;
 }
 
-/* Tests whether commits work, by making one.  The test runs if the WAL ends
- * with uncommitted frames, which suggests a failed commit.  It is repeated
- * until it succeeds.  Returns 1 if the test fails.  The pause before the next
- * test doubles after each failure, because even a failed commit can wear the
+/* Tests whether commits work, by making one.  Returns 1 if that commit fails.
+ *
+ * The test runs if the WAL ends with uncommitted frames, which suggests that a
+ * commit has failed.  A failed test is repeated until it succeeds.  The pause
+ * between tests doubles each time, because even a failed commit can wear the
  * flash. */
 static int test_commit(struct storage_state *s, int64_t now_us)
 {

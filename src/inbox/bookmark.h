@@ -25,10 +25,9 @@ struct bookmark {
     /* The arrival number of the newest unfinished command when the search began.
      * If the search finds nothing, `after` moves to this number. */
     int64_t newest;
-    /* Set when the search goes back for a command that it had skipped, and that
-     * command has a key: this is its arrival number.  Once that command is
-     * finished, the search restarts from here, because later commands of its key
-     * may then be ready. */
+    /* The arrival number of a skipped command that the search has gone back to, if
+     * that command has a key.  Later commands of the key may be waiting for it.  So
+     * when it is finished, the search restarts from this number. */
     int64_t retried;
     int64_t repairs;
     int64_t until_ms;

@@ -70,8 +70,8 @@ struct handling {
     uint8_t boot[16];
     /* The copy of the command for a consumer's `slow` function. */
     struct arena slow;
-    /* Says whether the current command is a message that one of our handlers
-       put. */
+    /* Shows whether the current command is an echo: a message that one of our own
+     * handlers has put, and that has come back as a command. */
     struct echo echo;
     int has_warned_of_echo;
     int holds_gate;
@@ -80,13 +80,15 @@ struct handling {
     /* The number of consecutive retries that a storage error or a size limit has
        caused.  They do not count as attempts. */
     uint32_t uncounted_retries;
-    /* The arrival number of a command whose attempt was counted in advance and
-       has no result yet, or 0. */
+    /* The arrival number of the command whose attempt was counted in advance but
+     * has no recorded result yet, or 0.  It is needed to take the count back after
+     * a storage error. */
     int64_t open_attempt;
     uint32_t max_attempts; /* of the current consumer */
     struct unrecorded unrecorded;
-    /* If set, a result is committed even if that leaves too little disk space to
-     * drain the outbox.  It is set for the last try to commit `unrecorded`. */
+    /* If set, a command's result is committed even if that leaves too little disk
+     * space to drain the outbox.  It is set only during the last try to commit the
+     * result in `unrecorded`. */
     int may_use_reserve;
 };
 

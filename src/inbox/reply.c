@@ -20,7 +20,7 @@
 
 enum { REPLY_PRIORITY = 3 };
 
-/* Options for put().  If all fields are zero, the reply is put now. */
+/* Options for put().  Zero in every field means an ordinary put. */
 struct putting {
     int only_checks;
     /* The topic has already been checked against reply_topics. */
@@ -303,8 +303,8 @@ int postbag_reply_or_keep(struct postbag_writer *w,
 {
     int err = answer(w, cmd, m, 1, NULL);
 
-    /* Clear the fault that a full outbox may have left, since the reply was kept
-       and the handler has not failed. */
+    /* The call has succeeded, so clear the fault.  If the outbox was full, the put
+     * has set a fault even though the reply was then kept in inbox_reply. */
     if (err == POSTBAG_OK)
         memset(&w->db.fault, 0, sizeof(w->db.fault));
     return err;

@@ -33,8 +33,8 @@ struct reply_queue {
     int64_t next_us;
     int is_waiting; /* inbox_reply was not empty at the last step */
     int is_paused;  /* after an error: no step before next_us */
-    /* No waiting reply up to this row number is urgent, so the search for urgent
-       ones can skip them. */
+    /* All waiting replies up to this row number are bulk.  The search for urgent
+     * replies therefore starts after it. */
     int64_t bulk_upto;
     struct postbag_writer *writer; /* opened on first use */
 };

@@ -4,7 +4,7 @@
 
 enum { CHECK_US = 100 * 1000, DISK_US = 1000 * 1000 };
 /* A pressure level ends only when the fill has fallen this far below the level's
- * threshold, in thousandths. */
+ * threshold.  The unit is thousandths, so the level of 80 % ends below 75 %. */
 enum { HYSTERESIS = 50 };
 
 int postbag__alarm_level(int level, int64_t fill)
@@ -37,8 +37,8 @@ static int64_t largest(const struct postbag_pressure *p)
     return p->free_fill > fill ? p->free_fill : fill;
 }
 
-/* Is a check due?  Other programs fill the disk too, so one is due every DISK_US
- * even if the database has not changed. */
+/* Returns 1 if it is time to check the pressure.  A check is due every DISK_US even
+ * if the database has not changed, because other programs can fill the disk too. */
 static int is_time(const struct alarm *a, int64_t now_us)
 {
     if (now_us < a->next_us)

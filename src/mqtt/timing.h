@@ -19,7 +19,7 @@ uint32_t postbag__quiet_limit_ms(
 struct early_tries {
     unsigned left;
     int64_t next_us;
-    /* When the token bucket will be full again. */
+    /* When the token bucket that limits the early attempts will be full again. */
     int64_t full_us;
 };
 

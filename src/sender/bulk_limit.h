@@ -17,24 +17,24 @@ struct bulk_limit {
     /* Limit on the bytes in flight; the last packet may exceed it. */
     uint32_t bytes;
     uint32_t in_flight; /* number of bulk packets in flight */
-    /* The estimated round trip.  To measure it, bulk pauses now and then until the
-     * link's queue is empty.  This is the shortest PUBACK delay since the last such
-     * pause. */
+    /* The estimated round trip.  Now and then, bulk pauses until the link's queue
+     * is empty, so that PUBACKs arrive without queueing delay.  The estimate is the
+     * shortest PUBACK delay since the last such pause. */
     uint32_t trip_ms;
-    /* The size of the first packet that was answered in the current measurement of
-     * trip_ms, or 0 if there is none yet.  If later packets are much smaller, the
-     * round trip is measured again. */
+    /* The size of the packet with which the current measurement of trip_ms began,
+     * or 0 if it has not begun.  A large packet takes longer to transmit.  So if
+     * later packets are much smaller, the round trip is measured again. */
     uint32_t trip_packet;
     /* The shortest round trip that the transport reported; 0 if unknown. */
     uint32_t path_ms;
-    /* The size of a packet in flight that is larger than the whole limit `bytes`,
-     * or 0.  That packet is not counted against the limit. */
+    /* A single packet may be larger than the limit `bytes`.  It is then not counted
+     * against the limit.  This is the size of such a packet in flight, or 0. */
     uint32_t large;
     /* Set once packets have queued up on the link.  From then on, the limit grows
      * only slowly. */
     int has_queued;
-    /* Set while bulk pauses to let the link's queue empty, so that the round trip
-     * can be measured. */
+    /* Set while bulk sending pauses until the link's queue is empty.  The round
+     * trip can then be measured without queueing delay. */
     int is_draining;
     /* Set if the last measurement gave a far longer round trip than the one before.
      * The measurement is then repeated. */

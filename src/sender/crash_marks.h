@@ -8,8 +8,8 @@
  * to see the broker's answer or a disconnect, it takes that count back.
  *
  * A reboot counts as a crash too, because a bad message may make a watchdog reboot
- * the device.  But an ordinary power cut must never cost a message.  So when in
- * doubt, no crash is counted.
+ * the device.  But ordinary power cuts must never make a message dead.  So if a
+ * crash would prove nothing about a message, it is not counted against it.
  *
  * The relay grows more careful with each crash:
  * - After a clean stop, no row is marked.
@@ -41,11 +41,13 @@ struct crash_mark {
     int64_t seq; /* the row that a crash is blamed on; 0 if there is none */
     /* The crash count that this row will have if the process dies now. */
     int crashes;
-    /* 1 if `crashes` includes one crash that is counted in advance. */
+    /* 1 if `crashes` includes a crash that has not happened, but was counted in
+     * advance for the current send. */
     int is_flying;
     int is_unsaved; /* the mark must be committed before the next send */
-    /* Set from the restart until the broker first answers a row of this lane.
-     * While it is set, a row up to `upto` is marked even after a single crash. */
+    /* Lets the first row that is resent after a restart get a mark, even if there
+     * was only one crash.  This applies to rows up to `upto`.  The flag is set at
+     * the restart, and cleared when the broker first answers a row of this lane. */
     int is_open;
 };
 
@@ -65,7 +67,7 @@ struct crash_marks {
 /* Decides whether rows must be sent one at a time.  Call it after a crash, once
  * the marks are loaded. */
 void postbag__marks_begin(struct crash_marks *m, uint32_t window);
-/* Must rows be sent one at a time? */
+/* Returns 1 if rows must be sent one at a time. */
 int postbag__marks_isolate(const struct crash_marks *m);
 /* Returns how often the process has crashed with this row in flight. */
 int postbag__marks_crashes(const struct crash_marks *m, int which, int64_t seq);
@@ -74,9 +76,9 @@ int postbag__marks_crashes(const struct crash_marks *m, int which, int64_t seq);
  * the row, or 0 if a crash would prove nothing. */
 void postbag__marks_note_send(
     struct crash_marks *m, int which, int64_t seq, int crashes, int counts);
-/* Call before sending a row while nothing else is in flight.  Another row may still
- * have a crash counted in advance, although it was not sent after all.  This
- * function takes that count back. */
+/* Call before sending a row while nothing else is in flight.  A crash now could not
+ * be the fault of any other row.  So if a crash was counted in advance against
+ * another row, this function takes that count back. */
 void postbag__marks_note_alone(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_answer(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_disconnect(struct crash_marks *m);

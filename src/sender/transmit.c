@@ -75,9 +75,9 @@ int postbag__transmit_frame(struct transmit *x, const struct turn *t,
     err = postbag__flow_take(x->flow, t, message, token_out);
     if (err != POSTBAG_OK)
         return err;
-    /* The transport may be "corked", which means that it collects packets to send
-     * them together.  Check again whether it should be, so that this urgent message
-     * is not delayed. */
+    /* The transport may be "corked": it then collects packets to send them
+     * together.  That would delay this urgent message, so let postbag__flow_cork
+     * decide again whether to cork. */
     if (t->lane > 0)
         postbag__flow_cork(x->flow, t->now_us);
     err = publish(ctx, frame, *token_out);

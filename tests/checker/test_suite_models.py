@@ -189,7 +189,7 @@ class Forwarding(Case):
         self.history.missed_connack = (False, True)
         self.assertFalse(forward_model.diverged(View(self.history), values))
 
-    def test_new_rule_must_forward_old_values_unless_the_relay_sent_them(self):
+    def test_new_rule_must_forward_existing_retained_values(self):
         one = self.publish(LOCAL, "set/a", retain=True, filters=frozenset())
         values = [{"set/a": one.payload}, {}]
         self.assertTrue(forward_model.diverged(View(self.history), values))
@@ -198,7 +198,7 @@ class Forwarding(Case):
         one.filters = FILTERS
         self.assertTrue(forward_model.diverged(View(self.history), values))
 
-    def test_wrong_state_topic_value_or_false_alarm_is_a_violation(self):
+    def test_reporting_a_wrong_link_state_or_lost_session_is_detected(self):
         self.assertFalse(forward_model.wrong_state(b"0", False))
         self.assertTrue(forward_model.wrong_state(b"1", False))
         self.assertTrue(forward_model.wrong_state(None, True))
@@ -260,7 +260,7 @@ class Commands(Case):
         one.attempts.pop()
         self.expect("C2")
 
-    def test_killed_command_must_not_run_again_if_max_attempts_is_1(self):
+    def test_command_with_max_attempts_1_must_not_rerun_after_a_kill(self):
         one = self.command(limit=1, state="dead")
         self.expect("C2")
         self.kills["relay"].append(self.tick())
@@ -289,7 +289,7 @@ class Commands(Case):
         one.effects = 2
         self.expect("C4")
 
-    def test_done_command_needs_one_reply_which_must_arrive_or_be_dead(self):
+    def test_lost_or_second_reply_to_a_done_command_is_a_violation(self):
         self.command()
         reply, = self.outbox.rows
         self.store(reply.topic, reply.payload, reply.id)

@@ -121,7 +121,7 @@ class Batches(rig.Case):
                      "message 0 is sent")
         return numbers(self.proxy.sent)[:-1]
 
-    def test_topic_change_or_retain_flag_or_coalescing_pauses_pipelining(self):
+    def test_pipelining_pauses_at_a_new_topic_retain_or_coalesce(self):
         self.put([1, 2, 3], key="a")
         self.put([4, 5, 6], key="b", topic=lambda n: "tut"[n - 4])
         self.put([7, 8, 9], key="c", retain=lambda n: int(n == 8))
@@ -130,7 +130,7 @@ class Batches(rig.Case):
         self.assertEqual(self.unanswered("key_order=pipelined"),
                          [1, 2, 3, 4, 7, 10, 12])
 
-    def test_refused_message_is_overtaken_by_less_than_one_window(self):
+    def test_fewer_than_a_window_of_messages_overtake_a_refused_one(self):
         def once(sent):
             is_first = numbers(self.proxy.sent).count(10) == 0
             return 0x87 if numbers([sent]) == [10] and is_first else None
@@ -183,7 +183,7 @@ class Batches(rig.Case):
         self.assertEqual(numbers([batch]), [20, 21])
         self.assertIn(dict(batch.properties)[EXPIRY], range(1, 61))
 
-    def test_raw_batches_and_lookalike_payloads_get_a_batch_header(self):
+    def test_raw_payload_that_looks_like_a_batch_is_wrapped_in_one(self):
         given = [b"", b"\0\xff", b"a" * 300, b"\xffPB\0"]
         self.put(range(4), payload=given.__getitem__,
                  topic=lambda n: "tu"[n // 3])
@@ -191,7 +191,7 @@ class Batches(rig.Case):
         self.assertEqual(list(map(payloads, passed)), [given[:3], given[3:]])
         self.assertEqual([sent.payload[3] for sent in passed], [1, 0])
 
-    def test_raw_batch_has_one_content_type_and_no_rows_with_headers(self):
+    def test_content_type_change_or_headers_end_a_raw_batch(self):
         self.put([1, 2], content_type="a/b")
         self.put([3, 4])
         self.put([5, 6], headers='{"a":"b"}')

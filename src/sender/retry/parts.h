@@ -27,8 +27,9 @@ struct topic {
     /* Bit i is set if lane i has probed this topic in its current round.  A lane
      * sends only one probe per topic and round. */
     uint8_t probed;
-    /* Set if no message of this topic was refused since the last periodic check.
-     * If it is still set at the next check, the topic is unblocked. */
+    /* Used to unblock a topic that is no longer being refused.  Every IDLE_ROUNDS
+     * rounds, probe.c sets this flag, and a refusal clears it.  If the flag is
+     * still set the next time, the topic is unblocked. */
     uint8_t is_idle;
 };
 
@@ -36,8 +37,9 @@ struct probe_round {
     /* When the lane's next round of probes begins; INT64_MAX if no row waits for
      * a probe. */
     int64_t due_ms;
-    /* This round takes its probes only from rows after this seq.  The seq is often
-     * random, so that a few bad rows cannot make every round fail. */
+    /* This round takes its probes only from rows after this seq.  Often the seq is
+     * chosen at random.  If every round began at the oldest row, a few bad messages
+     * there could make all probes fail. */
     int64_t from;
     /* A round goes through the held rows that wait for a probe ("parked" rows),
      * in seq order.  This is the seq of the last one that it has tried or
@@ -53,14 +55,15 @@ struct probe_round {
 
 struct probe {
     struct topic topics[KNOWN_TOPICS];
-    /* For `topics`: the number of entries in use, the number of blocked topics,
-     * and the entry to reuse next. */
+    /* These describe the table `topics`: how many entries are in use, how many of
+     * them are blocked, and which entry to replace next when the table is full. */
     uint32_t known, blocked, next_to_replace;
     /* Increases whenever topics may have been unblocked.  pass.c watches this
      * counter to notice that waiting rows may now be sent. */
     uint32_t changes;
-    /* How many messages were refused, on all topics.  Counting stops just above
-     * FIRST_REFUSALS (probe.c), where the broker is taken to be at fault. */
+    /* How many messages were refused, on all topics.  Once this exceeds
+     * FIRST_REFUSALS (probe.c), the relay blames the broker instead of single
+     * messages, and stops counting. */
     uint32_t refusals;
     int reason; /* reason code of the last refusal */
     /* Set if the broker has accepted a message since it last began to refuse a
@@ -71,57 +74,62 @@ struct probe {
     int is_refusing;
     /* The broker ended the last connection because it refuses a topic. */
     int has_hung_up;
-    /* After this time, the table `topics` is cleared as soon as no row is held.
-     * Each refusal moves the time to a day later. */
+    /* When the refusals may be forgotten.  After this time, the table `topics` is
+     * cleared as soon as no row is held.  Each refusal sets this time to one day
+     * after that refusal. */
     int64_t end_ms;
     struct probe_round rounds[POSTBAG__LANES];
 };
 
 struct pass_lane {
-    /* Waiting rows are copied from the log to the held queue in groups, to save
-     * commits.  A group collects rows for up to ack_delay_ms.  This is when the
-     * current group began, or 0 if none is being collected. */
+    /* When the lane began to collect its current group of waiting rows, or 0 if it
+     * is collecting none.  Rows are collected for up to ack_delay_ms, and then
+     * copied to the held queue together, which saves commits. */
     int64_t since_us;
-    /* Copying a group to the held queue has failed, so rows up to this seq are
-     * copied one at a time. */
+    /* Rows up to this seq are copied to the held queue one at a time.  It is set
+     * when copying a whole group has failed. */
     int64_t alone_to;
-    /* The next fields belong to a search for a row that could be sent although the
-     * rows before it must wait.  The search covers the rows beyond the lane's
-     * look-ahead. */
+    /* When the look-ahead is full of waiting rows, pass.c searches the rest of the
+     * log for a row that need not wait.  The next three fields are the state of
+     * that search. */
     int64_t searched_to; /* the search continues after this row */
     int64_t candidate;   /* seq of the row that the search has found, or 0 */
     uint32_t topic;      /* the hash of that row's topic */
-    /* The seq of the last row that was sent as a probe ahead of the waiting rows,
-     * and that the broker accepted.  The next row of its key may follow it. */
+    /* The search may send a row out of turn, as a probe.  This is the seq of the
+     * last such row that the broker accepted.  The next row with the same key need
+     * not wait for that row. */
     int64_t accepted;
 };
 
 struct passing {
     struct pass_lane lanes[POSTBAG__LANES];
-    /* A copy of probe.changes from the start of the lanes' searches.  If the two
-     * differ, a topic may have been unblocked since then. */
+    /* The value of probe.changes when pass.c last looked.  If probe.changes has
+     * risen since, a topic may have been unblocked, so each lane restarts its
+     * search for a row to send. */
     uint32_t changes;
-    /* Shows when is_filling must be computed again.  It stores the sum of the
-     * counters held->refreshes and cursor->saves.  When that sum changes,
-     * is_filling may be out of date. */
+    /* Used to notice that is_filling is out of date.  This is the sum of the
+     * counters held->refreshes and cursor->saves when is_filling was last computed.
+     * When the sum changes, is_filling is computed again. */
     uint32_t refreshes;
-    /* Set if max_rows or max_bytes is half used.  Waiting rows may then have to
-     * leave the log, so that puts are not refused. */
+    /* Set if the backlog has reached half of max_rows or max_bytes.  Waiting rows
+     * may then be moved to the held queue, so that the log keeps room for new
+     * puts. */
     int is_filling;
     int64_t due_us;
 };
 
 struct poison {
     struct suspicion suspicion;
-    /* How often the broker has hung up because it refuses a topic, since it last
-     * accepted a message.  This sets the delay before reconnecting. */
+    /* Counts the disconnects by which the broker has refused a topic.  The count
+     * sets the delay before reconnecting.  An accepted message resets it. */
     uint32_t hang_ups;
     uint32_t suspect_topic; /* topic hash of the last suspect */
     /* How many suspects in a row had that topic.  After many, the topic is
      * blocked. */
     uint32_t suspects;
-    /* How many connections have ended while a suspect waited to be sent.  After
-     * several, the suspect may be sent without that wait. */
+    /* A suspect normally waits for another message's PUBACK before it is sent.
+     * This counts the connections that have ended during that wait.  After several,
+     * the suspect may be sent without waiting. */
     uint32_t deferrals;
 
     /* The remaining fields describe the current connection. */
@@ -132,8 +140,8 @@ struct poison {
     /* The oldest message that was in flight when the connection ended.  It is the
      * one that may become a suspect. */
     struct slot oldest;
-    /* A probe that was in flight when the connection ended.  The broker may have
-     * hung up to refuse its topic.  Its seq is 0 if there was no such probe. */
+    /* A probe that was in flight when the connection ended; its seq is 0 if there
+     * was none.  The broker may have hung up to refuse the probe's topic. */
     struct slot lost_probe;
     int lost_batch;
     int has_deferred; /* a suspect is due, but may not be sent yet */
@@ -150,9 +158,9 @@ struct retry {
     struct probe probe;
     struct passing passing;
     struct poison poison;
-    /* The broker may refuse a held row with a reason that blames the send rate or
-     * the connection.  This entry counts such refusals for one row at a time, to
-     * find out whether the row itself is the cause (message.c). */
+    /* Counts how often one held row was refused with a reason that blames the send
+     * rate or the connection.  The count helps to find out whether the row itself
+     * is the real cause (message.c). */
     struct entry watched;
 };
 
@@ -163,13 +171,13 @@ POSTBAG_CHECK int postbag__probe_load(struct retry *r);
  * Such a refusal is usually blamed on the topic, and not on the message. */
 int postbag__probe_is_denial(const struct retry *r, int reason);
 /* Records a refusal that may be temporary.  Returns 1 if the row must now wait for
- * a probe, which does not use up any of its attempts.  Pass 0 for is_new if the
+ * a probe.  Such a row uses up none of its attempts.  Pass 0 for is_new if the
  * refused send was an ordinary retry. */
 int postbag__probe_note_refusal(
     struct retry *r, const struct slot *slot, int reason, int is_new);
-/* Call when the broker has hung up because it refuses this message's topic.
- * Blocks the topic and makes its probes rare, since each probe costs a
- * connection. */
+/* Call when the broker has hung up because it refuses this message's topic.  Blocks
+ * the topic.  Probes then become rare, because each refused probe would end the
+ * connection again. */
 void postbag__probe_note_hang_up(struct retry *r, const struct slot *slot);
 void postbag__probe_link_up(struct retry *r);
 void postbag__probe_note_puback(struct retry *r, const struct slot *slot);
@@ -179,24 +187,26 @@ void postbag__probe_note_waiting(struct retry *r, int lane);
 /* Starts a *sweep*, which sends all held rows that wait for a probe, unless
  * their topic is still blocked. */
 void postbag__probe_sweep(struct retry *r);
-/* Returns 1 if the broker keeps refusing messages.  After a successful probe, it
- * returns 0 while the waiting rows are being sent. */
+/* Returns 1 if the broker keeps refusing messages.  Returns 0 during a sweep, that
+ * is, while the waiting rows are being sent after a successful probe. */
 int postbag__probe_is_refusing(const struct retry *r);
 /* Returns 1 if this refused message must wait for a probe.  Returns 0 if it is
  * retried in the normal way, which uses up its attempts. */
 int postbag__probe_is_waiting(struct retry *r, const struct slot *slot);
 int postbag__probe_is_blocked(struct retry *r, uint32_t topic);
-/* Returns 1 if the broker is known to accept this topic, because it accepted the
- * topic's last message.  When the broker begins to refuse any topic, the result is
- * 0 until the broker has accepted another message. */
+/* Returns 1 if the broker is known to accept this topic.  Two things must be true:
+ * - The broker accepted the topic's last message.
+ * - The broker has accepted some message since it last began to refuse any
+ *   topic. */
 int postbag__probe_is_accepted(struct retry *r, uint32_t topic);
-/* May this row be sent?  A probe must be sent by itself, not in a batch. */
+/* Says whether a row must wait, may be sent normally, or may be sent only as a
+ * probe.  A probe must be sent by itself, not in a batch. */
 enum admission { MUST_WAIT, MAY_SEND, MAY_PROBE };
 enum admission postbag__probe_admit(
     struct retry *r, int lane, int64_t seq, uint32_t topic);
-/* Call before a row is sent as a probe ahead of the waiting rows.  A lane may send
- * only a limited number of probes per round, and this takes one of them.  Returns 0
- * if none is left. */
+/* Counts one probe against the lane's limit for this round.  Returns 1 if the probe
+ * may be sent, or 0 if the limit is reached.  Call it before sending a probe that
+ * overtakes the waiting rows. */
 int postbag__probe_take(struct retry *r, int lane);
 
 /* ---- pass.c ---- */

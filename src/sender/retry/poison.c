@@ -16,10 +16,12 @@
 
 #include "base/config.h"
 
-/* For this long after a connect, a suspect waits for another message to prove
- * that the connection works. */
+/* A suspect waits for another message's PUBACK, which proves that the connection
+ * works.  Once the connection is this old, the suspect may stop waiting (see
+ * may_try_suspect). */
 enum { YOUNG_US = 5 * 1000000 };
-/* A broker that hangs up after a refusal does so within this time. */
+/* A disconnect within this time after a refusal is taken to be caused by that
+ * refusal. */
 enum { HANG_UP_US = 2 * 1000000 };
 /* After this many consecutive suspects on one topic, the topic is blocked. */
 enum { TOPIC_SUSPECTS = 12 };
@@ -125,9 +127,9 @@ static int blocks_others(struct retry *r, const struct slot *slot)
     return e != NULL && postbag__lane_has_follower(l, e);
 }
 
-/* Counts consecutive suspects on one topic, and blocks the topic if there are
- * many.  The topic is then the likely cause, since an MQTT 3.1.1 broker can
- * refuse a topic only by hanging up. */
+/* Counts consecutive suspects on one topic, and blocks the topic if there are many.
+ * So many suspects suggest that the broker refuses the whole topic.  An MQTT 3.1.1
+ * broker can express that only by hanging up. */
 static void note_suspect(struct retry *r)
 {
     struct poison *p = &r->poison;
@@ -171,9 +173,9 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
         return postbag__held_queue_reschedule(
             r->held, seq, NULL, HELD_OUTAGE_SUSPECT, ATTEMPTS_RESET);
     case SUSPICION_COUNT:
-        /* This failure may have been an outage.  Reconnect soon to find out: if
-         * the reconnect fails too, the failure is not counted against the
-         * suspect. */
+        /* An outage, and not the suspect, may have ended this connection.
+         * Reconnect soon to find out.  If the reconnect fails too, the disconnect
+         * is not counted against the suspect. */
         if (s->is_provisional)
             (void)ease_link(r, POSTBAG_OK);
         if (row.attempts >= SUSPICION_FAILURES - (end == SUSPICION_QUOTA))
@@ -188,10 +190,10 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
         r, postbag__held_queue_dead_letter(r->held, seq, errors[end].dead, 0));
 }
 
-/* Call when the broker has sent a DISCONNECT with "not authorized".  Returns 1
- * if only one message was in flight and its topic is the cause.  That message
- * then waits for a probe, and is no longer a suspect.  Otherwise returns 0 or an
- * error. */
+/* Call when the broker has sent a DISCONNECT with "not authorized".  If exactly one
+ * message was in flight and its topic is to blame, this makes the message wait for
+ * a probe and returns 1.  The message is then no longer a suspect.  Otherwise
+ * returns 0 or an error. */
 static int park_lost(struct retry *r)
 {
     const struct slot *slot = &r->poison.oldest;
@@ -219,7 +221,8 @@ static int park_lost(struct retry *r)
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* Did the broker hang up because it refuses a topic?  1, 0 or an error. */
+/* Returns 1 if the broker hung up because it refuses a topic, 0 if not, or an
+ * error. */
 static int is_refusal(struct retry *r, enum suspicion_end end)
 {
     const struct link *l = r->ctx->link;
@@ -292,10 +295,10 @@ int postbag__poison_check_held(
 
     if (found < 0)
         return found;
-    /* The stored crash count is raised before each send, because a crash would
-     * leave no chance to raise it.  If an earlier try raised it and then sent
-     * nothing, it is one too high.  So take the true count from the crash
-     * marks. */
+    /* The crash count in the database may be one too high.  It is raised before
+     * each send, in case the send crashes, and an earlier attempt may have raised
+     * it without sending.  The crash mark in RAM has the true count, so use
+     * that. */
     if (marks->marks[MARK_HELD].seq == seq)
         out->crashes = postbag__marks_crashes(marks, MARK_HELD, seq);
     if (out->crashes - CRASHES_SUSPECT >=

@@ -354,7 +354,7 @@ CASE(test_storage_check_accepts_a_local_folder)
     assert_int_equal(port->storage_check(port->ctx, path), POSTBAG_OK);
 }
 
-CASE(test_storage_check_fails_for_a_missing_folder_but_not_with_estorage)
+CASE(test_storage_check_of_a_missing_folder_gives_an_error_other_than_estorage)
 {
     int err = port->storage_check(port->ctx, in_folder(*state, "none/app.db"));
 

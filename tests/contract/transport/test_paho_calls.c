@@ -204,12 +204,12 @@ static void refuse_connect(struct rig *rig, int code, int reason)
     assert_int_equal(rig->r.lost_reason, 0x87);
 }
 
-CASE(test_refused_connect_is_reported_if_paho_sets_the_field_code)
+CASE(test_refused_connect_is_reported_if_paho_puts_the_reason_in_its_code_field)
 {
     refuse_connect(*state, 0x87, 0);
 }
 
-CASE(test_refused_connect_is_reported_if_paho_sets_the_field_reasoncode)
+CASE(test_refused_connect_is_reported_if_paho_uses_its_reasoncode_field)
 {
     refuse_connect(*state, MQTTASYNC_FAILURE, 0x87);
 }

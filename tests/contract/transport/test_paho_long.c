@@ -194,7 +194,7 @@ static double seconds(void)
 
 /* Paho's sending thread may miss the wakeup for a queued message.  The thread
    must then find that message when it checks its queue again, a second later. */
-CASE(test_missed_wakeups_do_not_stall_sending)
+CASE(test_sending_continues_if_the_paho_thread_misses_a_wakeup)
 {
     enum { BURST = 3 };
     unsigned bursts = is_full ? 12000 : 500;

@@ -130,7 +130,7 @@ static void send_retained(struct rig *rig, const char *payload)
     assert_true(recorder_wait(&rig->r, &rig->r.settled, token + 1));
 }
 
-CASE(test_two_way_subscription_flags_replays_and_does_not_echo_own_messages)
+CASE(test_two_way_subscription_reports_which_messages_are_replays)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct postbag_subscription list[] = {

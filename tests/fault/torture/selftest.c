@@ -137,7 +137,7 @@ static int is_noticed(const struct wrong *w, uint64_t nth)
     return failure_count > 0;
 }
 
-PLAIN_CASE(test_checks_detect_each_scenario_with_a_deliberate_bug)
+PLAIN_CASE(test_every_deliberately_faulty_scenario_is_detected)
 {
     for (size_t i = 0; i < sizeof(wrongs) / sizeof(wrongs[0]); i++) {
         uint64_t hits = 0;

@@ -59,7 +59,7 @@ class Init(Case):
         self.init()
         self.assertIn(REPORT, self.check())
 
-    def test_check_subcommand_reports_recreated_objects_for_only_a_day(self):
+    def test_postbag_check_reports_recreated_indexes_for_only_a_day(self):
         self.drop(self.objects("index"))
         self.assertNotIn("lost", self.recover())
         for change, is_reported in (("'$.mono_ms', -86400000", False),

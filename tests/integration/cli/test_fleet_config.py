@@ -206,13 +206,13 @@ class Production(Case):
             self.assertEqual(result.returncode, 0, result.err)
             self.assertNotIn("token", result.advice)
 
-    def test_the_production_file_gets_no_warning(self):
+    def test_sample_config_for_production_gets_no_warning(self):
         self.assert_no_warning(PRODUCTION)
 
-    def test_the_cellular_file_gets_no_warning(self):
+    def test_sample_config_for_cellular_links_gets_no_warning(self):
         self.assert_no_warning(PRODUCTION.with_name("cellular.ini"))
 
-    def test_the_openwrt_file_gets_no_warning(self):
+    def test_sample_config_for_openwrt_gets_no_warning(self):
         self.write("name", "gw1\n")
         self.assert_no_warning(PRODUCTION.parent / "openwrt/postbag.ini")
 
@@ -259,7 +259,7 @@ class Values(Case):
                              (f"{huge}ms{huge}ms2s", "a duration")):
             self.assert_refused(words, postbag=f"lease_ms = {value}")
 
-    def test_values_whose_total_size_is_too_large_are_refused(self):
+    def test_config_is_refused_if_its_values_are_too_large_in_total(self):
         topic = "x" * 4000
         for text in (
                 "".join(f"[consumer c{i}]\nfilter = {'x' * 65000}\n"

@@ -44,7 +44,7 @@ class LongReload(ConsumerCase):
         while self.manager.recv(64) != b"RELOADING=1":
             continue
 
-    def test_long_reload_feeds_the_watchdog_and_still_waits_for_pubacks(self):
+    def test_relay_keeps_notifying_the_watchdog_during_a_long_reload(self):
         self.start_program()
         self.wait_for_log("outbound link: connected")
         broker = self.mosquitto.popen
@@ -81,7 +81,7 @@ class Failures(ConsumerCase):
 
 
 class Receipts(ForwardCase):
-    def test_own_receipt_requests_and_their_answers_are_not_forwarded(self):
+    def test_relay_does_not_forward_its_own_receipt_traffic(self):
         """The relay must not forward its own receipt requests or their
         answers. A forwarded one would itself need a receipt. That would cause
         another request, and so on for ever."""

@@ -122,7 +122,7 @@ class Unconfirmed(RelayCase):
         self.assertIn("schema 1\n", self.ok("status", self.db))
         self.ok("verify", self.db)
 
-    def test_relay_with_once_flag_lifts_the_automatic_receipt_pause(self):
+    def test_relay_with_once_flag_ends_a_pause_caused_by_receipts(self):
         self.assertEqual(self.deliver_three().stop(), OK)
         self.sql("UPDATE outbox_meta SET value = 1000 WHERE key = 'max_rows'",
                  "UPDATE outbox_receipt SET extra_rows = 1000")

@@ -179,7 +179,7 @@ CASE(test_postbag_end_is_refused_inside_a_handler)
  * cannot forbid that. The worker must then refuse the handler's later writes, or
  * each of them would commit on its own.
  */
-CASE(test_command_stays_due_if_its_handlers_sql_rolls_the_transaction_back)
+CASE(test_command_stays_due_if_sql_in_the_handler_causes_a_rollback)
 {
     temp_db_run(&w->t, "CREATE UNIQUE INDEX one ON app(n)");
     script.sql = "INSERT OR ROLLBACK INTO app VALUES (0)";

@@ -69,7 +69,7 @@ CASE(test_redelivery_of_a_dropped_dead_command_is_a_duplicate)
     assert_int_equal(in_state(w, "dead"), 4);
 }
 
-CASE(test_nothing_is_written_if_dead_commands_are_just_at_the_limit)
+CASE(test_nothing_is_written_if_the_number_of_dead_commands_equals_the_limit)
 {
     int64_t commits = w->t.db.commits;
 

@@ -86,7 +86,7 @@ CASE(test_held_row_blocks_only_later_rows_of_the_same_key_and_lane)
     assert_int_equal(before(s, 6), 0);
 }
 
-CASE(test_count_of_older_held_rows_of_a_key_stops_at_the_given_limit)
+CASE(test_counting_older_held_rows_stops_at_the_given_limit)
 {
     sql_run(s->t.app,
         "INSERT INTO outbox(topic, payload, key) VALUES ('7', 'p7', 'a')");

@@ -36,7 +36,7 @@ PLAIN_CASE(test_purge_deletes_settled_rows_up_to_the_cursor)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_keeps_rows_until_a_running_byte_total_includes_them)
+PLAIN_CASE(test_purge_keeps_rows_until_their_bytes_are_counted_in_outbox_sum)
 {
     struct temp_db t;
 
@@ -231,7 +231,7 @@ PLAIN_CASE(test_purge_keeps_the_held_copy_of_a_purged_row)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_deletes_running_byte_totals_that_are_no_longer_needed)
+PLAIN_CASE(test_purge_deletes_obsolete_rows_of_outbox_sum)
 {
     struct temp_db t;
 

@@ -104,7 +104,7 @@ PLAIN_CASE(test_one_crash_is_counted_in_advance_for_each_row_that_is_sent_alone)
     assert_int_equal(send_row(&t, 20), 3);
 }
 
-PLAIN_CASE(test_isolation_ends_once_a_window_of_messages_is_answered)
+PLAIN_CASE(test_sending_one_at_a_time_ends_after_a_full_window_of_answers)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -132,7 +132,7 @@ PLAIN_CASE(test_isolation_ends_when_the_cursor_passes_all_resent_rows)
 /* After repeated crashes, messages are isolated: they are sent one at a time.
  * Isolation must last until the suspected row is settled, even if the broker
  * answers messages of another lane. */
-PLAIN_CASE(test_isolation_lasts_until_the_suspected_row_is_settled)
+PLAIN_CASE(test_sending_one_at_a_time_lasts_until_the_suspected_row_is_settled)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -146,7 +146,7 @@ PLAIN_CASE(test_isolation_lasts_until_the_suspected_row_is_settled)
     assert_int_equal(postbag__marks_isolate(&t), 0);
 }
 
-PLAIN_CASE(test_held_row_stays_isolated_when_the_cursor_advances)
+PLAIN_CASE(test_sending_one_at_a_time_for_a_held_row_goes_on_if_a_cursor_moves)
 {
     struct crash_marks t;
 

@@ -102,8 +102,7 @@ CASE(test_every_lane_gets_its_share_with_a_receive_maximum_of_one)
 /* After seven alarms, the option lane_share gives the bulk lane a turn. The eighth
  * alarm must still be sent in the same relay step, because window_bytes has room
  * for it. */
-CASE(
-    test_giving_bulk_its_lane_share_does_not_delay_an_alarm_that_fits_the_window)
+CASE(test_alarm_is_sent_in_the_same_step_in_which_bulk_gets_its_turn)
 {
     struct relay *r;
 
