@@ -35,9 +35,10 @@ struct bridge *bridge_new(const struct postbag_port *port, struct log log);
  * postbag_open and postbag_start. */
 int bridge_attach(struct bridge *b, struct postbag *engine,
     const char *remote_uri, struct postbag_fault *why);
-/* Replaces the configured [forward] sections with `list`, and stops those that
- * have changed.  Takes ownership of the memory that the options point to, even
- * after an error.  Call bridge_attach first. */
+/* Replaces the configured [forward] sections with those in `list`.  A running
+ * section is stopped if its options have changed.  The function takes ownership
+ * of the memory that the entries of `list` point to, even if it fails.  Call
+ * bridge_attach first. */
 int bridge_configure(struct bridge *b, struct route_options *list, size_t count,
     struct postbag_fault *why);
 /* Writes the default MQTT client id of a [forward] section to `out`.  The id
@@ -61,8 +62,8 @@ void bridge_stop(struct bridge *b);
 /* Makes the bridge stop using the engine.  Call it between postbag_stop and
  * postbag_close. */
 void bridge_detach(struct bridge *b);
-/* Call this after postbag_close.  bridge_free, bridge_detach and bridge_stop
- * accept NULL. */
+/* Frees the bridge.  Call this after postbag_close.  `b` may be NULL here, and
+ * also in bridge_detach and bridge_stop. */
 void bridge_free(struct bridge *b);
 
 #endif

@@ -70,8 +70,8 @@ static int is_not_authorized(const struct delivery_slot *slot)
     return slot->result == POSTBAG_EREFUSED && slot->reason == NOT_AUTHORIZED;
 }
 
-/* Stops sending until no row is in flight, and then resumes the scan of the inbox
- * at the row `arrival` or earlier. */
+/* Moves the scan of the inbox back, so that it reaches the row `arrival` again.
+ * Sending pauses until all rows in flight have their results. */
 static void rewind_to(struct delivery *d, int64_t arrival)
 {
     d->scanned = lesser(d->scanned, arrival - 1);
@@ -154,10 +154,11 @@ static int count_attempt(
 
     how.for_good = !describe(slot, why, sizeof(why));
     how.why = why;
-    /* If the broker refuses the row's whole topic, give the row the shortest retry
-     * delay.  The scan of the inbox waits for a delayed row, so a long delay would
-     * hold up other topics.  The refused topic is still not retried too often,
-     * because its probes have their own backoff. */
+    /* If the broker refuses the row's whole topic, give the row the shortest
+     * retry delay.  A long delay would hold up other topics, because the scan of
+     * the inbox stops at a row until its delay is over.  The short delay does
+     * not cause frequent retries: the probes of a refused topic have their own
+     * backoff. */
     if (is_blocked) {
         how.for_good = 0;
         how.retry_base_ms = how.retry_cap_ms = LEAST_RETRY_MS;
@@ -226,9 +227,9 @@ static int block_topic(struct delivery *d, const struct delivery_slot *slot)
         log_refusal(d, slot->arrival);
     if (s->options.is_max_attempts_set)
         return count_attempt(d, slot, 1);
-    /* Store the refusal in the topic's oldest row.  If that write fails, go on, so
-     * that other topics are still delivered.  The next refused probe repeats the
-     * write. */
+    /* Store the refusal in the topic's oldest row.  Ignore a failure of this
+     * write, so that other topics are still delivered.  The write is tried again
+     * when the broker refuses the next probe. */
     if (blocked_is_oldest(&d->blocked, slot->topic, slot->arrival))
         (void)store_refusal(d, slot);
     return POSTBAG_OK;
@@ -317,8 +318,9 @@ static int64_t send_one(struct delivery *d, const struct incoming *m)
     struct delivery_slot *slot = slot_at(d, d->count);
     uint32_t token = (uint32_t)(slot - d->slots);
     enum blocked_action action = action_for(d, m->frame.topic, m->arrival);
-    /* A retried row is sent with nothing else in flight.  No later row can then
-     * overtake it, or be blamed for a disconnect that it causes. */
+    /* A retried row is sent while nothing else is in flight.  This keeps later
+     * rows from overtaking it.  And if the retried row causes a disconnect, no
+     * other row gets the blame. */
     int is_alone = m->is_retry || action == BLOCKED_SEND_ALONE ||
                    m->arrival <= d->alone_upto;
     int result = m->is_expired                ? EXPIRED
@@ -394,11 +396,13 @@ static int64_t backoff_ms(struct delivery *d, int is_longest)
         d->blocked.rounds + 1, o.retry_base_ms, o.retry_cap_ms, bits);
 }
 
-/* Restarts the scan of the inbox when probes for refused topics are due, or when
+/*
+ * Restarts the scan of the inbox when probes for refused topics are due, or when
  * the inbox has become full.
  *
- * A round of probes begins only when no row is in flight.  The broker could still
- * refuse a row in flight, which would add another refused topic. */
+ * A round of probes waits until all rows in flight have their results, because
+ * those results may add to the list of refused topics.
+ */
 static void step_blocked(struct delivery *d)
 {
     int64_t now_ms = host_ms(&d->ctx->host);

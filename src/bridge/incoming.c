@@ -31,13 +31,14 @@ static char *make_headers(
     return postbag__jsonobject_end(&json);
 }
 
-/* Adds the message to the inbox.  Set is_replay for a retained value that the
- * broker repeated after a SUBSCRIBE.
+/*
+ * Adds the message to the inbox.  Set is_replay for a retained value that the
+ * broker sent in response to a SUBSCRIBE.
  *
- * Such a value may be one that we once forwarded to the remote broker.  It then
- * carries the user property by which we recognize our own messages.  The property
- * is left out of the row.  Otherwise it would stop us from forwarding the value to
- * the remote broker again. */
+ * We may have forwarded that value to the remote broker ourselves.  It then has a
+ * user property that marks it as our own message.  The inbox row omits this
+ * property, because we could not forward a marked value to the remote broker again.
+ */
 static int add_row(
     struct store *s, const struct crossing *c, int is_replay, int retain)
 {
@@ -62,9 +63,9 @@ static int add_row(
     return err;
 }
 
-/* Handles a message from the remote broker for one [forward] section, and adds an
- * inbox row if the message must be forwarded.  The action that was taken is an enum
- * retained_action.  To report it, this function sets the bit 1 << action in
+/* Handles a message from the remote broker for one [forward] section.  It
+ * chooses an enum retained_action, and adds an inbox row if the message must be
+ * forwarded.  To tell the caller its choice, it sets the bit 1 << action in
  * *actions. */
 static int cross(struct bridge_context *ctx, const struct crossing *c,
     const struct arrival *a, unsigned *actions)
@@ -100,8 +101,8 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
 }
 
 /* Forwards the retained values of all local brokers to the remote broker again.
- * Call this when the remote broker has gone back to an older retained value on one
- * topic, because its other topics may be out of date too. */
+ * Call this when one topic at the remote broker has reverted to an older
+ * retained value.  That is a sign that its other topics may be out of date too. */
 static int resend(struct bridge_context *ctx)
 {
     int result = 0;
@@ -315,10 +316,14 @@ int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
 
 /* ---- finishing --------------------------------------------------------- */
 
-/* Removes an inbox row after it was forwarded.  Unlike a normal command, a
- * forwarded message has no id to remember, so its row can be deleted.  But the
- * inbox's newest row is only marked as done.  If it were deleted, its arrival
- * number would be used again. */
+/*
+ * Deletes an inbox row after it was forwarded.  A normal command keeps its row so
+ * that its id is remembered, but a forwarded message has no such id.
+ *
+ * The inbox's newest row is an exception, because deleting it would let the next
+ * row reuse its arrival number.  That row is only marked as done.  *kept remembers
+ * it, so that a later call can delete it.
+ */
 int incoming_finish(struct bridge_context *ctx, const struct route *r,
     int64_t arrival, int64_t *kept)
 {

@@ -26,17 +26,18 @@ static int is_zero(const unsigned char field[4])
 }
 
 /*
- * Returns 1 if WAL recovery would find no commit after the first `frames` frames.
- * Recovery stops at a frame that has no page number, or whose salts differ from the
- * header's.
+ * Checks the WAL's tail, which is everything after the first `frames` frames.
+ * Returns 1 if SQLite's WAL recovery would find no commit in the tail.  Recovery
+ * stops at a frame whose page number is 0, or whose salts differ from those in the
+ * WAL header.
  *
- * With may_erase, this function erases the first commit frame that it finds.
- * Recovery then applies nothing after the first `frames` frames.
+ * With may_erase, this function erases the first commit frame in the tail.
+ * Recovery then ignores the whole tail.
  *
- * It must be the first commit frame, because the frames may be old: a failed
- * restart of the WAL leaves frames that are already checkpointed.  If a later
- * commit frame were erased, recovery would apply only the older of these frames,
- * and so bring back outdated pages.
+ * Erasing a later commit frame instead would be unsafe.  After a failed restart of
+ * the WAL, the tail can contain old commits that are already checkpointed.
+ * Recovery would apply the commits before the erased frame, but skip the newer
+ * ones.  That would bring back outdated pages.
  */
 static int clear_tail(sqlite3_file *wal, int64_t frames, int may_erase)
 {

@@ -9,9 +9,10 @@
 
 enum { MAX_FUNCTIONS = 1000 };
 
-/* A collation for appending to a B-tree: every new text (b) is placed after the
- * stored text (a), unless the two are equal.  For a descending index the result is
- * reversed, so that the new text still comes last. */
+/* A collation that makes every insert append to the B-tree.  It reports that the
+ * new text (b) sorts after the stored text (a), unless the two are equal.  For a
+ * descending index it reports the opposite, so that the new text still comes
+ * last. */
 static int compare(
     void *is_descending, int a_len, const void *a, int b_len, const void *b)
 {

@@ -23,7 +23,7 @@ POSTBAG_CHECK int postbag__pin(struct db *db);
 /* Like postbag__pin, but reads no table.  So the schema that postbag__db_slim has
  * freed is not loaded again. */
 POSTBAG_CHECK int postbag__pin_slim(struct db *db);
-/* Make every commit that this connection can see durable: sync the WAL. */
+/* Syncs the WAL.  This makes all commits durable that this connection can see. */
 POSTBAG_CHECK int postbag__sync_wal(struct db *db);
 /*
  * Runs a PASSIVE checkpoint. *frames_out gets the number of frames in the WAL,
@@ -31,8 +31,8 @@ POSTBAG_CHECK int postbag__sync_wal(struct db *db);
  */
 POSTBAG_CHECK int postbag__checkpoint(
     struct db *db, int *frames_out, int *done_out);
-/* TRUNCATE checkpoint, which empties the -wal file.  EBUSY while another
- * connection reads from it or writes. */
+/* Runs a TRUNCATE checkpoint, which empties the -wal file.  Returns EBUSY while
+ * another connection reads from the WAL or writes to it. */
 POSTBAG_CHECK int postbag__wal_truncate(struct db *db);
 /* Changes one page in the open transaction, so that the commit has to write to
  * the WAL. */
@@ -76,8 +76,8 @@ static inline int64_t db_header_bytes(int64_t bytes, int64_t page_size)
 enum { DB_AHEAD_BYTES = 256 * 1024 };
 /* The size of the database file; 0 if it is unknown. */
 int64_t postbag__db_file_bytes(struct db *db);
-/* Returns 1 if the database file is so far above its target size, file_bytes, that
- * a checkpoint would shrink it.  Returns 0 if file_bytes is 0. */
+/* Returns 1 if a checkpoint would shrink the database file, because the file is
+ * well above its target size, file_bytes.  Returns 0 if file_bytes is 0. */
 int postbag__db_is_too_large(
     struct db *db, int64_t page_size, int64_t file_bytes);
 /* Preallocates space in the database file, as far as the disk allows.  The
@@ -87,20 +87,23 @@ int postbag__db_is_too_large(
  * grown, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t frames, int64_t file_bytes);
-/* Grows the file to at least `bytes`, if there is space and no checkpoint
- * runs. */
+/* Grows the database file to at least `bytes`, as far as the disk allows.  Does
+ * nothing while a checkpoint is running. */
 void postbag__db_grow_to(struct db *db, int64_t bytes);
 /*
- * These two functions keep a checkpoint from truncating the space that is
- * preallocated in the database file.  `checkpoints` is the connection that runs
- * the checkpoint.
+ * A checkpoint normally truncates the database file, and so removes its
+ * preallocated space.  These two functions prevent that.  `checkpoints` is the
+ * connection that runs the checkpoint.
  *
- * Call the first function before the checkpoint, and the second after it.  If
- * the checkpoint copied the whole WAL, pass *keep_out as `keep`, and the file
- * is cut to that size.  Otherwise pass 0.
+ * Call postbag__db_keep_ahead before the checkpoint.  It sets *keep_out to the size
+ * to which the file should shrink, or to 0 if the file should not shrink.
  *
- * `db` must hold the write lock throughout.  Otherwise another writer could
- * enlarge the database, and the checkpoint could then double the file's size.
+ * Call postbag__db_end_keep_ahead after the checkpoint.  It truncates the file to
+ * `keep` bytes, unless `keep` is 0.  Pass *keep_out if the checkpoint has copied
+ * the whole WAL, and 0 otherwise.
+ *
+ * `db` must hold the write lock throughout.  Otherwise another writer could enlarge
+ * the database, and the checkpoint could then double the file's size.
  */
 POSTBAG_CHECK int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out);
@@ -126,9 +129,9 @@ POSTBAG_CHECK int postbag__db_check_room_to_drain(
  * uncommitted ones.  It is 0 if there is no WAL.  The number is an estimate,
  * because other connections may be writing. */
 POSTBAG_CHECK int postbag__wal_frames(struct db *db, int64_t *out);
-/* Returns 1 if the WAL ends with the last visible commit, which means that no
- * other commit is under way.  Returns 0 if more frames follow, or if the answer
- * is unknown.  It is always unknown unless db->guard has the WAL's index. */
+/* Returns 1 if the WAL has no frames after the last visible commit.  No other
+ * commit is then under way.  Returns 0 if more frames follow, or if that cannot
+ * be checked.  The check needs db->guard.index, the pointer to the WAL's index. */
 int postbag__wal_ends_with_commit(struct db *db);
 
 /* Allocates all disk blocks that the -shm file needs for a WAL of `frames`

@@ -41,7 +41,8 @@ void postbag__outbound_start(struct outbound *o, int64_t now_us);
  * not publish the MQTT will, which says "offline". */
 POSTBAG_CHECK int postbag__outbound_stop(
     struct outbound *o, int64_t now_us, int allows_will);
-/* Record the results of sends, check timeouts and step the link. */
+/* Records the results of sends, checks the timeouts, and calls
+ * postbag__link_step. */
 POSTBAG_CHECK int postbag__outbound_poll(struct outbound *o, int64_t now_us);
 /* Send the health message if it is due, then queued messages. */
 POSTBAG_CHECK int postbag__outbound_send(

@@ -41,10 +41,14 @@ static void log_change(struct repair *r, int64_t now_us)
         what[r->ctx->lease->anchor.change]);
 }
 
-/* Releases the lease if this relay owns it, or if it was taken under another
- * boot id, as in a database from another device.  A lease that still has an
- * owner looks as if that owner had crashed.  Releasing it keeps the relay from
- * assuming a crash when it acquires the lease again. */
+/*
+ * Clears the lease's owner in the database.  Otherwise, when the relay acquires the
+ * lease again, it would conclude that the stored owner had crashed.
+ *
+ * The owner is cleared in two cases:
+ * - The owner is this relay.
+ * - The lease was taken under another boot id, for example on another device.
+ */
 static int free_lease(const struct lease *l)
 {
     return SQL_RUN(l->db,
@@ -143,13 +147,13 @@ static int is_unbalanced(const struct lease *lease)
 }
 
 /*
- * Looks for outbox rows that have vanished.  Each seq that the lanes have
- * scanned should belong to a settled or a waiting message.  If there are fewer
- * such messages than seqs, this sets r->has_gap.
+ * Looks for outbox rows that have vanished.  Each seq that the lanes have scanned
+ * should belong to a settled or a waiting message.  If there are fewer such
+ * messages than seqs, the difference is called a gap, and r->has_gap is set.
  *
- * A gap can be harmless.  When another connection drops rows, our copy of the
- * ledger is out of date until the next save of the cursors.  So this returns 1
- * only if the gap is still there after a cursor beyond it has been saved.
+ * A gap can be a false alarm.  When another connection drops rows, our copy of the
+ * ledger misses those drops until we next save the cursors.  So the function
+ * returns 1 only if the gap remains after a cursor has passed it and been saved.
  */
 static int check_for_gap(struct repair *r)
 {

@@ -35,10 +35,10 @@ struct repair {
 POSTBAG_CHECK int postbag__repair_reload(struct repair *r, int64_t now_us);
 /* Schedules a check for damage.  Call it when SQLite has reported corruption. */
 void postbag__repair_schedule(struct repair *r, int64_t now_us);
-/* If the engine found at its start that the database had been restored, this
- * counts the restore in the metrics.  Further calls do nothing.  Each step of
- * the engine calls it.  So does the shutdown, because an engine can stop before
- * its first step. */
+/* Counts a restore in the metrics, if the engine found at its start that the
+ * database had been restored.  Only the first call has an effect.  The engine
+ * calls this function in each step.  It also calls it at shutdown, in case it
+ * stops before its first step. */
 void postbag__repair_count_restore(struct repair *r, int64_t now_us);
 /* Checks for damage and missing rows if that is due, and rebuilds damaged
  * tables. */

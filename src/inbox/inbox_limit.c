@@ -12,10 +12,14 @@ int postbag__has_kept_table(struct db *db)
     return postbag__has_column(db, "inbox_reply", "is_allowed");
 }
 
-/* Adds the number and size of the replies in inbox_reply to *to.  To avoid a scan,
- * both are computed from the running totals in the table's first and last row.  The
- * result can be too high: an urgent reply may be deleted before older ones, and the
- * running totals then still include it. */
+/*
+ * Adds the number and size of the replies in inbox_reply to *to.
+ *
+ * Each row of that table stores running totals.  So the first and the last row are
+ * enough to compute both values, and no scan is needed.  The values can be too
+ * high: if an urgent reply is deleted before older replies, the running totals
+ * still include it.
+ */
 int postbag__add_kept_replies(struct db *db, struct inbox_fill *to)
 {
     int64_t rows = 0;

@@ -37,28 +37,33 @@ static int reaches_alarm_space(const struct room *r, int64_t headroom)
 {
     int64_t reserve = room_reserve(r);
     int64_t inbox_half = reserve / 2;
-    /* Compute how much preallocated space will be released as the disk fills,
-     * because that space counts as free.  Even on a full disk, the database file
-     * keeps about 2 * DB_AHEAD_BYTES.  That amount is its usual DB_AHEAD_BYTES,
-     * plus the space to checkpoint a small WAL (file_share in
-     * disk/disk_space.c). */
+    /* The relay releases preallocated space as the disk fills, so count that
+     * space as free.  It comes from the spare file and from the database file.
+     * But the database file keeps about 2 * DB_AHEAD_BYTES even on a full disk:
+     * one DB_AHEAD_BYTES as usual, and the rest to checkpoint a small WAL (see
+     * file_share in disk/disk_space.c). */
     int64_t file_surplus = r->ahead_bytes - (int64_t)2 * DB_AHEAD_BYTES;
     int64_t releasable = r->spare_share + greater(file_surplus, 0);
 
-    /* Do not limit the inbox if the reserve is too small for one message.  The
-     * reserve grows with the database, so the database must then be small.  If the
-     * disk is full, other files have filled it, and limiting the inbox would not
-     * help. */
+    /* Do not limit the inbox if the reserve is too small for one message.  Only
+     * a small database has such a small reserve.  So if the disk is full, other
+     * files must have filled it, and limiting the inbox would not help. */
     if (reserve < lesser(r->max_payload, DB_AHEAD_BYTES))
         return 0;
-    /* This tests: room + releasable <= bulk_floor - inbox_half + headroom. */
+    /* The space for alarms ends inbox_half bytes below bulk_floor.  Check
+     * whether the room, including the releasable bytes, is at most `headroom`
+     * above that level. */
     return postbag__room_is_below(r, headroom - inbox_half - releasable);
 }
 
-/* Returns 1 if there is space to store a row of this size, and to mark it as
- * done later.  That update needs space in the WAL.  growth_bytes is how far the
- * database may grow and still leave the WAL that space.  So the row must fit
- * into the free pages plus growth_bytes. */
+/*
+ * Returns 1 if there is space to store a row of this size, and also to mark it as
+ * done later.
+ *
+ * Marking the row as done needs space in the WAL.  The database file may grow by
+ * r->growth_bytes without taking that space away.  So the row must fit into the
+ * database's free pages plus r->growth_bytes.
+ */
 static int can_finish(const struct room *r, int64_t bytes)
 {
     int64_t margin = lesser(FINISH_MARGIN_BYTES, r->disk_size_bytes / 8);
@@ -98,9 +103,13 @@ int postbag__inbox_check_room(
     if (!has_backlog && id_bytes < r->page_bytes / 8)
         return POSTBAG_OK;
 
-    /* The inbox must leave space free for the outbox: half as much as the inbox
-       itself uses.  That use is the sum of open_bytes (the unfinished commands)
-       and excess_id_bytes (the ids beyond half of the database's size). */
+    /*
+     * For every two bytes that the inbox uses, one byte must stay free for the
+     * outbox.  Two kinds of use count:
+     * - open_bytes: the unfinished commands.
+     * - excess_id_bytes: the amount by which the ids of done commands exceed half
+     *   of the database's size.
+     */
     int64_t open_bytes = fill->bytes + fill->rows * INBOX_ROW_BYTES;
     int64_t excess_id_bytes = greater(id_bytes - r->page_bytes / 2, 0);
     int64_t outbox_headroom = (open_bytes + excess_id_bytes) / 2;

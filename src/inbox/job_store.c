@@ -6,9 +6,10 @@
 #include "inbox/template.h"
 #include "mqtt/service.h"
 
-/* These fragments serve to withdraw AWS jobs that the service no longer lists.  A
- * withdrawn job is marked with expires_ms = 1, so that it expires at once.  A real
- * lifetime is a whole number of seconds, so it cannot be mistaken for this mark. */
+/* SQL fragments for withdrawing the jobs that the AWS Jobs service no longer
+ * lists.  Withdrawing a job sets its expires_ms to 1, so that it expires at
+ * once.  That value also marks the job as withdrawn.  No other job has it,
+ * because real lifetimes are whole seconds. */
 #define DUE_JOBS \
     " WHERE consumer = ?1 AND state IN ('due', 'deferred') AND topic = ?4"
 #define IS_NEXT "(?5 AND source = ?2 AND id = ?3)"
@@ -16,9 +17,9 @@
 int postbag__jobs_withdraw_others(
     struct db *db, const struct inbox_arrival *a, int has_id)
 {
-    /* The announced job is still wanted, so remove its mark if it was withdrawn
-     * earlier.  That can have happened by mistake, when the broker delivered an old
-     * announcement again. */
+    /* `a` announces the job that should run next.  If we have withdrawn that
+     * job, undo the withdrawal.  We can withdraw a job by mistake when the
+     * broker redelivers an old announcement of another job. */
     int err = SQL_RUN(db,
         "UPDATE main.inbox SET expires_ms = NULL" DUE_JOBS " AND " IS_NEXT
         " AND expires_ms = 1",

@@ -92,16 +92,16 @@ static int copy(struct checkpointer *c, int *left_out)
 }
 
 /*
- * Runs a checkpoint and renews the pin, the read transaction that guards
- * against the WAL-reset bug.
+ * Runs a checkpoint and then renews the pin.  The pin is the read transaction that
+ * guards against the WAL-reset bug.
  *
- * The order of the two matters.  Another program may still be running a
- * checkpoint that began before the WAL last restarted, and so uses an outdated
- * WAL header.  That checkpoint must copy nothing.  Our old pin ensures this,
- * but a new pin might not.
+ * The checkpoint must come first.  Another program may still be running a stale
+ * checkpoint, one that began before the WAL last restarted.  A stale checkpoint
+ * uses an outdated WAL header, and must not copy any frames.  Our old pin keeps it
+ * from copying, but a new pin might not.
  *
- * Only one checkpoint can run at a time.  So once ours has succeeded, no
- * outdated one is running, and the old pin can be released.
+ * SQLite runs only one checkpoint at a time.  So the success of our checkpoint
+ * proves that no stale one is running, and the old pin can be released.
  */
 static int copy_and_move_pin(struct checkpointer *c, int *left_out)
 {
@@ -148,9 +148,9 @@ int postbag__checkpointer_run(struct checkpointer *c, int64_t file_bytes)
 
 /* ---- when a checkpoint is due ---- */
 
-/* A checkpoint is also due while the pin is missing.  The pin is the read
- * transaction that guards against the WAL-reset bug, and only a checkpoint opens
- * it. */
+/* Returns 1 if a checkpoint is due.  One reason is a missing pin, because only a
+ * checkpoint opens the pin.  (The pin is the read transaction that guards
+ * against the WAL-reset bug.) */
 static int is_due(const struct checkpointer *c, const struct checkpoint_plan *p)
 {
     return c->frames >= p->frames || lacks_pin(c) ||

@@ -21,8 +21,8 @@ enum {
      * longer than any pause before a retry, so a job that keeps failing is
      * reported without a break. */
     FAILING_US = 7 * 1000 * 1000,
-    /* Once the WAL has more than URGENT_WAL * checkpoint_frames frames, the
-     * checkpoint waits for the write lock. */
+    /* A checkpoint is normally put off if the write lock is taken.  It waits for
+     * the lock once the WAL has more than URGENT_WAL * checkpoint_frames frames. */
     URGENT_WAL = 4
 };
 
@@ -301,8 +301,9 @@ static void plan_retry(
     }
 }
 
-/* Runs all jobs in order.  A job that has failed or must wait is retried only
- * after a pause, so that the engine does not spin. */
+/* Runs all jobs in order.  If a job fails or has to be postponed, its next try
+ * comes after a pause.  Without that pause, the engine would loop without
+ * sleeping. */
 static int run_jobs(struct housekeeper *h, int64_t now_us,
     const struct housekeeper_news *news, int is_due)
 {

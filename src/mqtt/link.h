@@ -90,20 +90,23 @@ struct link {
      * that the wall clock has been set. */
     int64_t clock_ms;
     int64_t up_us; /* when the connection came up */
-    /* The link is waiting for its first attempt since the start. */
+    /* Set until the link makes its first attempt.  Network events and clock
+     * changes do not shorten this first wait. */
     int is_first;
     /* Set if the last redirect was followed without delay.  The next one must then
      * wait for a backoff, because redirects may form a loop. */
     int is_hasty;
-    /* Set if the last attempt ended with EAGAIN and was retried at once.  A second
-     * EAGAIN in a row counts as a normal failure. */
+    /* Set if the last attempt ended with EAGAIN, which means that the transport
+     * has adapted its settings.  The link then retries at once.  A second EAGAIN
+     * in a row counts as a normal failure. */
     int has_learned;
     int is_leaving; /* planned disconnect: send nothing new */
     /* The application asked for this reconnect.  The link then stays with the
      * current server, instead of returning to the first one in the list. */
     int is_renewing;
     int64_t suback_us; /* deadline for the SUBACK; 0 if none is awaited */
-    int is_subscribed; /* the initial subscriptions are answered */
+    /* Set once the broker has answered this connection's initial subscriptions. */
+    int is_subscribed;
     /* The value of `arrivals` when the SUBACK timer started.  If messages have
      * arrived since, the timer restarts instead of timing out. */
     unsigned seen_arrivals;
@@ -166,12 +169,16 @@ void postbag__link_init(struct link *l, const struct postbag_port *port,
     const struct log *log, struct postbag_transport *transport,
     const struct postbag_transport_events *events,
     const struct link_options *options);
-/* Returns 1 while the link is in its start-up, which start_jitter_ms may prolong.
- * The health report does not count that time as an outage.  The start-up ends with
- * the first failure or reconnect.  Always returns 0 without start_jitter_ms, and
- * while the network is reported gone. */
+/*
+ * Returns 1 while the link is starting up, that is, until its first failure or
+ * reconnect.  start_jitter_ms can delay the first connection, and the health report
+ * must not count that delay as an outage.
+ *
+ * Always returns 0 if start_jitter_ms is not set, or while the network is reported
+ * gone.
+ */
 int postbag__link_is_starting(const struct link *l, int64_t now_us);
-/* Starts the link.  Its first attempt comes after a random part of
+/* Starts the link.  Its first attempt comes after a random delay of less than
  * start_jitter_ms. */
 void postbag__link_start(struct link *l, int64_t now_us);
 /* Does whatever is due: connects, or handles events and timeouts.  When it returns
@@ -193,8 +200,9 @@ void postbag__link_fail(struct link *l, int64_t now_us, const char *why);
  * if there had been only `failures` failures.  `why` is logged. */
 void postbag__link_ease(
     struct link *l, int64_t now_us, uint32_t failures, const char *why);
-/* Complete a planned disconnect, once nothing is in flight or next_us has
- * passed.  Afterwards the transport has reported a result for every send. */
+/* Completes a planned disconnect.  Call it when nothing is in flight any more,
+ * or when the deadline l->next_us has passed.  When it returns, the transport
+ * has reported a result for every send. */
 void postbag__link_leave(struct link *l, int64_t now_us);
 /* Subscribe on a new connection and start the SUBACK timer. */
 void postbag__link_subscribe(
@@ -207,9 +215,9 @@ void postbag__link_update(struct link *l, int64_t now_us,
 /* Turn the link off, with a DISCONNECT unless owes_will is set. */
 void postbag__link_stop(struct link *l);
 
-/* Returns 1 if messages may be sent now.  Unless sends_early is set, they wait
- * until a SUBSCRIBE is answered.  Otherwise, if the broker hung up, we could not
- * tell whether the subscription or a message was the cause. */
+/* Returns 1 if messages may be sent now.  Messages normally wait while a
+ * SUBSCRIBE is unanswered.  If both were in flight and the broker hung up, we
+ * could not tell which of them was the cause.  sends_early turns this wait off. */
 static inline int postbag__link_may_send(const struct link *l)
 {
     return l->state == LINK_UP && !l->is_leaving &&

@@ -29,7 +29,8 @@ struct result_queue {
     struct result_queue_cell *cells;
     uint32_t mask;
     atomic_uint tail; /* next position to write */
-    uint32_t head;    /* next position to read; consumer only */
+    /* The next position to read.  Only the engine thread uses it. */
+    uint32_t head;
 };
 
 /* Allocates a queue for at least `room` results. */
@@ -41,8 +42,8 @@ void postbag__result_queue_free(struct result_queue *q);
  * in flight. */
 POSTBAG_CHECK int postbag__result_queue_post(
     struct result_queue *q, const struct settled *result);
-/* Consumer thread only.  Returns 1 and stores the oldest result in *out, or
- * returns 0 if there is none. */
+/* Returns 1 and stores the oldest result in *out, or returns 0 if there is none.
+ * Only the engine thread may call this. */
 int postbag__result_queue_take(struct result_queue *q, struct settled *out);
 
 #endif

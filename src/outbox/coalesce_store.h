@@ -20,8 +20,8 @@
           ".seq AND " newer ".key IS " older ".key AND " newer \
           ".priority = " older ".priority"
 
-/* Does coalescing replace the log row `seq` with a newer row of the log?  Returns
- * 1, 0 or an error. */
+/* Returns 1 if a newer row in the log replaces the log row `seq` by coalescing,
+ * 0 if none does, or an error. */
 POSTBAG_CHECK int postbag__coalesce_newer(const struct dest *d, int64_t seq);
 /* Returns 1 if a newer row replaces the held row `seq` by coalescing, 0 if none
  * does, or an error.  The newer row may be in the log or held.  Dead rows do not

@@ -40,10 +40,11 @@ static void current_drop_trigger(char sql[LIMIT_TRIGGER_SIZE],
         (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
             DROP_BY_BYTES(SKIP_URGENT, MAY_DROP, CUT_BY_BYTES),
             LIMIT_VALUES(l->max_bytes));
-    /* The two triggers above note in outbox_meta which urgent rows their next
-     * search for bulk rows may skip.  But if they refuse the put, that note is
-     * rolled back, and the next put would scan the same rows again.  So this third
-     * trigger also updates the note, after each successful urgent put. */
+    /* The two triggers above search for bulk rows to drop, and must step over
+     * urgent rows.  They note in outbox_meta where the next search can start.
+     * But when they refuse a put, that note is rolled back, so each refused put
+     * would scan the same urgent rows again.  This third trigger prevents that:
+     * it updates the note after a successful urgent put. */
     if (which == LIMIT_SKIP && (l->max_rows != 0 || l->max_bytes != 0))
         (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
             "CREATE TRIGGER " POSTBAG__SKIP_TRIGGER " AFTER INSERT ON outbox"
@@ -183,8 +184,9 @@ static int compare(struct db *db, const struct limit_options *options,
     return err == POSTBAG_OK ? is_set(db, now) : err;
 }
 
-/* If the limits must change, they are compared a second time under the write lock,
- * since another process may have changed them meanwhile. */
+/* Compares the options with the stored limits, at first without the write lock.
+ * If they differ, it takes the lock and compares them again, because another
+ * process may have changed the limits meanwhile. */
 int postbag__limits_take(struct db *db, const struct limit_options *options,
     struct limits *was, struct limits *now)
 {

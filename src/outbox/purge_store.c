@@ -41,14 +41,15 @@ static int find_end(struct db *db, int64_t *end)
 }
 
 /*
- * Finds the highest seq of the lane that every destination settled at least
- * keep_ms ago.
+ * Finds the highest seq of the lane that every destination settled at least keep_ms
+ * ago.
  *
- * The times come from outbox_acks.  Its entries are in order of age, so only the
- * oldest few are read.  An entry from this boot gets its age from CLOCK_BOOTTIME,
- * whatever the wall clock did.  An entry from an earlier boot is old enough if the
- * uptime is at least keep_ms.  It is also old enough if the wall clock shows that
- * age, provided that the clock was set when the entry was written.
+ * outbox_acks records when rows were settled.  Its entries are in order of age, so
+ * only the oldest few are read.  An entry is old enough in these cases:
+ * - It is from this boot, and CLOCK_BOOTTIME has since advanced by keep_ms.
+ * - It is from an earlier boot, and the uptime is at least keep_ms.
+ * - It is from an earlier boot, and the wall clock has since advanced by keep_ms.
+ *   This counts only if the wall clock was set when the entry was written.
  */
 static int find_expired(struct db *db, const struct purge *p, int lane,
     const struct moment *now, int64_t *limit)
@@ -115,9 +116,9 @@ static int find_limit(struct db *db, const struct purge *p, int lane,
  * the log. */
 #define IN_URGENT_LANE " AND priority > 0 AND priority = ?4"
 
-/* Counts the next rows to examine, up to the seq `limit`, and sets *last to the
- * seq of the last one.  The count is at most p->max_rows minus the rows already
- * deleted. */
+/* Finds the next rows to examine, up to the seq `limit`.  Sets *found to their
+ * number, and *last to the seq of the last one.  It finds at most as many rows
+ * as this purge may still delete. */
 static int find_next(struct db *db, const struct purge *p, int lane,
     int64_t limit, int64_t *last, int64_t *found)
 {
@@ -154,10 +155,12 @@ static int delete_few(struct db *db, int lane, int64_t after, int64_t upto)
 }
 
 /*
- * Deletes only a few rows per statement.  SQLite copies each page that a statement
- * changes, so that it can undo the statement.  Above 64 KiB the copies go to a
- * temporary file, on a disk that may be full or read-only.  FEW rows stay below
- * that size even if each row changes a page of 4 KiB.
+ * Deletes the rows in groups of FEW, to keep SQLite from needing a temporary file.
+ * The disk for that file may be full or read-only.
+ *
+ * SQLite copies each page that a statement changes, so that it can undo the
+ * statement.  It moves the copies to a temporary file once they exceed 64 KiB.  FEW
+ * rows stay below that size, even if each row changes a page of 4 KiB.
  */
 static int delete_rows(
     struct db *db, struct purge *p, int lane, int64_t upto, int64_t count)
@@ -197,10 +200,12 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
 
     if (limit <= p->from[lane])
         return POSTBAG_OK;
-    /* Ask for another call if this call has already deleted max_rows rows, or if
-     * keep_ms is set.  With keep_ms, `limit` was computed from only the oldest
-     * entries of outbox_acks.  So rows beyond `limit` may be old enough to delete
-     * too. */
+    /*
+     * Set p->more if there may be more rows to delete.  That is so in two cases:
+     * - This call has already deleted max_rows rows.
+     * - keep_ms is set.  `limit` then comes from only the oldest entries of
+     *   outbox_acks, so rows beyond `limit` may be old enough too.
+     */
     p->more = p->more || p->keep_ms > 0 || budget <= 0;
     if (budget <= 0)
         return POSTBAG_OK;
@@ -218,8 +223,9 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
 }
 
 /* Deletes the entries of outbox_sum that are no longer needed.  Each entry is a
- * running total of the bytes put up to a seq.  Of the entries up to the log's
- * oldest row, only the newest is kept, because later sums start from it. */
+ * running total of the bytes that were put up to some seq.  Sums over the log
+ * start from the last entry at or before the log's oldest row.  All entries
+ * before that one can go. */
 static int delete_sums(struct db *db, struct purge *p)
 {
     int err = SQL_RUN(db,
@@ -234,9 +240,9 @@ static int delete_sums(struct db *db, struct purge *p)
     return err;
 }
 
-/* The purge may delete rows only up to the seq of the newest running total in
- * outbox_sum.  If that is too low to delete up to the seq `wanted`, this writes a
- * new total, as the trigger outbox_total does. */
+/* Adds a running total to outbox_sum, as the trigger outbox_total does.  The
+ * purge can delete only rows that a running total includes.  So a new total is
+ * written if the newest one ends before the seq `wanted`. */
 static int write_total(struct db *db, int64_t wanted)
 {
     /* clang-format off */

@@ -16,9 +16,10 @@ enum { READ_AHEAD_ROWS = 16, READ_AHEAD_BYTES = 6144 };
 
 struct read_ahead {
     int64_t last; /* the seq that was fetched last */
-    /* The number of consecutive small rows that were just fetched in this step
-     * of the sender.  At most this many rows are read ahead, because reading a
-     * large row ahead is wasted work. */
+    /* How many consecutive small rows the sender has just fetched, in its
+     * current step.  This is also the most rows to read ahead.  Reading a large
+     * row ahead is wasted work, and a long run of small rows makes a large one
+     * less likely. */
     uint32_t small_rows;
     uint32_t count;
     size_t used;

@@ -25,8 +25,8 @@ struct ack_timeout {
     /* Set once the check halfway through the timeout has run.  That check fills the
      * two fields below. */
     int is_half_seen;
-    /* Set if a transfer was still under way at the halfway check.  Only then can
-     * received bytes restart the timeout. */
+    /* Set if bytes were still waiting to be sent at the halfway check.  Only in
+     * that case can a rise of `taken` restart the timeout. */
     int was_moving;
     /* How many bytes the peer had received at the halfway check.  A higher count at
      * the end of the timeout means progress. */
@@ -52,9 +52,13 @@ void postbag__overtaking_restart(
 /* Returns 1 if postbag__overtaking_check is due.  Asking this first saves the
  * caller from searching for the oldest message in flight at every step. */
 int postbag__overtaking_is_due(const struct overtaking *o, int64_t now_us);
-/* Returns 1 if the broker has skipped a message for a whole timeout.  Sends are
- * numbered from 1.  `oldest` is the number of the oldest send in flight, or 0 if
- * there is none.  `answered` is the highest number that has been answered. */
+/*
+ * Returns 1 if the broker has skipped a message: it answered a later message at
+ * least one timeout ago, but has still not answered this one.
+ *
+ * Sends are numbered from 1.  `oldest` is the number of the oldest send in flight,
+ * or 0 if there is none.  `answered` is the highest number that has been answered.
+ */
 int postbag__overtaking_check(struct overtaking *o, int64_t now_us,
     int64_t wait_us, uint64_t oldest, uint64_t answered);
 

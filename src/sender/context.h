@@ -22,9 +22,9 @@ struct sender_context {
     const struct log *log;
     struct lease *lease;
     struct link *link;
-    /* A text that is set if the device's name may be wrong, and is normally empty.
-     * If it is set, log lines about a refusal advise checking the device's name
-     * instead of the broker's ACL. */
+    /* A text that says why the device's name may be wrong.  It is normally empty
+     * or NULL.  If there is such a text, the log line about a refused message
+     * advises checking the device's name, not the broker's ACL. */
     const char *name_mismatch;
     const struct postbag_config *config;
     const struct postbag_profile *profile;

@@ -6,10 +6,10 @@
 enum { DEFAULT_ROWS = 10000, DEFAULT_BYTES = 16777216, DEFAULT_PER_KEY = 1000 };
 enum { FEW_BYTES = 256 * 1024 };
 
-/* Fill levels of the queue, in eighths of its limit. */
+/* Fill levels of the held queue, in eighths of its limit. */
 enum level { HALF_FULL = 4, BULK_RESUMES = 6, BULK_STOPS = 7, FULL = 8 };
 
-/* Have the rows or the bytes reached this level? */
+/* Returns 1 if `rows` or `bytes` fills the held queue at least to `level`. */
 static int is_at(
     const struct held_limit *l, int64_t rows, int64_t bytes, enum level level)
 {
@@ -41,10 +41,13 @@ static int64_t rows_beyond(int64_t rows, int64_t bytes, int64_t max_bytes)
     return (bytes - max_bytes) / row_bytes;
 }
 
-/* Returns the space that bulk messages may still use.  The free pages inside the
- * database always count, even on a copy-on-write file system.  The reason is that
- * dropping held rows frees only such pages.  If they did not count, a drop would
- * seem to free nothing, and the relay would keep dropping rows. */
+/*
+ * Returns the space that bulk messages may still use.
+ *
+ * Free pages inside the database count as space here, even on a copy-on-write file
+ * system.  Dropping held rows frees only such pages.  If they did not count, a drop
+ * would seem to free nothing, and the relay would keep dropping rows.
+ */
 static int64_t free_bytes(const struct room *room)
 {
     int64_t on_disk = room->disk_free_bytes - room->bulk_floor;
@@ -61,8 +64,9 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
 {
     const struct postbag_config *c = ctx->config;
     const struct room *room = &ctx->room;
-    /* The first measurement (measured_rows is 0) never counts as growth, because
-     * its rows may be left over from an earlier run. */
+    /* Has the held queue grown since the last measurement?  At the first
+     * measurement (measured_rows is 0), assume that it has not, because its rows
+     * may be left over from an earlier run. */
     int has_grown = l->measured_rows != 0 && rows > l->measured_rows;
     int64_t row_overhead = 0;
     int64_t disk_bytes; /* what the queue takes on the disk */
@@ -81,8 +85,8 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
     share = greater(
         available / 4 * 3, lesser(room->disk_size_bytes / 8, DEFAULT_BYTES));
     excess = greater(0, rows_beyond(rows, disk_bytes, share));
-    /* The options max_rows and max_bytes also limit the held queue.  If they are
-     * lower than DEFAULT_ROWS and DEFAULT_BYTES, those defaults apply instead. */
+    /* The options max_rows and max_bytes also limit the held queue, but never to
+     * less than DEFAULT_ROWS rows or DEFAULT_BYTES bytes. */
     if (c->max_rows != 0)
         excess = greater(excess, rows - greater(c->max_rows, DEFAULT_ROWS));
     if (c->max_bytes != 0)
@@ -93,9 +97,10 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
      * fixed default limits apply. */
     l->is_fixed = room->bytes < 0;
     l->is_ample = excess == 0 && disk_bytes < available / 8;
-    /* l->excess tells the callers how many rows to drop.  Let it rise above 0 only
-     * when the queue has grown, so that no rows are dropped merely because other
-     * files fill the disk.  Once it is above 0, update it at every measurement. */
+    /* l->excess tells the callers how many rows to drop.  Rows must not be
+     * dropped merely because other files fill the disk.  So l->excess may rise
+     * above 0 only when the held queue has grown.  Once it is above 0, every
+     * measurement updates it. */
     if (has_grown || l->excess > 0)
         l->excess = l->is_fixed ? 0 : excess;
     return POSTBAG_OK;
@@ -120,9 +125,9 @@ int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
     int uses_defaults;
     int err = POSTBAG_OK;
 
-    /* The disk does not matter if the user has set a limit, or if the queue is
-     * very small.  Otherwise measure the disk, but only if the queue has grown
-     * or was short of room. */
+    /* The free disk space is irrelevant if the user has set a limit, or if the
+     * held queue is very small.  In other cases, measure it if the queue has
+     * grown, or if the last measurement found little room. */
     if (has_user_limit || fits_any_disk) {
         l->is_fixed = has_user_limit;
         l->is_ample = 1;
@@ -141,8 +146,8 @@ int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
     l->max_per_key =
         limit_of(c->held_max_per_key, uses_defaults, DEFAULT_PER_KEY);
     if (l->is_fixed)
-        /* Compute is_ample again.  The value from above ignores the fixed
-         * limits, because they were not set yet. */
+        /* Fixed limits apply, and their values are known only now.  So compute
+         * is_ample again, from those limits. */
         l->is_ample = !is_at(l, held->live, held->live_bytes, HALF_FULL);
     return err;
 }

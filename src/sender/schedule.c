@@ -84,9 +84,9 @@ void postbag__schedule_overrule(
 /*
  * Returns 1 if the time is within bulk_hours.
  *
- * If the wall clock is not set, bulk should still be sent for part of each day.  So
- * we then pretend that the first span of bulk_hours began CLOCK_WAIT minutes after
- * boot.
+ * If the wall clock is not set, the time of day is unknown.  Bulk should still be
+ * sent for part of each day.  So we assume that the first span of bulk_hours begins
+ * CLOCK_WAIT minutes after boot.
  */
 static int is_in_hours(
     const struct schedule *s, int64_t now_us, int64_t wall_ms)

@@ -72,9 +72,12 @@ void postbag__sender_abandon(struct sender *s);
  * nothing is in flight. */
 POSTBAG_CHECK int postbag__sender_release(struct sender *s);
 
-/* Read the database again if it has changed or a refresh is pending. */
+/* Reads the held queue from the database again, if has_changed is set or the
+ * copy in RAM is stale.  Also schedules a search for expired rows if one is
+ * needed. */
 POSTBAG_CHECK int postbag__sender_refresh(struct sender *s, int has_changed);
-/* Read the database again now.  After a failure the refresh stays pending. */
+/* Like postbag__sender_refresh, but always reads the held queue.  If that fails,
+ * the next postbag__sender_refresh tries again. */
 void postbag__sender_refresh_after_commit(struct sender *s);
 
 void postbag__sender_link_up(struct sender *s, int64_t now_us);
@@ -92,10 +95,11 @@ POSTBAG_CHECK int postbag__sender_judge(
     struct sender *s, enum suspicion_end end);
 void postbag__sender_link_down(struct sender *s);
 
-/* The engine calls the following functions in each step, in this order. */
+/* In a step, the engine calls the next four functions in this order.  The first
+ * one starts or stops bulk sending, as the schedule says. */
 void postbag__sender_follow_schedule(struct sender *s, int64_t now_us);
-/* Sends partial batches and asks for receipts early.  Call it when the
- * application is waiting for the backlog to be sent. */
+/* Ends the wait for a fuller batch, and makes the sender ask for receipts early.
+ * Call it when the application is waiting for the backlog to be sent. */
 void postbag__sender_hurry(struct sender *s);
 /* Expire old messages, then send what the window allows. */
 POSTBAG_CHECK int postbag__sender_step(struct sender *s, int64_t now_us);

@@ -82,7 +82,7 @@ class Binary(Case):
         relay.wait_err('expirytime "1/2/2025"')
         self.assertEqual(relay.err().count('expirytime "'), 1)
 
-    def test_event_nested_in_a_commands_payload_supplies_no_attributes(self):
+    def test_attributes_of_an_event_nested_in_the_payload_are_ignored(self):
         self.start()
         self.publish(self.link, "cmd/a",
                      event("in", expirytime=in_minutes(-9)),
@@ -103,7 +103,7 @@ class Structured311(Case):
         return (reply.topic, members.get("correlationdata"),
                 members.get("traceparent"), members.get("status"))
 
-    def test_json_members_become_the_commands_attributes(self):
+    def test_command_takes_its_attributes_from_the_json_event(self):
         self.start(self.version, "identity=cloudevents")
         self.send(event("a", partitionkey="valve", keyversion=7,
                         traceparent=TRACE, responsetopic="reply/a",
@@ -164,7 +164,7 @@ class Renumbered(Case):
     RPC = "v1/devices/me/rpc/"
     CALL = '{"method":"open","params":{"id":"r1"}}'
 
-    def test_repeated_rpc_runs_once_and_is_answered_under_its_new_number(self):
+    def test_rpc_repeated_with_a_new_request_number_gets_the_same_reply(self):
         self.start("identity=json:$.params.id", "envelope=raw",
                    "mqtt_version=4", commands=self.RPC + "request/+",
                    replies=self.RPC + "response/+")

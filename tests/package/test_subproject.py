@@ -44,7 +44,7 @@ class Subproject(unittest.TestCase):
         return said.stdout, (
             build / "CMakeFiles/firmware.dir/link.txt").read_text()
 
-    def test_firmwares_own_paho_and_zlib_targets_are_linked(self):
+    def test_paho_and_zlib_targets_of_the_parent_project_are_linked(self):
         for tls, name in (("ON", "3as"), ("OFF", "3a")):
             _, line = self.configure(
                 "paho-mqtt3a-static;paho-mqtt3as-static", tls)
@@ -54,11 +54,11 @@ class Subproject(unittest.TestCase):
             self.assertIn("libown_zlib.a", line)
             self.assertNotIn("libz.", line)
 
-    def test_cmake_reports_a_paho_target_without_tls(self):
+    def test_cmake_reports_that_the_paho_target_lacks_tls(self):
         said, _ = self.configure("paho-mqtt3a", "ON")
         self.assertIn("PAHO_WITH_SSL", said)
 
-    def test_link_options_are_plain_flags(self):
+    def test_linker_options_do_not_use_the_cmake_linker_prefix(self):
         """The link options must not use CMake's prefix "LINKER:", because
         Meson projects that import Postbag would not translate it."""
         said, line = self.configure("", "ON")

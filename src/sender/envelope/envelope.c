@@ -46,9 +46,9 @@ static void set_time(
     postbag__rfc3339(put_ms, out->when);
     out->time = put_ms == 0 ? NULL : out->when;
     out->time_quality = put_ms == 0 ? "unset" : NULL;
-    /* The flag "unsynced" is for a time that was read at the put from a clock that
-     * was set but not synchronized.  If the clock was not even set at the put, the
-     * time was computed later, so the flag does not apply. */
+    /* "unsynced" means that the time was read from a clock that was set but not
+     * synchronized.  If the clock was not set at the put, the time was not read
+     * then, but computed later.  Such a time is not marked "unsynced". */
     if (row->is_unsynced && row->created_ms >= POSTBAG_CLOCK_IS_SET_MS)
         out->time_quality = "unsynced";
 }
@@ -352,8 +352,8 @@ static const char *find_query(const char *topic, unsigned level)
     return topic != NULL && *topic == '?' ? topic + 1 : topic;
 }
 
-/* Does the URL query have a parameter with this name?  A '$' at the start of the
- * name also matches "%24". */
+/* Returns 1 if the URL query has a parameter with this name.  If the name starts
+ * with '$', the query may have that character in its encoded form, "%24". */
 static int has_parameter(const char *query, const char *name)
 {
     const char *tail = name + 1;
@@ -460,9 +460,9 @@ int postbag__envelope_build(struct envelope *e, const struct row *row,
 
     if (err != POSTBAG_ESCHEMA && err != POSTBAG_ETOOBIG)
         return err;
-    /* The SQL in build() reads only the row's own texts.  So ESCHEMA or ETOOBIG can
-     * only mean that this row is malformed.  Report exactly that, so that the row
-     * becomes dead instead of blocking other rows. */
+    /* The SQL in build() reads only the row's own texts.  So ESCHEMA or ETOOBIG
+     * can only mean that this row is malformed.  Report it as malformed
+     * (EINVAL), so that it becomes dead and does not block other rows. */
     (void)snprintf(text, sizeof(text), "%s", e->db->fault.text);
     return refuse(e, text);
 }
@@ -474,9 +474,9 @@ static size_t text_size(const char *text)
 
 size_t postbag__frame_size(const struct postbag_frame *f)
 {
-    /* The 18 bytes are the fixed header (5), the packet id (2), the length of the
-     * properties (4) and the fixed-size properties (7).  The 2 bytes after them are
-     * the topic's length. */
+    /* 18 bytes are for the fixed header (5), the packet id (2), the length of
+     * the properties (4) and the fixed-size properties (7).  Another 2 bytes are
+     * for the length of the topic. */
     size_t size = 18 + 2 + strlen(f->topic) + f->payload_len;
 
     size += text_size(f->content_type) + text_size(f->response_topic);
@@ -489,7 +489,8 @@ size_t postbag__frame_size(const struct postbag_frame *f)
 
 /* ---- options and lifecycle ---- */
 
-/* Returns 0 if the name is unknown. */
+/* Sets *out to the kind of envelope that has this name, and returns 1.  Returns
+ * 0 if the name is unknown. */
 static int find_kind(const char *name, enum envelope_kind *out)
 {
     static const char *const names[] = {

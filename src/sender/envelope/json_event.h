@@ -30,7 +30,9 @@ struct json_event {
     const struct postbag_profile *profile;
     /* Receives the encoded JSON event. */
     struct arena *text;
-    struct arena *renamed; /* receives the headers, if some need a new name */
+    /* If some headers must be renamed, this receives a copy of the row's headers
+     * with the new names. */
+    struct arena *renamed;
 };
 
 /* Encodes the row as a JSON event, and makes that the payload of *out.  The

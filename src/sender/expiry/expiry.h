@@ -56,10 +56,10 @@ struct expiry {
     uint32_t changes;
     /* The search for expired held rows continues after this seq. */
     int64_t held_after;
-    /* The search for expired bulk rows continues after the seq bulk_after, so that
-     * it does not read the same rows again.  The rows between the bulk cursor and
-     * that seq are all urgent or for other destinations.  bulk_others counts the
-     * bulk rows for other destinations among them. */
+    /* The search for expired bulk rows continues after the seq bulk_after, so
+     * that it does not read the same rows again.  This destination has no bulk
+     * row between its bulk cursor and that seq.  bulk_others counts the bulk
+     * rows in that range that are for other destinations. */
     int64_t bulk_after;
     int bulk_others;
     struct first_seen seen;

@@ -64,9 +64,12 @@ static int inherit(struct receipts *r)
     return 1;
 }
 
-/* Chooses between this relay's own receipt options and those that the last relay
- * stored.  The stored options are used only if this relay has no receipt_topic.  In
- * addition, it must have receipt_inherit set, or must have been a standby. */
+/*
+ * Chooses between this relay's own receipt options and those that the last relay
+ * stored.  The stored options are used only if both of these are true:
+ * - This relay has no receipt_topic.
+ * - This relay has receipt_inherit set, or has been a standby.
+ */
 int postbag__receipts_choose_config(struct receipts *r)
 {
     const struct postbag_config *own = r->own_config;

@@ -66,7 +66,9 @@ struct suspicion_record {
     uint32_t failures;
     /* Failures while it was the oldest of several messages in flight. */
     uint32_t shared_failures;
-    int was_skipped; /* the broker has answered a later message */
+    /* Set if this message timed out although the broker had answered a later
+     * one. */
+    int was_skipped;
 };
 
 struct suspicion {

@@ -283,7 +283,7 @@ class Long(Case):
             "send", "a", "echo", "-mhi", "--wait"))["data"], "hi")
         self.call("send", "a", "refuse", "--wait", code=3)
 
-    def test_command_is_resent_after_the_gateways_session_expires(self):
+    def test_command_is_resent_if_the_gateway_has_lost_its_session(self):
         broker = self.broker()
         self.start("run", broker.uri())
         relay = self.relay("a", broker.uri(), [b"x"], "session_expiry_s = 1")

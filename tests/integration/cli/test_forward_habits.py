@@ -119,13 +119,13 @@ class NoReplay(Case):
         self.cloud.send("gw/heat", "answer", retain=1)
         self.assert_crossed(back=[("heat", "answer", 1)])
 
-    def test_remote_value_comes_in_after_a_backlog_went_out_on_its_topic(self):
+    def test_remote_value_is_forwarded_after_a_backlog_on_its_topic(self):
         self.assert_answer_crosses("123")
 
-    def test_remote_value_comes_in_after_a_raw_message_went_out(self):
+    def test_remote_value_is_forwarded_after_a_local_value_was_sent_raw(self):
         self.assert_answer_crosses("1", postbag="envelope = raw")
 
-    def test_remote_value_comes_in_after_a_raw_backlog_went_out(self):
+    def test_remote_value_is_forwarded_after_a_backlog_was_sent_raw(self):
         self.assert_answer_crosses("123", postbag="envelope = raw")
 
     def confirm(self, waiting, later=()):
@@ -155,10 +155,10 @@ class NoReplay(Case):
         self.settle()
         return [one[1] for one in self.cloud.take_news()]
 
-    def test_device_can_confirm_a_remote_value_that_an_outage_delayed(self):
+    def test_device_can_publish_a_delayed_remote_value_back_upstream(self):
         self.assertEqual(self.confirm(["17", "18"]), ["18"])
 
-    def test_device_can_confirm_a_remote_value_after_a_newer_one_arrived(self):
+    def test_device_can_publish_an_outdated_remote_value_back_upstream(self):
         self.assertEqual(self.confirm(["18"], later=["19"]), ["18"])
 
     def begin_with_values(self):
@@ -251,7 +251,7 @@ class Echoes(Case):
 
 
 class Sessions(Case):
-    def test_outbound_relay_resends_retained_values_after_broker_restart(self):
+    def test_retained_values_are_resent_after_the_remote_broker_restarts(self):
         self.begin()
         self.site.send("heat", "18", retain=1)
         relay = self.forward(filter="heat", local=self.waking(self.local))

@@ -48,7 +48,7 @@ class Manual(TwoWayCase):
             re.sub("ssl://.*", self.far.uri("ssl"), ini), ca_file=cert,
             password_file=self.write("password", "secret\n", 0o600))
 
-    def test_commands_of_the_bridge_guide_forward_a_message(self):
+    def test_following_the_bridge_guide_gets_a_message_forwarded(self):
         """Unlike in the guide, the test starts the relay without systemd."""
         ini = self.start_cloud().replace("tcp://127.0.0.1:1883",
                                          self.local.uri())

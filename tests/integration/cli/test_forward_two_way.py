@@ -478,7 +478,7 @@ class Loops(TwoWayCase):
         self.assert_check(0)
 
     @LONG
-    def test_check_warns_of_a_loop_through_a_bridge(self):
+    def test_postbag_check_warns_of_a_loop_through_a_bridge(self):
         self.upstream = self.start_broker("upstream")
         self.local = self.start_broker(
             "local", "connection in", 'topic site/# in 1 "" gw/7/',
@@ -580,7 +580,7 @@ class Mistakes(TwoWayCase):
                          "uri = tcp://127.0.0.1:1\n[forward f]\n"
                          "uri = tcp://127.0.0.1:2\ntopic = a in\n")))
 
-    def test_rule_and_consumer_must_not_overlap_on_a_single_connection(self):
+    def test_rule_that_overlaps_a_consumer_is_refused_on_one_connection(self):
         job = "[consumer job]\nfilter = job\nexec = true"
         self.assert_refused("single connection", "# in", forward=job,
                             postbag="profile = thingsboard")

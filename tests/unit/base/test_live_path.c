@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-PLAIN_CASE(test_file_name_has_the_hash_of_the_database_path)
+PLAIN_CASE(test_state_file_name_contains_the_hash_of_the_database_path)
 {
     char out[64];
 

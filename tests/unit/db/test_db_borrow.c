@@ -40,7 +40,7 @@ CASE(test_borrowing_a_connection_leaves_its_settings_unchanged)
     assert_int_equal(sql_get(t->app, "PRAGMA wal_autocheckpoint"), 1000);
 }
 
-CASE(test_begin_on_a_borrowed_connection_keeps_pragma_synchronous)
+CASE(test_transaction_leaves_pragma_synchronous_of_a_borrowed_connection_alone)
 {
     struct db db;
 

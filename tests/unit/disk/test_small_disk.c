@@ -335,7 +335,7 @@ CASE(test_puts_resume_after_a_full_disk_despite_keep_s)
 /* The option keep_s keeps delivered rows, but the relay must purge them early when
  * puts lack space. Here min_free_bytes is tiny, so puts are refused while the free
  * space is still above it. The relay must purge early in that case too. */
-CASE(test_full_disk_overrides_keep_s_even_if_min_free_bytes_is_tiny)
+CASE(test_delivered_rows_are_purged_early_even_if_min_free_bytes_is_tiny)
 {
     b->r.options.keep_s = 86400;
     b->r.options.min_free_bytes = 1;
@@ -433,7 +433,7 @@ CASE(test_refused_message_can_be_held_while_the_disk_is_too_full_for_puts)
     assert_ok(put(b, LARGE_BYTES));
 }
 
-CASE(test_refused_message_is_not_copied_if_the_disk_has_no_space)
+CASE(test_relay_does_not_try_to_hold_a_refused_message_on_a_full_disk)
 {
     struct relay *r = fill_with_large_messages(b);
 

@@ -268,7 +268,7 @@ CASE(test_commands_that_nobody_pulls_leave_disk_space_for_the_outbox)
     assert_recovers();
 }
 
-CASE(test_handled_commands_free_their_pages)
+CASE(test_handled_commands_take_little_space_in_the_database)
 {
     start_on(64);
     for (int i = 0; i < 300; i++)

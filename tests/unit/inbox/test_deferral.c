@@ -193,7 +193,7 @@ CASE(test_deferral_ends_at_the_inbox_byte_limit)
     assert_int_equal(waiting(w), 0);
 }
 
-CASE(test_deferral_limit_releases_only_the_key_whose_command_exceeds_it)
+CASE(test_exceeding_the_deferral_limit_ends_the_wait_of_only_one_key)
 {
     struct inbox_world *w = begin(state);
 
@@ -271,7 +271,7 @@ CASE(test_deferred_command_runs_even_if_the_rule_now_refuses_gaps)
  * arrives. Version 6 must still wait, because it may not overtake version 4. But it
  * waits only until the timeout of version 4, and gets no full timeout of its own.
  */
-CASE(test_new_command_waits_for_a_deferred_one_even_if_gaps_are_now_allowed)
+CASE(test_new_command_cannot_overtake_a_deferred_one_after_a_rule_change)
 {
     static const struct order_rules accept = {.defer_rows = ROWS};
     struct inbox_world *w = begin(state);

@@ -138,7 +138,7 @@ static void expect_charged_ahead(struct inbox_world *w, int64_t attempts)
 }
 
 CASE_OF(set_up, tear_down, struct inbox_world *w,
-    test_attempt_is_counted_in_advance_for_a_new_handler_or_a_retry)
+    test_attempt_is_counted_before_a_handler_first_runs_and_before_a_retry)
 {
     for (size_t i = 0; i < w->consumers.count; i++) {
         w->consumers.list[i].handler = look_at_attempts;

@@ -78,7 +78,7 @@ CASE(test_connects_are_suspended_while_the_network_is_gone)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-CASE(test_link_retries_after_the_longest_backoff_even_if_the_network_is_gone)
+CASE(test_link_tries_to_connect_after_the_maximum_backoff_without_a_network)
 {
     wait_long(w);
     hint(w, 0);
@@ -263,7 +263,7 @@ CASE(test_successful_connect_cancels_the_hint_that_the_network_is_gone)
 /* After a power cut, all devices of a fleet get their network and set their clocks
  * at the same moment.  If either event shortened the start jitter, the devices
  * would all connect at once. */
-CASE(test_start_jitter_ignores_hints_and_clock_changes)
+CASE(test_network_hints_and_clock_changes_do_not_shorten_the_start_jitter)
 {
     int64_t first_us;
 

@@ -186,7 +186,7 @@ static int mock_mounted_alone(void *ctx, const char *path)
     return POSTBAG_ESTATE;
 }
 
-CASE(test_open_refuses_a_database_file_mounted_without_its_folder)
+CASE(test_writer_refuses_a_database_file_that_is_mounted_without_its_folder)
 {
     struct postbag_fault why;
 

@@ -154,7 +154,7 @@ CASE(test_age_spans_a_reboot_only_if_the_clock_was_set_before_and_after_it)
     }
 }
 
-CASE(test_age_counts_from_the_earlier_boot_if_the_clock_is_set)
+CASE(test_row_age_includes_time_before_a_reboot_if_the_clock_is_set)
 {
     struct moment then = at(1, 50000, day_of_2026);
     struct moment again = at(2, 1000, day_of_2026 + 60000);

@@ -62,7 +62,7 @@ CASE(test_ten_poison_messages_delay_a_backlog_by_under_47_minutes)
     check_head(b, 10, 2800);
 }
 
-CASE(test_scattered_poison_messages_take_under_20_seconds_each)
+CASE(test_scattered_poison_messages_delay_a_backlog_by_under_20_seconds_each)
 {
     struct relay *r = slowest(b);
 

@@ -78,7 +78,7 @@ PLAIN_CASE(test_failed_connects_are_not_counted_against_a_row)
 }
 
 PLAIN_CASE(
-    test_rows_are_sent_singly_once_the_broker_blames_a_disconnect_on_a_row)
+    test_rows_are_sent_singly_if_the_broker_says_a_row_caused_a_disconnect)
 {
     struct suspicion s = {0};
 
