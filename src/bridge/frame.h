@@ -20,10 +20,11 @@ enum { VIA_DIGITS = 12 };
 const char *frame_own_property(
     const struct postbag_frame *f, const char *stream);
 
-/* The name of a user property that marks the messages which we publish at a
- * local broker.  Its value is a hash that covers topic and payload.  If a reply
- * copies the property, the hash does not match the reply, so the reply is not
- * mistaken for our message. */
+/* MARK is the name of a user property that we add to the messages which we publish
+ * at a local broker, so that we can recognise them.  Its value is a hash that
+ * covers the topic and the payload.  Another client may copy the property into its
+ * reply.  The hash then does not match, so we do not mistake that reply for our own
+ * message. */
 #define MARK "postbagin"
 enum { MARK_BYTES = 17 };
 void frame_mark(
@@ -32,9 +33,9 @@ int frame_has_mark(const struct postbag_frame *f, const char *db_path);
 
 /* Returns the size of the `space` that frame_copy needs for this frame. */
 size_t frame_bytes(const struct postbag_frame *f);
-/* Copies *f to *to, and everything that it points to into `space`, which must be
- * aligned for a pointer.  Returns a spare slot at the end of the copied
- * properties, where the caller may add one more. */
+/* Copies *f to *to.  The data that *f points to is copied into `space`, which must
+ * be aligned for a pointer.  Returns a pointer to an unused element after the
+ * copied properties, where the caller may add one more property. */
 struct postbag_property *frame_copy(
     struct postbag_frame *to, void *space, const struct postbag_frame *f);
 

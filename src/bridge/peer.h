@@ -36,16 +36,16 @@ struct peer {
      * show which of our retained values the broker had received before its replay.
      * They are set only for the remote broker. */
     int64_t delivered[LANES];
-    /* The seq of the oldest held message at the time of that SUBSCRIBE.  From this
-     * seq on, `delivered` is no proof of delivery, because a cursor also moves past
-     * held messages. */
+    /* The seq of the oldest held message at the time of our last SUBSCRIBE.  A
+     * cursor also moves past held messages.  So a message with this seq or a higher
+     * one may be undelivered even if it is below the cursor in `delivered`. */
     int64_t first_held;
-    /* Set once this broker's replay is over and stored, together with the messages
-     * that it had queued for our session.  Only then do we know which retained
-     * values it has. */
+    /* Set once we know which retained values this broker has.  That is when its
+     * replay has ended, and we have stored both the replay and the messages that
+     * the broker had queued for our session. */
     int is_read;
-    /* Like is_read, but it stays set after a disconnect, and so reveals a
-     * reconnect. */
+    /* Set together with is_read, but not cleared by a disconnect.  It distinguishes
+     * a reconnect from the first connection. */
     int was_read;
     /* Set if we skipped a retained value from this broker, because the other
      * broker's value was still unknown and the two could not be compared.  Once we

@@ -16,9 +16,9 @@
 #define IS_IN_INBOX \
     "EXISTS (SELECT 1 FROM inbox WHERE arrival = -" CARRIER \
     " AND state IN ('due', 'dead'))"
-/* SQL expression for a key of outbox_meta.  Its value is the arrival number of
- * a topic's newest inbox row with RETAIN.  ?1 is the hash of the inbox
- * consumer, and ?2 is the hash of the topic. */
+/* An SQL expression that builds a key of outbox_meta.  The entry with that key
+ * stores the arrival number of a topic's newest inbox row with RETAIN.  ?1 is the
+ * hash of the inbox consumer, and ?2 is the hash of the topic. */
 #define IN_KEY "printf('" META_RETAIN_IN "%016x%016x', ?1, ?2)"
 #define AFTER_ALL_ROWS \
     RETAIN_VALUE( \
@@ -64,8 +64,9 @@ struct record {
 };
 
 /* What has become of a carrier, which is the outbox or inbox row that forwards a
- * retained value.  ARRIVED is 0 and UNDER_WAY is 1, so the result of an SQL_FIND
- * for a waiting row can be used as the state. */
+ * retained value.  The values 0 and 1 match the results of SQL_FIND.  So a search
+ * for a waiting carrier returns UNDER_WAY if it finds one, and ARRIVED if it finds
+ * none. */
 enum carrier_state { ARRIVED = 0, UNDER_WAY = 1, LOST };
 
 /* ---- one record ---- */
@@ -87,9 +88,8 @@ static struct key key_of(const struct bridge_context *ctx,
     return key;
 }
 
-/* Builds the record which says that the broker has `f` as its retained value on
- * `topic`.  The record's `exists` is set only if a rule forwards that topic from
- * that broker. */
+/* Builds a record of `f` as the broker's retained value on `topic`.  The field
+ * `exists` is set only if a rule forwards that topic from that broker. */
 static struct record record_of(const struct bridge_context *ctx,
     const struct route *broker, const char *topic,
     const struct postbag_frame *f)
@@ -224,9 +224,10 @@ static int carrier_state(
 
 /* ---- comparing ---- */
 
-/* Loads the record of a broker's retained value.  If an outbox row forwards that
- * value, returns the enum carrier_state that the row had at our last SUBSCRIBE to
- * the remote broker.  Otherwise returns ARRIVED.  It can also return an error. */
+/* Loads the record of a broker's retained value into *out.  Returns an enum
+ * carrier_state, or an error.  If the value's carrier is an outbox row, the result
+ * is the state of that row at our last SUBSCRIBE to the remote broker.  For any
+ * other value, the result is ARRIVED. */
 static int load_with_state(struct bridge_context *ctx,
     const struct route *broker, const char *topic, struct record *out)
 {
@@ -244,10 +245,10 @@ static struct route *broker_at(const struct crossing *c, enum side side)
     return side == LOCAL ? c->route : NULL;
 }
 
-/* Returns 1 if we are still forwarding a retained value on the topic of `c` to
- * the broker that sent `c`.  Otherwise returns 0 or an error.  This is used
- * when we have no record of that broker's value, for example because the
- * forwarding rule is new. */
+/* The message `c` came from a broker for which we have no record on that topic, for
+ * example because the forwarding rule is new.  Returns 1 if a retained value on the
+ * same topic is still on its way from us to that broker.  Otherwise returns 0 or an
+ * error. */
 static int has_unrecorded_row(
     struct bridge_context *ctx, const struct crossing *c, int target_state)
 {
@@ -304,18 +305,19 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
     return POSTBAG_OK;
 }
 
-/* Fills in the part of `facts` that answers two questions.  Could the message be
- * a retained value that is older than the one recorded in `r`?  Could it be a
- * value that we sent to this broker ourselves? */
+/* Sets the fields of `facts` that say whether the message `c` may be one of these:
+ * - a retained value that is older than the one recorded in `r`;
+ * - a value that we ourselves sent to the broker that `c` came from. */
 static void compare_earlier(struct bridge_context *ctx,
     const struct crossing *c, const struct record *r, uint32_t payload,
     struct retained_facts *facts)
 {
     struct route *broker = broker_at(c, c->from);
     const struct replay *replay = &peer_of(ctx, broker)->replay;
-    /* The message may be the value that the broker had before we sent ours.  We
-     * must assume so if we have no hash of that old value, and the broker does
-     * not mark the values that it repeats after a SUBSCRIBE. */
+    /* The message may be the old retained value that the broker had before we sent
+     * ours.  Normally a hash of that old value would show this, or the broker would
+     * mark the replayed value with a Subscription Identifier.  If we have neither
+     * clue, we must assume that it is the old value. */
     int may_be_replaced = r->replaced[0] == 0 && !replay->has_ids &&
                           !replay->was_marked && !c->frame->dup;
     /* Our value may not have reached the remote broker when we subscribed, even
@@ -331,8 +333,9 @@ static void compare_earlier(struct bridge_context *ctx,
     if (may_be_held && facts->value == VALUE_CHANGED &&
         (facts->is_own || facts->is_replaced))
         facts->is_awaited = 1;
-    /* In a new session with a local broker, we subscribe before we publish.  So
-     * this message cannot be the value that we have yet to send. */
+    /* If a local broker has no earlier session for us, we subscribe before we
+     * publish anything.  So this message cannot be our own value, which is still
+     * waiting to be sent.  Leave may_be_ours unset. */
     if (broker != NULL && facts->is_awaited && !replay->has_session)
         return;
 
@@ -361,19 +364,21 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
 
     if (state < 0)
         return state;
-    /* The record is void if the remote broker never got its value because the
-     * outbox dropped the row, and the value is marked to be forwarded again
-     * (`way` is 0).  A message then does not count as a change from that
-     * value. */
+    /* The record is void if both of these are true:
+     * - The outbox dropped the row, so the remote broker never got the value.
+     * - The value is marked to be forwarded again (`way` is 0).
+     *
+     * If the record is void, the incoming message counts as VALUE_SAME, whatever
+     * its payload. */
     int is_void = broker == NULL && state == LOST && r.way == 0;
     int is_same = r.payload == now.payload || r.payload == 0 || is_void;
     if (r.exists)
         facts->value = is_same ? VALUE_SAME : VALUE_CHANGED;
     facts->expects_ours = r.exists && !originates_at(broker, r.carrier);
-    /* is_awaited means that our value had not reached the broker when we
-     * subscribed.  For a local broker, a negative `carrier` shows this.  Before
-     * each SUBSCRIBE, records_prepare resets `carrier` to 0 for the values that
-     * have arrived. */
+    /* is_awaited means that the value which we forward to this broker had not
+     * arrived there when we subscribed.  For a local broker, that is so if
+     * `carrier` is still negative, because records_prepare sets the `carrier` of
+     * each delivered value to 0 before a SUBSCRIBE. */
     facts->is_awaited =
         broker != NULL ? r.carrier < 0 : state != ARRIVED && !is_void;
     compare_earlier(ctx, c, &r, now.payload, facts);
@@ -440,10 +445,12 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker)
 
 /* ---- recording forwarded values ---- */
 
-/* Returns the enum carrier_state of the row `carrier`, or an error.  Normally
- * this is the current state.  But while the broker is sending its retained
- * values after a SUBSCRIBE, it is the state at the time of that SUBSCRIBE.  The
- * values that the broker sends date from that time too. */
+/* Returns the enum carrier_state of the row `carrier`, or an error.  Normally this
+ * is the current state.
+ *
+ * During a replay, the broker sends the retained values that it had at our
+ * SUBSCRIBE.  So the state from that time is returned instead.  For a local broker,
+ * the row is then assumed to be UNDER_WAY. */
 static int state_for_replay(
     struct bridge_context *ctx, struct route *broker, int64_t carrier)
 {
@@ -477,8 +484,9 @@ static int note_sent(
         return err;
     if (old_state < 0)
         return old_state;
-    /* If the previous value that we sent has not arrived, the broker still has the
-     * value before that one. */
+    /* replaced[0] must be the last payload that reached the broker.  If the
+     * previous value that we sent has not arrived, that is still the old
+     * replaced[0]. */
     int has_older_value = old_state != ARRIVED && old.replaced[0] != 0;
     r.carrier = carrier;
     r.replaced[0] = has_older_value ? old.replaced[0] : old.payload;
@@ -486,9 +494,10 @@ static int note_sent(
     return save(ctx, broker, c->topic[to], &r);
 }
 
-/* outbox_meta records the position of each topic's newest row with RETAIN.  These
- * SQL conditions, for the outbox and the inbox, match such an entry once it is
- * obsolete: no row at or below that position is left. */
+/* For each topic, an entry in outbox_meta stores the seq or arrival number of the
+ * newest row with RETAIN.  The entry is obsolete once that row and all older rows
+ * are gone.  OUT_ENDED is the SQL condition for an obsolete outbox entry, and
+ * IN_ENDED is the one for an obsolete inbox entry. */
 #define OUT_ENDED \
     " AND " RETAIN_SEQ " < (SELECT min(seq) FROM outbox)" \
     " AND NOT EXISTS (SELECT 1 FROM outbox_dest d CROSS JOIN outbox_held h" \
@@ -621,9 +630,10 @@ int records_is_overtaken(struct store *s, const struct route *r,
 
 enum { IN_CALLERS_TRANSACTION = 1, IN_OWN_TRANSACTION };
 
-/* If `found` is 1, makes sure that a write transaction is open, and returns
- * IN_CALLERS_TRANSACTION, IN_OWN_TRANSACTION or an error.  Otherwise returns
- * `found`. */
+/* Opens a write transaction if `found` is 1 and none is open yet.  Returns:
+ * - `found`, if it is not 1;
+ * - IN_CALLERS_TRANSACTION, if a transaction was open already;
+ * - IN_OWN_TRANSACTION or an error, if this call had to open one. */
 static int begin_if(struct store *s, int found)
 {
     if (found != 1)
@@ -634,7 +644,7 @@ static int begin_if(struct store *s, int found)
     return err == POSTBAG_OK ? IN_OWN_TRANSACTION : store_end(s, err);
 }
 
-/* Ends the transaction if begin_if began it; `how` is the result of that call.
+/* Ends the transaction if begin_if opened it.  `how` is what begin_if returned.
  * Returns 1 or an error. */
 static int end_change(struct store *s, int how, int err)
 {

@@ -108,9 +108,9 @@ static int add_recorded(struct subscriptions *s, const char *text,
     return err;
 }
 
-/* Builds the list of filters from the rules and from those stored for the session.
- * Returns 1 if the database had an entry for the session, 0 if not, or an
- * error. */
+/* Builds the list of filters.  It has the filters that the current rules want, and
+ * the filters that the database has stored for the session.  Returns 1 if the
+ * database had an entry for the session, 0 if not, or an error. */
 static int load(
     struct subscriptions *s, const char *session, unsigned is_present)
 {
@@ -186,14 +186,14 @@ static int save(const struct subscriptions *s, const char *session)
     return err;
 }
 
-/* Warns if a filter has moved to this [forward] section from another one.  The
- * warning is needed because each section has its own session at the broker.
- * Messages that the broker queued for the old session are lost.
+/* Warns if a filter has moved to this [forward] section from another one.  Each
+ * section has its own session at the broker, so the messages that the broker queued
+ * for the old section are lost.
  *
  * A filter counts as moved if both of these are true:
- * - It is not yet stored for this session.
- * - It is stored for more other sessions than there are other sections that still
- *   want it.
+ * - It is new here: the database does not yet list it for this session.
+ * - Another section has given it up: the database lists it for more sessions than
+ *   there are other sections that still want it.
  *
  * Call this before save(), which stores the filter for this session. */
 static void report_moved_filter(

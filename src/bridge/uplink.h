@@ -31,10 +31,10 @@ struct uplink {
     atomic_int may_differ;
 
     struct uplink_needs current;
-    /* We sometimes reconnect on purpose, so that the broker resends messages that
-     * we could not store.  This is a copy of the link's counter `ends` from that
-     * moment.  If the counter has changed since, a connection has failed, and we
-     * treat that as an ordinary outage. */
+    /* Used to tell a deliberate reconnect from an outage.  We reconnect
+     * deliberately to make the broker resend messages that we could not store.  The
+     * link's counter `ends` is then copied to this field.  If that counter changes
+     * afterwards, a connection has failed, which is an ordinary outage. */
     uint32_t refetch_ends;
     char state_topic[4096];
 };

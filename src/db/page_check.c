@@ -18,13 +18,13 @@ struct scan {
     struct db reader;
     struct page_check *check;
     int64_t page_size, pages;
-    /* The number of free pages that SQLite's check has not yet reached in the
-     * freelist. */
+    /* The number of free pages that SQLite's walk through the freelist has yet to
+     * reach. */
     int64_t unseen;
     uint32_t next_trunk;
     uint32_t used_free_page;
-    /* A bitmap of the pages that the freelist names as free, to detect one that is
-     * also in use. */
+    /* A bitmap of the pages that are on the freelist.  It serves to detect a page
+     * that is both on the freelist and in use. */
     unsigned char *free_leaves;
     int result; /* what the callback check->finding returned */
 };
@@ -97,10 +97,10 @@ static void report(struct scan *s, const char *text, int is_about_freelist)
 /*
  * Returns 1 if the output of quick_check means that the freelist may be damaged.
  *
- * Output that was cut off at MAX_FINDINGS lines also counts, because the missing
- * lines may be about the freelist.  The exception is output with a line about a
- * "never used" page.  SQLite prints those lines last, so no line about the freelist
- * can be missing.
+ * SQLite cuts the output off at MAX_FINDINGS lines.  The missing lines may be about
+ * the freelist, so the function normally returns 1 for such output too.  But SQLite
+ * prints its lines about "never used" pages last.  If the output has such a line,
+ * all lines about the freelist are present.
  */
 static int casts_doubt_on_freelist(const char *text)
 {

@@ -24,21 +24,21 @@ static int64_t share_bytes(const struct room *r)
     return db_scale((int64_t)5 * 1024 * 1024, r->page_size);
 }
 
-/* Returns the size that the spare file should have while the disk is not full.  The
- * file reserves space for two purposes:
- * - for a DELETE on a full disk: `last` bytes;
- * - for a checkpoint: the smaller of `half` and `most`.
+/* Returns the size that the spare file should have while the disk is not full.
+ * That size is the sum of two parts:
+ * - space for a DELETE on a full disk (variable `last`);
+ * - space for a checkpoint (the smaller of the variables `half` and `most`).
  *
- * The file stays smaller than that sum if it would otherwise take space that puts
- * need (see `unused`). */
+ * The result is less than that sum if the spare file would otherwise take space
+ * that puts need. */
 static int64_t usual_size(const struct spare *s, const struct room *r)
 {
     int64_t last = postbag__room_last_spare(r);
-    /* The space that would be free if the spare file held only `last`. */
+    /* The disk space that would be free if the spare file had only `last` bytes. */
     int64_t left = r->disk_free_bytes + r->spare_bytes - last;
-    /* The most space to reserve for a checkpoint.  That is enough for a WAL of
-     * default length, or a sixteenth of the free space if that is more.  On a disk
-     * in RAM, only the first amount applies. */
+    /* The upper limit on the space to reserve for a checkpoint.  It is the larger
+     * of two amounts: the space for a WAL of default length, and a sixteenth of the
+     * free space.  On a RAM disk, it is always the first amount. */
     int64_t most =
         greater(share_bytes(r), r->is_in_ram ? 0 : left / 16) / r->databases;
     /* A checkpoint can need as much space as the WAL has taken.  So the WAL may
@@ -47,9 +47,10 @@ static int64_t usual_size(const struct spare *s, const struct room *r)
      * and need not be in the spare file. */
     int64_t half = (left + r->wal_bytes + r->ahead_bytes) / 2 / r->databases -
                    greater(r->ahead_bytes, SPARE_AHEAD_BYTES(r));
-    /* How many bytes the spare file may have in addition to `last`.  With more, the
-     * free space would come too close to bulk_floor, below which bulk puts are
-     * refused.  It is negative if even `last` is too much. */
+    /* The most bytes that the spare file may have in addition to `last`.  A larger
+     * file would bring the free space too close to bulk_floor, below which bulk
+     * puts are refused.  `unused` is negative if even a file of `last` bytes would
+     * do that. */
     int64_t unused = left - r->bulk_floor - 2 * SPARE_AHEAD_BYTES(r);
     int64_t size =
         last +
@@ -69,9 +70,9 @@ static int64_t usual_size(const struct spare *s, const struct room *r)
                : size;
 }
 
-/* Has the database filled the disk?  That is so if its preallocated space and
- * free pages are nearly used up, and even truncating the WAL would leave little
- * space. */
+/* Returns 1 if the database has filled the disk, which means both of these:
+ * - Its preallocated space and its free pages are nearly used up.
+ * - Little space would be free even after truncating the WAL. */
 static int is_exhausted(const struct room *r)
 {
     int64_t unused = r->ahead_bytes + r->spare_share + r->free_page_bytes;
@@ -109,17 +110,18 @@ static int64_t size_when_exhausted(
 static int64_t wanted_size(
     struct spare *s, const struct room *r, int64_t now_us)
 {
-    /* The space that the next checkpoint lacks.  ahead_bytes is negative if the
-       database file must grow to hold all committed pages. */
+    /* The disk space that is missing for the next checkpoint.  That checkpoint must
+     * enlarge the database file by -ahead_bytes, if ahead_bytes is negative. */
     int64_t lack = -r->ahead_bytes - r->disk_free_bytes;
 
     if (is_exhausted(r))
         return s->releases_all ? 0 : size_when_exhausted(s, r, now_us);
     if (lack > 0)
         return greater(r->spare_bytes - lack - STEP_BYTES / 4, 0);
-    /* The WAL has almost no space, so give it some from the spare file.  The next
-     * checkpoint will not need that space: it can fill the free pages that the
-     * database file has, for example after a DELETE. */
+    /* If the WAL has almost no space, give it some from the spare file.  This is
+     * safe only if the database file has enough free pages, for example after a
+     * DELETE.  The next checkpoint can then fill those pages, and does not need the
+     * space in the spare file. */
     if (r->free_page_bytes >= SPARE_AHEAD_BYTES(r) &&
         r->disk_free_bytes + r->wal_bytes < DB_AHEAD_BYTES)
         return greater(r->spare_bytes - STEP_BYTES, 0);
@@ -139,9 +141,9 @@ static int64_t wanted_size(
  * so that the WAL cannot take that space first. */
 static int lend(const struct room *r, struct shared *shared, int64_t size)
 {
-    /* The bytes that the database file will still lack after the spare file has
-     * shrunk.  Below, the database file grows to the size of all its pages minus
-     * `lack`, rounded down to whole pages. */
+    /* `lack` is the space that is still missing for the committed pages, even after
+     * the spare file has shrunk.  If it is positive, the database file can grow
+     * only part of the way. */
     int64_t lack = size - r->spare_bytes - r->disk_free_bytes - r->ahead_bytes;
     int err = postbag__turn_begin(
         r->db, shared, DB_NORMAL, shared == NULL ? 0 : TURN_POLL_MS);
@@ -182,15 +184,16 @@ int postbag__spare_step(struct spare *s, const struct room *r,
     return 0;
 }
 
-/* A checkpoint must be able to finish even after the WAL has reached SQLite's
- * default length.
- * - `open` is all the space that the WAL could take.  It includes the space that is
- *   preallocated in the database file (ahead_bytes), because another program's
- *   checkpoint would free that space.
- * - `wal` is how much of `open` a WAL of default length takes.
+/* Limits the growth of the database, so that a checkpoint can still finish when the
+ * WAL has reached SQLite's default length.
  *
- * A spare file of at least `wal` bytes is enough for the checkpoint, so no limit is
- * needed.  Otherwise the database may grow only by the spare file's size plus the
+ * `open` is all the space that the WAL could take.  That includes the space that is
+ * preallocated in the database file (ahead_bytes), because another program's
+ * checkpoint would free it.  `wal` is the part of `open` that a WAL of default
+ * length takes.
+ *
+ * The checkpoint needs up to `wal` bytes.  If the spare file is at least that
+ * large, no limit is needed.  Otherwise the limit is the spare file's size plus the
  * space that the WAL leaves free. */
 int64_t postbag__spare_growth_limit(const struct room *r)
 {

@@ -33,13 +33,13 @@ void postbag__decoder_close(struct command_decoder *d)
 
 static const char expirytime[] = "expirytime";
 
-/* Chooses between two expiry times of a command: `text`, which a cloud service sent
- * in the topic, and `own`, which the command carries itself.  Returns 1 if `text`
- * is to be used.
+/* A command can have two expiry times: `text`, which a cloud service sent in the
+ * topic, and `own`, which the command carries itself.  Returns 1 if `text` is to be
+ * used.
  * - If both are valid, the earlier time wins.
- * - A `text` of 0 or a time before 1970 means "no expiry", and is ignored.
- * - An invalid `text` is used only if `own` is NULL.  The purpose is that the
- *   invalid value is then reported. */
+ * - `text` is ignored if it is 0 or a time before 1970.  Both mean "no expiry".
+ * - If `text` is invalid and `own` is NULL, `text` is used, so that the invalid
+ *   value gets reported later. */
 static int replaces(const char *text, const char *own)
 {
     int64_t ms;
@@ -233,9 +233,10 @@ static int has_options(const struct consumer *who)
            who->reply_topic != NULL;
 }
 
-/* Consumers that have no options of their own decode a frame in the same way.
- * So if two of them follow each other, the second reuses the first one's
- * result.  The headers are built once for all consumers. */
+/* Decodes the frame for one consumer.  Only a consumer's options identity,
+ * no_identity and reply_topic affect the result.  So if this consumer and the
+ * previous one set none of them, the previous result is reused.  The headers are
+ * built only once for all consumers. */
 int postbag__decode(struct command_decoder *d, const struct postbag_frame *f,
     const struct consumer *who)
 {

@@ -11,8 +11,8 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
-/* Both set *count_out to the number of commands changed.  Zero is not an
- * error. */
+/* Both functions below set *count_out to the number of commands that they changed.
+ * A count of zero is not an error. */
 
 POSTBAG_CHECK int postbag__inbox_requeue(struct db *db,
     const struct postbag_inbox_choice *which, int64_t *count_out);

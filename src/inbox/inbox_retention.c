@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The sweep walks the inbox by arrival, oldest first, so that a batch costs the
- * same whether the inbox holds a hundred rows or a hundred thousand.
+ * Deletes old done commands, and limits the number of dead ones.
+ *
+ * The deletion works in batches, in order of arrival.  Each batch looks at only a
+ * short range of rows, so it costs the same whether the inbox has a hundred rows or
+ * a hundred thousand.
  */
 #include "inbox/inbox_retention.h"
 
@@ -168,9 +171,12 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     return POSTBAG_OK;
 }
 
-/* The column `result` has one of two things.  A stored reply is needed only to
- * answer a repeated command, so it may be deleted at any age.  A result from
- * postbag_inbox_finish is the application's data, so it stays for keep_ms. */
+/* Finds a large result that may be deleted.  The column `result` stores one of two
+ * things:
+ * - A reply.  It is needed only to answer a repeated command, so it may be deleted
+ *   at any age.
+ * - A result from postbag_inbox_finish.  That is the application's data, so it
+ *   stays for keep_ms. */
 int postbag__inbox_find_result(struct db *db, const struct inbox_purge *p,
     int64_t after, int64_t *arrival_out)
 {
@@ -223,12 +229,13 @@ int postbag__inbox_cap_dead(
 }
 
 /*
- * SQL for the number of commands that are dead or deleted: all arrivals minus
- * the open and the done ones.
+ * ENDED is the SQL for the number of commands that are dead or deleted.  It serves
+ * to avoid counting the dead commands, which is slow.
  *
- * This number is quick to read, whereas counting the dead commands is slow.
- * Each new dead command raises it by one.  So the dead commands are counted
- * only when ENDED has risen so far that they could exceed their limit.
+ * ENDED is quick to compute: it is all arrivals minus the open and the done
+ * commands.  Each new dead command raises it by one.  So the dead commands need to
+ * be counted only when ENDED has risen so much that they could exceed
+ * dead_max_rows.
  */
 #define ENDED \
     "(SELECT max(arrival) FROM main.inbox) - total(open_rows + done_rows)" \
@@ -284,9 +291,9 @@ static void log_discarded(struct inbox_retention *r, int64_t now_us)
     r->discarded = 0;
 }
 
-/* Plans the next batch.  While a row limit is exceeded, the batches run even if the
- * database is idle.  Otherwise the next batch waits until something else changes
- * the database. */
+/* Schedules the next batch of deletions.  While there are too many done or dead
+ * commands, batches run even if the database is idle.  Otherwise the next batch
+ * waits until something else changes the database. */
 static void schedule(
     struct inbox_retention *r, int64_t now_us, int more, int64_t discarded)
 {

@@ -55,14 +55,14 @@ POSTBAG_CHECK int postbag__receiver_accept(
     struct receiver *r, uint32_t generation, const struct postbag_frame *f);
 
 /*
- * These are the two halves of postbag__receiver_accept, for qos0_queue.c.  Call
- * them from one thread at a time.
+ * qos0_queue.c calls the next two functions, which are the two halves of
+ * postbag__receiver_accept.  Call them from one thread at a time.
  *
- * postbag__receiver_store stores a message, and waits up to wait_ms for the
- * write lock.  A failure does not affect later messages.
+ * postbag__receiver_store stores a message, and waits up to wait_ms for the write
+ * lock.  If it fails, later messages are still accepted.
  *
- * postbag__receiver_refuse records that a message is not acknowledged, so that
- * later messages of the same connection are refused too.  It returns err.
+ * postbag__receiver_refuse records that a message was refused.  Later messages of
+ * the same connection are then refused too.  It returns `err`.
  */
 POSTBAG_CHECK int postbag__receiver_store(
     struct receiver *r, const struct postbag_frame *f, uint32_t wait_ms);

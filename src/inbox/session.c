@@ -61,9 +61,10 @@ static int write_list(
     return postbag__lease_end(lease, err);
 }
 
-/* Reads the filters that earlier runs subscribed to.  Those that no consumer
- * wants now are added as stale, to be unsubscribed.  s->stored.bytes is NULL if
- * there is no row or it cannot be read. */
+/* Reads the filters that earlier runs subscribed to into s->stored.  If no consumer
+ * wants such a filter now, it is added to s->filters as stale, so that we
+ * unsubscribe from it.  s->stored.bytes is NULL if the database has no list of
+ * filters, or if the list cannot be read. */
 static int load(struct session *s)
 {
     struct stmt row;
@@ -159,8 +160,8 @@ static void take_unsuback(
     }
     log_filter(s, POSTBAG_LOG_WARNING, f,
         "the broker refuses to unsubscribe: ", postbag_reason_text(reason, 0));
-    /* Give the filter the maximum of strikes, so that no further UNSUBSCRIBE is
-     * tried until the engine restarts. */
+    /* Mark the filter as having failed too often (FILTER_STRIKES), so that no
+     * further UNSUBSCRIBE is tried until the engine restarts. */
     f->strikes = FILTER_STRIKES;
 }
 
@@ -216,7 +217,8 @@ static void take_answer(void *arg, struct session_filter *f, int reason)
         take_suback(arg, f, reason);
 }
 
-/* Call when all requests are answered, or when the connection has ended. */
+/* Processes the broker's answers to our SUBSCRIBE and UNSUBSCRIBE requests.  Call
+ * it when all requests are answered, or when the connection has ended. */
 static void take_answers(struct session *s, int64_t now_us)
 {
     s->filters.is_refusing = s->refused_generation != 0;
@@ -310,10 +312,13 @@ void postbag__session_note_command(
     s->refused_generation = err == POSTBAG_OK ? 0 : generation;
 }
 
-/* Returns when to stop reporting that a command could not be stored.  Such a
- * failure ends the connection, and the broker normally redelivers the command on
- * the next one.  If a later connection stays up for REDELIVERY_US, the broker
- * evidently no longer has that command. */
+/* Returns the time at which to stop reporting that a command could not be stored.
+ * `refused` is the generation of the connection that brought the command.
+ *
+ * A failure to store a command ends the connection, and the broker normally
+ * redelivers the command on the next one.  If a later connection stays up for
+ * REDELIVERY_US without that redelivery, we assume that the broker no longer has
+ * the command. */
 static int64_t refusal_ends_us(const struct session *s, unsigned refused)
 {
     const struct link *l = s->link;

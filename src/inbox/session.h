@@ -33,11 +33,12 @@ struct session {
 
     struct session_filters filters;
 
-    /* If the last command could not be stored, this is the generation (link.h) of
-     * the connection on which it came.  Otherwise it is 0. */
+    /* If the last command could not be stored, this identifies the connection on
+     * which it came (see `generation` in link.h).  Otherwise it is 0. */
     atomic_uint refused_generation;
-    /* Since when the link has been unable to receive commands, for the status
-     * report.  It is 0 while the link is subscribed or turned off. */
+    /* The time since which the link has been unable to receive commands.  It is
+     * used for the status report, and is 0 while the link is subscribed or turned
+     * off. */
     int64_t down_us;
 
     int has_connected;

@@ -10,9 +10,9 @@ enum {
     LONG_WAL_FRAMES = 500
 };
 
-/* For each new row, the purge earns the credit to delete two rows at full speed.
- * So it keeps up with any writer.  While there is nothing to purge, as during an
- * outage, the credit is capped so that it does not pile up. */
+/* Each newly put row gives the purge credit to delete two rows at full speed.  So
+ * the purge keeps up with any writer.  While there is nothing to purge, as during
+ * an outage, the credit is capped so that it does not pile up. */
 void postbag__purge_pace_note_commit(
     struct purge_pace *p, int64_t now_us, int64_t newest)
 {
@@ -25,8 +25,8 @@ void postbag__purge_pace_note_commit(
     }
     p->has_newest = 1;
     p->newest = newest;
-    /* Checkpoint right after a commit, since the next commit is then least likely
-       to have to wait. */
+    /* Ask for the checkpoint now, right after a commit.  At this moment it is least
+     * likely to delay the next commit. */
     p->wants_checkpoint = p->is_on && p->frames >= CHECKPOINT_FRAMES;
 }
 
@@ -54,13 +54,16 @@ void postbag__purge_pace_note_step(
         p->next_us = now_us + STEP_US;
 }
 
-/* While the purge is slowed, checkpoints are timed so that they stay short.
+/* Returns the number of WAL frames at which a checkpoint is due.  `frames` is the
+ * usual number.
  *
- * A checkpoint delays a commit, and takes longer the more distinct pages the WAL
- * has.  Most distinct pages come from the purge, because other writers mostly
- * rewrite the same few pages.  So a checkpoint is due as soon as the purge has
- * written CHECKPOINT_FRAMES frames.  Meanwhile the usual limit for the whole WAL,
- * `frames`, is doubled unless it is already large. */
+ * A checkpoint delays commits, and its duration depends on the number of distinct
+ * pages in the WAL.  Most distinct pages come from the purge, because other writers
+ * mostly rewrite the same few pages.
+ *
+ * So while the purge is slowed, its own writes decide.  A checkpoint is due once
+ * the purge has written CHECKPOINT_FRAMES frames.  Until then, the usual number is
+ * doubled unless it is already large. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames)
 {

@@ -60,12 +60,13 @@ struct file_witness {
     struct witness_note current;
     int64_t next_us; /* earliest time to write that file again */
     int is_failure_logged;
-    /* The seq that <db>-witness had at the last check, or 0 if that file did not
-     * match the database.  No lower seq is written to the file, because a damaged
-     * log can report too low a value. */
+    /* The lowest seq that may be written to <db>-witness.  This limit is needed
+     * because a damaged log can report too low a newest seq.  It is the seq that
+     * <db>-witness had at the last check, or 0 if that file did not match the
+     * database. */
     int64_t noted;
-    /* The database had lost rows when it was opened, and that is not reported
-       yet. */
+    /* Set if the check at opening found that the database had lost rows.  It is
+     * cleared when that loss is reported. */
     int has_lost_rows;
 };
 

@@ -25,9 +25,9 @@ struct topic_rule {
      * wrapped in an envelope or a batch. */
     unsigned is_fixed_format;
     unsigned no_retain;
-    /* If id_parameter is set, the topic ends in a URL query, which starts after
-     * `query_level` slashes.  The message id is added to the query under this
-     * name. */
+    /* If id_parameter is set, the message id is added to the topic as a URL query
+     * parameter of that name.  The query starts after the first `query_level`
+     * slashes of the topic. */
     const char *id_parameter;
     unsigned query_level;
 };

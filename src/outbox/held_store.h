@@ -44,7 +44,8 @@ struct held_info {
      * for a row that is also suspected of crashing the relay. */
     int64_t is_parked;
     /* `is_suspect`: the row is suspected of causing disconnects.
-     * `has_met_outage`: outages may explain those disconnects. */
+     * `has_met_outage`: those disconnects may have been caused by outages
+     * instead. */
     int64_t is_suspect, has_met_outage;
     /* Set if the row's last refusal had a temporary reason, such as "quota
      * exceeded". */

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A destination's lock files show at once whether the lease's owner or a standby is
- * alive, because the kernel releases the locks of a dead process.
+ * Lock files show at once whether a relay is alive, because the kernel releases the
+ * locks of a dead process.  Each destination has two lock files for the owner of
+ * its lease, and one for a standby.
  *
- * The owner normally locks the file LEASE_FIRST.  But a hung owner keeps that lock
- * even after another relay has replaced it.  So the new owner locks LEASE_SECOND
- * until LEASE_FIRST is free.  Otherwise the new owner would hold no lock, and would
- * look dead as soon as the hung relay died.
+ * The owner normally locks the file LEASE_FIRST.  But if a relay hangs and is
+ * replaced, it keeps that lock.  The new owner then locks LEASE_SECOND until
+ * LEASE_FIRST is free.  Without a lock of its own, the new owner would look dead as
+ * soon as the hung relay died.
  */
 #ifndef POSTBAG_SRC_OUTBOX_LEASE_LOCKS_H
 #define POSTBAG_SRC_OUTBOX_LEASE_LOCKS_H
@@ -47,8 +48,8 @@ void postbag__lease_locks_own(struct lease_locks *k);
 void postbag__lease_locks_release(struct lease_locks *k);
 
 void postbag__lease_locks_stand_by(struct lease_locks *k);
-/* Returns 1 if a standby relay is waiting.  To find out, it tries to lock the
- * standby's file.  Any failure to lock it also returns 1. */
+/* Returns 1 if a standby relay is waiting.  To find out, it tries to lock the file
+ * LEASE_STANDBY.  Any failure to get that lock is taken as a sign of a standby. */
 int postbag__lease_locks_see_standby(struct lease_locks *k);
 
 #endif

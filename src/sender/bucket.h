@@ -23,8 +23,9 @@ struct bucket {
 
 /* The bucket starts empty, so that a restart does not allow an extra burst. */
 void postbag__bucket_init(struct bucket *b, uint32_t rate, int64_t now_us);
-/* Returns the time from which this many tokens may be taken.  A request above the
- * capacity is allowed once the bucket is full, and leaves a debt. */
+/* Returns the earliest time at which `tokens` tokens may be taken.  If that is more
+ * than the bucket can hold, they may be taken once the bucket is full.  The bucket
+ * then goes into debt. */
 int64_t postbag__bucket_ready_us(const struct bucket *b, uint32_t tokens);
 /* Takes the tokens, even if that leaves a debt. */
 void postbag__bucket_take(struct bucket *b, uint32_t tokens, int64_t now_us);

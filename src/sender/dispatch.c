@@ -25,10 +25,11 @@ struct pass {
     uint32_t at; /* index of the next row to look at in the lane's list */
     /* The next row of the log to try; NULL until it is found. */
     struct entry *next;
-    /* Two sets of keys, with one bit per hash bucket.  A key is in `seen` once
-     * this step has come across an unsettled row with that key, so later rows of
-     * the key must wait.  The key is also in `stuck` if that row cannot be sent
-     * soon. */
+    /* Two sets of message keys, which keep the rows of each key in order.  Each set
+     * has one bit per hash bucket.
+     * - `seen`: this step has met an unsettled row with this key, so later rows of
+     *   the key must wait.
+     * - `stuck`: in addition, that unsettled row cannot be sent soon. */
     uint8_t seen[KEY_BUCKETS / 8];
     uint8_t stuck[KEY_BUCKETS / 8];
 };
@@ -38,8 +39,8 @@ struct round {
     struct pass passes[POSTBAG__LANES];
     int64_t now_us;
     int has_held;
-    /* Try other rows before a row that the broker has just refused because of
-     * the rate or the connection. */
+    /* If set, skip any row for which was_just_turned_down returns 1, so that other
+     * rows are tried first. */
     int defers;
     int has_deferred; /* a row was skipped because of `defers` */
     struct worst worst;
@@ -75,10 +76,11 @@ static void remove_from(uint8_t *set, uint32_t key)
 
 /* Returns 1 if the lane's k-th row must wait for an older unsettled row of its key.
  *
- * Usually this checks only whether the key's hash bucket is in p->seen.  Two keys
- * can share a bucket, so a row may wait needlessly for a row of another key.  That
- * wait is short, unless the other row is stuck.  So if the bucket is in p->stuck,
- * this searches the lane for an older row of the same key. */
+ * The quick check is whether the key's hash bucket is in p->seen.  Two keys can
+ * share a bucket, so that check can make a row wait for a row of another key.  Such
+ * a needless wait is normally short.  But it could be long if the bucket is also in
+ * p->stuck.  In that case the function makes an exact check: it searches the lane
+ * for an older row of the same key. */
 static int waits_for_key(const struct pass *p, struct lane *l, uint32_t k)
 {
     uint32_t key = postbag__lane_at(l, k)->key;
@@ -90,10 +92,10 @@ static int waits_for_key(const struct pass *p, struct lane *l, uint32_t k)
 
 /* ---- a lane's next row ---- */
 
-/* Returns 1 if the broker has "turned down" this row, and has accepted no message
- * since.  A row is turned down if the broker's refusal blames the rate or the
- * connection.  The real cause may still be the row itself.  To find out, the caller
- * sends other rows first. */
+/* Returns 1 if the broker has turned down this row, and has accepted no message
+ * since.  "Turned down" means refused with a reason that blames the send rate or
+ * the connection.  The real cause may still be the row itself.  The caller
+ * therefore sends other rows first, to see whether the broker accepts those. */
 static int was_just_turned_down(const struct flow *f, const struct entry *e)
 {
     return e->turned_down != 0 && e->delivered_at_refusal == f->delivered;
@@ -127,9 +129,9 @@ static struct entry *find_next(struct sender *s, struct round *r, int lane)
             r->has_deferred = 1;
             continue;
         }
-        /* If this bulk row waits for a fuller batch, there is nothing to send,
-         * because all later rows wait too.  p->at has already passed the row, but
-         * the row is not forgotten: the next step starts at index 0 again. */
+        /* If this bulk row waits for a fuller batch, all later bulk rows wait too,
+         * so the lane has no row to send.  The next step looks at this row again,
+         * because each step starts with p->at = 0. */
         if (lane == 0 && postbag__batch_holds_back(&s->batch, e->seq))
             return NULL;
         return e;
@@ -165,7 +167,7 @@ static int try_parked(struct sender *s, const struct turn *t, struct pass *p)
 {
     struct row row = {0};
     int found = postbag__retry_next_parked(&s->retry, t->lane, &row);
-    /* If no row was fetched, return `found`, which is then OK or an error. */
+    /* If no row was fetched, the result is 0 (no parked row) or the fetch error. */
     int result = found;
 
     if (found == 1 || row.is_damaged)
@@ -202,9 +204,9 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
         remove_from(p->seen, key);
     if (result == ATTEMPT_SETTLED) {
         /* The row is settled, so remove its key from `seen` to let the key's next
-         * row be sent.  But leave it there if its hash bucket is in `stuck`.  The
-         * stuck row may have another key with the same bucket, and that key's later
-         * rows must go on waiting. */
+         * row be sent.  The exception is a key whose hash bucket is in `stuck`.
+         * That bucket may be shared with another key, whose later rows must go on
+         * waiting behind a stuck row. */
         if (key != 0 && !is_in(p->stuck, key))
             remove_from(p->seen, key);
         /* Settling may have removed rows from the front of the lane's list.  Move
@@ -212,7 +214,8 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
         p->at -= count - l->count;
         postbag__flow_note_more(&s->flow);
     }
-    /* UINT32_MAX ends the walk through the log.  Held rows may still be sent. */
+    /* Setting p->at to UINT32_MAX stops this lane from trying more log rows in this
+     * step.  The lane may still send held rows. */
     if (ends_lane(result))
         p->at = UINT32_MAX;
     return result;
@@ -220,8 +223,8 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
 
 /* ---- taking turns ---- */
 
-/* Finds each lane's next row of the log.  Returns the lanes, as bits, that still
- * have a row of any kind to try. */
+/* Finds the next log row to try in each lane.  Returns a bit mask of the lanes that
+ * still have something to try: a log row, a held row or a resend. */
 static unsigned waiting_lanes(struct sender *s, struct round *r)
 {
     unsigned waiting = 0;
@@ -310,10 +313,11 @@ int postbag__dispatch_step(struct sender *s, int64_t now_us)
     read_ahead_forget(&s->read_ahead);
     postbag__worst_note(
         &r.worst, postbag__held_queue_requeue(&s->held, now_us));
-    /* A row that the broker has just throttled would be the first to be sent again.
-     * That could keep all other rows from being tried, if only one message may be
-     * in flight or the connection is new.  So in those two cases, defer that row,
-     * and send it only if no other row can be sent. */
+    /* A row that the broker has just turned down would normally be the first to be
+     * sent again.  It could then block all other rows in two cases: if only one
+     * message may be in flight, or if the connection is new.  In those cases, try
+     * the other rows first.  The second run_passes below sends the deferred row
+     * only if nothing is in flight after the first. */
     r.defers = f->allowed == 1 || f->window.sends == 0;
     run_passes(s, &r);
     if (r.has_deferred && f->window.used == 0) {

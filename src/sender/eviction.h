@@ -17,8 +17,9 @@ enum { EVICTION_ROWS = 32 };
 /* The progress of the searches for rows to drop.  Initialize it with zeros. */
 struct eviction {
     struct sweep expired;
-    /* seq of the first row with a TTL that the current search has not dropped,
-     * or 0.  The next search starts at that row. */
+    /* The next search for expired rows starts at this seq.  It belongs to the first
+     * row that has a TTL and that the current search has kept.  It is 0 if there is
+     * no such row. */
     int64_t first_with_ttl;
     /* The search for bulk rows to drop resumes after this seq.  All bulk rows up to
      * it are gone or reserved for sending. */

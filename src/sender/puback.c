@@ -53,7 +53,7 @@ static void note_result(struct sender *s, struct slot *slot,
         postbag__flow_note_puback(&s->flow, now_us);
 }
 
-/* Records the result for a message with a single row. */
+/* Records the result of sending a single row, as opposed to a batch. */
 static int apply(
     struct sender *s, struct slot *slot, const struct settled *result)
 {

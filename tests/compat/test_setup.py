@@ -79,7 +79,7 @@ class Device(Case):
         self.copy("setup.db")
         self.pass_for_original()
 
-    def test_released_setup_file_is_read_without_a_warning(self):
+    def test_config_written_by_an_earlier_setup_causes_no_warning(self):
         self.install("setup.ini")
         self.assert_read_without_a_warning()
 
@@ -143,7 +143,7 @@ class Device(Case):
 
 
 class Fleet(Case):
-    def test_released_fleet_files_are_read_without_a_warning(self):
+    def test_fleet_configs_of_past_releases_cause_no_warning(self):
         if not (MACHINE_ID.exists() and MACHINE_ID.read_bytes().strip()):
             self.skipTest("this machine has no id")
         self.ok("init")
@@ -167,7 +167,7 @@ class Fleet(Case):
         self.assertEqual(self.db.value(META, "max_bytes"), 100 << 20)
         return relay
 
-    def test_relay_with_the_released_fleet_file_sends_without_receipts(self):
+    def test_fleet_config_of_a_past_release_leaves_receipts_off(self):
         relay = self.start_device("setup-fleet.ini")
         self.db.put("reading", "gw/gw7/t")
         self.sent.wait_payload("reading")

@@ -74,7 +74,7 @@ class Retained(rig.Case):
     def test_retained_command_without_an_id_runs_once(self):
         self.once("state %d", "no_identity=unprotected")
 
-    def test_desired_state_that_changed_while_offline_is_handled(self):
+    def test_retained_command_that_changed_while_offline_is_run(self):
         """The broker does not queue a QoS 0 message for the stopped gateway.
         So each change reaches the gateway only as the retained message, when
         it subscribes again."""

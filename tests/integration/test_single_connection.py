@@ -156,7 +156,7 @@ class Storage(Case):
         self.wait_effects("a")
         self.assertEqual(self.count("Sending PUBLISH to"), 2)
 
-    def test_command_is_handled_once_sending_frees_space_on_a_full_disk(self):
+    def test_full_disk_delays_a_command_until_sending_frees_space(self):
         messages = 3000
         self.start_on_full_disk(messages, 600000, *SINGLE)
         self.firmware.wait_err(WITHHELD)

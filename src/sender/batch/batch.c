@@ -88,10 +88,10 @@ static uint32_t max_rows(const struct batch *b, unsigned splits)
     return splits == SPLITS_MAX ? 1 : b->ctx->config->batch_max >> 2 * splits;
 }
 
-/* For a bulk row, this returns the size of a whole batch, so that the row waits
- * until the window has that much room.  If rows were sent as soon as a few bytes
- * were free, batches would get ever smaller.  For an urgent row, it returns only
- * that row's size. */
+/* A bulk row needs room in the send window for a whole batch, so this returns the
+ * estimated size of that batch.  If bulk rows were sent as soon as a few bytes were
+ * free, batches would get smaller and smaller.  An urgent row needs room only for
+ * itself. */
 uint32_t postbag__batch_bytes(
     const struct batch *b, int lane, const struct entry *e)
 {
@@ -107,13 +107,15 @@ uint32_t postbag__batch_bytes(
 }
 
 /*
- * Returns how many bytes of rows the next batch may hold.  A bulk batch gets a
- * quarter of the limit on bulk bytes in flight, so that several batches fit on a
- * slow link.
+ * Returns how many bytes of rows the next batch may hold.  An urgent batch may have
+ * the full size, b->max_bytes.
  *
- * There is an exception for a key that is not pipelined.  Such a key sends only one
- * batch per round trip, so small batches would leave the link idle.  Its batch gets
- * the full size if no other bulk is in flight.
+ * A bulk batch is smaller on a slow link, so that several batches can be in flight.
+ * It gets a quarter of the limit on bulk bytes in flight.
+ *
+ * The exception is a batch whose rows have a key, when pipelining is off.  Such a
+ * key sends only one batch per round trip, so small batches would leave the link
+ * idle.  Its batch therefore gets the full size if no other bulk is in flight.
  */
 static uint32_t room_for(const struct batch *b, int lane, const struct entry *e)
 {
@@ -176,8 +178,8 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
         !postbag__receipts_admit_batch(b->receipts, t->lane, &b->message))
         return 0;
     err = postbag__cursor_reserve(b->cursor, t->lane, e->seq);
-    /* Reserve the row before reading it, because an SQL trigger could drop a row
-     * that is not reserved. */
+    /* Read the row only after it is reserved.  Until then, an SQL trigger could
+     * drop it. */
     if (err == POSTBAG_OK)
         err = fetch(b, e, &row);
     if (err != POSTBAG_OK)
@@ -191,8 +193,8 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
     return 1;
 }
 
-/* Gathers the rows that can go into one batch with `first`.  Returns their number,
- * or EFENCED. */
+/* Gathers the rows that can go into one batch with `first`.  Returns how many rows
+ * join `first`, or EFENCED. */
 static int gather(struct batch *b, const struct turn *t, struct entry *first,
     const struct row *row)
 {
@@ -218,8 +220,8 @@ static int gather(struct batch *b, const struct turn *t, struct entry *first,
 
         if (e->seq <= first->seq || !may_join(b, l, e))
             continue;
-        /* A batch needs at least two rows.  So encode the first row only now that a
-         * second one is found. */
+        /* Encode the first row only when a second row has been found.  Without a
+         * second row there is no batch, and the encoding would be wasted. */
         if (b->message.more == 0 &&
             !postbag__envelope_pack_add(envelope, row, &now))
             break;

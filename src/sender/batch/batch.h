@@ -59,7 +59,8 @@ struct batch {
     uint32_t max_bytes; /* size limit; lowered when a batch fails */
     /* After this many more PUBACKs, max_bytes gets its full value again. */
     uint32_t pubacks_left;
-    /* The value for pubacks_left after the next failure.  It doubles each time. */
+    /* The value that pubacks_left gets when the next batch fails.  It doubles with
+     * each failure. */
     uint32_t backoff;
 
     struct {
@@ -69,11 +70,13 @@ struct batch {
         /* When the waiting rows must be sent; INT64_MAX if none waits. */
         int64_t due_us;
         uint32_t rows, bytes; /* totals of the waiting rows */
-        /* The value of held->refreshes at the last check for new rows.  While it is
-         * unchanged, no new check is needed. */
+        /* The value that held->refreshes had when we last looked for new rows.
+         * That counter rises whenever the sender rereads its state from the
+         * database.  So we look again only when the counter has changed. */
         uint32_t refreshes;
-        /* The strictest detach_after_* limits of all relays.  The wait ends well
-         * before them, so that it does not get this destination detached. */
+        /* The strictest detach_after_* limits of all relays.  The wait for a fuller
+         * batch ends well before the backlog reaches these limits.  Otherwise
+         * another relay could detach this destination. */
         struct detach_options detach;
     } wait;
 };
@@ -92,9 +95,9 @@ uint32_t postbag__batch_bytes(
  * postbag__transmit_row except EINVAL. */
 POSTBAG_CHECK int postbag__batch_send(struct batch *b, const struct turn *t,
     struct entry *first, const struct row *row);
-/* Call once for the result of every send.  Adapts the size limit of batches.  If
- * the send was a batch, this also logs each row, and after a failure makes those
- * rows go in smaller batches. */
+/* Call this once for the result of every send, to adapt the size limit of batches.
+ * If the send was a batch, this function also logs each of its rows.  If that batch
+ * failed, its rows are marked to be sent in smaller batches. */
 void postbag__batch_note_result(struct batch *b, const struct slot *slot,
     const struct settled *result, int64_t now_us);
 /* Settles the rows of an accepted batch.  Call it after

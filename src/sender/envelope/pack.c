@@ -12,7 +12,7 @@
 #include "outbox/wire_form.h"
 
 enum {
-    /* The largest uncompressed batch that every consumer must accept. */
+    /* The largest uncompressed batch.  Every back end must accept this size. */
     UNPACKED_MAX = 1024 * 1024,
     MAGIC_SIZE = 3,
     /* A raw batch starts with the magic bytes, and one byte that says whether it
@@ -30,8 +30,8 @@ static int has_batches(const struct envelope *e, const char *topic)
            !postbag__filters_match(e->raw_topics, topic);
 }
 
-/* The receivers of requests, replies and forwarded messages do not expect
- * batches. */
+/* Returns 1 if the row may go into a batch.  Requests, replies and forwarded
+ * messages may not, because their receivers do not expect batches. */
 static int may_batch(const struct envelope *e, const struct row *row)
 {
     if (row->headers != NULL &&

@@ -109,8 +109,8 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
         postbag__ttl_select_ahead(&x->ctx->dest, &s, lane, after, LANE_ROWS);
     for (; has_row == 1; has_row = postbag__row(&s)) {
         postbag__ttl_read(&s, &found);
-        /* Stop at rows that are newer than the sender knows of.  The next
-         * refresh finds them and schedules another search. */
+        /* Stop at a row that was put after the sender last refreshed its cursors.
+         * The next refresh finds that row and schedules another search. */
         if (found.row.seq > x->cursor->newest)
             break;
         if (found.is_ours)
@@ -253,16 +253,18 @@ static void add_mark(struct expiry *x, int64_t newest, int64_t now_us)
         plan_in(x, now_us, SOON_MS);
 }
 
-/* Updates the marks that record when the relay first saw each row.  A new mark
- * stays in memory until the next call, and is saved only if its rows are still
- * waiting then.  So rows that are sent at once cause no write. */
+/* Updates the first-seen marks.  A mark records when the relay first saw a range of
+ * rows.  A new mark is at first kept only in memory.  The next call saves it, but
+ * only if its rows are still waiting.  So rows that are sent at once cause no
+ * write. */
 static int update_seen(struct expiry *x, int64_t now_us)
 {
-    /* Find the seq up to which no row needs its age any more.  Without receipts,
-     * the cursors in memory give that seq, since a settled row is finished.  With
-     * receipts, a settled row may be unconfirmed, and needs its age for a resend.
-     * The query below finds unconfirmed rows only once the saved cursor has passed
-     * them.  So with receipts, use the saved cursors. */
+    /* live.settled is the seq up to which first-seen times are no longer needed.
+     * - Without receipts, it comes from the cursors in memory, because a settled
+     *   row is never sent again.
+     * - With receipts, it comes from the saved cursors.  A settled row may be
+     *   unconfirmed, and its age is then needed for a resend.  The query below
+     *   finds such a row only after the saved cursor has passed it. */
     struct live_rows live = {.settled = postbag__cursor_passed(
                                  x->cursor, sender_uses_receipts(x->ctx))};
     int64_t newest = 0;
@@ -270,8 +272,9 @@ static int update_seen(struct expiry *x, int64_t now_us)
 
     if (err != POSTBAG_OK)
         return err;
-    /* Forget the marks that are no longer needed.  Only the newest mark can be
-     * unsaved, so if that one is forgotten, nothing is left to save. */
+    /* Forget the first-seen marks that are no longer needed.  If that includes the
+     * newest mark, nothing is left to save, because all older marks were saved
+     * already. */
     if (postbag__first_seen_forget(&x->seen, &live))
         x->is_seen_unsaved = 0;
     if (x->is_seen_unsaved)

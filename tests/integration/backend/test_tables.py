@@ -127,7 +127,7 @@ class Rules:
              ("a", "", 1)])
         self.assertEqual(self.receive(question([1, 9])), [[[1, 2]]])
 
-    def test_receipt_lists_only_committed_messages_of_the_asked_stream(self):
+    def test_receipt_lists_only_committed_messages_that_were_queried(self):
         numbers = random.Random(rig.SEED).choices(range(1, 60), k=50)
         self.receive(*map(message, numbers[:25]))
         self.receive(*map(message, numbers[25:]))
@@ -205,7 +205,7 @@ class Rules:
                      " WHERE topic = 'gw/a/data'", event(1))
         self.assertEqual(self.sql("SELECT id FROM postbag_message"), ["id1"])
 
-    def test_message_ids_age_only_on_days_when_their_gateway_sends_data(self):
+    def test_stored_message_ids_do_not_age_while_their_gateway_is_away(self):
         self.enterContext(mock.patch.object(prune, "STEP_ROWS", 4))
         self.receive(*map(message, range(1, 11)))
         # Five times, the gateway is away for 100 days and then sends only a
@@ -545,7 +545,7 @@ class Postgresql(Rules, unittest.TestCase):
     def new_database(self):
         return backend.empty_postgresql().url()
 
-    def test_reason_that_the_database_encoding_cannot_hold_is_escaped(self):
+    def test_euro_sign_in_a_reason_is_escaped_in_a_latin1_database(self):
         backend.postgresql().sql("CREATE DATABASE latin ENCODING 'LATIN1'"
                                  " LOCALE 'C' TEMPLATE template0")
         self.place = backend.postgresql().url("latin")
@@ -566,7 +566,7 @@ class Postgresql(Rules, unittest.TestCase):
         self.assertEqual((self.sql("SELECT n FROM effect"), len(waits),
                           self.count("dead")), ([1], 1, 0))
 
-    def test_locked_row_postpones_a_message_but_a_locked_table_does_not(self):
+    def test_message_is_postponed_for_a_row_lock_but_not_a_table_lock(self):
         def handler(db, given):
             try:
                 db.execute("SET LOCAL lock_timeout = 10")

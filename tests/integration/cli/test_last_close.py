@@ -9,7 +9,7 @@ from forwarding import ForwardCase
 
 
 class LastClose(ForwardCase):
-    def test_stopped_relay_leaves_the_wal_at_full_size_but_empty(self):
+    def test_stopping_the_relay_empties_the_wal_but_keeps_its_size(self):
         self.init("--prepare", "5000000")
         prepared = os.path.getsize(self.db + "-wal")
         shutil.copy(self.db, self.path("backup"))

@@ -41,7 +41,7 @@ CASE(test_salvage_reports_a_text_file_as_corrupt)
 }
 
 /* The output of an interrupted salvage can be neither opened nor salvaged. */
-CASE(test_output_of_an_interrupted_salvage_is_refused)
+CASE(test_file_left_by_an_interrupted_salvage_cannot_be_opened_or_salvaged)
 {
     struct postbag_fault why = {0};
     const struct postbag_admin_config c = {

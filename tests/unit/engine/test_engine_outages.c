@@ -180,7 +180,7 @@ CASE(test_month_long_outage_with_reboots_at_1970_loses_no_message)
 /* Each day the link comes up, and is lost before any PUBACK arrives.  Later that
  * day the power fails.  No message is in flight by then, so the relay must not
  * suspect any message of causing a crash. */
-CASE(test_brief_connections_during_an_outage_count_no_attempts)
+CASE(test_brief_connections_during_an_outage_use_up_no_delivery_attempts)
 {
     struct relay *r = &b->r;
 

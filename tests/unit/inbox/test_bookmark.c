@@ -107,7 +107,7 @@ CASE(test_search_finds_the_same_command_with_and_without_a_bookmark)
     }
 }
 
-CASE(test_blocked_command_is_found_a_minute_after_sql_deletes_its_blocker)
+CASE(test_command_is_unblocked_a_minute_after_plain_sql_deletes_its_predecessor)
 {
     block_a_key();
     sql_run(w->t.db.handle, "DELETE FROM inbox WHERE arrival = 1");

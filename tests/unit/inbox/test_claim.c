@@ -337,7 +337,7 @@ static void serve_marking_alone(struct claim_fixture *d, enum point end)
     _exit(0);
 }
 
-CASE(test_separate_commits_of_claim_and_effect_lose_or_repeat_the_effect)
+CASE(test_effect_can_be_lost_or_repeated_if_the_claim_commits_separately)
 {
     for (enum point end = CLAIMED; end <= COMMITTED; end++)
         assert_int_equal(effects_after(d, serve_until, end), 1);
@@ -390,7 +390,7 @@ CASE(test_crash_between_claim_and_finish_leaves_the_request_in_progress)
  * its next commit overwrites the failed one in the WAL. So the first claim is gone,
  * and the repeated request counts as new.
  */
-CASE(test_request_is_new_after_a_failed_sync_without_a_crash)
+CASE(test_repeated_request_counts_as_new_if_its_first_commit_failed_to_sync)
 {
     sql_run(d->db, "PRAGMA synchronous=FULL");
     (void)process_request(d, "a");
@@ -408,7 +408,7 @@ CASE(test_request_is_new_after_a_failed_sync_without_a_crash)
  * The COMMIT writes to the WAL, but its sync fails, and the process exits. SQLite's
  * recovery then finds the transaction in the WAL and keeps it.
  */
-CASE(test_request_is_done_after_a_failed_sync_and_a_crash)
+CASE(test_commit_whose_sync_failed_is_recovered_if_the_process_then_crashes)
 {
     crash(d, serve_until, COMMIT_UNKNOWN);
     assert_int_equal(process_request(d, "a"), POSTBAG_CLAIM_DONE);

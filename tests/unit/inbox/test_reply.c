@@ -231,7 +231,7 @@ CASE(test_reply_refuses_invalid_arguments)
  * The writer below does not belong to a handler, and was opened without
  * reply_topics. So it may not reply on any topic.
  */
-CASE(test_reply_by_a_writer_without_reply_topics_is_refused)
+CASE(test_writer_cannot_reply_if_it_was_opened_without_the_reply_topics_option)
 {
     const struct postbag_command cmd = {
         .struct_size = sizeof(cmd), .response_topic = "re/1"};

@@ -245,7 +245,7 @@ CASE(test_aws_job_reply_omits_the_execution_number_if_identity_is_configured)
  * option `identity` takes precedence over that rule. This way, programs that set
  * the option before the rule was added still get the same ids.
  */
-CASE(test_option_identity_takes_precedence_over_the_aws_id_rule)
+CASE(test_identity_option_overrides_the_command_id_in_an_aws_topic)
 {
     f->w->identity = "json:$.mine";
     start(f, "aws", "$aws/commands/#");

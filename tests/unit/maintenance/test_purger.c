@@ -155,7 +155,7 @@ CASE(test_even_a_few_large_rows_are_purged_when_disk_space_is_short)
 /* Normally a purge can end only at a row that stores the running total of all bytes
  * put. With small messages, only every 256th row stores that total, so none of
  * these 172 rows does. When space is short, they must be purged anyway. */
-CASE(test_rows_without_a_running_total_are_purged_when_disk_space_is_short)
+CASE(test_low_disk_space_purges_even_rows_that_store_no_total_of_bytes_put)
 {
     assert_all_purged_at(b, 4 * MIB, 172, 4000);
 }

@@ -72,7 +72,7 @@ CASE(test_checkpoint_shrinks_a_vacuumed_file)
  * file keeps its preallocated space.  SQLite then counts that space as database
  * pages.  The relay must not truncate such a file, because SQLite would report it
  * as corrupt. */
-CASE(test_preallocated_space_that_sqlite_counts_as_pages_is_not_truncated)
+CASE(test_relay_keeps_preallocated_space_if_sqlite_counts_it_as_database_pages)
 {
     assert_ok(sqlite3_close(b->w.t.app));
     assert_ok(truncate(b->w.t.path, 4096 * KIB));

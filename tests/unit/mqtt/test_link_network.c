@@ -205,7 +205,7 @@ CASE(test_flapping_route_causes_a_bounded_number_of_connects)
     }
 }
 
-CASE(test_new_route_does_not_shorten_the_start_jitter)
+CASE(test_new_route_does_not_shorten_the_random_delay_before_the_first_connect)
 {
     w->l.options.start_jitter_ms = 30000;
     pass(w, 0);

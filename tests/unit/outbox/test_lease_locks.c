@@ -61,7 +61,7 @@ static void assert_takeover(struct trio *t, int64_t ms)
     assert_true(is_owner(&t->standby));
 }
 
-CASE(test_owner_keeps_the_lease_when_the_hung_relay_dies)
+CASE(test_new_owner_keeps_the_lease_when_its_hung_predecessor_dies)
 {
     relay_kill(&t->hung);
     assert_locked(t, 0, 1);
@@ -71,7 +71,7 @@ CASE(test_owner_keeps_the_lease_when_the_hung_relay_dies)
     assert_no_takeover(t, 3000);
 }
 
-CASE(test_standby_takes_over_at_once_when_both_other_relays_have_died)
+CASE(test_standby_takes_over_at_once_when_the_owner_and_a_hung_relay_die)
 {
     relay_kill(&t->hung);
     relay_kill(&t->owner);

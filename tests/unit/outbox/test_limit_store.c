@@ -267,7 +267,7 @@ CASE(test_setting_the_same_limits_again_writes_nothing)
 }
 
 /* An older library may have left a different trigger of the same name. */
-CASE(test_outdated_trigger_is_replaced)
+CASE(test_setting_the_limits_replaces_an_outdated_limit_trigger)
 {
     set(t, 1, 0);
     sql_run(t->app, "DROP TRIGGER outbox_limit_rows;"

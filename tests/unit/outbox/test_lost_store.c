@@ -83,7 +83,7 @@ CASE(test_unrelated_losses_get_separate_entries)
 
 /* Each lane records its own drops. So the same range of seqs is recorded twice if a
  * detach drops rows of two lanes from that range. */
-CASE(test_range_recorded_twice_adds_to_the_counts_of_one_entry)
+CASE(test_two_losses_with_the_same_seq_range_are_added_up_in_one_entry)
 {
     note(w, 3, 6, "detached");
     note(w, 3, 6, "detached");
@@ -92,7 +92,7 @@ CASE(test_range_recorded_twice_adds_to_the_counts_of_one_entry)
 
 /* Only 3 of the rows 2 to 6 were dropped. The entry gets exact = 0, so that the
  * delivered rows in its range are not reported as dropped. */
-CASE(test_range_with_gaps_becomes_a_summary_entry)
+CASE(test_partly_dropped_range_is_recorded_as_an_inexact_entry)
 {
     const struct lost apart = {.lo = 2, .hi = 6, .n = 3, .bytes = 30};
 

@@ -106,7 +106,8 @@ PLAIN_CASE(test_keep_s_uses_the_wall_clock_across_boots_only_if_it_is_plausible)
 /* A row that was delivered in an earlier boot was delivered at least the current
  * uptime ago. So it is purged once the uptime reaches keep_s, whatever the wall
  * clock shows. */
-PLAIN_CASE(test_rows_of_an_earlier_boot_are_purged_once_uptime_reaches_keep_s)
+PLAIN_CASE(
+    test_rows_of_an_earlier_boot_are_purged_when_the_uptime_reaches_keep_s)
 {
     assert_int_equal(expired(20000, 1, 1, 20000, hour_ms - 1), 0);
     assert_int_equal(expired(20000, 1, 1, 20000, hour_ms), 300);

@@ -59,7 +59,7 @@ CASE(test_ack_timeout_restarts_while_bytes_are_being_transferred)
 /* The link is idle halfway through the timeout, and busy at the deadline.  Those
  * late bytes belong to the next message or to a PINGREQ, so they must not extend
  * the wait for the PUBACK. */
-CASE(test_ack_timeout_expires_if_bytes_move_only_at_the_deadline)
+CASE(test_traffic_that_starts_just_at_the_deadline_does_not_extend_the_timeout)
 {
     assert_false(is_over_idle(600));
     assert_true(is_over_at(1100, 5000));
@@ -81,7 +81,7 @@ CASE(test_ack_timeout_expires_if_the_halfway_check_was_missed)
     assert_true(is_over_at(5000, 5000));
 }
 
-CASE(test_restarted_ack_timeout_ignores_progress_seen_before_the_restart)
+CASE(test_restarting_the_ack_timeout_forgets_earlier_transfer_progress)
 {
     assert_false(is_over_at(600, 5000));
     postbag__ack_timeout_restart(&p, 700);
@@ -109,7 +109,7 @@ CASE(test_message_times_out_if_the_broker_answers_only_later_messages)
     assert_true(is_overtaken_at(2100, 1, 50));
 }
 
-CASE(test_message_that_was_only_just_overtaken_does_not_time_out)
+CASE(test_message_overtaken_for_less_than_the_ack_timeout_does_not_time_out)
 {
     postbag__overtaking_restart(&o, 100, WAIT);
     assert_false(is_overtaken_at(1100, 1, 9));

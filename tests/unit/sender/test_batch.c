@@ -136,7 +136,7 @@ CASE(test_raw_messages_are_batched_only_with_the_same_content_type)
  * a batch. So the relay wraps such a payload in a batch of one message. On MQTT 5
  * and on a topic in raw_topics, that mistake is impossible, so the payload is sent
  * unchanged. */
-CASE(test_a_payload_that_looks_like_a_batch_is_wrapped)
+CASE(test_a_payload_that_looks_like_a_batch_is_sent_inside_a_real_batch)
 {
     b->r.options.envelope = "raw";
     b->r.options.raw_topics = "bare";

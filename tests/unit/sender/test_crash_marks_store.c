@@ -80,7 +80,7 @@ static int64_t stored_crashes(const struct dest *d, int64_t seq)
     return row.crashes;
 }
 
-CASE(test_saved_crash_count_of_a_lane_is_loaded)
+CASE(test_crash_count_of_a_lane_is_loaded_as_it_was_saved)
 {
     s->lanes[2].acked = 3;
     s->lanes[2].begun = 8;
@@ -104,7 +104,7 @@ CASE(test_crash_count_of_a_settled_row_is_ignored)
     assert_int_equal(s->trial.marks[2].crashes, 0);
 }
 
-CASE(test_suspects_are_ignored_when_the_crash_count_of_held_rows_is_loaded)
+CASE(test_loaded_crash_count_of_held_rows_excludes_suspects)
 {
     load(s);
     assert_int_equal(s->trial.marks[MARK_HELD].upto, 6);
@@ -136,7 +136,7 @@ CASE(test_only_changed_crash_counts_are_written)
     assert_string_equal(held(s, 4), "3|NULL||e");
 }
 
-CASE(test_clearing_resets_all_crash_counts_except_those_of_suspects)
+CASE(test_clearing_the_crash_marks_keeps_only_the_crash_counts_of_suspects)
 {
     sql_run(s->t.app, "UPDATE outbox_cursor SET acked = 7, sent_hi = 135"
                       " WHERE lane = 1");

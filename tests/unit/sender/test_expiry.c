@@ -284,7 +284,7 @@ CASE(test_offline_relay_keeps_a_row_until_its_ttl_has_passed)
 
 /* The row "c" expires before the relay's next poll finds it.  The relay must not
  * loop busily in the meantime. */
-CASE(test_expired_row_that_is_not_yet_read_causes_no_busy_loop)
+CASE(test_row_that_expires_before_the_relay_reads_it_causes_no_busy_loop)
 {
     struct relay *r;
 
@@ -352,7 +352,7 @@ CASE(test_row_dropped_as_expired_is_not_dropped_again_by_coalescing)
 /* The relay has read the row "old" into memory.  Before it expires, a writer
  * replaces it by coalescing, and counts that drop.  The relay must not count the
  * row a second time, as expired. */
-CASE(test_row_replaced_before_its_expiry_is_counted_once)
+CASE(test_row_dropped_by_coalescing_is_not_counted_again_when_it_expires)
 {
     struct relay *r;
 

@@ -96,7 +96,7 @@ CASE(test_standby_takes_over_at_once_after_a_clean_stop)
     relay_close(&other);
 }
 
-CASE(test_stopped_engine_retakes_the_lease_and_sends_when_it_runs_again)
+CASE(test_restarted_engine_takes_the_lease_again_and_sends)
 {
     struct relay *r = bench_up(b);
 
@@ -201,7 +201,7 @@ CASE(test_power_cut_after_a_disconnect_is_not_counted_as_a_crash)
     }
 }
 
-CASE(test_disconnect_lowers_the_crash_count_once_the_database_is_unlocked)
+CASE(test_crash_count_is_lowered_after_a_disconnect_despite_a_database_lock)
 {
     struct relay *r = &b->r;
 
@@ -298,7 +298,7 @@ CASE(test_rows_are_still_sent_one_at_a_time_after_another_crash)
     assert_string_equal(stored_crash_mark(b, 0), "4|4");
 }
 
-CASE(test_relay_stops_sending_rows_singly_after_a_window_of_pubacks)
+CASE(test_relay_stops_sending_one_row_at_a_time_after_enough_pubacks)
 {
     struct relay *r = &b->r;
 

@@ -218,7 +218,7 @@ static const char *sources_on_wire(void)
         " (SELECT DISTINCT topic || source AS x FROM wire ORDER BY 1)");
 }
 
-CASE(test_unconfirmed_messages_keep_their_source)
+CASE(test_unconfirmed_messages_keep_their_source_if_the_source_option_changes)
 {
     consumer.is_unresponsive = 1;
     consumer.loses = "b1";
@@ -249,7 +249,7 @@ CASE(test_a_message_in_flight_keeps_its_source)
     assert_int_equal(status(&b->r).unconfirmed, 0);
 }
 
-CASE(test_a_message_that_was_never_sent_gets_the_new_source)
+CASE(test_changed_source_option_applies_to_a_message_that_was_never_sent)
 {
     b->r.out->auto_up = 0;
     relay_put(&b->r, "a", 1);
