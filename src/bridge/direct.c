@@ -89,9 +89,9 @@ int direct_send(struct direct *d, struct postbag_transport *t, unsigned window)
         lock_take(&d->lock);
         if (err != POSTBAG_OK)
             direct_settled(d, DIRECT_TOKEN + i);
-        /* EINVAL tells the caller that a message was lost.  Do not report it for a
-         * retained message, which in this queue is only a report of the link's
-         * state. */
+        /* Returning EINVAL tells the caller that a forwarded message was lost.  A
+         * retained message in this queue is not a forwarded one: it only reports
+         * the link's state.  So drop it without an error. */
         if (err == POSTBAG_EINVAL && f->retain)
             err = POSTBAG_OK;
         if (err == POSTBAG_OK || err == POSTBAG_EINVAL)

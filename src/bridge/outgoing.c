@@ -200,7 +200,7 @@ static int queue(struct bridge_context *ctx, const struct crossing *c,
 
 /* Returns 1 if a retained value that came from the remote broker may be sent back,
  * to restore it there.  That is allowed only if both conditions hold:
- * - The local broker has repeated the value after a SUBSCRIBE.
+ * - The local broker has sent us the value in answer to a SUBSCRIBE.
  * - The value would return to the remote topic that it came from. */
 static int may_restore(struct bridge_context *ctx, const struct crossing *c,
     const struct retained_facts *facts)
@@ -213,9 +213,9 @@ static int may_restore(struct bridge_context *ctx, const struct crossing *c,
            mapping_equals(&back, c->topic[LOCAL]);
 }
 
-/* Call this when the local broker has gone back to an older retained value.  Its
- * other values may be old too, so all retained values are fetched from the remote
- * broker and compared again. */
+/* Has all retained values fetched again from the remote broker, to compare them
+ * with the local ones.  Call this when the local broker has gone back to an older
+ * value on one topic, because its other values may then be old too. */
 static int resend(struct bridge_context *ctx, const struct crossing *c)
 {
     int result = records_forget_crossings(ctx, NULL);
@@ -243,9 +243,11 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
     if (action < 0)
         return action;
     /* We published this message at the local broker ourselves, so do not send it
-     * back to the remote broker.  If it is a retained value that another [forward]
-     * section published, this section has yet to learn of it.  So record that the
-     * local broker has the value. */
+     * back to the remote broker.
+     *
+     * A retained value may have been published by another [forward] section.  This
+     * section then has no record of the value yet.  So record that the local broker
+     * has it. */
     if (facts.is_own && !may_restore(ctx, c, &facts))
         return f->retain && routes_count(&ctx->routes, c->route, REMOTE,
                                 RULE_REACHES, f->topic) == 0

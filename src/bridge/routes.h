@@ -17,8 +17,9 @@ struct route_options {
     /* The state topic at each of the two brokers, indexed by LOCAL and REMOTE.
      * NULL if that broker has none. */
     char *state_topic[2];
-    /* Set if the first rule comes from the options `filter` and `prefix`.  A topic
-     * that begins with that prefix twice has then been through a loop. */
+    /* Set if the first rule comes from the options `filter` and `prefix`.  This
+     * enables a check for loops.  Forwarding adds the prefix once, so a topic that
+     * begins with it twice has been through a loop. */
     int has_prefix;
     /* Keep a session at the remote broker even if no rule subscribes there.  The
      * session serves as a test: if the broker loses it, the broker has probably
@@ -56,18 +57,18 @@ enum match routes_map(const struct routes *all, const struct route *r,
 int routes_take(const struct routes *all, const struct route *r, enum side from,
     const char *topic);
 
-/* The tests for routes_count.  That function counts the rules that forward from the
- * side `from` and pass the given test.  It checks the rules of the route `r`, or of
- * all routes if `r` is NULL. */
+/* A condition that selects which rules routes_count counts.  That function
+ * considers only rules that forward from the side `from`.  It searches the route
+ * `r`, or all routes if `r` is NULL. */
 enum rule_test {
     RULE_ANY,
     RULE_DROPS, /* the rule has QoS 0, and drop_qos0 is set */
-    /* The rule matches the topic `text`.  Consecutive rules with equal filters
-     * count once. */
+    /* The rule's filter matches the topic `text`.  If consecutive matching rules
+     * have the same filter, only the first is counted. */
     RULE_MATCHES,
     RULE_EQUALS, /* the rule's filter is `text` */
-    /* The rule's filter overlaps `text`, and drop_qos0 does not apply to the
-     * rule. */
+    /* The rule's filter overlaps the filter `text`, and the rule stores its
+     * messages.  Every rule stores them, except those that RULE_DROPS selects. */
     RULE_STORES,
     RULE_REACHES /* the rule's filter at the other broker overlaps `text` */
 };

@@ -128,8 +128,8 @@ static void observe(void *arg, enum link_phase phase)
             l->error_code == POSTBAG_EREFUSED ? l->lost.reason : 0);
 }
 
-/* Steps the link, and logs its failures with a rate limit.  The link's own log
- * is off, since it would log an attempt every second. */
+/* Runs one step of the link, and logs a failure at a limited rate.  The link's own
+ * logging is switched off, because it would log a failed connect every second. */
 static void step_link(struct site *s, int64_t now_us)
 {
     struct link *l = &s->link;

@@ -79,10 +79,10 @@ static void observe(void *arg, enum link_phase phase)
 
     if (phase == LINK_OPENING)
         set_options(u, &c->link.options);
-    /* The rules need a broker session now, but did not when this connection was
-     * opened: a reload has changed them.  So this connection may have no session,
-     * and none must be recorded for it in the database.  Setting `prepared` makes
-     * the endpoint skip that recording. */
+    /* Here a reload has changed the rules since this connection was opened.  The
+     * new rules need a broker session, but the connection may have none.  So the
+     * endpoint must not record a session in the database.  Setting `prepared` makes
+     * it skip that step. */
     else if (!u->current.has_session && read_needs(u, NULL).has_session)
         u->endpoint.prepared = c->link.generation;
     /* Defer PUBACKs only if the connection receives no commands, because a command
@@ -92,9 +92,9 @@ static void observe(void *arg, enum link_phase phase)
             &u->endpoint, phase, u->current.has_way_in && c->receive == NULL);
     if (phase == LINK_OPENED && u->state_topic[0] != '\0')
         (void)endpoint_send_state(&u->endpoint, u->state_topic, 1);
-    /* On a connection without commands, mark the link as already subscribed.
-     * Otherwise it would log the SUBACKs of the forwarding rules as subscriptions
-     * to commands. */
+    /* If this connection receives no commands, mark the link as already subscribed.
+     * Otherwise the link would take the SUBACKs for the forwarding rules to be
+     * about commands, and would log them as such. */
     c->link.is_subscribed |= u->current.has_session && c->receive == NULL;
     ctx->remote.is_up = phase == LINK_OPENED;
     ctx->remote.is_refetching &= phase != LINK_OPENED;

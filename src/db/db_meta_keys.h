@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The keys of the table outbox_meta that src/db uses.  The other keys are in
- * schema/meta_keys.h, which also explains the form of the comments. */
+/* The keys of the table outbox_meta that src/db uses.  See schema/meta_keys.h for
+ * the other keys, and for the rules that apply to all keys. */
 #ifndef POSTBAG_SRC_DB_DB_META_KEYS_H
 #define POSTBAG_SRC_DB_DB_META_KEYS_H
 

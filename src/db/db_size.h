@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* The size of stored values, without loading them. */
+/* Helps to avoid loading a very large text or blob into memory. */
 #ifndef POSTBAG_SRC_DB_SIZE_H
 #define POSTBAG_SRC_DB_SIZE_H
 
 #include "db/db.h"
 
-/* From now on a statement fails with ETOOBIG instead of loading a larger value.
- * Returns the previous limit. */
+/* Limits the size of a text or blob on this connection to `bytes`.  A statement
+ * that would load a larger value fails with ETOOBIG.  Returns the previous
+ * limit. */
 int postbag__db_limit_values(struct db *db, int bytes);
 
 /*

@@ -18,8 +18,9 @@ static sqlite3_stmt *cache_remove(struct db_cache *c, unsigned at)
     return handle;
 }
 
-/* Searches the cache by the address of the SQL text first, for speed.  The text is
- * compared too, because a buffer at that address may now hold other SQL. */
+/* Takes a compiled statement from the cache, or compiles a new one.  For speed, the
+ * search compares the address of `sql` first.  It then compares the text too,
+ * because a buffer at that address may now hold other SQL. */
 int postbag__stmt_open(struct db *db, struct stmt *out, const char *sql)
 {
     struct db_cache *c = &db->cache;
@@ -43,7 +44,8 @@ void postbag__finish(struct stmt *s)
 
     if (s->handle == NULL)
         return;
-    /* The reset repeats the last step's error, which is already recorded. */
+    /* Ignore the result of sqlite3_reset.  It only repeats the error of the last
+     * sqlite3_step, and that error is already recorded. */
     (void)sqlite3_reset(s->handle);
     if (s->has_bindings)
         (void)sqlite3_clear_bindings(s->handle);

@@ -88,8 +88,9 @@ void postbag__rollback(struct db *db)
         (void)sqlite3_step(db->rollback);
         (void)sqlite3_reset(db->rollback);
     }
-    /* Fall back to plain SQL.  Avoid postbag__exec, which could overwrite the error
-     * in db->fault. */
+    /* If the precompiled ROLLBACK is missing or has failed, run a new one.  Do not
+     * use postbag__exec for that, because it could overwrite the error in
+     * db->fault. */
     if (postbag__in_transaction(db))
         (void)sqlite3_exec(db->handle, "ROLLBACK", NULL, NULL, NULL);
     /* If we lost the write lock, another process may have committed during this

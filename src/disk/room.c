@@ -75,9 +75,10 @@ int64_t postbag__room_last_spare(const struct room *r)
                      r->databases;
 }
 
-/* Measures the database's files, and adds the reserve for urgent messages to
- * bulk_floor.  The reserve grows with the stored data.  It is 0 for a nearly
- * empty database, so it cannot block the first puts. */
+/* Measures the database's files.  Also raises bulk_floor, the free space that bulk
+ * messages must leave, by the reserve for urgent messages.  The reserve grows with
+ * the stored data.  It is 0 for a nearly empty database, so it cannot block the
+ * first puts. */
 static int measure_files(struct room *r)
 {
     int64_t pages = 0;
@@ -101,13 +102,13 @@ static int measure_files(struct room *r)
 
 /* Sets two limits that let the relay go on working when the disk is full:
  * - growth_bytes limits the database's growth, so that the WAL always has space for
- *   the largest message.  Space that the database has taken is lost to the WAL,
- *   because the database file never gets smaller than its pages.
+ *   the largest message.  The WAL could not get that space back later, because
+ *   deleting rows only frees pages inside the database file.
  * - put_bytes limits what puts may add, so that the relay can still copy the
  *   largest message to outbox_held.
  *
- * On a tiny disk, less is kept free.  The WAL gets at most a third of the space
- * that Postbag can use, and the copy gets at most a fifth. */
+ * On a tiny disk, less is kept free.  At most a third of the space that Postbag can
+ * use is kept for the WAL, and at most a fifth for the copy in outbox_held. */
 static void leave_working_space(struct room *r)
 {
     int64_t hold = r->max_payload +
@@ -125,13 +126,14 @@ static void leave_working_space(struct room *r)
         less(r->free_page_bytes + r->growth_bytes, lesser(hold, all / 5));
 }
 
-/* Returns the room: the free space that messages can use.
+/* Returns the room: the free space that messages can use.  Normally that includes
+ * the free pages inside the database.
  *
- * A copy-on-write file system needs a special rule.  A purge frees only pages
- * inside the database, and such a file system cannot reuse them without new disk
- * space.  If the room were just the free disk space, it would not grow after a
- * purge, and puts would stay refused.  So a margin is subtracted from the free disk
- * space, and the margin shrinks by the size of the free pages. */
+ * A copy-on-write file system needs new disk space even to reuse a free page, so
+ * free pages cannot simply be added there.  But they must count for something, or a
+ * purge would not increase the room, and puts would stay refused.  So the room
+ * there is the free disk space minus a margin, and each free page reduces that
+ * margin. */
 static int64_t room_of(const struct room *r)
 {
     int64_t margin =
@@ -262,9 +264,11 @@ int postbag__room_check(
         (long long)bytes, (long long)r->disk_free_bytes);
 }
 
-/* Frees the unused part of the spare file's share.  That is the share minus what
- * the next checkpoint needs to grow the database file.  If the unused part exceeds
- * MARGIN_BYTES, one call frees only half of it. */
+/* Shrinks the spare file to free disk space.  Returns 1 if the file got smaller.
+ *
+ * Only the part r->spare_share may be freed.  Of that part, enough is kept for the
+ * next checkpoint to grow the database file.  If the rest exceeds MARGIN_BYTES, one
+ * call frees only half of the rest. */
 int postbag__room_shrink_spare(struct room *r)
 {
     int64_t unused = r->spare_share + lesser(r->ahead_bytes, 0);

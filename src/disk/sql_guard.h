@@ -8,28 +8,32 @@
  * measures it, and stores an *allowance* in outbox_meta: the bytes that may still
  * be inserted.  Storing a new allowance is called a renewal.
  *
- * Each inserted row is charged an upper estimate of the space that it takes.  While
- * space is short, the trigger admits a new row only if
+ * Each inserted row uses up part of the allowance.  That part, the row's *charge*,
+ * is an upper estimate of the space that the row takes.  While space is short, the
+ * trigger admits a new row only if
  *
  *     its payload size + all charges since the last renewal <= allowance
  *
- * Rows from postbag_put are charged too, for their topic and payload, but the
- * trigger never refuses them.
+ * The trigger never refuses a row from postbag_put.  Such a row is still charged
+ * for its topic and payload.
  *
- * If the allowance were too large, the WAL would take rows that no checkpoint can
- * store.  If it were too small, inserts that fit would be refused.  So a renewal
- * holds the write lock while it measures the disk, and ensures that
+ * The allowance must be accurate.  If it were too large, rows would be committed to
+ * the WAL, and no checkpoint would have space to copy them into the database file.
+ * If it were too small, inserts that fit would be refused.  So a renewal holds the
+ * write lock while it measures the disk, and ensures that
  *
  *     allowance <= sure_bytes - margin       (see struct disk_space)
  *
- * The margin is 16 KiB or four pages, whichever is more.  It leaves space for the
- * last row's overhead and for other tables.  Urgent rows may use 8 KiB of it.
+ * The margin is 16 KiB or four pages, whichever is more.  It leaves space for other
+ * tables, and for the last admitted row, of which only the payload was checked.
+ * Urgent rows may use 8 KiB of the margin.
  *
  * The housekeeper renews the allowance when half of it is used, or sooner.  It also
- * lowers the allowance when the room shrinks.  Each change needs the write lock and
- * a commit, so the allowance can be out of date until those succeed.  If the relay
- * crashes, the trigger stays unchanged until a relay runs again, even if space is
- * freed.
+ * lowers the allowance when the room shrinks.  The allowance can be out of date in
+ * two cases:
+ * - The housekeeper has not yet got the write lock, or its commit has failed.
+ * - The relay has crashed.  The old allowance then applies until a relay runs
+ *   again, even if space is freed.
  *
  * Tests: unit_test_small_disk, unit_test_disk_space, unit_test_disk_budget.
  */

@@ -29,10 +29,12 @@ void postbag__outbound_close(struct outbound *o)
     postbag__result_queue_free(&o->results);
 }
 
-/* Records the queued send results, and returns the first error.  If the database
- * cannot record a result now, that result and all later ones wait for the next
- * step.  Dropping the result instead would make the relay send the message again
- * and again.  Results wait only while the connection lasts (has_ended is 0). */
+/* Records the queued send results, and returns the first error.
+ *
+ * If the database cannot record a result now, that result and all later ones wait
+ * for the next step.  If the result were dropped instead, the relay would send its
+ * message again and again.  Once the connection has ended (has_ended is set),
+ * results no longer wait. */
 static int record_results(struct outbound *o, int64_t now_us, int has_ended)
 {
     int first = POSTBAG_OK;
@@ -82,9 +84,12 @@ static int end_connection(
 
     o->is_up = 0;
     if (o->health.cut == l->generation)
-        end = SUSPICION_NO_ROWS; /* the health message may be the cause */
+        /* Blame no row if the health message may have caused the disconnect. */
+        end = SUSPICION_NO_ROWS;
     if (l->suback_us != 0 || o->connection->refused_generation == l->generation)
-        end = SUSPICION_NO_ROWS; /* a SUBSCRIBE or a command may be the cause */
+        /* Blame no row if a SUBSCRIBE was unanswered, or if we refused an incoming
+         * message.  Either may have caused the disconnect. */
+        end = SUSPICION_NO_ROWS;
     if (end == SUSPICION_BLAME && in_flight > 0)
         postbag__log(o->ctx->log, POSTBAG_LOG_WARNING, l->error_code,
             "the reason may be one of the %lu messages in flight",
@@ -130,7 +135,8 @@ int postbag__outbound_poll(struct outbound *o, int64_t now_us)
         change = postbag__link_step(l, now_us);
         end = classify_disconnect(l->verdict);
     }
-    /* a planned disconnect waits a while for outstanding PUBACKs */
+    /* Carry out a planned disconnect once all PUBACKs have arrived, or once the
+     * wait for them has timed out. */
     if (l->is_leaving && (sender.in_flight == 0 || now_us >= l->next_us)) {
         postbag__link_leave(l, now_us);
         end = SUSPICION_NO_ROWS;
@@ -184,9 +190,9 @@ int postbag__outbound_send(
     postbag__device_name_step(&o->name, o->ctx, &o->connection->link);
     postbag__health_step(&o->health, now_us, stall_reason);
     err = postbag__sender_step(o->sender, now_us);
-    /* Check whether this step has sent a request for receipts, other than the very
-     * first.  If so, retry our subscription to the answers, in case the broker has
-     * refused it. */
+    /* The broker may have refused our subscription to the receipt topic.  So retry
+     * that subscription whenever we send a request for receipts, except for the
+     * very first request. */
     if (questions > 0 &&
         postbag__sender_status(o->sender).questions > questions)
         postbag__connection_listen_again(o->connection);
@@ -208,11 +214,12 @@ int64_t postbag__outbound_deadline(
     return earlier(at, postbag__sender_deadline(o->sender, now_us));
 }
 
-/* Returns whether the broker refuses anything that involves a topic: a message, the
- * health message, or a topic filter.  Two more signs count as such a refusal:
- * - A refused login, because some brokers refuse it if the will's topic is
+/* Returns 1 if the broker seems to forbid one of our topics.  The direct signs are
+ * a refused message, health message or topic filter.  There are two indirect signs:
+ * - The login was refused.  Some brokers refuse it if the will's topic is
  *   forbidden.
- * - A missing receipt with MQTT 3.1.1, which cannot report a refused message. */
+ * - A receipt is missing, and we use MQTT 3.1.1.  With that version, a broker
+ *   cannot report that it has refused a message. */
 static int is_refused(const struct outbound *o,
     const struct sender_status *sender, const struct live_facts *facts)
 {

@@ -10,8 +10,8 @@
 int postbag__inbox_accept(
     struct db *db, const struct inbox_arrival *a, enum inbox_accepted *out)
 {
-    /* Stays 0 if the id is already stored with different content, because the
-     * statement then returns no row. */
+    /* How often this command has arrived.  It stays 0 if the id is already stored
+     * with different content, because the INSERT then returns no row. */
     int64_t seen = 0;
     int err = SQL_RUN(db,
         "INSERT INTO main.inbox(consumer, source, id, content_hash, state,"
@@ -38,10 +38,11 @@ int postbag__inbox_accept(
     return err;
 }
 
-/* Call this if a command's id is known but its content hash differs.  It sets
- * *is_same if this is still the same command.  The same command can have another
- * hash for two reasons: an earlier release computed the stored hash in another way,
- * or the request number in the topic has changed. */
+/* Compares a command with the stored command that has the same id but another
+ * content hash.  Sets *is_same if they are the same command after all.  That can
+ * happen in two cases:
+ * - An earlier release computed the stored hash in another way.
+ * - The topic contains a request number, and only that number has changed. */
 static int compare_with_stored(struct db *db, const struct inbox_arrival *a,
     const struct identifier *identifier, int *is_same)
 {

@@ -106,9 +106,10 @@ static int abandon(struct handling *h, int err)
     return err;
 }
 
-/* Commits, unless err is an error or the commit would leave too little disk space
- * to drain the outbox.  Even a small update needs this check, because it writes a
- * second copy of the whole row. */
+/* Ends the transaction.  It rolls back if `err` is an error, or if a commit would
+ * leave too little disk space to drain the outbox.  Otherwise it commits.  Even a
+ * small update can need much space, because SQLite writes a second copy of the
+ * whole row. */
 static int end(struct handling *h, int err)
 {
     if (err == POSTBAG_OK && !h->may_use_reserve)
@@ -377,19 +378,21 @@ static int handle(struct handling *h, const struct consumer *consumer,
     if (err != POSTBAG_OK)
         return abandon(h, err);
     assert(h->holds_gate);
-    /* A damaged row is dead-lettered without a handler. */
+    /* The caller has already dead-lettered any damaged row. */
     assert(row->damage.text[0] == '\0');
     hook(h, "handle.begun");
     o = call_handler(h, consumer, row);
-    /* This invalidates the command's strings, except the consumer's name. */
+    /* Finishing the SELECT invalidates the strings in row->command.  Only the
+     * consumer's name stays valid. */
     postbag__finish(&h->selected);
     if (postbag__reset_all(&h->db) > 0)
         postbag__log(&h->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the handler of consumer %s left a statement open: reset",
             row->command.consumer);
-    /* The `slow` function has already had its effect outside the database, and must
-     * not run again.  Return the error, so that the caller keeps that function's
-     * result and repeats only the handler. */
+    /* In this case the handler has failed through no fault of its own, after `slow`
+     * had an effect outside the database.  `slow` must not run again.  So return
+     * the error: the caller then keeps the result of `slow`, and retries only the
+     * handler. */
     if (o.is_uncounted && row->has_acted)
         return abandon(h, postbag__pass(&h->db.fault, &o.why));
     if (o.is == POSTBAG_DONE) {
@@ -489,7 +492,8 @@ static int handle_slow(
     if (!consumer->has_outside_effect)
         return record_slow(h, consumer, row, &o);
     row->has_acted = 1;
-    h->open_attempt = 0; /* the attempt stays counted, whatever follows */
+    /* `slow` has run, so undo_open_attempt must not take this attempt back. */
+    h->open_attempt = 0;
     h->unrecorded = (struct unrecorded){consumer, *row, o};
     return record_outside_effect(h);
 }
@@ -497,22 +501,23 @@ static int handle_slow(
 /* ---- commands that crash the process ----------------------------------- */
 
 /*
- * Counts the attempt on disk before the handler runs, because a crash would
- * otherwise leave no record of it.  The attempt is stored as if it had failed.  So
- * after a crash, other commands go first, and max_attempts limits the number of
- * crashes.  The row is then read again in a new transaction.
+ * Records an attempt on disk before the handler runs, so that the attempt counts
+ * even if the handler crashes the process.  The attempt is stored as a failed one.
+ * So after a crash, other commands go first, and max_attempts limits the number of
+ * crashes.
  *
- * Returns 1 if the handler may run, 0 if another process has finished the row
+ * The function commits, begins a new transaction, and reads the row again.  It
+ * returns 1 if the handler may run, 0 if another process has finished the command
  * meanwhile, or an error.
  *
- * Counting costs a sync.  To save it, a command's first attempt is not counted in
- * advance if is_proven is set.  is_proven means that this process has already run
- * the handler on some new command without a crash.  It is never set for a consumer
- * that has outside effects or its own max_attempts.
+ * That commit costs a sync.  It is therefore skipped for a command's first attempt
+ * if is_proven is set.  is_proven means that this process has already run the
+ * handler on a new command without a crash.  It is never set for a consumer that
+ * has outside effects or its own max_attempts.
  *
- * A command that crashes in an uncounted attempt is still caught.  Each new process
- * starts with is_proven clear, so it counts its attempt on the oldest untried
- * command.  Sooner or later, that is the command that crashed.
+ * If such an unrecorded attempt crashes, the command is caught later.  Each new
+ * process starts with is_proven clear, so it records its attempt on the oldest
+ * untried command.  Sooner or later, that is the command that caused the crash.
  */
 static int count_attempt_first(
     struct handling *h, struct inbox_row *row, int is_proven)
@@ -543,8 +548,8 @@ static int count_attempt_first(
                              : err;
 }
 
-/* Takes back an attempt that was counted in advance, if a storage error has
- * prevented its result from being recorded. */
+/* Takes back the attempt that count_attempt_first has recorded.  This is needed if
+ * a storage error has kept the attempt's result from being stored. */
 static int undo_open_attempt(struct handling *h)
 {
     struct inbox_now at;
@@ -594,9 +599,9 @@ static int is_refused(const struct handling *h, const struct inbox_row *row,
     return 1;
 }
 
-/* Finds out whether this command is an echo, that is, a message that one of our own
- * handlers has put.  Sets h->echo.  Echoes may be intended, so the warning is
- * logged only once. */
+/* Sets h->echo, which tells whether this command is an echo.  An echo is a message
+ * that one of our own handlers has put, and that has come back as a command.  Only
+ * the first echo causes a warning, because echoes may be intended. */
 static int trace_echo(struct handling *h, const struct inbox_row *row)
 {
     char topic[128];
@@ -698,8 +703,9 @@ int postbag__handling_run(struct handling *h, const struct consumer *consumer,
     return end_turn(h, err);
 }
 
-/* The release is committed without a sync.  If a power cut undoes the commit, the
- * deferred command is still overdue, and is simply released again. */
+/* Lets a deferred command run if it has waited too long for a missing version.
+ * This change is committed without a sync.  If a power cut undoes it, the command
+ * is still overdue, so the change is simply made again. */
 int postbag__handling_release_overdue(
     struct handling *h, const struct consumer *consumer)
 {

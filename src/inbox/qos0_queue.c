@@ -13,12 +13,14 @@ enum {
     RETRY_WAIT_MS = 10,
     RETRY_BUSY_US = 100 * 1000,
     RETRY_FAILING_US = 1000 * 1000,
-    /* How long the transport waits for the queue's lock.  The engine holds that
-       lock for only one commit, so only a disk that hangs uses up this time. */
+    /* How long the transport's thread waits for the queue's lock.  The engine holds
+     * that lock for only one commit, so this wait times out only if the disk
+     * hangs. */
     GATE_US = 60 * 1000 * 1000
 };
 
-/* One allocation: the properties are followed by the bytes of all fields. */
+/* A queued QoS 0 command.  The strings and the payload of `frame` are stored after
+ * `properties`, in the same allocation. */
 struct qos0_entry {
     struct qos0_entry *next;
     size_t bytes;
@@ -148,7 +150,8 @@ static int is_permanent(int err)
     return err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG;
 }
 
-/* Returns OK if the first entry has left the queue, whether stored or lost. */
+/* Tries to store the oldest queued command in the inbox.  Returns OK if the command
+ * has left the queue, because it was either stored or dropped. */
 static int store_first(
     struct qos0_queue *q, struct receiver *r, uint32_t wait_ms)
 {

@@ -39,12 +39,13 @@
 #include "inbox/retained.h"
 #include "inbox/versions/versions.h"
 
-/* The results of one frame.  They are counted and logged after its commit. */
+/* Collects what happened while one frame was stored.  After the commit, these
+ * results are added to the receiver's counters and logged. */
 struct tally {
     uint32_t accepted;
     uint32_t duplicates;
-    /* Duplicates that were recognized by an id in their JSON payload.  They may
-     * cause a warning. */
+    /* The number of duplicates whose id came from their JSON payload.  It is used
+     * to warn that a sender may have reused an id by mistake. */
     uint32_t json_repeats;
     uint32_t conflicts;
     uint32_t dead;
@@ -85,8 +86,8 @@ struct receiver {
     atomic_uint accepted;
     atomic_uint duplicates;
     atomic_uint conflicts;
-    /* For the log line about commands that reuse an id with different content: the
-     * part of the message in which the last such id was found. */
+    /* Where in its message the id of the latest conflict was found, for the log.  A
+     * conflict is a command that has a known id but different content. */
     _Atomic(const char *) conflict_place;
     atomic_uint dead;
     atomic_uint nacks;
@@ -251,7 +252,8 @@ static int store_for(
     int err = POSTBAG_OK;
 
     a.consumer = who->name;
-    /* The message names the next AWS job, so other stored jobs are obsolete. */
+    /* This kind of message from AWS says which job is next.  Any other job in the
+     * inbox is then obsolete, so withdraw it. */
     if (d->rule->names_next) {
         int count = postbag__jobs_withdraw_others(&r->db, &a, identity->found);
 
@@ -269,10 +271,9 @@ static int store_for(
         if (found != 0)
             return found < 0 ? found : POSTBAG_OK;
     }
-    /* Check whether this retained command was received before, and record that it
-     * has been received now.  Skip this for a command that will be stored as dead.
-     * It can then still be handled if it arrives again after the options have
-     * changed. */
+    /* Record this retained command, and find out whether it was received before.  A
+     * command that will be stored as dead is not recorded.  That gives it another
+     * chance if it arrives again after the options have changed. */
     if (a.is_retained && a.dead == NULL)
         err = postbag__retained_note(
             &r->db, r->config.port, who->name, d->frame, identity, &is_known);
@@ -286,8 +287,8 @@ static int store_for(
                : err;
 }
 
-/* Our own health message and last will are not commands, except for a consumer
- * that subscribes to exactly that topic. */
+/* Returns 1 if this is the topic of our own health message and last will.  A
+ * consumer gets such a message only if its filter is exactly this topic. */
 static int is_own_health(const struct receiver *r, const char *topic)
 {
     return r->config.health_topic != NULL &&

@@ -36,12 +36,13 @@ struct detach {
     /* The earliest time to check again whether a slow destination fills the
        outbox. */
     int64_t lag_us;
-    int is_lag_due; /* such a check is due at lag_us */
-    /* The detach in progress, which can take several steps.  It moves the
-       cursors of destination `other` to `upto`. */
+    int is_lag_due; /* set if that check is to run at lag_us */
+    /* Set while a detach is in progress, which can take several steps.  The detach
+     * moves the cursors of the destination `other` to the seqs in `upto`. */
     int is_running;
-    /* Set if the detach serves overflow = drop_oldest.  It then ends as soon as it
-     * has dropped the numbers of rows and bytes that `lag` asks for. */
+    /* Set if this is a partial detach, which makes room under overflow =
+     * drop_oldest.  It ends as soon as it has dropped as many rows and bytes as
+     * `lag` asks for. */
     int is_partial;
     int64_t upto[POSTBAG__LANES];
     int64_t rows, bytes; /* dropped so far */

@@ -54,8 +54,8 @@ static int count_settled(struct purger *p)
     return POSTBAG_OK;
 }
 
-/* Returns 1 if enough rows are settled to start a purge.  The purge is started by
- * this amount and not by idle time, because a busy device is never idle. */
+/* Returns 1 if enough rows are settled to start a purge.  The purge does not wait
+ * for an idle moment, because a busy device may never have one. */
 static int has_enough_settled(const struct purger *p)
 {
     const struct room *room = &p->space->room;
@@ -94,9 +94,11 @@ static void plan_next(struct purger *p, int64_t now_us)
 
 /* ---- one step ---- */
 
-/* Purges one batch in a transaction.  It waits for the write lock only if the purge
- * is far behind and a writer has just committed.  Without that wait, a writer that
- * never pauses would lock the purge out, and the log would keep growing. */
+/* Purges one batch of rows in a transaction.
+ *
+ * Normally it gives up at once if the write lock is taken.  But a writer that never
+ * pauses would then lock the purge out, and the log would keep growing.  So it
+ * waits for the lock if the purge is far behind and a writer has just committed. */
 static int commit_step(struct purger *p, int64_t now_us, struct purge *next)
 {
     struct moment now = postbag__moment_now(p->shared->port, p->boot);
@@ -110,9 +112,9 @@ static int commit_step(struct purger *p, int64_t now_us, struct purge *next)
         p->db, p->shared, postbag__purge(p->db, next, &now));
 }
 
-/* Runs one step of the purge.  Normally the options keep_s and keep_rows protect
- * some settled rows.  If the disk is nearly full and no other row can be deleted,
- * those rows are deleted too. */
+/* Runs one step of the purge.  The options keep_s and keep_rows protect some
+ * settled rows.  The step ignores these options if the disk is nearly full and only
+ * protected rows are left to delete. */
 static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
 {
     struct purge next = p->purge;

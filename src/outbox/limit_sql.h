@@ -72,10 +72,12 @@
 /* The highest bulk seq that a relay has reserved for sending. */
 #define RESERVED "(SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0)"
 
-/* SQL: the bytes that a put must free.  This is the size of the new message, but at
- * most the limit.  Without that cap, a message larger than the limit could never
- * free enough.  The expression "value - max(...)" computes the limit for bulk, as
- * postbag__bulk_part does. */
+/* SQL for the number of bytes that a put must free.  This is the size of the new
+ * message, but at most max_bytes.  Without that cap, the put of a message larger
+ * than max_bytes could never free enough.
+ *
+ * For a bulk message, the cap is an eighth lower.  The expression "value -
+ * max(...)" computes it in the same way as postbag__bulk_part. */
 #define NEEDED_BYTES \
     "min(" POSTBAG__NEW_BYTES ", (SELECT iif(NEW.priority > 0, value," \
     "  value - max(value / 8, value > 1)) FROM outbox_meta" \
@@ -85,10 +87,11 @@
  * SQL that drops the log rows which match the condition `rows`, and records them in
  * outbox_lost.
  *
- * It tries to extend the seq range of the newest entry with the reason 'limit',
- * instead of adding an entry.  That is allowed only if no bulk row after that entry
- * has been reserved for sending.  Every row in the extended range was then dropped,
- * or belongs to another lane or destination.
+ * If possible, it adds no entry to outbox_lost.  Instead it extends the seq range
+ * of the newest entry that has the reason 'limit'.  The extended range must not
+ * include a row that may have been sent.  So the entry is extended only if all
+ * reserved bulk rows come before its end.  Each row in the added part of the range
+ * is then either dropped, or belongs to another lane or destination.
  */
 #define DROP_FOR_LIMIT(rows) \
     DROP_COUNT(rows, "0") \
@@ -179,8 +182,9 @@
     " AND o.key IS NEW.key" \
     " AND (NEW.dest IS NULL OR o.dest IS NEW.dest)) IS NOT 1"
 
-/* These two queries find the last seq that must be dropped to make room.  They
- * need no sort, so SQLite stops at the first result. */
+/* These two queries find the last seq that must be dropped to make room.  They read
+ * the rows in seq order, which needs no sorting.  So SQLite can stop as soon as it
+ * has found that seq. */
 #define CUT_BY_ROWS \
     "(SELECT o.seq FROM outbox o WHERE " MAY_DROP " AND o.seq < NEW.seq" \
     " ORDER BY o.seq LIMIT 1)"

@@ -23,10 +23,12 @@ enum {
     RECEIPT_OPTIONS_CURRENT
 };
 
-/* A query for the value of the option `source` that release 0.3.0 used for
- * destination ?1.  That release does not update the history of sources (sources.h),
- * so the value is read from its stored receipt options.  The query yields no row if
- * ?3 is false, or if a later release stored the options. */
+/* SQL that finds which `source` a relay of release 0.3.0 used for destination ?1.
+ * That release does not record its source in the history of sources (sources.h),
+ * but it does store it with its receipt options.
+ *
+ * The query yields no row if a later release has stored the options.  It also
+ * yields none if ?3 is false, which means that receipts are not in use. */
 #define RECEIPT_OPTIONS_OLD_SOURCE \
     "SELECT json_extract(value, '$.source') FROM outbox_meta" \
     " WHERE ?3 AND key = '" META_RECEIPTS "' || ?1" \
@@ -39,9 +41,9 @@ POSTBAG_CHECK int postbag__receipt_options_read(struct db *db, const char *dest,
 /* Stores the options.  Call it after postbag__receipt_on, in a transaction from
  * postbag__lease_begin.
  *
- * If is_current is 0, a later read returns RECEIPT_OPTIONS_STALE.  Stale options
- * are still stored for the sake of receipt_inherit, with which a relay takes its
- * receipt settings from the database. */
+ * If is_current is 0, a later read returns RECEIPT_OPTIONS_STALE.  Even such
+ * options are worth storing, because a relay with the option receipt_inherit takes
+ * its receipt settings from the database. */
 POSTBAG_CHECK int postbag__receipt_options_write(struct db *db,
     const char *dest, const struct receipt_options *o, int is_current);
 

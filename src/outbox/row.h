@@ -62,9 +62,13 @@ int64_t postbag__row_ttl_left_ms(const struct row *r, const struct moment *now);
 
 /*
  * Returns the milliseconds until the row may be dropped as expired.  This is
- * normally the rest of its TTL.  But a row's timestamps are not trusted if it was
- * put by plain SQL, or in an earlier boot with an unset clock.  The age of such a
- * row is taken to be seen_ms, the time since the relay first saw it.
+ * normally the rest of its TTL.
+ *
+ * In two cases the row's timestamps are not trusted:
+ * - The row was put by plain SQL.
+ * - The row was put in an earlier boot, while the clock was not set.
+ *
+ * The row's age is then taken to be seen_ms, the time since the relay first saw it.
  */
 int64_t postbag__row_over_in_ms(
     const struct row *r, const struct moment *now, int64_t seen_ms);

@@ -30,8 +30,10 @@ static int append(struct sources *s, int64_t seq, const char *source)
     return len < room;
 }
 
-/* Builds the history of sources in `out`, from the stored history in `row` and the
- * current `source`.  Returns 1 if the result differs from the stored history. */
+/* The history of sources lists which value of the option `source` was used for
+ * which seqs.  This function builds the new history in `out`, from the stored
+ * history in `row` and the current `source`.  Returns 1 if the two histories
+ * differ. */
 static int compose(struct sources *out, struct stmt *row, const char *source)
 {
     size_t len = 0;
@@ -46,9 +48,10 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
         last = parse(old, &since);
     else
         len = 0;
-    /* `unlisted` is set if the last relay was release 0.3.0.  That release
-     * ignored the history, and resent all rows with its configured source.  So
-     * that source was used last, whatever the history's newest entry says. */
+    /* If the last relay was release 0.3.0, `unlisted` is the source that it was
+     * configured with.  That release ignored the history, and resent all rows with
+     * this source.  So this source was the last one used, whatever the history
+     * says. */
     if (unlisted[0] != '\0')
         last = unlisted;
     int64_t upto = strcmp(last, source) != 0 && since < sent ? sent : since;
@@ -115,9 +118,9 @@ int postbag__sources_load(
         return result;
     if (postbag__in_transaction(lease->db))
         return store(out, lease);
-    /* Sync the new history to disk before a message is sent with the new
-     * source.  No sync is needed if the newest entry starts at seq 0.  In that
-     * case, no message was ever sent with another source. */
+    /* The new history must be on disk before a message is sent with the new source,
+     * so sync this commit.  The exception is a history whose newest entry starts at
+     * seq 0, because then no message was ever sent with another source. */
     result =
         postbag__lease_begin(lease, out->list[0] == '0' ? DB_NORMAL : DB_FULL);
     if (result != POSTBAG_OK)

@@ -129,8 +129,8 @@ int postbag_begin(struct postbag_writer *w)
         return postbag__fail(&w->db.fault, POSTBAG_ESTATE,
             "a transaction is open on this connection already");
     postbag__fault_set_old(&w->db.fault);
-    /* Release the write mutex.  This writer still holds it if the application
-     * ended the last transaction with plain SQL. */
+    /* Release the gate before taking it.  This writer still holds the gate if the
+     * application ended the last transaction with plain SQL. */
     leave_gate(w);
     err = postbag__gate_enter(w->shared, w->begin_timeout_ms);
     if (err != POSTBAG_OK)
@@ -154,9 +154,10 @@ int postbag_begin(struct postbag_writer *w)
 int postbag__writer_check_transaction(
     struct postbag_writer *w, const char *call)
 {
-    /* Ask the guard (db/guard.h) whether a commit would be lost.  The full check is
-     * needed only until the first put after postbag_begin.  After that put, it is
-     * enough to check that the process has not forked. */
+    /* Check that it is safe to commit on this connection (db/guard.h).  In a
+     * transaction from postbag_begin, the full check is needed only until the first
+     * put.  After that put, it is enough to check that the process has not
+     * forked. */
     int err = w->holds_gate && w->newest != 0
                   ? postbag__guard_check_process(&w->db)
                   : postbag__guard_check(&w->db);
@@ -187,13 +188,13 @@ void postbag__writer_committed(struct postbag_writer *w, int is_full)
     w->newest = 0;
 }
 
-/* Returns 1 if PRAGMA synchronous is at least FULL, so that this commit will be on
- * disk.
+/* Returns 1 if PRAGMA synchronous is at least FULL.  This commit will then be on
+ * disk, so the relay needs no sync of its own before it sends the new rows.
  *
- * Reading the PRAGMA is slow, because SQLite compiles it each time.  So after many
- * results of 0 in a row, the 0 is cached briefly.  An outdated 0 only causes an
- * extra sync in the relay.  A result of 1 is never cached, because the application
- * may lower the setting at any time. */
+ * Reading the PRAGMA is slow, because SQLite compiles it each time.  So if this
+ * function has returned 0 many times in a row, it briefly goes on returning 0
+ * without reading.  At worst, the relay then makes an extra sync.  A result of 1 is
+ * never reused, because the application may lower the setting at any time. */
 static int commits_full(struct postbag_writer *w)
 {
     enum { STEADY_READS = 16, REFRESH_US = 10 * 1000 };

@@ -36,9 +36,9 @@ int postbag__cursor_init(struct cursor *c)
     return err;
 }
 
-/* Corrects entries of outbox_lost whose range of seqs also spans rows that were
- * not dropped.  A relay of release 0.2.0 or earlier moved its cursor past such
- * entries without correcting them. */
+/* Corrects each entry of outbox_lost whose range of seqs wrongly includes rows that
+ * were not dropped.  A relay normally corrects such an entry when its cursor passes
+ * it, but releases up to 0.2.0 did not. */
 static int correct_lost(struct sender_context *ctx, int64_t acked)
 {
     int is_too_wide = postbag__lost_is_too_wide(&ctx->dest, 0, acked);
@@ -89,8 +89,9 @@ int postbag__cursor_begin(struct cursor *c)
 {
     int err;
 
-    /* The last relay may have reserved seqs beyond the end of the log.  It
-     * cannot have begun to send those. */
+    /* Loading has set `begun` from the previous relay's reservation, which may
+     * reach beyond the end of the log.  Rows that do not exist cannot have been
+     * sent, so limit `begun` to the newest seq. */
     for (int i = 0; i < POSTBAG__LANES; i++)
         c->lanes[i].begun = lesser(c->lanes[i].begun, c->newest);
     c->is_offline = 1;
@@ -215,10 +216,11 @@ static int write_lane(struct cursor *c, int lane, int64_t wanted)
     return postbag__outbox_note_ack(&ctx->dest, lane, l->acked, &now);
 }
 
-/* Does the lane's cursor need saving?  It does if the lane has settled rows since
- * the last save.  The bulk cursor also needs saving after it has skipped many
- * urgent rows.  Bulk rows have no index, so each search from the old cursor would
- * have to scan those urgent rows. */
+/* Returns 1 if the lane's cursor needs saving.  There are two cases:
+ * - The lane has settled rows since the last save.
+ * - The bulk cursor has skipped many urgent rows.  Bulk rows have no index, so each
+ *   search that starts at the saved cursor would have to scan those urgent rows
+ *   again. */
 static int has_moved(const struct cursor *c, int lane)
 {
     enum { LONG_RUN = 64 };
@@ -245,7 +247,8 @@ static int write_all(struct cursor *c, int wanted_lane, int64_t wanted)
     return postbag__marks_write(&c->marks, &c->ctx->dest, &retry);
 }
 
-/* Updates the lanes and the marks in RAM, once write_all is committed. */
+/* Updates the lanes and the crash marks in RAM.  Call it after the changes of
+ * write_all are committed. */
 static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
 {
     int was_isolating = c->marks.syncs_cursor;
@@ -512,9 +515,9 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
     struct lane *l = &c->lanes[lane];
     uint32_t limit = l->size - l->count;
     uint32_t rows = 0;
-    /* The scan stops at a row that is for another destination and is not reserved
-     * yet, because a row must be reserved before it is passed.  This is the seq of
-     * that row, or 0. */
+    /* The seq of the row at which the scan has stopped early, or 0.  The scan stops
+     * at a row for another destination if that row is not reserved yet.  Even such
+     * a row must be reserved before the cursor passes it. */
     int64_t unreserved = 0;
     struct scanned row;
     struct scan scan;

@@ -32,10 +32,9 @@ struct held_limit {
     /* Set while new bulk messages must wait.  That begins when the held queue
      * reaches 7/8 of a limit, and ends when it is below 6/8 again. */
     int is_reached;
-    /* Fixed limits apply instead of a share of the disk.  That has one of two
-     * causes: the user has set held_max_rows or held_max_bytes, or the free
-     * space is unknown.  The defaults stand in for the limits that the user has
-     * not set. */
+    /* Set if fixed limits apply instead of a share of the disk.  They apply if the
+     * user has set held_max_rows or held_max_bytes, or if the free space is
+     * unknown.  A limit that the user has not set then has its default value. */
     int is_fixed;
     /* Set if the queue is far from full, so that rows may be moved into it freely.
      * With fixed limits, the queue must be below half of them.  With a share of the
@@ -50,9 +49,10 @@ struct held_limit {
     int64_t measured_rows;
 };
 
-/* Recomputes the limits.  Set `drops_excess` if the caller drops the rows that
- * exceed the held queue's share of the disk.  Without it, a queue that exceeds its
- * share is limited by the defaults of held_max_rows and held_max_bytes. */
+/* Recomputes the limits.  `drops_excess` says whether the caller drops rows when
+ * the held queue exceeds its share of the disk.  If the caller does not, the queue
+ * would keep growing.  So the defaults of held_max_rows and held_max_bytes then
+ * limit a queue that exceeds its share. */
 POSTBAG_CHECK int postbag__held_limit_update(struct held_limit *l,
     struct sender_context *ctx, const struct held_stats *held,
     int drops_excess);

@@ -12,9 +12,9 @@
 #define OLD_PLANS AWAITS_REQUEUE " AND (due_boot IS NOT ?2 OR due_ms > ?3)"
 
 enum {
-    /* An engine step is assumed to take at most this long.  The value is used
-     * to recognize an invalid retry time.  A valid one is at most retry_cap_ms
-     * + STEP_MS after the start of the current step. */
+    /* The longest time that an engine step is assumed to take.  It serves to
+     * recognize an invalid retry time.  A retry time is invalid if it lies more
+     * than retry_cap_ms + STEP_MS after the start of the current step. */
     STEP_MS = 60000,
     POLL_MS = 200,
     REQUEUE_ROWS = 64,
@@ -97,9 +97,9 @@ static void watch_limit(struct held_queue *h)
             "fewer messages are held: new ones are sent again");
 }
 
-/* Reads the newest seq first, and the pause flag afterwards.  In the other
- * order, `postbag pause` and a put could both commit between the two reads.
- * The relay would then see the new row but not the pause, and would send the
+/* This function must read the newest seq before it reads the pause flag.  In the
+ * opposite order, `postbag pause` and then a put could commit between the two
+ * reads.  The relay would see the new row but not the pause, and would send the
  * row. */
 int postbag__held_queue_refresh(struct held_queue *h)
 {
@@ -148,11 +148,11 @@ void postbag__held_queue_invalidate(struct held_queue *h)
     h->is_stale = 1;
 }
 
-/* An unsaved cursor counts as work, because the relay must keep renewing its
- * lease until the cursor is saved.  A standby sees only the saved cursors, so
- * it believes that the messages are still waiting.  If the renewals stopped for
- * lease_ms, the standby would conclude that this relay hangs.  That could
- * happen if ack_delay_ms is longer than lease_ms. */
+/* The relay renews its lease only while it has work, and an unsaved cursor counts
+ * as work.  The reason is that a standby sees only the saved cursors, so to the
+ * standby the messages still seem to wait.  If ack_delay_ms is longer than
+ * lease_ms, the lease could run out before the save.  The standby would then
+ * conclude that this relay hangs. */
 int postbag__held_queue_has_work(const struct held_queue *h)
 {
     return h->stats.live > 0 || h->cursor->unsaved_us != 0 ||
@@ -169,9 +169,9 @@ static int finish(struct held_queue *h, int err)
     return err;
 }
 
-/* Returns how to commit a held row with this error.  The commit is synced if the
- * error marks a suspect, so that the relay still knows the suspect after a power
- * cut. */
+/* Returns the sync level for the commit that holds a row with this error text.  If
+ * the text marks the row as a suspect, the commit is synced, so that this mark
+ * survives a power cut. */
 static enum db_sync sync_for(const char *error)
 {
     return error != NULL && held_error_is_suspect(error) ? DB_FULL : DB_NORMAL;
@@ -191,13 +191,13 @@ static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
 }
 
 /*
- * Rows in flight count against the held queue's limit, because they may be
- * refused and then be held.
+ * Rows in flight count against the held queue's limit, because they may be refused
+ * and then be held.
  *
- * There is one exception to the limit, which keeps a lane from getting stuck.
- * A held row cannot be retried until the cursor has passed it, and the cursor
- * cannot move until the lane's first row is settled.  So that first row is
- * allowed if nothing is in flight and all held rows are waiting for the cursor.
+ * A lane's first row may exceed the limit if nothing is in flight and all held rows
+ * are waiting for the cursor to pass them.  Without this exception, the lane would
+ * be stuck.  The held rows cannot be retried until the cursor moves, and the cursor
+ * cannot move until that first row is settled.
  */
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e)
@@ -242,8 +242,8 @@ int postbag__held_queue_add(struct held_queue *h, int lane, struct entry *e,
 {
     struct sender_context *ctx = h->ctx;
     enum db_sync sync = kind >= HOLD_DEAD ? DB_FULL : sync_for(error);
-    /* Check the free space first.  A copy that fails halfway is retried again
-     * and again, which would wear the flash. */
+    /* Check the free space first.  Otherwise the copy to outbox_held could fail
+     * halfway on every retry, and those writes would wear the flash. */
     int err = postbag__db_check_room_to_drain(ctx->db, ctx->port, e->bytes);
 
     if (err == POSTBAG_OK)
@@ -384,9 +384,9 @@ static int remove_delivered(struct held_queue *h)
     return err;
 }
 
-/* A delivered row usually waits to be removed with a group.  With receipts it is
- * removed at once, because the wait for its receipt begins only after it has
- * left outbox_held. */
+/* Delivered rows are usually collected, and removed from outbox_held in groups.
+ * With receipts, each row is removed at once, because the relay starts to wait for
+ * a row's receipt only after that removal. */
 int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
 {
     if (h->stats.live <= HELD_FEW || sender_uses_receipts(h->ctx) ||
@@ -506,8 +506,8 @@ int postbag__held_queue_must_trim(const struct held_queue *h)
                h->stats.dead_bytes > h->ctx->config->dead_max_bytes);
 }
 
-/* Drops a batch of the dead letters beyond these limits.  Returns how many, or an
- * error. */
+/* Drops one batch of dead letters, if they exceed the limit `rows` or `bytes`.
+ * Returns the number dropped, or an error. */
 static int trim_to(struct held_queue *h, int64_t rows, uint32_t bytes)
 {
     int dropped;
@@ -536,9 +536,12 @@ int postbag__held_queue_trim(struct held_queue *h)
     return dropped < 0 ? dropped : POSTBAG_OK;
 }
 
-/* Two kinds of waiting rows are never dropped here: delivered messages that were
- * queued again (column `replay`), and rows that are still ahead of the saved
- * cursor. */
+/* Drops some rows because the held queue exceeds its share of the disk.  Dead rows
+ * go first, then bulk rows, then urgent rows.  Of the rows that are not dead, these
+ * are never dropped:
+ * - delivered messages that were queued again (column `replay`);
+ * - rows that the saved cursor has not passed yet;
+ * - rows that were sent, and whose result is not stored yet. */
 int postbag__held_queue_shed(struct held_queue *h)
 {
     int64_t most = lesser(h->limit.excess, SHED_ROWS);

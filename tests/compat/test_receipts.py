@@ -178,7 +178,7 @@ class FalseRange(Case):
         self.ok("replay", "--from", "1")
         self.assertEqual(self.status()["held"], 70)
 
-    def test_relay_delivers_stored_messages_wrongly_recorded_as_lost(self):
+    def test_messages_wrongly_recorded_as_lost_are_still_delivered(self):
         broker = self.broker()
         self.start_consumer(broker)
         self.finish(broker, messages("false-range.db", MESSAGES + "outbox"))

@@ -147,7 +147,7 @@ class Handlers(Case):
     def test_gateway_example_says_why_it_rejects_a_command_on_mqtt_311(self):
         self.check_gateway("3.1.1", "--structured")
 
-    def test_back_end_suggests_mqtt_version_flag_if_broker_lacks_mqtt_5(self):
+    def test_back_end_suggests_mqtt_311_if_the_broker_lacks_mqtt_5(self):
         mock = self.keep(rig.FakeBroker(self.folder, "v3only=1"))
         worker = self.start("second", *BACKEND, "run", "--db", "second.db",
                             f"mqtt://127.0.0.1:{mock.port}")

@@ -72,7 +72,7 @@ class Routes(routes.Case):
         self.assert_fails("unknown CA", self.route("wss")[0])
         self.assertNotIn(" as gw ", broker.err())
 
-    def test_no_proxy_is_the_only_proxy_variable_that_the_relay_obeys(self):
+    def test_relay_ignores_http_proxy_but_obeys_the_no_proxy_variable(self):
         subscriber = self.subscriber(self.listeners())
         dead = f"http://127.0.0.1:{rig.refusing_port()}"
         env = {"http_proxy": dead, "https_proxy": dead,

@@ -35,7 +35,7 @@ class Mock(session_cases.Case):
         self.wait_live("filters_refused", 0)
         self.assert_connected_once()
 
-    def test_check_reports_a_subscribe_that_is_never_answered(self):
+    def test_check_subcommand_reports_an_unanswered_subscribe(self):
         self.start(self.fake_broker("subsilent=cmd/#"), "commands=cmd/#")
         self.wait_live("link", "up")
         rig.wait_for(lambda: self.findings("--offline", "1s") == {

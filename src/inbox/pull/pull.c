@@ -57,8 +57,8 @@ struct mark {
     int64_t from;
     int64_t repairs, since_ms, until_ms;
     /* The database's data version when this writer last found or changed a command.
-     * While the version stays the same, an open transaction may contain an
-     * uncommitted change to that command. */
+     * It shows whether anything was committed since.  If nothing was, the open
+     * transaction may still hold an uncommitted change to that command. */
     unsigned version;
 };
 
@@ -154,9 +154,9 @@ static int select_next(struct postbag_writer *w, struct stmt *s,
     return found;
 }
 
-/* Moves all search positions back to the command `arrival`.  Call it in the
- * transaction that changes that command.  Earlier searches have skipped the later
- * commands with the same key, and the change may allow those to run. */
+/* Moves each mark back to the command `arrival`, if the mark is past it.  Call this
+ * in the transaction that changes that command.  The change may unblock later
+ * commands of the same key, which earlier searches have skipped. */
 static void rewind_marks(struct postbag_writer *w, int64_t arrival)
 {
     for (int i = 0; w->bookmarks != NULL && i < CONSUMERS; i++) {
@@ -273,8 +273,8 @@ int postbag_inbox_next(
     size = out->struct_size;
     err = find(w, &selected, consumer, &found);
     postbag__finish(&selected);
-    /* To detect feedback loops, we need to know which messages this command causes.
-     * They are the messages from the seq first_put on.
+    /* Set first_put to the seq of the first message that this command can cause.
+     * It is needed to detect feedback loops.
      * - In a transaction, we hold the write lock.  So every later message is caused
      *   by the command, even one inserted by plain SQL.
      * - Outside a transaction, other writers may add messages too.  So first_put

@@ -31,13 +31,15 @@ static int64_t age_of(
     return i < s->count ? since_ms(&s->list[i].at, now) : 0;
 }
 
-/* Returns the cost of removing mark i, so that the cheapest mark can be removed.
+/* A mark records when the relay first saw the rows up to some seq.  When the list
+ * of marks is full, one must go.  This function returns the cost of removing mark
+ * i, from 0 to 1000.
  *
  * Without mark i, its rows would be dated by the next mark, and would seem too
- * young.  The cost is the largest such error, in thousandths of the row's true age.
- * That error occurs for the oldest possible row, one that was put right after the
- * previous mark.  The first mark has no previous one, so its rows can be of any
- * age, and it gets the highest cost. */
+ * young.  The cost is the largest possible error, in thousandths of a row's true
+ * age.  The error is largest for a row that was put right after the previous mark.
+ * The first mark has no previous one, so its rows can be of any age.  It therefore
+ * gets the highest cost. */
 static int64_t loss_of(
     const struct first_seen *s, int i, const struct moment *now)
 {
@@ -87,10 +89,10 @@ static int is_of_use(
         return 1;
     if (live->first_held == 0 || mark->seq < live->first_held)
         return 0;
-    /* The mark's rows are all settled, so only the age of a held row could still
-     * depend on it.  A row's age comes from the oldest mark that includes the row.
-     * So this mark is useless if an earlier mark of the same boot includes all held
-     * rows. */
+    /* All rows up to this mark are settled, so the mark could only be needed to
+     * date a held row.  But a row is dated by the oldest mark that includes it.  So
+     * this mark is not needed if an earlier mark of the same boot already includes
+     * all held rows. */
     for (int j = 0; j < i; j++)
         if (s->list[j].seq >= live->last_held &&
             is_of_boot(&s->list[j].at, &mark->at))

@@ -37,13 +37,14 @@ enum receipt_state {
 
 struct receipt {
     int64_t seq;
-    /* In the states SENT and MISSING: the latest time to ask for this row's
-     * receipt. */
+    /* The deadline for asking the back end about this row.  It is used only in the
+     * states RECEIPT_SENT and RECEIPT_MISSING. */
     int64_t due_us;
     /* When the back end was first asked about this row, or 0 if it was never
      * asked. */
     int64_t asked_us;
-    uint32_t weight; /* how many rows it counts as in the receipt window */
+    /* How much of receipt_window this row takes: 1, or more for a large row. */
+    uint32_t weight;
     uint16_t resends;
     uint8_t lane;
     unsigned state : 3;
@@ -54,9 +55,9 @@ struct receipt {
 };
 
 struct lane_receipts {
-    /* `all`, `lost`, `resting` and `unasked` each add up the `weight` of some of
-     * the lane's unconfirmed rows.  `all` covers every such row, and `lost` those
-     * in RECEIPT_LOST. */
+    /* The next four fields measure groups of the lane's unconfirmed rows.  Each
+     * field is the sum of the rows' `weight`.  `all` covers every unconfirmed row,
+     * and `lost` covers the rows in RECEIPT_LOST. */
     uint32_t all;
     uint32_t lost;
     /* Rows that are still missing after a resend, and so wait longer for their next
@@ -76,7 +77,7 @@ struct unconfirmed_list {
     /* The fields below summarize `rows`.  Call postbag__unconfirmed_update after
      * changing a row. */
     struct lane_receipts lanes[POSTBAG__LANES];
-    /* The earliest time to ask about a row; INT64_MAX if there is none. */
+    /* The earliest deadline for asking about a row; INT64_MAX if there is none. */
     int64_t due_us;
     /* The earliest asked_us of all rows, which shows whether a receipt is overdue.
      * It is 0 if no row has been asked about. */

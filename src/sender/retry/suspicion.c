@@ -78,17 +78,18 @@ static void count_disconnect(
         s->disconnects = SUSPICION_DISCONNECTS;
     if (s->disconnects >= SUSPICION_DISCONNECTS && s->to_isolate < lost)
         s->to_isolate = lost;
-    /* We have already sent messages one at a time, yet this message has again
-     * failed with others in flight.  So rows of other lanes must have used up
-     * to_isolate before this message had its turn.  Isolate more rows this time. */
+    /* This message has already made us send one message at a time, yet it has
+     * failed again with others in flight.  So that phase (to_isolate rows) was
+     * spent on rows of other lanes, and ended before this message was sent.  Make
+     * the phase longer this time. */
     if (shared > SUSPICION_FAILURES)
         s->to_isolate = lost + OTHER_LANES_ROWS;
 }
 
 /* Counts a failure of the oldest message in flight.  After SUSPICION_FAILURES
- * failures, the verdict is to set the message aside.  The caller may fail to store
- * that verdict.  So the count is kept, and the next failure gives the same
- * verdict. */
+ * failures, it tells the caller to set the message aside.  The count is not reset
+ * then, because the caller may fail to do that.  The next failure thus gives the
+ * same verdict again. */
 static enum suspicion_verdict count_failure(struct suspicion *s)
 {
     if (++record_of(s, s->oldest)->failures < SUSPICION_FAILURES)
@@ -139,16 +140,18 @@ static int may_be_outage(const struct suspicion *s, enum suspicion_end end,
            d->now_us < s->unreliable_until_us;
 }
 
-/* Decides what becomes of a suspect that was alone in flight at a disconnect.  If
- * the broker reports an exceeded quota, other messages may have used up that quota.
- * So the suspect then only loses one attempt, instead of dying at once. */
+/* Decides what becomes of a suspect that was alone in flight at a disconnect.
+ *
+ * If the broker reports an exceeded quota, the suspect only uses one attempt and
+ * does not die at once.  Other messages may have used up that quota. */
 static enum suspicion_verdict judge_suspect(
     struct suspicion *s, enum suspicion_end end, const struct disconnect *d)
 {
-    /* In two cases, one failure is too little to make the message dead.  One is
-     * that an outage has interrupted the message before.  The other is a timeout of
-     * a slow transfer.  Its cause may be an outage behind a proxy, which we cannot
-     * see because the proxy accepts all our bytes at once. */
+    /* In two cases, a single failure does not prove that the message is bad:
+     * - An outage has interrupted this message before.
+     * - A slow transfer has timed out.  The cause may be an outage behind a proxy.
+     *   We cannot see such an outage, because the proxy accepts all our bytes at
+     *   once. */
     int is_doubtful =
         d->has_met_outage || (end == SUSPICION_SILENCE && d->is_slow);
 
@@ -161,12 +164,12 @@ static enum suspicion_verdict judge_suspect(
         return SUSPICION_COUNT;
     if (end == SUSPICION_BLAME || !is_doubtful)
         return SUSPICION_DEAD;
-    /* Count the attempt provisionally.  If the reconnect fails, the disconnect was
-     * an outage, and the count is withdrawn.
+    /* Count the attempt provisionally.  If the next connect fails, the disconnect
+     * is taken to be an outage, and the attempt is taken back.
      *
-     * The exception is a disconnect right after the message's last byte.  The
-     * reconnect may then fail because the message has crashed the broker, so the
-     * count is final. */
+     * But the attempt counts for good if the disconnect came right after the
+     * message's last byte.  In that case the message may have crashed the broker,
+     * which would also make the next connect fail. */
     s->is_provisional = d->transfer != TRANSFER_JUST_DONE;
     return SUSPICION_COUNT;
 }

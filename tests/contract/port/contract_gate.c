@@ -38,7 +38,7 @@ static void drop(struct postbag_gate *g)
     port->gate_free(port->ctx, g);
 }
 
-PLAIN_CASE(test_free_lock_is_acquired_even_after_the_deadline)
+PLAIN_CASE(test_unlocked_lock_is_acquired_even_if_the_deadline_has_passed)
 {
     struct postbag_gate *g = make();
 

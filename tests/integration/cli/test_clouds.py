@@ -222,7 +222,7 @@ class ThingsBoard(Case):
     FILTERS = MOCK.RPC,
     CREDENTIALS = {"username": MOCK.TOKEN}
 
-    def test_call_runs_once_even_if_it_is_repeated_with_a_new_number(self):
+    def test_rpc_call_runs_once_if_repeated_with_a_new_request_number(self):
         self.start()
         reading = {"ts": 1796083200000, "values": {"celsius": 21.5}}
         self.assertEqual(self.telemetry("v1/devices/me/telemetry", reading),
@@ -358,7 +358,7 @@ class Aws(Case):
         self.assertEqual(self.cloud.polls, 0)
         self.assertEqual(self.relay.log_text().count("can be cancelled"), 1)
 
-    def test_delayed_job_result_applies_only_to_its_own_execution(self):
+    def test_late_job_result_does_not_finish_a_newer_run_of_the_job(self):
         self.start(PULLED)
         self.wait(lambda: self.cloud.polls, "start-next")
         self.cloud.add_job("j", OPEN, 1)

@@ -90,7 +90,7 @@ class Configuration(Case):
                             "will_topic = none\nwill_payload = x\n")
         self.assertEqual((result.returncode, result.err), (OK, ""))
 
-    def test_cert_file_that_holds_the_key_is_reported_if_world_readable(self):
+    def test_world_readable_file_with_certificate_and_key_is_reported(self):
         both = self.write("both.pem", "x", 0o644)
         path = self.file("c.ini", self.head + MQTT.replace("tcp", "ssl") +
                          f"cert_file = {both}\n")
@@ -109,7 +109,7 @@ class Running(Case):
             self.assertEqual(self.status()["pending"], 0)
         self.ok("relay", self.db, "--uri", "tls://[::1]:8883/", "--check")
 
-    def test_comment_after_db_path_is_cut_unless_a_file_has_that_name(self):
+    def test_comment_after_db_path_is_ignored_unless_part_of_a_file_name(self):
         text = (self.head.replace("gw.db", "gw.db  # ours") +
                 f"[mqtt]\nuri = tcp://127.0.0.1:{self.broker().port}\n")
         self.assertNotIn("warning: db", self.delivers(text))

@@ -72,7 +72,7 @@ class Copying(Unconfirmed):
         self.assert_sent_again("")
 
     @LONG
-    def test_messages_that_need_no_receipt_are_still_sent(self):
+    def test_unconfirmed_backlog_does_not_block_other_messages(self):
         for count in (400, 800):
             self.put_many(400)
             self.wait_for_status(delivered=self.COUNT + count,
@@ -183,7 +183,7 @@ class SmallDisk(OnSmallDisk, TwoWayCase):
         self.assertEqual(self.site.payloads(), payloads)
 
     @LONG
-    def test_waiting_commands_leave_room_for_the_wal(self):
+    def test_full_inbox_leaves_enough_disk_space_for_the_wal(self):
         self.bridge(forward="[consumer c]\nfilter = cmd/#")
         self.upstream.wait_err("Sending SUBACK to gw-commands")
         self.overfill("cmd/a", 2000, "a command could not be stored")

@@ -232,7 +232,7 @@ class SqlAlchemy(Case):
         self.addCleanup(engine.dispose)
         return engine
 
-    def test_put_is_atomic_with_unflushed_objects_of_a_session(self):
+    def test_put_commits_together_with_unflushed_orm_objects(self):
         for mode in IMPLICIT + ALWAYS_OPEN:
             for target in (
                     lambda s: s, lambda s: orm.scoped_session(lambda: s),

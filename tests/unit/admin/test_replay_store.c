@@ -85,7 +85,7 @@ static const char *replayed(struct table *w)
 /* An entry in outbox_lost says that one row between seq 1 and 8 was dropped by
  * coalescing, but not which one. The replay must not skip that whole range: it must
  * queue the delivered rows that are still stored. */
-CASE(test_replay_queues_rows_even_if_a_row_near_them_was_coalesced)
+CASE(test_replay_queues_delivered_rows_inside_a_range_recorded_as_coalesced)
 {
     const struct postbag_replay all = {.from_seq = 1};
 
@@ -179,7 +179,7 @@ CASE(test_replayed_row_is_sent_before_later_rows_of_its_key)
         "6|retry 8|behind");
 }
 
-CASE(test_replay_starts_at_the_destinations_first_seq)
+CASE(test_replay_skips_rows_that_are_older_than_the_destination)
 {
     const struct postbag_replay all = {.from_seq = 0};
 

@@ -27,27 +27,27 @@ static void expect(const char *json5, const char *json)
     (void)sqlite3_close(db.handle);
 }
 
-PLAIN_CASE(test_blanks_and_comments_are_dropped)
+PLAIN_CASE(test_conversion_from_json5_removes_whitespace_and_comments)
 {
     expect("[1, // one\r\n2, // two\xe2\x80\xa8 3 // three\r]", "[1,2,3]");
     expect("[\xe2\x80\x83 1,\xe2\x80\xa9 2,\xef\xbb\xbf 3]", "[1,2,3]");
     expect("[1,] // no line end", "[1]");
 }
 
-PLAIN_CASE(test_escapes_keep_their_meaning)
+PLAIN_CASE(test_json5_escapes_are_converted_to_equivalent_json)
 {
     expect("['a\\\r\nb\\\nc']", "[\"abc\"]");
     expect("['\\v\\x41\\'\"']", "[\"\\u000b\\u0041'\\\"\"]");
 }
 
-PLAIN_CASE(test_numbers_keep_their_value)
+PLAIN_CASE(test_json5_numbers_are_converted_to_json_numbers)
 {
     expect("[.5, 5., +1, -0x10, 0x00000000000000001]", "[0.5,5.0,1,-16,1]");
     expect("[NaN, QNaN, SNaN]", "[null,null,null]");
     expect("[-Inf, 0x10000000000000000]", "[-9e999,9e999]");
 }
 
-PLAIN_CASE(test_malformed_text_stays_malformed)
+PLAIN_CASE(test_malformed_json5_is_reported_as_malformed)
 {
     static const char *const texts[] = {"[1] /* open", "[1] / 2", "[,]",
         "[1,,]", "[.]", "[0xZ]", "[1 2]", "['a\\"};

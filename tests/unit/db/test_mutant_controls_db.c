@@ -31,7 +31,7 @@ static int shm_lock(sqlite3_file *file, int offset, int n, int flags)
 /* A connection that was opened by another copy of SQLite uses a VFS that
  * Postbag's copy does not know. The test simulates that by unregistering the
  * connection's VFS. */
-CASE(test_connection_of_another_sqlite_copy_is_refused)
+CASE(test_connection_opened_by_another_copy_of_the_sqlite_library_is_refused)
 {
     sqlite3_vfs theirs = *sqlite3_vfs_find(NULL);
     struct sqlite3 *app = NULL;

@@ -244,7 +244,7 @@ static void set_page_limit(struct relay *r, int64_t pages)
 /* The broker refuses the row, but the database file is full, so the relay cannot
  * store the row as dead. Until there is room, the relay must neither advance the
  * cursor nor send the row again. */
-CASE(test_refused_row_is_not_lost_or_resent_while_the_file_is_full)
+CASE(test_refused_row_is_neither_lost_nor_resent_while_the_database_is_full)
 {
     struct relay *r = bench_up(b);
 

@@ -110,7 +110,7 @@ CASE(test_no_row_is_blamed_if_the_health_message_may_have_caused_the_disconnect)
 }
 
 CASE(
-    test_rows_are_blamed_for_a_disconnect_once_health_messages_are_known_to_work)
+    test_disconnect_is_blamed_on_rows_if_an_earlier_health_message_was_accepted)
 {
     struct relay *r = up(state, 1);
 

@@ -6,7 +6,8 @@
 
 enum { SECOND = 1000 * 1000 };
 
-PLAIN_CASE(test_locked_database_is_reported_once_after_five_seconds)
+PLAIN_CASE(
+    test_one_stall_is_reported_when_the_database_stays_locked_for_5_seconds)
 {
     struct write_stall s = {0};
     int64_t t = 100 * SECOND;

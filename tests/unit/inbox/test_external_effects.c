@@ -176,7 +176,7 @@ static enum postbag_outcome notify_valve(
     return cmd->attempt == 1 ? POSTBAG_RETRY : POSTBAG_DONE;
 }
 
-CASE(test_effect_is_queued_once_if_the_handler_puts_it_as_a_message)
+CASE(test_retried_handler_queues_its_message_to_an_external_system_only_once)
 {
     struct plan p = {0};
 
@@ -283,7 +283,7 @@ static int effects_of_claimed(
     return outside.effects;
 }
 
-CASE(test_effect_happens_once_if_unfinished_claims_are_checked_at_start)
+CASE(test_effect_happens_once_if_a_restart_asks_the_external_system_about_it)
 {
     static const char *const ids[ENDS] = {"0", "1", "2"};
 

@@ -87,7 +87,7 @@ CASE(test_command_expires_by_the_wall_clock_across_a_reboot)
  * The wall clock is unset after the reboot, so the time since boot is taken as the
  * commands' age. After 10 s, command "1" has expired, but "2" has not.
  */
-CASE(test_command_expires_by_uptime_after_a_reboot_without_a_clock)
+CASE(test_uptime_decides_expiry_if_the_clock_is_unset_after_a_reboot)
 {
     deliver_for(w, "1", 10);
     deliver_for(w, "2", 20);

@@ -111,7 +111,7 @@ CASE(test_add_refuses_bad_arguments)
     assert_int_equal(postbag_inbox_add(p->w[0], NULL, 0), POSTBAG_EINVAL);
 }
 
-CASE(test_add_is_refused_beyond_the_payload_and_inbox_limits)
+CASE(test_adding_a_command_fails_if_it_is_too_large_or_the_inbox_is_full)
 {
     struct postbag_command large = plain;
 

@@ -230,7 +230,7 @@ CASE(test_command_without_an_id_gets_a_hash_or_a_random_id_as_configured)
  * With `identity = topic:2`, the id is the second topic level. So all three
  * commands below have the same id, "x".
  */
-CASE(test_conflict_is_detected_if_the_command_id_comes_from_the_topic)
+CASE(test_same_id_in_the_topic_with_another_payload_counts_as_a_conflict)
 {
     reopen(w, "topic:2", "dead");
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);

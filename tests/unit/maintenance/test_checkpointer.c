@@ -43,7 +43,7 @@ CASE(test_any_program_can_reset_the_wal_if_sqlite_lacks_the_wal_reset_bug)
     assert_true(foreign_checkpoint_finishes(b));
 }
 
-CASE(test_relay_blocks_foreign_checkpoints_from_start_to_stop)
+CASE(test_checkpoints_of_other_programs_cannot_finish_while_the_relay_runs)
 {
     sqlite_version = WITH_RESET_BUG;
     (void)start(b);
@@ -92,7 +92,7 @@ CASE(test_checkpoint_is_skipped_if_the_wal_has_just_restarted)
     assert_int_equal(wal_frames(b), 2);
 }
 
-CASE(test_wal_is_reused_after_a_long_reader)
+CASE(test_wal_is_reused_once_a_long_read_transaction_has_ended)
 {
     sqlite3 *reader;
     int64_t grown;

@@ -17,7 +17,7 @@ static struct witness_note note(
 
 /* ---- text ---- */
 
-PLAIN_CASE(test_note_is_the_same_after_formatting_and_parsing)
+PLAIN_CASE(test_witness_note_is_unchanged_after_formatting_and_parsing)
 {
     const struct witness_note was = note(0xa0, 0x0f, UINT64_MAX,
         UINT64_C(0x0123456789abcdef), INT64_C(4000000000001));
@@ -34,7 +34,7 @@ PLAIN_CASE(test_note_is_the_same_after_formatting_and_parsing)
 }
 
 /* A power cut can leave a truncated or garbled note. */
-PLAIN_CASE(test_truncated_or_garbled_note_is_refused)
+PLAIN_CASE(test_truncated_or_garbled_witness_note_is_refused)
 {
     const struct witness_note was = note(1, 2, 3, 4, 5);
     struct witness_note is;
@@ -55,7 +55,7 @@ PLAIN_CASE(test_truncated_or_garbled_note_is_refused)
 
 /* ---- verdicts ---- */
 
-PLAIN_CASE(test_comparison_tells_copied_and_restored_databases_apart)
+PLAIN_CASE(test_witness_reveals_whether_a_database_was_copied_or_restored)
 {
     static const struct {
         const char *what;

@@ -18,7 +18,7 @@ static void salvage_same(struct world *w, const char *sql, const char *query)
     assert_string_equal(w->reports, "");
 }
 
-CASE(test_salvage_keeps_rowids_if_a_column_hides_one_name_of_the_rowid)
+CASE(test_salvage_keeps_rowids_if_a_column_has_a_name_reserved_for_the_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_ROWID_, v); INSERT INTO x(rowid, _rowid_, v) VALUES"

@@ -50,7 +50,7 @@ CASE(test_bulk_is_sent_at_the_configured_rate)
     assert_in_range(r->steps - steps, 400, 1300);
 }
 
-CASE(test_burst_after_an_idle_time_is_limited_to_an_eighth_of_the_bulk_rate)
+CASE(test_idle_relay_saves_up_only_a_small_burst_under_the_bulk_rate_limit)
 {
     struct relay *r = paced(b, 40, 0);
 
@@ -62,7 +62,7 @@ CASE(test_burst_after_an_idle_time_is_limited_to_an_eighth_of_the_bulk_rate)
     assert_int_equal(r->out->count, 44);
 }
 
-CASE(test_large_message_is_sent_and_delays_the_next_message)
+CASE(test_rate_limit_lets_a_large_message_pass_but_delays_the_next_one)
 {
     struct relay *r = paced(b, 0, 1000);
     int64_t sent_us;
@@ -120,7 +120,7 @@ CASE(test_urgent_messages_go_first_when_all_lanes_share_the_rate)
 /* A large urgent message waits until the rate limit has enough tokens for it.
  * Meanwhile, small bulk messages must not take tokens. If they took each new
  * token, the urgent message would never get enough. */
-CASE(test_large_urgent_message_gets_rate_tokens_before_small_bulk)
+CASE(test_rate_limit_does_not_let_small_bulk_starve_a_large_urgent_message)
 {
     struct relay *r;
 

@@ -54,7 +54,7 @@ static void assert_leaves_with(struct bench *b, unsigned count)
     assert_int_equal(sent(b), count);
 }
 
-CASE(test_the_wait_counts_from_the_oldest_message_even_if_the_clock_jumps)
+CASE(test_batch_wait_starts_at_the_oldest_message_and_ignores_clock_jumps)
 {
     struct bench *b = start(*state);
 
@@ -118,7 +118,7 @@ CASE(test_urgent_messages_do_not_wait)
     assert_leaves_in(b, WAIT_MS, 1);
 }
 
-CASE(test_a_ttl_shortens_the_wait)
+CASE(test_waiting_batch_is_sent_earlier_if_a_message_has_a_ttl)
 {
     put(start(*state), "ttl_ms", "720000");
     assert_leaves_in(*state, 6 * MINUTE_MS, 2);
@@ -133,7 +133,7 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
     assert_leaves_in(start(b), 5 * MINUTE_MS, 1);
 }
 
-CASE(test_replies_and_requests_end_the_wait)
+CASE(test_waiting_batch_is_sent_when_a_reply_or_request_is_put)
 {
     put(start(*state), "headers", "'{\"causationid\":\"c\"}'");
     assert_int_equal(sent(*state), 2);
@@ -141,7 +141,7 @@ CASE(test_replies_and_requests_end_the_wait)
     assert_int_equal(sent(*state), 3);
 }
 
-CASE(test_retained_and_forwarded_messages_end_the_wait)
+CASE(test_waiting_batch_is_sent_when_a_retained_or_forwarded_message_is_put)
 {
     put(start(*state), "retain", "1");
     assert_int_equal(sent(*state), 2);
@@ -170,7 +170,7 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
     assert_int_equal(sent(b), 2);
 }
 
-CASE(test_a_new_connection_ends_the_wait)
+CASE(test_waiting_batch_is_sent_after_a_reconnect)
 {
     struct bench *b = start(*state);
 

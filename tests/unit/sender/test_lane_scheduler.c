@@ -57,7 +57,7 @@ PLAIN_CASE(test_every_waiting_lane_gets_its_share)
     assert_int_equal(out[3], 2744);
 }
 
-PLAIN_CASE(test_lane_share_of_two_starves_no_lane)
+PLAIN_CASE(test_every_lane_gets_turns_if_the_option_lane_share_is_2)
 {
     struct lane_scheduler c = {.share = 2};
     int out[4];

@@ -189,7 +189,7 @@ CASE(test_refused_row_is_held_and_resent_after_a_backoff)
 
 /* The cursor passes row 1 as soon as that row is held. The row is delivered later,
  * and published_at must show that later time. */
-CASE(test_published_at_of_a_held_row_is_the_time_of_its_delivery)
+CASE(test_column_published_at_shows_when_a_held_row_was_finally_delivered)
 {
     static const char told[] =
         "SELECT seq, state, published_at, attempts FROM outbox_status"

@@ -166,7 +166,7 @@ CASE(test_bulk_row_that_causes_disconnects_dies_even_while_alarms_arrive)
 /* A suspect is retried only when nothing else is in flight. But a message that the
  * broker never answers stays in flight. Such messages must not delay the suspect's
  * retry for ever. */
-CASE(test_unanswered_row_does_not_starve_a_suspect)
+CASE(test_suspect_is_retried_even_while_other_rows_get_no_puback)
 {
     struct relay *r;
 

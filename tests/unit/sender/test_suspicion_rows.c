@@ -32,7 +32,8 @@ PLAIN_CASE(
 
 /* Eight rows fail in turn, over and over. A failure is either a disconnect or a
  * missing PUBACK. */
-PLAIN_CASE(test_rows_that_fail_in_turn_are_each_set_aside)
+PLAIN_CASE(
+    test_each_row_is_set_aside_at_its_third_failure_even_if_rows_alternate)
 {
     struct suspicion s = {0};
 
