@@ -8,13 +8,17 @@
 #include "bridge/context.h"
 
 /*
- * Returns 1 if a message that `r` publishes on this local topic needs a mark.  The
- * mark is a user property (frame_mark) by which we recognize the message if the
- * broker sends it back to us.
+ * Returns 1 if a message that the route `r` publishes on this local topic needs a
+ * mark.  The mark is a user property (frame_mark).  It lets us recognize the
+ * message if the broker sends it back to us.
  *
- * Local programs can see the mark.  So it is left out if no rule would forward the
- * message back, or if MQTT's No Local should prevent that.  If a rule is added
- * while an unmarked message is on its way, that message can come back once.
+ * Local programs can see the mark, so it is added only when necessary.  It is left
+ * out in two cases:
+ * - No rule would forward the message back to the remote broker.
+ * - MQTT's No Local option should keep the message from coming back to us.
+ *
+ * If a rule is added while an unmarked message is on its way, that message can come
+ * back once.
  */
 int echo_needs_mark(
     const struct bridge_context *ctx, const struct route *r, const char *topic);

@@ -5,16 +5,17 @@
 #include "bridge/frame.h"
 
 enum {
-    /* Messages are stored in groups, to save flash writes.  A group is stored
-     * once GROUP_US have passed since the previous group, or once no message
-     * has arrived for GAP_US.  After a quiet time, GROUP_US have already
-     * passed, so the first message is stored at once. */
+    /* Messages are stored in groups, to save flash writes.  A group is stored as
+     * soon as one of two waits ends:
+     * - GROUP_US have passed since the previous group.  So the first message after
+     *   a quiet time is stored at once.
+     * - No message has arrived for GAP_US. */
     GROUP_US = 15000,
     GAP_US = 3000,
-    /* After a large group, both waits are longer: the number of messages in that
-     * group is multiplied by GROUP_US_EACH and by GAP_US_EACH.  The wait for a gap
-     * grows more slowly, because a gap may mean that the broker is waiting for our
-     * PUBACKs. */
+    /* After a large group, both waits are longer.  If that group had n messages,
+     * they last n * GROUP_US_EACH and n * GAP_US_EACH, up to the LONGEST_* limits.
+     * GAP_US_EACH is small, because the broker may have stopped sending only to
+     * wait for our PUBACKs. */
     GROUP_US_EACH = 2000,
     GAP_US_EACH = 250,
     LONGEST_GROUP_US = 100000,
@@ -69,9 +70,9 @@ static int loop_watch_note(struct loop_watch *w, uint64_t hash, int64_t now_ms)
     return s->seconds >= LOOP_SECONDS;
 }
 
-/* Returns 1 if this is the previous message again, sent because another filter
- * also matches it.  `filter` identifies the subscription that delivered it; 0
- * means unknown. */
+/* Returns 1 if this message is a copy of the previous one.  A broker may send one
+ * copy for each subscription that matches.  `filter` identifies the subscription
+ * that delivered this message; 0 means unknown. */
 static int copy_watch_note(struct copy_watch *w, uint64_t hash, unsigned filter)
 {
     int is_copy =
@@ -257,10 +258,12 @@ static int store_together(
     return err;
 }
 
-/* Adapts the size of groups to the result of a commit.  Returns 1 if the commit
- * should be retried, which happens only after ENOSPC.  On a small disk, that error
- * often means only that the WAL is full, and giving up would cost a reconnect.  So
- * this function halves the group, and waits for the engine's checkpoint. */
+/* Adapts the largest group size to `err`, the result of a commit.  Returns 1 if the
+ * commit should be retried.
+ *
+ * Only ENOSPC is retried, because on a small disk it often means just that the WAL
+ * is full.  Giving up would cost a reconnect.  So this function halves the group
+ * size, and waits for the engine to checkpoint the WAL. */
 static int may_retry(struct intake *in, int err, size_t count)
 {
     if (err == POSTBAG_OK) {
@@ -473,7 +476,8 @@ void intake_drain(struct intake *in)
     in->is_closing = 1;
     size_t count = in->count;
     lock_give(&in->queue_lock);
-    /* Limit the loop, since QoS 0 messages may keep arriving. */
+    /* Loop at most once per message that is queued now.  QoS 0 messages may keep
+     * arriving, so the queue might never become empty. */
     while (count-- > 0 && store_next(in))
         continue;
     /* Another thread may be storing messages.  It holds this lock until it has

@@ -2,12 +2,13 @@
 /*
  * Implements the option drop_qos0, which forwards some messages without storing
  * them.  It applies to a message that matches only QoS 0 rules.  Such a message
- * goes to the other broker at once, through the queue in direct.h.  If that is
+ * goes to the receiving broker at once, through the queue in direct.h.  If that is
  * impossible, the message is dropped.
  *
- * A retained message is normally stored all the same.  It is dropped only if the
- * other broker is unreachable, and a later SUBSCRIBE can fetch the topic's current
- * value instead.
+ * A retained message is an exception, and is normally stored.  It is dropped only
+ * if both of these are true:
+ * - The receiving broker is unreachable.
+ * - A later SUBSCRIBE can fetch the topic's value again from the sending broker.
  *
  * Callers hold the lock of ctx->store.
  */

@@ -190,7 +190,8 @@ static void allocate_file(
         size % chunk == 0)
         return;
     /* The allocation failed, so turn chunks off.  Otherwise a checkpoint would
-     * round the file size up with a hole, which reserves no disk space. */
+     * extend the file to a whole chunk without allocating disk blocks.  That part
+     * of the file would look reserved, but would not be. */
     set_chunk(file, 0);
 }
 
@@ -204,10 +205,11 @@ int64_t postbag__db_file_bytes(struct db *db)
                : 0;
 }
 
-/* Returns the smallest size to which the database file may be truncated.  Each
- * commit records the database's size, and SQLite reports corruption if the file is
- * shorter than the last recorded size.  That size can include preallocated space if
- * the database was once opened without a WAL. */
+/* Returns the smallest size to which the database file may be truncated.
+ *
+ * Each commit records the database's size, and SQLite reports corruption if the
+ * file is shorter than that.  The recorded size can exceed the pages in use: if the
+ * database was once opened without a WAL, it can include preallocated space. */
 static int64_t least_size(struct db *db, int64_t page_size)
 {
     const volatile uint32_t *index = postbag__db_wal_index(db);
@@ -233,9 +235,11 @@ static int64_t wanted_size(int64_t used_bytes, int64_t file_bytes)
     return file_bytes > used_bytes ? file_bytes : used_bytes;
 }
 
-/* The database file's size is read on every call instead of being cached, because
- * another connection's checkpoint may have truncated the file.  If the file cannot
- * grow, no error is returned.  The next checkpoint will report the cause. */
+/* Preallocates space at the end of the database file.
+ *
+ * The file's size is read on every call, because another connection's checkpoint
+ * may have truncated the file.  If the file cannot grow, no error is returned.  The
+ * next checkpoint will report the cause. */
 int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t frames, int64_t file_bytes)
 {
@@ -306,8 +310,9 @@ int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     return POSTBAG_OK;
 }
 
-/* The database file is truncated to `keep` bytes here.  We cannot leave that to the
- * checkpoint, which truncates the file only if it has copied a WAL frame. */
+/* Turns chunks off again after a checkpoint.  If `keep` is not 0, also truncates
+ * the database file to `keep` bytes.  The checkpoint may not have done so, because
+ * it truncates the file only if it has copied a WAL frame. */
 void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep)
 {
     sqlite3_file *file = postbag__db_file(checkpoints);

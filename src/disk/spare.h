@@ -1,28 +1,32 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Sets the size of the spare file.  That file is a placeholder: it occupies disk
- * space so that the WAL cannot take it, and it shrinks when the space is needed.
- * Preallocating the database file would not be enough, because a checkpoint by
- * another program releases preallocated space.  See disk.h for an overview.
+ * Sets the size of the spare file, which lets the database recover from a full disk
+ * without the user's help.  See disk.h for an overview.
  *
- * The spare file has two parts.  Each lets the database recover from a full disk
- * without the user's help:
- * - The *share* is for a checkpoint.  It is needed if the WAL has filled the disk
- *   while no relay ran.
- * - The *rest* (postbag__room_last_spare) is for a DELETE.  It is needed if the
- *   application's own tables have filled the disk.
+ * The spare file is a placeholder.  It occupies disk space so that the WAL cannot
+ * take that space, and it shrinks when the space is needed.  Preallocating the
+ * database file would not be enough, because a checkpoint by another program
+ * releases preallocated space.
  *
- * Growing the file must not cause a put to be refused.  So the file grows only if
- * disk_free_bytes stays at least bulk_floor + 2 * SPARE_AHEAD_BYTES.
+ * The spare file has two parts:
+ * - The *checkpoint part*, called `share` in the code, makes room for a checkpoint.
+ *   It is needed if the WAL has filled the disk while no relay ran.
+ * - The *DELETE part* (postbag__room_last_spare) makes room for a DELETE.  It is
+ *   needed if the application's own tables have filled the disk.
+ *
+ * Growing the file must not cause a put to be refused.  Bulk puts are refused when
+ * the free space falls below bulk_floor.  So the file grows only if the free space
+ * stays at least 2 * SPARE_AHEAD_BYTES above bulk_floor.
  *
  * The file shrinks in these cases:
- * - As the disk fills, the share gets smaller.
- * - If a put finds no room, it frees the share, except for what the next checkpoint
- *   needs.  A put never frees the rest.
- * - If a checkpoint or the WAL runs out of space, postbag__spare_step also frees
- *   the rest.  If the database itself has filled the disk, it does so in small
- *   steps, and keeps half of the rest for `postbag purge`.  With releases_all, it
- *   frees the whole file at once instead.
+ * - As the disk fills, the checkpoint part gets smaller.
+ * - If a put finds no room, it frees the checkpoint part, except for what the next
+ *   checkpoint needs.  A put never frees the DELETE part.
+ * - If a checkpoint or the WAL runs out of space, postbag__spare_step can also free
+ *   the DELETE part.
+ * - If the database itself has filled the disk, postbag__spare_step shrinks the
+ *   file in small steps, and keeps half of the DELETE part for `postbag purge`.  If
+ *   the field releases_all is set, it frees the whole file at once instead.
  * - If the -shm file has no room when the database is opened for writing,
  *   db/connection.c shrinks the spare file to make room.
  *
@@ -30,7 +34,7 @@
  * space is plentiful (ROOM_VAST_BYTES).  It does nothing if the free space is
  * unknown.
  *
- * The housekeeper calls postbag__spare_step after it has measured the disk.
+ * A relay's housekeeper calls postbag__spare_step after it has measured the disk.
  * Without a relay, only admin calls such as setup and purge adjust the file, so its
  * size can be out of date.  The file can also be too small for the checkpoint of a
  * long WAL; see postbag__spare_growth_limit.
@@ -50,10 +54,11 @@
  * file's size has changed, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__spare_step(struct spare *s, const struct room *r,
     struct shared *shared, int64_t now_us);
-/* Returns how many bytes the database may grow by, so that a checkpoint can still
- * finish when the WAL has reached SQLite's default length.  Returns 0 for "no
- * limit".  That is the case if the spare file is large enough for that checkpoint,
- * or if a limit would not help. */
+/* Returns how many bytes the database may grow by.  This limit leaves enough space
+ * to checkpoint a WAL of SQLite's default length.
+ *
+ * The result 0 means "no limit".  It is returned if the spare file is large enough
+ * for that checkpoint, or if a limit would not help. */
 int64_t postbag__spare_growth_limit(const struct room *r);
 
 #endif

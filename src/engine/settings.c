@@ -47,8 +47,8 @@ static int check_dest(const struct engine_context *ctx)
 /* Checks the inbox options.
  *
  * If inbox_keep_s is below session_expiry_s, the broker can redeliver a command
- * after the inbox has forgotten it.  Such a setting gets a warning and not an
- * error.  So late a redelivery is rare, and the disk may be too small to keep
+ * after the inbox has forgotten it.  That setting causes only a warning, for two
+ * reasons: such late redeliveries are rare, and the disk may be too small to keep
  * commands longer. */
 static int check_inbox(
     const struct engine_context *ctx, struct order_rules *order)

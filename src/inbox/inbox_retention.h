@@ -14,7 +14,7 @@
 #include "base/shared.h"
 #include "db/db.h"
 
-/* This many of the newest arrivals are kept, whatever their age. */
+/* The newest INBOX_KEEP_NEWEST commands are kept, however old they are. */
 enum { INBOX_KEEP_NEWEST = 1000 };
 
 struct inbox_retention_options {
@@ -27,8 +27,8 @@ struct inbox_sweep {
     /* The number of done rows that must still be deleted to meet
      * done_max_rows. */
     int64_t excess;
-    /* The number of rows that the last batch deleted early, to meet
-     * done_max_rows. */
+    /* The number of rows that the last batch deleted only to meet done_max_rows,
+     * before keep_s had passed. */
     int64_t forgotten;
     int64_t youngest_ms; /* the age of the youngest of those rows */
 };
@@ -45,16 +45,17 @@ struct inbox_retention {
      * exceeded. */
     int is_due;
     struct inbox_sweep sweep;
-    /* `dead` is the number of dead commands at the last count.  `ended` is the
-     * number of dead or deleted commands at that time.  Together they tell when
-     * the dead commands must be counted again. */
+    /* Counting the dead commands is slow, so `dead` caches the last count.  `ended`
+     * is how many commands were dead or deleted at that time, which is quick to
+     * read.  If that number has since risen by n, at most n more commands are
+     * dead. */
     int64_t dead, ended;
     int has_logged_forgotten;
     int64_t discarded; /* dead commands discarded and not yet logged */
     struct log_limit log_limit;
 };
 
-/* Run a batch if one is due.  did_change: the database was written since the
+/* Runs a batch if one is due.  Set did_change if the database was written since the
  * last step. */
 POSTBAG_CHECK int postbag__inbox_retention_step(
     struct inbox_retention *r, int64_t now_us, int did_change);
@@ -62,7 +63,8 @@ int64_t postbag__inbox_retention_deadline(const struct inbox_retention *r);
 /* Restarts the search for old commands at the oldest row.  Call it after a
  * restore. */
 void postbag__inbox_retention_rewind(struct inbox_retention *r);
-/* Logs the discarded commands that the log's rate limit has left unreported. */
+/* Logs how many dead commands were discarded since the last such log line.  It
+ * ignores the log's rate limit. */
 void postbag__inbox_retention_end(struct inbox_retention *r);
 
 /* ---- the two halves of a batch ----
@@ -81,16 +83,18 @@ struct inbox_purge {
  * Examines the next batch of rows, and deletes the commands that have certainly
  * been done for longer than keep_ms.
  *
- * If a command was done in the current boot, a jump of the wall clock does not
- * change its age.  If it was done before the clock was set, its time is
- * corrected once the clock is set.  For an earlier boot the true time is
- * unknown, so the current time is used.
+ * A command's age depends on when it was done:
+ * - In the current boot, the age is measured with the time since boot.  So a jump
+ *   of the wall clock does not change it.
+ * - If the wall clock was not set then, the stored time is corrected once the clock
+ *   is set.  If there was a reboot in between, the true time is unknown, and the
+ *   current time is stored instead.
  *
  * If there are more than done_max_rows done commands, the oldest are deleted,
  * whatever their age.  The column inbox_sum.forgotten counts these.
  *
- * *more_out is 0 if the sweep has reached the end.  The next call then starts
- * again at the oldest row.
+ * *more_out is 0 if the sweep has reached the end.  The next call then starts again
+ * at the oldest row.
  */
 POSTBAG_CHECK int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     const struct inbox_purge *p, int64_t *deleted_out, int *more_out);

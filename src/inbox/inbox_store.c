@@ -15,7 +15,8 @@
 #include "db/db.h"
 #include "inbox/versions/versions.h"
 
-/* Must match the WHERE clause of the indexes inbox_due and inbox_order. */
+/* This text must match the WHERE clause of the partial indexes inbox_due and
+ * inbox_order, so that SQLite can use them. */
 #define UNFINISHED "state IN ('due', 'deferred')"
 
 #define HEADER(name) \
@@ -290,12 +291,15 @@ static int require_change(struct db *db, int err)
     ", processed_ms = ?2, boot = ?4, mono_ms = ?5, attempts = attempts + ?3," \
     " error = NULL WHERE arrival = ?1 AND state = 'due'"
 
-/* Marks a command as done, which makes its row smaller.  An UPDATE with
- * POSTBAG__INBOX_REPACK makes the freed space reusable, but costs an extra write.
+/* Marks a command as done, which makes its row smaller.  Adding
+ * POSTBAG__INBOX_REPACK to the UPDATE makes the freed space reusable, but costs an
+ * extra write.
  *
- * That write is not worthwhile for a small row, or for the newest row, whose page
- * the next command will fill anyway.  The first UPDATE handles these rows without
- * repacking.  The second UPDATE handles all other rows. */
+ * The first UPDATE below saves that write in two cases:
+ * - The row is small, so there is little to gain.
+ * - The row is the newest one, so the next command will fill its page anyway.
+ *
+ * The second UPDATE repacks any other row. */
 int postbag__inbox_done(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts)
 {

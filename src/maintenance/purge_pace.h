@@ -17,8 +17,8 @@ struct purge_pace {
      * the next commit adds. */
     int64_t newest;
     int64_t commit_us; /* time of another connection's last commit, or 0 */
-    /* How many rows may be purged without a pause.  Each new row in the log adds
-     * two, so that the purge keeps up with the writers. */
+    /* How many rows may be purged without a pause.  Each new row in the log raises
+     * this number by two, so that the purge keeps up with the writers. */
     int64_t credit;
     int64_t next_us; /* time of the next small step */
     int64_t frames; /* WAL frames that purges wrote since the last checkpoint */
@@ -28,8 +28,8 @@ struct purge_pace {
     /* Set if a checkpoint is due now, because the slowed purge has written enough
      * WAL frames. */
     int wants_checkpoint;
-    /* Set once the purge has found nothing more to delete, for the first time since
-     * the start.  Before that, the purge always runs at full speed. */
+    /* Set once the purge has deleted all that it could, at least once since the
+     * start.  Until then, the purge is never slowed. */
     int has_caught_up;
 };
 
@@ -49,9 +49,9 @@ struct purge_step {
 void postbag__purge_pace_note_step(
     struct purge_pace *p, int64_t now_us, const struct purge_step *step);
 
-/* Returns the WAL length, in frames, at which a checkpoint is due.  `frames` is the
- * normal length.  While the purge is slowed, the result may be twice that, or 0 to
- * ask for a checkpoint now. */
+/* Returns the WAL length, in frames, at which a checkpoint is due.  That is
+ * normally `frames`.  While the purge is slowed, the result may instead be 2 *
+ * frames to put off the checkpoint, or 0 to ask for it now. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames);
 void postbag__purge_pace_note_checkpoint(struct purge_pace *p);

@@ -90,8 +90,9 @@ static int is_other_file(uint64_t a, uint64_t b)
     return a != b && a != 0 && b != 0;
 }
 
-/* Decides whether the database was copied, restored or replaced.  It compares the
- * `current` state with the `record` in the database and the `note` in <db>-witness.
+/* Decides whether the database was copied, restored or replaced.  `current`
+ * describes the database as it is now.  It is compared with `record`, which was
+ * stored in the database, and with `note`, which was stored in <db>-witness.
  *
  * These two changes do not count as a copy:
  * - The file id is new, but the path is the same and no rows are lost.  The
@@ -304,9 +305,9 @@ static int update_record(struct file_witness *w,
 static int compare(struct file_witness *w)
 {
     struct witness_note file;
-    /* Read <db>-witness before the database.  Another relay writes them in the
-     * opposite order, so the file that we read is never newer than the
-     * database. */
+    /* Read <db>-witness before the database.  Another relay writes the database
+     * first and <db>-witness second.  So what we read from <db>-witness is never
+     * newer than the database, which would look like a restore. */
     const struct witness_note *note = read_note(w, &file) ? &file : NULL;
     enum witness_verdict verdict = WITNESS_SAME;
     int err = read_current(w);

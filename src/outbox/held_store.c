@@ -75,9 +75,11 @@ int postbag__held_before(const struct dest *d, int64_t seq, uint32_t most)
     return err == POSTBAG_OK ? (int)rows : err;
 }
 
-/* In this query, 170 is the size in bytes of a row's fixed columns and index
- * entries.  The iif() term estimates the row's share of the unused space at the
- * end of a page. */
+/* Estimates how many bytes a held row takes in the file beyond its topic and
+ * payload.  The result is the average over the 16 newest held rows.
+ *
+ * In the query, 170 is the size in bytes of a row's fixed columns and index
+ * entries.  The iif() term is the unused space at the end of a page, per row. */
 int postbag__held_row_overhead(
     const struct dest *d, int64_t page_size, int64_t *out)
 {
@@ -261,10 +263,12 @@ int postbag__held_trim_dead(const struct dest *d, uint32_t max_rows,
 {
     for (int dropped = 0; dropped < MOST_DROPS; dropped++) {
         int64_t seq = 0;
-        /* Drop only a row at or below the saved cursor.  If a row above it were
-         * dropped, the relay would send it after the next start, and it would be
-         * counted twice.  Once the dead rows fit their limits, the LIMIT becomes 0,
-         * which ends the loop. */
+        /* Find the oldest dead row at or below the saved cursor.  A row above the
+         * cursor must not be dropped: after a restart, the relay would send it from
+         * the log, and so count it twice.
+         *
+         * The subquery after LIMIT gives 0 once the dead rows are within max_rows
+         * and max_bytes.  No row is found then, which ends the loop. */
         int err = SQL_FIND(d->db,
             "SELECT h.seq FROM outbox_held h JOIN outbox_cursor c"
             " ON c.dest = h.dest AND c.lane = h.priority AND c.acked >= h.seq"

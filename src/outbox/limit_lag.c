@@ -7,10 +7,10 @@
 #include "outbox/gauge.h"
 #include "outbox/limit_store.h"
 
-/* Returns how much of a destination's backlog (`lag`) to drop.  Bulk messages
- * may use only a part of `limit`.  Nothing is dropped until the backlog reaches
- * 7/8 of that part.  Then it is cut to 13/16 of that part, so that the next
- * drop is not needed soon. */
+/* Returns how much of a destination's backlog (`lag`) to drop.  `bulk` is the part
+ * of `limit` that bulk messages may use.  Nothing is dropped until the backlog
+ * reaches 7/8 of `bulk`.  The backlog is then cut a little further, to 13/16 of
+ * `bulk`, so that the next drop is not needed soon. */
 static int64_t excess(int64_t lag, uint32_t limit)
 {
     int64_t bulk = postbag__bulk_part(limit);

@@ -29,9 +29,10 @@ static void set_end(struct stream *s, int64_t seq)
         s->upto[i] = (uint8_t)seq;
 }
 
-/* Turns the previous stream id into the next one by adding a random number.  So
- * each id is larger than the one before.  The attribute `sequence` contains the
- * id, and therefore keeps ascending in text order from one run to the next. */
+/* Turns the previous stream id into the next one by adding a random number.  Adding
+ * makes each id larger than the one before.  That matters because the attribute
+ * `sequence` begins with the id, and must keep ascending in text order after a
+ * restart. */
 static void add_random(uint8_t id[16], const uint8_t *random)
 {
     unsigned sum = 0;
@@ -43,9 +44,11 @@ static void add_random(uint8_t id[16], const uint8_t *random)
 }
 
 /* Reads the destination's stored streams into `out`, and its highest saved cursor
- * into *acked.  Sets `last` to the id of the newest stream.  If no stream is
- * stored, `last` is the database's own stream id.  Streams that were stored before
- * the database's own id changed are ignored. */
+ * into *acked.  Sets `last` to the id of the newest stream, or to the database's
+ * own stream id if `out` is empty.
+ *
+ * If the database's own stream id has changed since the streams were stored, they
+ * are ignored. */
 static int load(struct db *db, const char *dest, struct streams *out,
     uint8_t last[16], int64_t *acked)
 {

@@ -54,12 +54,13 @@ struct flow {
     uint32_t aside;
     int is_alone;     /* a suspect is in flight or next: send nothing else */
     int is_isolating; /* after disconnects: one message at a time */
-    /* The number of the latest send that the broker has accepted or refused.  Sends
-     * are numbered from 1 on each connection.  If an older send is still in flight,
-     * the broker may have skipped it. */
+    /* Sends are numbered from 1 on each connection.  This is the highest number
+     * that the broker has accepted or refused.  If a send with a lower number is
+     * still in flight, the broker may have skipped that send. */
     uint64_t answered;
-    /* Set if a message is waiting because the messages in flight leave no room for
-     * it.  The retry code uses this to see whether they delay others. */
+    /* Set if a message must wait because the messages in flight leave no room for
+     * it.  retry/poison.c uses this to see whether an unanswered message delays
+     * others. */
     int is_blocking;
     uint32_t delivered;     /* PUBACKs since the start */
     int64_t last_puback_ms; /* wall-clock time of the last PUBACK */

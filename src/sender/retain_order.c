@@ -16,8 +16,9 @@ enum { SEARCH_ROWS = 256 };
     " SELECT topic FROM outbox_held WHERE dest = ?1 AND seq = ?2)"
 #define OLDER " AND seq < ?2 AND retain AND topic = " TOPIC
 
-/* Returns `err` if a retry may cure it, and otherwise OK.  So a damaged or
- * missing table outbox_overtaken does not stop the sending. */
+/* Returns `err` if it is temporary, and OK for any other result.  Permanent errors
+ * are ignored so that sending goes on even if the table outbox_overtaken is damaged
+ * or missing. */
 static int transient_error(int err)
 {
     return err == POSTBAG_EBUSY || err == POSTBAG_EIO || err == POSTBAG_ENOMEM
@@ -110,8 +111,9 @@ static int clear_held(struct sender_context *ctx, int64_t seq, int needs_index)
 
 /* ---- rows of other lanes ---- */
 
-/* Returns a seq such that the lane's rows up to it will never again be sent from
- * the log. */
+/* Returns the seq up to which the lane has finished with its log rows.  With
+ * even_after_crash, it counts only the rows that a crash would not make the relay
+ * send again. */
 static int64_t settled_to(struct lane *l, int even_after_crash)
 {
     if (even_after_crash && l->gain.rows != 0)
@@ -119,15 +121,15 @@ static int64_t settled_to(struct lane *l, int even_after_crash)
     return l->count > 0 ? postbag__lane_at(l, 0)->seq - 1 : l->acked;
 }
 
-/* `slot` is a retained row that the broker has accepted.  Returns 1 if an older
- * retained row of the same topic may still be sent from another lane, 0 if not, or
- * an error.
+/* The broker has accepted the retained row in `slot`.  Returns 1 if another lane
+ * may still send an older retained row of the same topic, 0 if not, or an error.
  *
- * After a crash, the relay resends the log from the saved cursors, and that may
- * repeat an older row.  What follows depends on where `slot` is stored:
- * - A row of the log is resent too, so the search ignores crashes.
- * - A held row is not resent, so the older value would replace it.  The search
- *   therefore starts at the saved cursors. */
+ * A crash can also cause such a send, because the relay then resends the log from
+ * the saved cursors.  Whether that matters depends on the row in `slot`:
+ * - If it is a row of the log, it would be resent too.  So the search ignores
+ *   crashes.
+ * - If it is a held row, it would not be resent, and the older value would replace
+ *   it at the broker.  So the search starts at the saved cursors. */
 static int may_have_overtaken(struct cursor *c, const struct slot *slot)
 {
     int64_t from = slot->seq;

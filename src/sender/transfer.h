@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Tracks how much of a packet the peer has received.  It is used for a suspect:
- * a message that is suspected of causing disconnects.  The progress helps to
- * tell whether that message or the network ended the connection. */
+/* Tracks how much of a packet the peer has received.  This is done for a suspect,
+ * which is a message that seems to cause disconnects.  If the connection ends, the
+ * packet's progress helps to tell whether the suspect or the network was to
+ * blame. */
 #ifndef POSTBAG_SRC_SENDER_TRANSFER_H
 #define POSTBAG_SRC_SENDER_TRANSFER_H
 
@@ -12,17 +13,18 @@ struct link;
 enum transfer_state {
     TRANSFER_JUST_DONE, /* the last byte arrived a moment ago */
     TRANSFER_IDLE,      /* the last byte arrived more than a moment ago */
-    /* The transfer is under way and has only just begun.  The broker may have read
-     * the packet's header a moment ago, and may still react to it. */
+    /* The transfer has only just begun.  The broker may have read the packet's
+     * header a moment ago, so a disconnect may be its reaction to that header. */
     TRANSFER_BEGUN,
-    /* The transfer is incomplete, and has stalled or is well past the packet's
-     * header.  A disconnect in this state is normally blamed on the network. */
+    /* The transfer is incomplete.  It has either stalled, or gone far beyond the
+     * packet's header.  A disconnect in this state is normally blamed on the
+     * network. */
     TRANSFER_CUT
 };
 
 struct transfer {
-    /* The connection's count of bytes that the peer had received when the packet
-     * was sent. */
+    /* How many bytes the peer had already received on this connection when we sent
+     * the packet. */
     uint64_t start;
     uint32_t taken;  /* bytes that the peer has received since then */
     uint32_t packet; /* the packet's size; 0 if no packet is tracked */

@@ -71,7 +71,7 @@ class Layout(unittest.TestCase):
             ("postbag.h", OPTIONS, "uint32_t added; const char *more;\n"),
             "postbag_config.added", ["amd64"])
 
-    def test_layout_check_refuses_a_new_field_in_arm_only_padding(self):
+    def test_new_field_is_refused_if_it_lands_in_padding_on_arm(self):
         self.assert_refused(
             ("admin.h", "const char *topic_prefix; /**< NULL: all */\n",
              "void (*added)(void *ctx, int n);\n"),
@@ -85,7 +85,7 @@ class Layout(unittest.TestCase):
         self.assertNotIn("another offset", errors["amd64"])
         self.assertIn("after_seq has another offset", errors["i386"])
 
-    def test_new_fields_after_the_released_struct_size_pass_the_check(self):
+    def test_layout_check_accepts_fields_appended_to_a_struct(self):
         self.assertEqual(self.errors_after(
             ("postbag.h", OPTIONS, "uint32_t reserved_1, added;\n"),
             ("port.h", "int (*is_clock_unsynced)(void *ctx);\n",

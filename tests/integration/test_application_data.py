@@ -207,7 +207,7 @@ class Damage(Case):
             self.sql(before["index", index] or "REINDEX")
             self.assert_same(before, part)
 
-    def test_applications_index_on_the_outbox_is_not_reported_as_damage(self):
+    def test_custom_index_on_the_outbox_is_not_reported_as_damage(self):
         self.start()
         self.sql("CREATE INDEX i ON outbox(own(seq) COLLATE backwards)")
         self.put(40)
@@ -261,7 +261,7 @@ class Refusals(Case):
         self.assertEqual(pathlib.Path(self.db_path).read_bytes(), before)
         self.remove("")
 
-    def test_mock_of_an_encrypted_file_is_refused_and_left_unchanged(self):
+    def test_file_that_looks_encrypted_is_refused_and_left_unchanged(self):
         pathlib.Path(self.db_path).write_bytes(self.random.randbytes(40960))
         # For an encrypted file, the subcommands exit with other codes than
         # assert_refused expects by default. Released versions return these
@@ -277,7 +277,7 @@ class Refusals(Case):
             file.write((3999000).to_bytes(4, "big"))
         self.assert_refused("SQLite 3.999")
 
-    def test_vacuum_names_the_missing_collation_or_function(self):
+    def test_failed_vacuum_reports_the_missing_collation_or_function(self):
         for part, cause in (("index collation", "backwards"),
                             ("check function", "own"),
                             ("replaced collation", "an index of t")):

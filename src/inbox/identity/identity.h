@@ -96,18 +96,20 @@ POSTBAG_CHECK int postbag__identify(
 
 /* ---- the frame last identified ---- */
 
-/* Returns the frame that was last identified.  If it is a structured CloudEvent,
- * the event's attributes are added as user properties. */
+/* Returns the frame that was last passed to postbag__identify.  If it is a
+ * structured CloudEvent, the event's attributes are added as user properties. */
 const struct postbag_frame *postbag__identified_frame(
     const struct identifier *i);
 /* Expands the template `text` (template.h) with values from the frame that was last
  * passed to postbag__identify. */
 POSTBAG_CHECK int postbag__identifier_expand(
     struct identifier *i, const char *text, char out[TEMPLATE_RESULT_SIZE]);
-/* Compares a stored command with the frame that was last passed to
- * postbag__identify.  Returns 1 if the stored `hash` equals that frame's content
- * hash or stable hash.  Both are computed with `topic` in place of the frame's
- * topic, because a repeated request may have a new request number in its topic. */
+/* Returns 1 if a stored command has the same content as the frame that was last
+ * passed to postbag__identify.  `hash` is the stored command's hash.  It may match
+ * either the frame's content hash or its stable hash.
+ *
+ * The frame is hashed as if its topic were `topic`.  Its real topic may differ,
+ * because a repeated request can have a new request number in its topic. */
 int postbag__identity_matches(const struct identifier *i, const char *topic,
     const uint8_t hash[SHA256_BYTES]);
 
@@ -125,9 +127,9 @@ void postbag__identity_set_id(
  * option selects another location.  Pass the field `place` of struct identity. */
 void postbag__identity_origin(
     char out[IDENTITY_ORIGIN_SIZE], const char *place);
-/* Derives a new id for a command that has the id of a stored command, but different
- * content.  The command is stored under the new id.  The same id and content always
- * give the same new id. */
+/* Derives a new id for a command that reuses the id of a stored command but has
+ * different content.  The second command is then stored under the derived id.  The
+ * same id and content always give the same derived id. */
 void postbag__identity_derive(
     const struct identity *from, struct identity *out);
 

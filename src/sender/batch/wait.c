@@ -48,12 +48,12 @@ void postbag__batch_end_wait(struct batch *b)
     b->wait.rows = b->wait.bytes = 0;
 }
 
-/* Returns how long the row may wait for a fuller batch.  The wait is at most
- * batch_wait_ms, and has two more limits:
- * - It leaves time for the delivery: half of the row's remaining TTL, and at least
- *   DELIVERY_MS.
- * - It is at most half of detach_after_s, so that no other relay detaches this
- *   destination. */
+/* Returns how long the row may wait for a fuller batch.  That is the shortest of
+ * these times:
+ * - batch_wait_ms;
+ * - half of the row's remaining TTL;
+ * - the remaining TTL minus DELIVERY_MS, which leaves time to deliver the row;
+ * - half of detach_after_s, so that no other relay detaches this destination. */
 static int64_t longest_wait_ms(
     const struct batch *b, const struct row *row, int64_t now_us)
 {
@@ -88,9 +88,9 @@ static int add_row(struct batch *b, struct stmt *s, int64_t now_us)
 }
 
 /* Counts the bulk rows that were put since the last call.  Returns 0 if they may
- * wait for a fuller batch.  A request or a reply ends the wait, because someone is
- * waiting for it.  A retained or forwarded row also ends the wait, because it never
- * joins a batch. */
+ * wait for a fuller batch.  These rows end the wait:
+ * - a request or a reply, because someone is waiting for it;
+ * - a retained or forwarded row, because such a row never joins a batch. */
 static int read_new_rows(struct batch *b, int64_t now_us)
 {
     struct stmt s;
@@ -138,10 +138,11 @@ static int read_detach_limits(struct batch *b)
            (b->wait.rows != 0 && b->wait.detach.after_s != before_s);
 }
 
-/* Returns 1 if this destination lags by at least half of detach_after_bytes.  The
- * lag is all bytes that our cursors have not passed.  That can be more than the
- * rows that wait for a fuller batch: the cursor stops at those rows, so later rows
- * for other destinations count too. */
+/* Returns 1 if this destination lags by at least half of detach_after_bytes.
+ *
+ * The lag is the size of all rows beyond our cursors.  It can exceed the size of
+ * the rows that wait for a fuller batch.  The bulk cursor stops at the first
+ * waiting row, so later rows count even if they are for other destinations. */
 static int nears_detach_bytes(const struct batch *b)
 {
     /* clang-format off */

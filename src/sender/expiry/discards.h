@@ -13,9 +13,9 @@
 
 struct discards {
     struct discard_summary requests;
-    /* Set if the stored discard requests may change, so that they must be read
-     * again from time to time.  It is 0 while there are no requests and no held
-     * rows, because an operator can add a request only while a row is held. */
+    /* Set if the stored discard requests must be read again from time to time,
+     * because they may change.  They can change only while a request or a held row
+     * exists, since an operator can add a request only while a row is held. */
     int may_change;
     /* The value of the counter held->refreshes when the requests were last read.
      * They are read again only after that counter has changed. */

@@ -28,15 +28,15 @@ void postbag__ttl_read(struct stmt *s, struct ageing *out);
 POSTBAG_CHECK int postbag__ttl_held(
     const struct dest *d, int64_t after, struct ageing *out);
 
-/* Finds the rows whose age must be counted from when the relay first saw them.
- * These rows have a ttl_ms, but their timestamp may be unusable, now or after a
- * reboot.  The results are:
- * - *newest: the seq of the last such row in the log, or 0.
- * - live->first_held and live->last_held: the range of seqs of such rows among the
- *   held ones.  Dead rows and owed rows count as held here, since both may be sent
- *   again.
- * - live->settled: lowered to below the oldest unconfirmed row, since that row may
- *   be sent again too. */
+/* Finds the *unstamped* rows.  These have a ttl_ms, but their timestamp may be
+ * unusable, now or after a reboot.  So their age must be counted from when the
+ * relay first saw them.  The results are:
+ * - *newest: the seq of the last unstamped row in the log, or 0.
+ * - live->first_held and live->last_held: the lowest and highest seq of the
+ *   unstamped held rows.  Dead rows and owed rows count as held here, since both
+ *   may be sent again.
+ * - live->settled: this seq is lowered until it is below every unconfirmed row,
+ *   since those rows may be sent again too. */
 POSTBAG_CHECK int postbag__ttl_unstamped(
     const struct dest *d, int64_t *newest, struct live_rows *live);
 /* postbag__ttl_load reads the times at which rows were first seen.

@@ -21,8 +21,8 @@
 /* Limits of the wire format. */
 enum { MAX_RANGES = 128, MAX_NUMBERS = 1024, MAX_ANSWER_BYTES = 65536 };
 enum { NONCE_SIZE = 17 };
-/* FRAMING_BYTES is the size of a request for receipts without its texts and seq
- * ranges: the packet header, the JSON member names and the value of "floor". */
+/* FRAMING_BYTES is the fixed overhead of a question: the packet header, the JSON
+ * member names and the value of the member "floor". */
 enum { FRAMING_BYTES = 72, MIN_COST = 256 };
 enum { FIRST_REPEAT_MS = 2000, MAX_FIRST_MS = 30000, REPEAT_CAP_INTERVALS = 5 };
 
@@ -40,10 +40,12 @@ static int is_due(const struct receipt *row, int64_t now_us)
            (row->state == RECEIPT_MISSING && row->due_us <= now_us);
 }
 
-/* Returns 1 if the next question (the request for receipts) may list this row.  A
- * row that is due may always be listed.  A row that is not due may be listed only
- * if the last question had room for all rows.  Otherwise such rows could fill every
- * question, and later rows would never be listed. */
+/* Returns 1 if the next question may list this row.
+ *
+ * A row is *due* if it is time to ask for its receipt.  Due rows may always be
+ * listed.  Other rows may be added only if the last question had room for all rows.
+ * Otherwise they could fill every question, and crowd out the due rows after
+ * them. */
 static int may_ask(
     const struct question *q, const struct receipt *row, int64_t now_us)
 {
@@ -52,9 +54,11 @@ static int may_ask(
 }
 
 /* Returns the index of the unconfirmed row with which the next question begins.
- * That is normally 0.  But if the last question was too small for all rows, the
- * next one begins with the row that has been due longest.  If it always began at 0,
- * a backlog could fill every question and leave no room for alarms. */
+ * That is normally 0.
+ *
+ * If the last question had to leave out rows, the next one begins with the row that
+ * has been due longest.  If every question began at index 0, old bulk rows could
+ * fill them all, and we would never ask about a newer alarm. */
 static size_t find_first(const struct question *q, int64_t now_us)
 {
     const struct unconfirmed_list *u = q->list;
@@ -108,8 +112,8 @@ int postbag__question_open(struct question *q, int64_t now_us)
     return POSTBAG_OK;
 }
 
-/* Returns the most bytes that this seq can add to the consumer's answer, where
- * it may appear as "[N, N], ". */
+/* Returns the most bytes that this seq can add to the back end's answer.  In the
+ * worst case the seq is a range of its own, such as "[17, 17], ". */
 static size_t number_cost(int64_t seq)
 {
     size_t cost = sizeof("[, ], ") - 1;
@@ -207,10 +211,10 @@ static int format_question(struct question *q, int64_t floor)
     return out->err == POSTBAG_OK ? ranges : out->err;
 }
 
-/* Returns how long to wait before asking the consumer again.  The first delay is
- * more than twice as long as the last answer took, so that a slow consumer has
- * time to answer before the question is repeated.  Half of the delay is
- * random. */
+/* Returns how long to wait before repeating the question.  The delay is a backoff,
+ * of which one half is fixed and the other half is random.  The backoff's base
+ * includes twice the time that the last answer took, to give a slow back end time
+ * to answer. */
 static int64_t repeat_delay_us(const struct question *q)
 {
     const struct postbag_port *port = q->ctx->port;
@@ -249,8 +253,8 @@ void postbag__question_send(struct question *q, int64_t floor, int64_t now_us)
     int ranges;
     int err;
 
-    /* An earlier copy of this question got no answer.  It may have been too
-     * large, so lower the size limit. */
+    /* If q->cost is set, this question was sent before and got no answer.  It may
+     * have been too large, so lower the size limit. */
     if (q->cost > MIN_COST)
         q->max_cost = q->cost / 4 > MIN_COST ? q->cost / 4 : MIN_COST;
     ranges = format_question(q, floor);
@@ -404,9 +408,9 @@ static int mark_confirmed(struct question *q, const char *text)
 
         for (; i < u->count && u->rows[i].seq <= high; i++) {
             u->rows[i].is_confirmed = u->rows[i].is_asked;
-            /* A confirmed row above q->upto shows that the consumer has answered
-             * an earlier, longer version of the question.  So that version was
-             * not too large, and the size limit can be lifted. */
+            /* Only an earlier, longer version of the question can have listed a row
+             * above q->upto.  The back end has answered that version, so it was not
+             * too large after all.  Remove the size limit. */
             if (u->rows[i].is_asked && u->rows[i].seq > q->upto)
                 q->max_cost = 0;
         }

@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A *question* asks the consumer which messages it has.  This module sends the
- * question, repeats it until an answer comes, and marks the rows that the answer
- * confirms.  See "Receipts" in docs/wire-format.md.  Only one question is open at a
- * time.  Like the health message, a question is not stored in the outbox.
+ * Asks the back end which messages it has.  Such a request is called a *question*;
+ * see "Receipts" in docs/wire-format.md.
  *
- * The question and its answer must both fit the broker's size limit, and not every
- * broker announces that limit.  A question that gets no answer may thus have been
- * too large.  So each repeat lists fewer rows, down to a minimum size.
+ * This module sends the question, repeats it until an answer comes, and marks the
+ * rows that the answer confirms.  Only one question is open at a time.  A question
+ * is not stored in the outbox.
+ *
+ * The question and its answer must both fit the broker's size limit, but some
+ * brokers do not announce their limit.  If no answer comes, the question may
+ * therefore have been too large.  So each repeat lists fewer rows, down to a
+ * minimum size.
  */
 #ifndef POSTBAG_SRC_SENDER_QUESTION_H
 #define POSTBAG_SRC_SENDER_QUESTION_H
@@ -34,12 +37,12 @@ struct question {
     /* The stream id of all rows that the question asks about. */
     char stream[33];
     const char *source; /* the `source` of all those rows */
-    /* The question lists its rows only up to this seq.  The value is lowered when
-     * the question must be shortened, so every version has listed the rows up to
-     * here. */
+    /* The highest seq that the question may list.  It is lowered to shorten a
+     * question that is too large. */
     int64_t upto;
-    /* The largest possible size, in bytes, of the list of seqs in an answer to the
-     * question as it was last sent. */
+    /* The most bytes that the answer can need for its list of seqs.  It is computed
+     * each time that the question is sent, to keep the answer within the size
+     * limit. */
     size_t cost;
     /* The upper limit for `cost`, or 0 for no limit.  It is lowered when a question
      * gets no answer. */
@@ -57,20 +60,21 @@ struct question {
 
     /* Shared with the transport's thread: */
     atomic_uint nonce[2];
-    /* Received payloads that contain the nonce, and so may be the answer. */
+    /* Received payloads that may be the answer, because they contain `nonce`, the
+     * question's random id. */
     char *_Atomic arrivals[QUESTION_ARRIVALS];
 };
 
-/* Starts a new question to the consumer, and marks the rows that it asks about. */
+/* Starts a new question, and sets is_asked on each row that it asks about. */
 POSTBAG_CHECK int postbag__question_open(struct question *q, int64_t now_us);
 /* Sends or repeats the open question.  No transaction may be open. */
 void postbag__question_send(struct question *q, int64_t floor, int64_t now_us);
 /* Forgets the question, and frees the payloads in `arrivals`. */
 void postbag__question_close(struct question *q);
 void postbag__question_link_up(struct question *q);
-/* Call this with the send result of each frame that is not an outbox row.  If the
- * question is in flight, the result is recorded as its result.  Otherwise nothing
- * happens. */
+/* Records the result of sending the question, such as its PUBACK.  Call it for each
+ * sent frame that is not an outbox row.  It does nothing unless the question is in
+ * flight. */
 void postbag__question_settle(struct question *q, const struct settled *result);
 /* Returns the time at which the question's PUBACK becomes overdue, or INT64_MAX if
  * no PUBACK is awaited. */
@@ -80,8 +84,9 @@ int64_t postbag__question_timeout(const struct question *q);
  * this, and it never blocks. */
 void postbag__question_arrived(
     struct question *q, const struct postbag_frame *frame);
-/* Returns 1 if the question is answered, 0 if not, or an error.  An answer sets
- * is_confirmed on each asked row that the consumer has. */
+/* Checks the received payloads for the answer.  Returns 1 if it was found, 0 if
+ * not, or an error.  Sets is_confirmed on each row that the question asked about
+ * and that the answer lists. */
 POSTBAG_CHECK int postbag__question_take_answer(
     struct question *q, int64_t now_us);
 

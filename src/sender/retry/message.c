@@ -10,9 +10,9 @@
 
 /* ---- before a send ---- */
 
-/* Call this after trying to move a row to the held queue, with that result in
- * `err`.  The lane then sends nothing more in this step.  Another step is
- * requested, in which the lane starts again at its first row. */
+/* Ends the lane's sends for this step, and asks for another step.  In that step,
+ * the lane starts again at its first row.  Call it after trying to move a row to
+ * the held queue.  `err` is the result of that move. */
 static int restart_lane(struct retry *r, int err)
 {
     postbag__flow_note_more(r->flow);
@@ -99,11 +99,12 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
         return restart_lane(
             r, postbag__held_queue_add(r->held, lane, e, HOLD_PARKED, error));
     }
-    /* After repeated crashes, the rows that may have been in flight are sent
-     * without batching, to find the row that causes the crashes.
-     * postbag__flow_isolates covers only one send window of rows, but batches may
-     * have had more rows in flight.  So the row is also compared with the last seq
-     * of the crash mark. */
+    /* After repeated crashes, we look for the row that causes them.  So every row
+     * that may have been in flight is sent without batching.
+     *
+     * postbag__flow_isolates is true only for as many rows as the send window has
+     * slots.  With batches, more rows than that may have been in flight.  So
+     * batching also stays off for all rows up to the last seq of the crash mark. */
     *may_batch = r->ctx->config->batch_max > 1 && admission == MAY_SEND &&
                  !postbag__flow_isolates(r->flow) &&
                  !(marks->did_isolate && e->seq <= marks->marks[lane].upto);
@@ -111,10 +112,11 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
     return postbag__poison_mark(r, lane, e->seq, &against);
 }
 
-/* Parks a due held row if its topic is blocked, which means that the broker keeps
- * refusing the topic.  The row then waits for a probe instead of being sent.  A row
- * of a blocked topic can become due when the previous row of its key leaves the
- * held queue. */
+/* Parks a due held row if the broker keeps refusing its topic.  The row then waits
+ * for a probe instead of being sent.
+ *
+ * Such a row is not always parked already.  It may have been waiting behind an
+ * older row of its key, and have become due when that row left the held queue. */
 static int check_topic(struct retry *r, int lane, const struct row *row)
 {
     uint32_t topic = postbag__outbox_hash(row->topic);
@@ -174,9 +176,9 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
     int is_turned = is_turned_down(result);
 
     if (slot->is_resend) {
-        /* This was a resend for a missing receipt.  The detection of suspects
-         * ignores it.  Even if the row causes disconnects, they will stop, because
-         * max_attempts limits the resends. */
+        /* This was a resend for a missing receipt, so do not use it to detect
+         * suspects.  Such a row cannot cause endless disconnects, because
+         * max_attempts limits its resends. */
     } else if (is_answer(result)) {
         postbag__marks_note_answer(&r->cursor->marks,
             slot->is_held ? MARK_HELD : slot->lane, slot->seq);
@@ -217,10 +219,12 @@ static int is_the_cause(const struct flow *f, struct entry *e)
     return e->turned_down >= SUSPICION_FAILURES;
 }
 
-/* Records a failed send of a row of the log.  A refused row normally moves to the
- * held queue with the broker's Reason String.  Tools can then show the error, and
- * the next relay knows of the refusal.  If the whole topic is refused, only the
- * first few rows move.  Later rows may wait in the log. */
+/* Records a failed send of a row of the log.
+ *
+ * A refused row normally moves to the held queue, together with the broker's Reason
+ * String.  Tools can then show the error, and the refusal survives a restart.  If
+ * the broker refuses the whole topic, only the first few rows move, and later rows
+ * may wait in the log. */
 static int record_log_row(
     struct retry *r, const struct slot *slot, const struct settled *result)
 {

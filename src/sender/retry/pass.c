@@ -1,33 +1,29 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lets other messages pass the *waiting rows*. These are rows in the log that wait
- * for a probe of their topic, or for an older held row of their key.
+ * Keeps the *waiting rows* from blocking other messages.  A waiting row is a row in
+ * the log that waits for a probe of its topic, or for an older held row of its key.
  *
- * The cursor cannot skip an unsettled row.  So it can pass a waiting row only after
- * that row is copied to the held queue.  A copy takes more than twice the space of
- * the original, so rows are copied only when necessary.
+ * The cursor cannot skip an unsettled row.  So a waiting row must be copied to the
+ * held queue before the cursor can pass it.  A copy takes more than twice the space
+ * of the original, so rows are copied only when necessary.
  *
  * The waiting rows in a lane's look-ahead are copied in groups, with one commit per
  * group.  A row is copied only for one of these reasons:
- *
  * - A later row of the look-ahead is delivered or held.
- * - A later row of the look-ahead is to be dropped, and blocks its key until then.
+ * - A later row of the look-ahead must be dropped, and its key waits for that drop.
  * - The broker has refused this very row, or a later row of the look-ahead.
- * - The look-ahead is full, and a row beyond it could be sent.
  * - The backlog has reached half of max_rows or max_bytes.
+ * - The look-ahead is full, and a row beyond it could be sent.  The first such row
+ *   is called the *candidate*.  postbag__retry_save searches for it.
  *
- * The *candidate* is the first row beyond the look-ahead that could be sent.
- * postbag__retry_save searches for it, and copies the waiting rows before it.
+ * Copying rows for a candidate is useless if the broker then refuses the candidate
+ * too.  So rows are copied freely only while the held queue is far from full
+ * (held_limit.h).  After that, postbag__retry_end_sends first sends the candidate
+ * out of turn, as a probe.  The candidate is sent again when the cursor reaches it.
  *
- * Those copies are useless if the broker refuses the candidate too.  So the held
- * queue is kept small (held_limit.h) until the broker is known to accept the
- * candidate's topic.  To find that out, postbag__retry_end_sends sends the
- * candidate out of turn, as a probe.  The candidate is sent again when the cursor
- * reaches it.
- *
- * If the broker accepts the probe, the held queue may fill its share of the disk.
- * When the queue exceeds that share, dead letters are dropped first.  Then the
- * oldest waiting messages are dropped, starting with bulk.
+ * If the broker accepts that probe, the held queue may grow until it fills the disk
+ * space that is allowed for held rows.  Beyond that, dead messages are dropped
+ * first.  Then the oldest held messages are dropped, starting with bulk.
  */
 #include "sender/retry/retry.h"
 
@@ -71,14 +67,15 @@ static int copy_row(struct retry *r, int lane, uint32_t k)
     const struct entry *e = postbag__lane_at(l, k);
     uint32_t max_per_key = r->held->limit.max_per_key;
     char error[HELD_ERROR_MAX + 1];
-    /* is_refused means that the row waits for a probe of its topic.  The row may
-     * never have been sent.  e->was_refused means that the broker has refused
-     * this very row. */
+    /* is_refused means that the broker refuses the row's topic, so the row waits
+     * for a probe.  The row itself may never have been sent.  In contrast,
+     * e->was_refused means that the broker has refused this very row. */
     int is_refused = e->state == ENTRY_REFUSED;
-    /* is_next_of_key means that the row may have to wait behind a held row of its
-     * key.  A row with a `coalesce` value is left to attempt.c instead.  Such a row
-     * may replace held rows, or be replaced by a newer row, and attempt.c must
-     * first drop the replaced rows. */
+    /* is_next_of_key is set if the row is the first of its key in the look-ahead.
+     * Such a row must wait if its key has an older held row.
+     *
+     * Rows with a `coalesce` value are excluded.  They can replace other rows or be
+     * replaced, and attempt.c must apply that rule first. */
     int is_next_of_key = e->state == ENTRY_READY && !e->coalesces &&
                          e->key != 0 && !postbag__lane_has_older(l, k);
     /* The number of older held rows of the same key.  Counting stops at
@@ -153,9 +150,11 @@ static int copy_group(struct retry *r, int lane, uint32_t count)
     return err == POSTBAG_OK ? rows : err;
 }
 
-/* Moves the waiting rows among the first `count` to the held queue.  Returns how
- * many, or an error.  If the group cannot be stored, as on a full disk or with a
- * damaged row, later attempts hold its rows one by one. */
+/* Moves the waiting rows among the lane's first `count` rows to the held queue.
+ * Returns how many it moved, or an error.
+ *
+ * The commit can fail, for example on a full disk or because of a damaged row.  The
+ * rows are then moved later, each in a transaction of its own. */
 static int hold_group(struct retry *r, int lane, uint32_t count)
 {
     struct lane *l = &r->cursor->lanes[lane];
@@ -238,8 +237,8 @@ static int find_candidate(struct retry *r, int lane)
     struct stmt s;
     int found;
 
-    /* Forget the row that was found earlier if the lane has reached it by now,
-     * or if its topic has been blocked. */
+    /* Forget the previous candidate if the look-ahead has reached it by now, or if
+     * the broker now refuses its topic. */
     if (w->candidate <= scanned || postbag__probe_is_blocked(r, w->topic))
         w->candidate = 0;
     w->searched_to = greater(w->searched_to, greater(scanned, w->accepted));
@@ -266,10 +265,10 @@ static int find_candidate(struct retry *r, int lane)
     postbag__finish(&s);
     if (found < 0 || waits < 0)
         return found < 0 ? found : waits;
-    /* If the search has not reached the end of the log, ask for another step.
-     * That step continues the search, or sends the candidate that was found.  One
-     * case needs no request: a candidate was found while messages are in flight.
-     * Their next PUBACK starts a step anyway. */
+    /* If the search has not reached the end of the log, ask for another step.  That
+     * step continues the search, or sends the candidate.  There is no need to ask
+     * if we have a candidate and messages are in flight, because the next PUBACK
+     * starts a step anyway. */
     if (found == 0)
         w->searched_to = greater(w->searched_to, r->cursor->newest);
     else if (waits == 1 || r->flow->window.used == 0)
@@ -290,8 +289,8 @@ static int may_copy(const struct retry *r)
     return r->held->limit.is_ample || !postbag__probe_is_refusing(r);
 }
 
-/* May waiting rows be copied to the held queue, so that the later row
- * w->candidate can be sent? */
+/* Returns 1 if the waiting rows may be copied to the held queue, to clear the way
+ * for the row w->candidate. */
 static int is_worth_passing(struct retry *r, const struct pass_lane *w)
 {
     return may_copy(r) || postbag__probe_is_accepted(r, w->topic);
@@ -323,8 +322,8 @@ static int send_ahead(struct retry *r, const struct turn *t, int64_t seq)
     admission = postbag__flow_admit(r->flow, t, postbag__row_bytes(&row), 0);
     if (admission != ATTEMPT_PROCEED)
         return admission;
-    /* Sync the WAL if necessary, so that a power cut cannot undo the put of a row
-     * that the broker has seen.  Despite its name, this call moves no cursor. */
+    /* Sync the WAL if necessary.  Otherwise a power cut could undo the put after
+     * the broker has received the row.  postbag__cursor_sync moves no cursor. */
     err = postbag__cursor_sync(r->cursor, t->lane, seq);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(r->transmit, t, &row, 0, 0);
@@ -368,9 +367,9 @@ int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 
 /* ---- when to copy ---- */
 
-/* Returns 1 if this row is a reason to copy the waiting rows up to it to the held
- * queue, so that the cursor can pass it.  The top of this file lists the
- * reasons. */
+/* Returns 1 if the cursor should get past the row `e`, even though the waiting rows
+ * up to `e` must be copied to the held queue for that.  The top of this file lists
+ * the reasons. */
 static int justifies_copies(const struct retry *r, const struct entry *e)
 {
     int blocks_its_key = e->awaits_drop && e->key != 0;
@@ -382,9 +381,9 @@ static int justifies_copies(const struct retry *r, const struct entry *e)
            (e->outcome == OUTCOME_HELD && may_copy(r));
 }
 
-/* Returns how many rows at the front of the lane the cursor should pass: all rows
- * up to the last one that justifies copies.  Also adds the number of rows that
- * justify copies to *reasons. */
+/* Finds the last row of the look-ahead for which justifies_copies is true.  Returns
+ * the number of rows up to and including that row, or 0 if there is none.  Also
+ * increments *reasons for each row for which justifies_copies is true. */
 static uint32_t rows_in_the_way(
     const struct retry *r, struct lane *l, uint32_t *reasons)
 {
@@ -399,10 +398,12 @@ static uint32_t rows_in_the_way(
     return count;
 }
 
-/* Updates is_filling, which says that the backlog has reached half of max_rows or
- * max_bytes.  To save queries, this is done only after a refresh of the held queue
- * or a save of the cursor.  Each of these events has a counter, so a change in the
- * sum of the counters shows that one has occurred. */
+/* Sets is_filling if the backlog has reached half of max_rows or max_bytes, and
+ * clears it otherwise.
+ *
+ * To save queries, the backlog is measured only if the held queue was refreshed or
+ * the cursor was saved since the last call.  Either event increments a counter, and
+ * so changes the sum `refreshes`. */
 static int read_fill(struct retry *r)
 {
     uint32_t refreshes = r->held->refreshes + r->cursor->saves;
@@ -432,8 +433,8 @@ static int must_all_leave(struct retry *r, int lane)
            (r->held->limit.is_ample || r->probe.accepts);
 }
 
-/* Decides how many rows of a lane with waiting rows must leave the log, and moves
- * them if that is due. */
+/* Decides how many of the lane's waiting rows must move to the held queue.  Moves
+ * them now, or waits a little to collect a larger group. */
 static int step_lane(struct retry *r, int lane, int64_t now_us, int force)
 {
     struct lane *l = &r->cursor->lanes[lane];
@@ -486,12 +487,12 @@ int postbag__retry_save(struct retry *r, int64_t now_us, int force)
 
     r->passing.due_us = INT64_MAX;
     /*
-     * Drop the held rows that exceed the held queue's share of the disk.  Do so
-     * only if the broker refuses some messages and accepts others (probe.accepts).
+     * If the held rows take more disk space than they are allowed, drop the excess.
+     * Do so only if the broker refuses some messages and accepts others.
      *
-     * The flag drops_excess lifts the default held_max_* limits.  It is set as soon
-     * as the broker refuses messages, even if the broker has accepted none yet.
-     * Otherwise those limits would stop all sends, and we could never learn that
+     * The flag drops_excess turns off the default held_max_* limits.  It is set as
+     * soon as the broker refuses messages, without waiting for an accepted one.
+     * Otherwise those limits could stop all sends, and we would never learn that
      * the broker accepts other messages.
      */
     postbag__held_queue_set_drops_excess(r->held, is_refusing);
@@ -503,8 +504,8 @@ int postbag__retry_save(struct retry *r, int64_t now_us, int force)
     }
     err = dropped < 0 ? dropped : POSTBAG_OK;
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++) {
-        /* If a topic was unblocked, rows that the search has skipped may be
-         * sendable now. */
+        /* If the broker accepts a topic again, restart the search for a candidate.
+         * The search may have skipped rows of that topic. */
         if (was_topic_unblocked)
             r->passing.lanes[i].searched_to = r->passing.lanes[i].candidate = 0;
         if (r->passing.lanes[i].since_us != 0)

@@ -365,7 +365,7 @@ static void spin(int64_t us)
 
 /* Another thread creates the watched file just before, during or after the call
    of wake_watch. */
-CASE(test_file_watch_misses_no_change_if_it_races_with_file_creation)
+CASE(test_file_watch_works_if_the_file_is_created_just_as_the_watch_starts)
 {
     struct making m = {.path = in_folder(*state, "a-wal")};
     struct postbag_wake *w;

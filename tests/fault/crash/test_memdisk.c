@@ -230,7 +230,7 @@ CASE(test_watch_callback_runs_before_each_change_to_a_file)
     assert_int_equal(memdisk_changes(b->disk), 5);
 }
 
-CASE(test_injected_error_fails_one_call_or_all_later_calls)
+CASE(test_injected_error_can_occur_once_or_persist)
 {
     memdisk_fail(b->disk, MEMDISK_WRITE, 2, SQLITE_IOERR_WRITE, 0, 0);
     assert_int_equal(fill_block(b, 0, 'a'), SQLITE_OK);

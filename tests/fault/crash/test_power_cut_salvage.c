@@ -152,7 +152,8 @@ static void salvage(struct power_cut *c)
     end(&s);
 }
 
-PLAIN_CASE(test_power_cut_in_a_salvage_leaves_no_partial_database_that_opens)
+PLAIN_CASE(
+    test_incomplete_database_cannot_be_opened_after_a_power_cut_in_a_salvage)
 {
     power_cut_prove("F12_salvage", salvage, 5);
 }

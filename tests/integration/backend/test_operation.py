@@ -263,7 +263,7 @@ class Long(Case):
                      "the command is deleted",
                      interval=0.1)
 
-    def test_an_idle_worker_sends_few_statements(self):
+    def test_an_idle_worker_runs_few_sql_statements(self):
         worker = self.worker(
             "--alone", url=self.url + "&options=-clog_statement%3Dall")
         before, began = len(self.server.output()), time.monotonic()

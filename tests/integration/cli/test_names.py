@@ -233,7 +233,7 @@ class WrongName(NameCase):
             self.assert_says('name "0a1b" differs from its earlier name "gw1"')
             self.assertEqual(self.running.stop(), OK)
 
-    def test_name_change_is_reported_while_old_topics_are_refused(self):
+    def test_new_device_name_is_reported_while_old_topics_are_refused(self):
         self.ran_offline_as("0a1b")
         self.put("gw/0a1b/data", "x")
         self.without_certificate()
@@ -269,7 +269,7 @@ class WrongName(NameCase):
         self.assertNotIn("name", self.findings())
         self.assertNotIn("differs", self.running.log_text())
 
-    def test_refused_topic_is_blamed_on_the_acl_if_the_name_is_right(self):
+    def test_acl_is_blamed_for_a_refusal_if_the_device_name_is_right(self):
         self.put("other/topic", "x")
         self.start("SN-0003")
         wait_for(lambda: "ACL" in self.findings().get("refused", ""),

@@ -78,7 +78,7 @@ class Pages(harness.CliTest):
         self.assertEqual(
             stale, [], f"run tests/lint/docs/generate.py {harness.POSTBAG}")
 
-    def test_defaults_and_values_of_options_are_accepted(self):
+    def test_relay_accepts_each_documented_option_value(self):
         """Passes each default and allowed value in docs/configuration.md to
         `relay --check`, exactly as the page spells it, with its unit."""
         cells = re.findall(r"(?m)^\| `([\w.]+)` \| (.*?) \| (.*?) \| ",

@@ -124,7 +124,7 @@ static void check_text(const struct option *o)
 
 /* The minimum of `window` avoids a delay in Paho. If only one message is in flight,
  * Paho's sending thread may sleep one second too long. */
-PLAIN_CASE(test_window_of_fewer_than_16_is_refused)
+PLAIN_CASE(test_window_option_below_16_is_refused)
 {
     struct postbag_config from = least();
     struct postbag_config c;

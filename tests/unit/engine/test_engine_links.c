@@ -122,7 +122,7 @@ static const char *live_state(const struct relay *r)
     return text;
 }
 
-CASE(test_live_state_file_keeps_certificate_expiry_times_while_the_link_is_down)
+CASE(test_state_file_still_shows_when_certificates_expire_after_a_disconnect)
 {
     struct relay *r = &b->r;
 
@@ -216,7 +216,7 @@ CASE(test_engine_logs_dead_messages_at_shutdown)
 /* A hint that the network is down delays connecting by reconnect_cap_ms.  In this
  * test the relay gets the lease only after the hint.  The delay must still count
  * from the hint. */
-CASE(test_connect_delay_counts_from_the_hint_even_if_the_lease_comes_later)
+CASE(test_waiting_for_the_lease_does_not_extend_the_pause_after_a_network_loss)
 {
     struct relay *r = &b->r;
     int64_t told_us;

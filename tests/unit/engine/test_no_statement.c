@@ -232,7 +232,7 @@ static void run_seed(uint64_t seed)
     assert_int_equal(bench_tear_down((void **)&b), 0);
 }
 
-PLAIN_CASE(test_relay_delivers_all_after_random_sql_failures_end)
+PLAIN_CASE(test_relay_delivers_every_message_once_random_sql_failures_stop)
 {
     run_seeds("F16_statements", 15, run_seed);
 }

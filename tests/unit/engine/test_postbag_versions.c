@@ -82,7 +82,7 @@ CASE(test_version_rules_also_apply_to_deferred_commands)
     expect_states(d, "b", "done done dead");
 }
 
-CASE(test_omitted_version_rules_come_from_the_options)
+CASE(test_consumer_uses_the_global_option_for_a_version_rule_that_it_omits)
 {
     d->c.version_repeat = "refuse";
     d->c.version_back = "refuse";
@@ -94,7 +94,7 @@ CASE(test_omitted_version_rules_come_from_the_options)
     expect_states(d, "b", "due dead due due");
 }
 
-CASE(test_later_version_rules_replace_earlier_ones)
+CASE(test_setting_version_rules_again_replaces_the_earlier_rules)
 {
     open_two(d);
     assert_ok(

@@ -24,8 +24,7 @@ PLAIN_CASE(test_version_is_classified_by_comparing_it_with_the_previous_one)
         postbag__order_of(NULL, &all[0].previous), POSTBAG_ORDER_NONE);
 }
 
-PLAIN_CASE(
-    test_version_gaps_repeats_and_steps_back_are_refused_by_separate_rules)
+PLAIN_CASE(test_each_version_rule_refuses_only_its_own_kind_of_wrong_version)
 {
     static const struct {
         struct order_rules rules;

@@ -117,7 +117,7 @@ CASE(test_command_that_overtakes_a_refused_one_is_reported)
     assert_int_equal(overtaken(d), 1);
 }
 
-CASE(test_redelivery_in_order_is_not_reported_as_overtaking)
+CASE(test_commands_redelivered_in_order_cause_no_warning_about_their_order)
 {
     refuse_and_reconnect(d);
     assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
@@ -172,7 +172,7 @@ CASE(test_status_of_an_iothub_method_reply_goes_into_the_topic)
         " 500/?$rid=4|3|30000");
 }
 
-CASE(test_same_id_under_a_new_request_number_is_a_duplicate)
+CASE(test_command_is_a_duplicate_if_only_the_request_number_differs)
 {
     static const char *const topics[][2] = {{"a/request/1", "a/request/22"},
         {"a/req/1", "a/req/2"}, {"rpc/1", "rpc/2"}, {"a/?$rid=1", "a/?$rid=x"},
@@ -223,7 +223,7 @@ CASE(test_json_members_of_a_cloudevent_act_as_mqtt_properties)
         "due|r|6162 due|-|00FF due|-| due|-|");
 }
 
-CASE(test_error_text_points_out_quotes_around_a_json_payload)
+CASE(test_error_of_a_dead_command_says_that_its_json_is_wrapped_in_quotes)
 {
     open_with_consumer(d, "#", NULL);
     assert_ok(deliver(d, "cmd/a", "'{\"id\":1}'"));

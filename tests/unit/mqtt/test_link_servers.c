@@ -58,7 +58,7 @@ CASE(test_session_takeover_backs_off_even_after_a_stable_connection)
     assert_int_equal(wait_after(w, STABLE_MS, POSTBAG_ELINK, 0), BASE_MS);
 }
 
-CASE(test_session_takeover_error_quotes_the_transports_error_text)
+CASE(test_error_for_a_session_takeover_includes_the_text_from_the_transport)
 {
     bring_link_up(w);
     postbag__link_note_lost(&w->l, w->l.generation, POSTBAG_EREFUSED, 0x8e,

@@ -528,7 +528,7 @@ CASE(test_postbag_end_does_not_end_a_transaction_that_other_code_began)
     assert_int_equal(rows(d), 1);
 }
 
-CASE(test_outer_postbag_end_ends_the_transaction_after_a_nested_begin)
+CASE(test_postbag_end_still_ends_the_transaction_after_a_nested_begin_failed)
 {
     assert_ok(postbag_begin(d->w));
     assert_ok(put(d, "outer"));
@@ -559,7 +559,7 @@ CASE(test_postbag_end_reports_a_failed_commit)
     assert_int_equal(rows(d), 0);
 }
 
-CASE(test_postbag_end_reports_an_sql_error_and_not_an_earlier_enotfound)
+CASE(test_earlier_enotfound_does_not_hide_an_sql_error_from_postbag_end)
 {
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
 

@@ -31,7 +31,8 @@ PLAIN_CASE(test_held_limit_of_one_allows_one_row)
 
 /* The limit counts as reached until an eighth of it is free again.  This prevents a
  * flood of log lines when the usage hovers around the limit. */
-PLAIN_CASE(test_held_limit_counts_as_reached_until_usage_falls_by_an_eighth)
+PLAIN_CASE(
+    test_held_limit_stays_reached_until_the_held_queue_shrinks_by_an_eighth)
 {
     static const struct {
         int64_t rows, bytes;

@@ -139,7 +139,7 @@ CASE(test_other_rows_arrive_if_the_broker_throttles_one_row_and_hangs_up)
     assert_int_equal(delivered(b), 200);
 }
 
-CASE(test_other_rows_arrive_if_one_is_always_refused_as_packet_id_in_use)
+CASE(test_row_that_always_gets_a_packet_id_conflict_does_not_block_others)
 {
     struct relay *r;
 

@@ -291,7 +291,7 @@ CASE(test_slow_transfer_without_pubacks_creates_no_suspect)
 
 /* The broker ignores "bad1" and answers the later messages with "quota exceeded".
  * It accepts no message at all, so the relay has no reason to blame "bad1". */
-CASE(test_unanswered_row_is_not_suspected_if_all_others_exceed_the_quota)
+CASE(test_unanswered_row_is_not_held_while_the_broker_throttles_all_other_rows)
 {
     struct relay *r = bench_up(b);
 
@@ -374,7 +374,7 @@ LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
 }
 
 LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_rows_use_no_attempt_while_the_quota_is_exhausted_for_a_day)
+    test_no_attempt_is_counted_while_the_broker_quota_is_exhausted_for_a_day)
 {
     struct relay *r = bench_up(b);
 

@@ -246,7 +246,7 @@ CASE(test_each_reservation_is_synced_once_if_receipts_are_on)
 /* The option skip_sync_before_send lets the relay send rows without syncing them.
  * With receipts, the relay must still sync its own reservations. */
 CASE_WITH(bench_set_up, bench_tear_down,
-    test_reservation_is_synced_despite_skip_sync_before_send)
+    test_reservation_is_synced_with_receipts_despite_skip_sync_before_send)
 {
     struct bench *b = *state;
 
