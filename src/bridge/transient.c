@@ -108,11 +108,13 @@ int transient_pass(
            routes_count(&ctx->routes, broker, from, RULE_STORES, f->topic) > 0;
 }
 
-/* With drop_qos0, a retained value is not stored while the broker that should get
- * it is down.  A later SUBSCRIBE will fetch the value again from its own broker.
- * In two cases that would not work, so the value is stored after all:
- * - The value is empty, which means that it deletes the retained value.
- * - The broker that sent the value does not replay its retained values. */
+/* Returns 1 if the option drop_qos0 says that this message is not to be stored.
+ *
+ * A retained value is normally stored.  It is skipped only while the broker that
+ * should get it is down, because a later SUBSCRIBE will fetch it again.  Two kinds
+ * of value cannot be fetched again, and so are always stored:
+ * - An empty value, which deletes the topic's retained value.
+ * - A value from a broker that does not replay its retained values. */
 int transient_skips(struct bridge_context *ctx, struct route *r, enum side from,
     const struct arrival *a)
 {

@@ -77,8 +77,10 @@ static int error_of(int extended, const char *text)
 }
 
 /* Returns 1 if an I/O error was caused by a full disk or quota.  This checks errno,
- * because SQLite's code names only the operation that failed.  For a failed sync it
- * always returns 0, because it is then unknown what has reached the disk. */
+ * because SQLite's error code names only the operation that failed.
+ *
+ * A failed sync never counts as a lack of space.  It is more serious, because we do
+ * not know which data has reached the disk. */
 static int is_out_of_space(struct db *db, int extended)
 {
     int cause = db->handle == NULL ? 0 : sqlite3_system_errno(db->handle);

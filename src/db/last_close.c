@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Invalidates the WAL's frames at close, without shrinking the WAL file.
+ * Invalidates the WAL's frames when a connection closes, without shrinking the WAL
+ * file.
  *
- * That is safe only if the connection is the last one, and every frame is
- * checkpointed.  Only SQLite can check this without a race.  So we set
- * journal_size_limit, which makes SQLite truncate a persistent WAL in exactly that
- * case, under its exclusive lock.  We intercept the truncation, and erase the WAL's
- * header instead.
+ * That is safe only if no other connection is open and every frame is checkpointed.
+ * Only SQLite can check these conditions without a race.  So we let SQLite decide:
+ * - We set journal_size_limit to 0.  At the close, SQLite then takes an exclusive
+ *   lock, and truncates the WAL only if both conditions are met.
+ * - We intercept that truncation, and erase the WAL's header instead.
  */
 #include "db/last_close.h"
 
@@ -68,8 +69,9 @@ static int erase_header(const struct closing *c, sqlite3_file *wal)
 
 /* ---- wrappers for the WAL's file methods during the close ---- */
 
-/* Restores the WAL file's real methods for one call, because a VFS may find its own
- * state through pMethods.  rewrap() installs the wrappers again. */
+/* Removes our wrappers from the WAL file before a call to one of its real methods.
+ * A VFS may use pMethods to find its own state, so pMethods must have its original
+ * value during the call.  rewrap() puts the wrappers back. */
 static const struct closing *unwrap(sqlite3_file *wal)
 {
     const struct closing *c = (const struct closing *)wal->pMethods;
@@ -149,8 +151,8 @@ void postbag__close_and_clear_wal(struct db *db)
             return;
         /* The close failed because a command handler has left a statement
          * unfinalized.  SQLite will close the connection later, after this function
-         * has returned.  Remove the wrappers now, because they are in the local
-         * variable `c`. */
+         * has returned.  The wrappers are in the local variable `c`, which will be
+         * gone by then.  So remove them now. */
         wal->pMethods = c.real;
     }
     (void)sqlite3_close_v2(db->handle);

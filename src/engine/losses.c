@@ -14,8 +14,9 @@ static const struct meter_problem *meter_of(const struct losses *l, int kind)
 }
 
 /* Sets *total to the stored total for this kind of loss, plus the losses that are
- * not saved yet.  Returns the meter's current count for this kind, which the caller
- * puts in l->saved after a save. */
+ * not saved yet.  Returns the current value of this kind's counter in the metrics.
+ * After a save, the caller keeps that value in l->saved, so that the same losses
+ * are not added again. */
 static uint32_t add_unsaved(
     const struct losses *l, int kind, struct postbag_problem *total)
 {
@@ -93,19 +94,19 @@ static void save(struct losses *l, const struct moment *now, uint32_t now_s)
         return;
     memcpy(l->stored, totals, sizeof(totals));
     memcpy(l->saved, counts, sizeof(counts));
-    /* Each total is saved with the age of its last loss, and that saved age becomes
-     * outdated.  So schedule another save for when the uptime has doubled, but at
-     * most MAX_AGE_S from now.  After a power cut, a saved age is then too low by
-     * at most half of the uptime. */
+    /* Each total is saved with the age of its last loss.  The real age keeps
+     * growing, so schedule another save to update the saved age.  That save comes
+     * when the uptime has doubled, but at most MAX_AGE_S from now.  This limits the
+     * error in the saved age after a power cut. */
     l->age_s = now_s + (now_s < MAX_AGE_S ? now_s : MAX_AGE_S);
 }
 
 /* Returns 1 if a save is due.  A save is needed after a new loss, and from time to
  * time to update the stored age of a recent loss.
  *
- * A loss raises an alarm until it is POSTBAG_LOSS_RECENT_S old.  Its stored age
- * lags behind, so the updates continue for a while after the alarm has ended.
- * Otherwise a reboot could load too low an age, and bring the alarm back. */
+ * A loss raises an alarm until it is POSTBAG_LOSS_RECENT_S old.  The stored age is
+ * lower than the real age, so a reboot could bring back an alarm that has ended.
+ * To prevent that, the updates continue for a while after the alarm's end. */
 static int must_save(const struct losses *l, uint32_t now_s, int is_last)
 {
     int is_age_due = l->ctx->lease->is_owner &&

@@ -9,9 +9,9 @@
 #include "base/utf8.h"
 #include "inbox/template.h"
 
-/* Drops an incoming message that no consumer wants.  If the message is a cloud
- * service's answer to one of ours, an acceptance is ignored and a rejection is
- * logged. */
+/* Drops an incoming message that no consumer wants.  Some cloud services answer our
+ * messages with an acceptance or a rejection.  An acceptance is dropped silently,
+ * and a rejection is logged. */
 static int drop(struct inbound *in, const struct postbag_frame *f,
     const struct request_rule *rule)
 {
@@ -31,9 +31,9 @@ static int drop(struct inbound *in, const struct postbag_frame *f,
             "the service rejects our message: %s %s", raw, text);
         return POSTBAG_OK;
     }
-    /* This cloud service refuses narrow topic filters, so our subscription
-     * matches more topics than the consumers want.  So unwanted messages are
-     * normal, and are not counted as a problem. */
+    /* Some cloud services refuse narrow topic filters.  Our subscription must then
+     * match more topics than the consumers want.  Unwanted messages are normal in
+     * that case, and are not counted as a problem. */
     if (rule->is_only_filter)
         return postbag__connection_drop(
             in->connection, f, ", which no consumer wants");

@@ -17,7 +17,7 @@
 #include "maintenance/housekeeper.h"
 #include "sender/eviction.h"
 
-/* The owner sets the first two members, and zeroes the rest. */
+/* To initialize this struct, set the first two members and zero the rest. */
 struct reclaim {
     struct sender *sender;
     const struct housekeeper *housekeeper;

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Gets the broker to redeliver commands that could not be stored.
+/* Gets the broker to redeliver commands that could not be stored.  A broker does
+ * that only after a reconnect.  There are two cases:
  *
- * If the connection also publishes, it stays open so that the outbox drains.  We
- * acknowledge no further command on it.  Only a reconnect makes the broker send
- * those commands again.  Cloud services limit how many times they deliver a
- * command, so the reconnect waits until storing is likely to work.
- *
- * If the connection only receives, we close it and reconnect after a backoff.  The
- * backoff stays short if the database is merely busy and some commands are still
- * stored. */
+ * - The connection also publishes.  It stays open for now, so that the outbox
+ *   drains, but we acknowledge no further command on it.  We reconnect only when
+ *   storing is likely to work, because cloud services limit how many times they
+ *   deliver a command.
+ * - The connection only receives.  We close it, and reconnect after a backoff.  The
+ *   backoff is short if the connection stored some commands before it found the
+ *   database locked. */
 #ifndef POSTBAG_SRC_REDELIVERY_H
 #define POSTBAG_SRC_REDELIVERY_H
 
@@ -27,9 +27,9 @@ struct redelivery {
     /* Identifies the last connection that withheld a PUBACK.  Each connection has a
      * number, called its generation. */
     atomic_uint generation;
-    /* Cleared when we reconnect after a full disk, and set again when a command
-     * arrives.  While it is clear, the WAL is kept empty to leave space for that
-     * command, but only until expected_us. */
+    /* 0 while we wait for a redelivered command after a full disk.  During that
+     * wait, the WAL is kept empty to leave space for the command.  The wait ends
+     * when a command arrives, or at expected_us. */
     atomic_int has_arrived;
     /* The generation of the last connection on which a command was stored.  It is
      * used to set was_interrupted. */
@@ -39,9 +39,10 @@ struct redelivery {
      * backoff before the reconnect is kept short. */
     atomic_int was_interrupted;
 
-    /* The generation of the connection whose reconnect is planned.  since_us is
-     * when we began to wait for that reconnect.  check_us is when to check next
-     * whether a command could be stored. */
+    /* These three fields schedule the reconnect:
+     * - planned is the generation of the connection that is to be replaced.
+     * - since_us is when we began to wait for the reconnect.
+     * - check_us is when we next check whether a command could be stored. */
     uint32_t planned;
     int64_t since_us, check_us;
     /* Until this time, we expect the redelivery of a command that did not fit on
@@ -52,8 +53,8 @@ struct redelivery {
 /* Returns 1 if a command's PUBACK is withheld on this connection.  Later commands
  * must then not be acknowledged either, because PUBACKs must stay in order. */
 int postbag__redelivery_is_due(const struct redelivery *r, uint32_t generation);
-/* Records that storing a QoS 1 command ended with `err`.  Returns the value that
- * the transport's `arrived` callback must return.  This function and
+/* Records the result `err` of an attempt to store a QoS 1 command.  Returns the
+ * value that the transport's `arrived` callback must return.  This function and
  * postbag__redelivery_is_due run on the transport's thread. */
 POSTBAG_CHECK int postbag__redelivery_note(struct redelivery *r,
     uint32_t generation, const struct postbag_frame *f, int err);

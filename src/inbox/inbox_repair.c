@@ -11,10 +11,10 @@
 #include "inbox/bookmark.h"
 #include "inbox/inbox_store.h"
 
-/* A WHERE clause for the commands that an operator has chosen.  It normally
- * matches only dead commands.  If the operator gave an arrival number or id, it
- * also matches a command that meets the SQL condition `named`.  Bind ?1 to ?4 with
- * CHOICE_ARGS. */
+/* A WHERE clause for the commands that an operator has chosen.  It normally matches
+ * only dead commands.  But an operator can name a command by its arrival number or
+ * id.  That command also matches if it meets the SQL condition `named`.  Bind ?1 to
+ * ?4 with CHOICE_ARGS. */
 #define CHOSEN(named) \
     " WHERE (?1 = 0 OR arrival = ?1) AND (?2 IS NULL OR consumer = ?2)" \
     " AND (?3 IS NULL OR CAST(id AS BLOB) = ?3)" \
@@ -36,19 +36,19 @@ static int is_named(const struct postbag_inbox_choice *which)
         SQL_BLOB_IF((which)->id != NULL, (which)->id, (which)->id_len), \
         SQL_INT(is_named(which))
 
-/* Sets *count_out to the number of rows that an update has changed; `err` is the
- * update's result.  If any have changed, the workers must search the inbox from
- * its start again. */
+/* Call this after an UPDATE, and pass its result as `err`.  Sets *count_out to the
+ * number of changed rows.  If any row has changed, it makes the workers search the
+ * inbox from the start again. */
 static int count_changes(struct db *db, int err, int64_t *count_out)
 {
     *count_out = err == POSTBAG_OK ? postbag__changes(db) : 0;
     return *count_out > 0 ? postbag__bookmarks_reset(db) : err;
 }
 
-/* Records the key versions of requeued commands as accepted.  This is needed for a
- * command that was refused on arrival, which shows in its missing processed_ms.
- * Such a command's version was never recorded.  If it stayed missing, later
- * commands with the same key would be refused for ever. */
+/* Records the versions of the commands to be requeued as accepted.  Only commands
+ * that were refused on arrival need this, because their versions were never
+ * recorded.  Without the record, later commands with the same key would be refused
+ * for ever.  The query recognises such a command by its NULL processed_ms. */
 static int take_versions(
     struct db *db, const struct postbag_inbox_choice *which)
 {

@@ -8,10 +8,9 @@
 
 enum { LOG_US = 600 * 1000 * 1000 };
 
-/* Deletes the stored reply of a done command.  If the row came from
- * postbag_inbox_claim, the whole row is deleted.  If that row stayed without its
- * result, a repeated claim would get the answer "done" with a wrong, empty
- * result. */
+/* Deletes the stored reply of a done command.  For a request from
+ * postbag_inbox_claim, it deletes the whole row.  Otherwise a repeat of that
+ * request would be answered as "done", but with an empty result, which is wrong. */
 static int delete_result(const struct inbox_retention *with, int64_t arrival)
 {
     struct db *db = with->db;
@@ -52,8 +51,9 @@ int postbag__yield_result(
         sweep_restart(s, 0, p.now.mono_ms * 1000);
     if (found != 1)
         return found;
-    /* The next call continues after the result that is found here, or else after
-       the last row that was searched. */
+    /* Search a limited range of rows for a stored result.  If one is found, `last`
+     * becomes its arrival number.  Otherwise `last` is the end of the range.  The
+     * next call continues after `last`. */
     int64_t last = first - 1 + p.rows;
     found = postbag__inbox_find_result(with->db, &p, first - 1, &last);
     int err = found == 1 ? delete_result(with, last) : found;
@@ -64,10 +64,12 @@ int postbag__yield_result(
     return 1;
 }
 
-/* Finds the dead commands to discard, so that the newest ones fit into `share`
- * bytes.  Sets y->dead_upto to the arrival number of the newest command that does
- * not fit.  The search reads many rows, so it runs only when the set of dead
- * commands has changed. */
+/* Finds out which old dead commands must be discarded, so that the remaining ones
+ * take at most `share` bytes.  Sets y->dead_upto to the arrival number of the
+ * newest command to discard.
+ *
+ * The search reads many rows, so it runs only when the set of dead commands has
+ * changed.  The sum of their arrival numbers reveals such a change. */
 static int find_excess(struct inbox_yield *y, struct db *db, int64_t share)
 {
     int64_t mark = 0;

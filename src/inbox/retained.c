@@ -156,9 +156,9 @@ static int was_purged(struct db *db, const char *consumer,
     return err;
 }
 
-/* Creates an index on the content hash.  The index costs one page write for each
- * new command.  So it is created only if the search would be long and the disk has
- * ample space. */
+/* Creates an index on the content hash, to speed up the search in is_in_inbox.  The
+ * index costs one page write for each new command.  So it is created only if that
+ * search would read many rows and the disk has ample space. */
 static int index_contents(
     struct db *db, const struct postbag_port *port, int64_t since)
 {
@@ -182,9 +182,9 @@ static int index_contents(
     return err == POSTBAG_OK ? postbag__rollback_prepare(db) : err;
 }
 
-/* Does the inbox have a command with this content that arrived after `since`?  A
- * command with a random id can be found only this way.  Returns 1, 0 or an
- * error. */
+/* Returns 1 if the inbox has a command with this content and an arrival number
+ * above `since`, 0 if not, or an error.  This search is for commands with a random
+ * id, which can be recognised only by their content. */
 static int is_in_inbox(struct db *db, const char *consumer,
     const struct identity *identity, int64_t since)
 {
@@ -203,7 +203,8 @@ struct topic {
     uint8_t message[SHA256_BYTES];
     int exists;
     int is_same;
-    /* The inbox's newest arrival number when this topic was stored. */
+    /* The inbox's newest arrival number at the time when the topic's last retained
+     * message was recorded. */
     int64_t arrival;
 };
 
@@ -269,9 +270,10 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     err = read_topic(db, &t);
     if (err != POSTBAG_OK)
         return err;
-    /* A retained message that differs from the topic's previous one must have been
-     * published after it.  So search only the commands that arrived after
-     * t.arrival.  An older command with the same content is a different command. */
+    /* Find out whether we have received this message before.  If it differs from
+     * the topic's previous retained message, it was published later than that one.
+     * So only commands that arrived after t.arrival can be copies of it.  An older
+     * command is a different command, even with the same content. */
     found = t.is_same ? 1 : was_purged(db, consumer, identity, t.arrival);
     if (found == 0 && identity->is_random)
         found = index_contents(db, port, t.arrival);
@@ -291,10 +293,10 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
             SQL_INT(RETAINED_TOPICS_MAX));
     if (err != POSTBAG_OK)
         return err;
-    /* The value must be on disk before the PUBACK is sent, even if an earlier write
-     * of the same value failed to sync.  SQLite would skip a write that changes
-     * nothing, and the commit would then not sync.  So a random part makes the
-     * value differ on every write. */
+    /* The topic's entry must be on disk before the PUBACK is sent.  An earlier
+     * commit may have written the same entry, but failed to sync it.  SQLite would
+     * skip an identical write, and this commit would then not sync either.  So the
+     * entry ends with random bytes, which make every write differ. */
     return SQL_RUN(db,
         "REPLACE INTO main.outbox_meta SELECT " TOPIC_KEY ","
         " printf('%016d', ifnull(max(arrival), 0)) || " MESSAGE_HASH

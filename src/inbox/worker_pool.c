@@ -66,8 +66,8 @@ struct worker_pool {
 
 /* ---- one worker -------------------------------------------------------- */
 
-/* Releases the lock that the consumer's try_lock took.  Exception: the lock is
- * kept if a handler has done work outside the database, and its result is not yet
+/* Releases the lock that the consumer's try_lock took.  But if a command has done
+ * work outside the database, the lock is kept until the result of that work is
  * committed. */
 static void unlock(const struct worker *w, const struct consumer *consumer)
 {
@@ -140,7 +140,7 @@ const struct postbag_fault *postbag__worker_fault(const struct worker *w)
     return &w->handling.db.fault;
 }
 
-/* Handle the consumer's next command, if one is due and the consumer's try_lock
+/* Handles the consumer's next command, if one is due and the consumer's try_lock
  * succeeds.  try_lock is called only after a due command was found. */
 static int run_consumer(struct worker *w, size_t index, int *did_out)
 {
@@ -163,7 +163,8 @@ static int run_consumer(struct worker *w, size_t index, int *did_out)
     return err;
 }
 
-/* Consumers take turns, so that a busy one does not keep the others waiting. */
+/* Handles at most one due command.  The consumers take turns, so that a busy one
+ * does not keep the others waiting. */
 static int run_next(struct worker *w, int *did_out)
 {
     const struct consumers *c = w->consumers;
@@ -184,8 +185,9 @@ static int run_next(struct worker *w, int *did_out)
     return err;
 }
 
-/* Sets *next_us to the earliest future retry time of any command, but at most
- * IDLE_MS from now. */
+/* Sets *next_us to the time at which the worker must wake up.  That is the next
+ * retry time of any command, but at most IDLE_MS from now.  After a failed
+ * try_lock, it is at most LOCKED_MS from now. */
 static int find_wakeup(struct worker *w, int64_t *next_us)
 {
     const struct consumers *c = w->consumers;

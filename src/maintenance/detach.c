@@ -86,9 +86,11 @@ static int find_over_bytes(struct detach *d)
     return take_other(d, &s, found);
 }
 
-/* Finds a destination that has fallen behind by more than detach_after_s.  It is
- * behind by the age of the oldest row that our cursor (m in the query) has passed
- * and its cursor (t) has not.  Each lane is checked.
+/* Finds a destination that has fallen behind by more than detach_after_s.
+ *
+ * In each lane, the query compares our cursor (m) with the other destination's
+ * cursor (t).  It takes the oldest row that only our cursor has passed.  That row's
+ * age says how far the other destination is behind.
  * - A row counts even if it is addressed to a third destination, because the
  *   lagging cursor still keeps it in the log.
  * - A row of unknown age counts as new.
@@ -150,8 +152,9 @@ static int find_lag(struct detach *d)
     return found;
 }
 
-/* Returns 1 after setting d->other and d->upto, 0 if no destination needs to be
- * detached, or an error. */
+/* Looks for a destination to detach.  If it finds one, it stores the name in
+ * d->other and the new cursor positions in d->upto.  Returns 1 if it found one, 0
+ * if not, or an error. */
 static int find(struct detach *d, int64_t now_us)
 {
     int found;
@@ -257,10 +260,10 @@ static int pass_rows(struct jump *j, int lane)
     return err < 0 ? err : record(j);
 }
 
-/* Moves the other destination's cursor forward in one lane.  The lane's unconfirmed
- * messages are first made dead letters, because they would keep the purge from
- * deleting rows.  The time of the move is recorded in outbox_acks, so that the
- * purge can delete the rows keep_s later. */
+/* Moves the other destination's cursor forward in one lane.  First it turns the
+ * lane's unconfirmed messages into dead letters.  If they stayed unconfirmed, the
+ * purge could not delete the lane's rows.  It also records the time of the move in
+ * outbox_acks, so that the purge can delete those rows keep_s later. */
 static int jump_lane(struct jump *j, int lane)
 {
     struct lane *l = &j->lanes[lane];
@@ -285,9 +288,11 @@ static int jump_lane(struct jump *j, int lane)
     return err;
 }
 
-/* Moves the other destination's cursors.  It first raises that destination's
- * epoch, so that its relay cannot save the old cursors again.  Returns 1 if rows
- * were settled, 0 if not or if the destination no longer exists, or an error. */
+/* Moves the other destination's cursors.  It first raises that destination's epoch,
+ * so that its relay cannot save the old cursors again.
+ *
+ * Returns 1 if rows were settled, or an error.  Returns 0 if there was nothing to
+ * settle, or if the destination no longer exists. */
 static int jump(struct jump *j)
 {
     struct detach *d = j->d;

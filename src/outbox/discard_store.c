@@ -107,9 +107,10 @@ int postbag__discard_next_held(
         SQL_TO(lane));
 }
 
-/* A lane without rows does not save its cursor, so that cursor could stay below
- * `upto` for ever.  The query therefore does not compare the cursors with `upto`.
- * It looks for rows between each cursor and `upto` instead.
+/* Returns 1 if every lane's cursor has passed all of that lane's rows up to the seq
+ * `upto`.  Comparing the cursors with `upto` would not work.  A lane without rows
+ * does not save its cursor, so that cursor could stay below `upto` for ever.
+ * Instead, the query looks for rows between each cursor and `upto`.
  *
  * SQLite needs the literal "priority > 0" in order to use the partial index of
  * urgent rows. */

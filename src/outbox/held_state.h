@@ -108,8 +108,8 @@ static inline int held_error_is_suspect(const char *error)
 #define HELD_SILENCE_DEAD \
     "no PUBACK came for it: 3 times, and again while it alone was in" \
     " flight, after the broker had taken another message"
-/* The printf format for the error of a row that is dead because it crashes the
- * relay. %d is the number of crashes since the row became a suspect. */
+/* The printf format for the error text of a row that became dead because it crashes
+ * the relay.  %d is the number of crashes since the row became a suspect. */
 #define HELD_CRASH_DEAD_FORMAT \
     "the relay died with it in flight: 5 times, and %d times more while" \
     " all others went well"

@@ -18,7 +18,7 @@ enum {
     UNLOCKED_US = 50 * 1000
 };
 
-/* The destination's row, and the progress of its relay. */
+/* The destination's row in outbox_dest, and the progress of its relay. */
 struct lease_row {
     int64_t epoch, until_ms;
     /* The sum of the cursors, which shows the owner's progress. */
@@ -179,8 +179,9 @@ static int acquire(struct lease *l, const struct lease_row *row, int64_t now_ms)
     if (err == POSTBAG_OK && postbag__changes(l->db) != 1)
         err = postbag__fail(&l->db->fault, POSTBAG_EBUSY,
             "another relay took or renewed the lease first");
-    /* If the row still names another owner, that relay has crashed.  If it names
-     * this relay, then our own earlier start has failed, which is no crash. */
+    /* A relay that stops cleanly removes itself as the owner.  So if the row still
+     * names another relay, that relay has crashed.  If the row names this relay,
+     * our own earlier start has failed, which is no crash. */
     if (!row->is_ours)
         l->follows_crash = row->has_owner != 0;
     if (err == POSTBAG_OK && l->on_acquire != NULL)

@@ -4,22 +4,24 @@
  * why.  The table has three kinds of entry.
  *
  * An *exact entry* (exact = 1) lists a range of dropped seqs.  A destination has at
- * most POSTBAG__LOST_MOST of them.  Beyond that, a trigger merges the oldest into a
- * summary.
+ * most POSTBAG__LOST_MOST exact entries.  Beyond that, a trigger merges the oldest
+ * into a summary.
  *
  * A *summary* only counts the drops for one reason.  These drops go straight into a
  * summary:
  * - rows that the coalescing trigger deletes;
- * - rows that gave way to make room;
- * - coalesced ranges, once a lane has had 15 since its cursor was last saved;
+ * - rows that were dropped to make room;
+ * - ranges of coalesced rows, if the lane has already had 15 such ranges since its
+ *   cursor was last saved;
  * - messages that had been delivered before.
  *
  * A *cover* is for dropped rows that are still in the log, but whose seqs are
- * unknown.  A summary is not enough for them, because the view outbox_status would
- * show them as published.  A cover is stored like an exact entry, with a range that
- * is wide enough to include those rows.  So it spans more rows than it counts.
- * Listings show every row in the range as dropped.  Resending, receipts and the
- * archive ignore the range.
+ * unknown.  With only a summary, the view outbox_status would show them as
+ * published.  A cover is stored like an exact entry.  Its range is wide enough to
+ * include the dropped rows, and so includes other rows too.
+ *
+ * Listings show every row in a cover's range as dropped.  Resending, receipts and
+ * the archive ignore that range.
  */
 #ifndef POSTBAG_SRC_LOST_STORE_H
 #define POSTBAG_SRC_LOST_STORE_H
@@ -42,8 +44,8 @@
     " WHERE o.seq BETWEEN lo AND hi AND o.priority = 0" \
     " AND ifnull(o.dest = outbox_lost.dest, 1)))"
 
-/* SQL FROM and WHERE clauses for the log rows o that the view outbox_status shows
- * as published for destination ?1. */
+/* SQL FROM and WHERE clauses.  They select the log rows that the view outbox_status
+ * shows as published for destination ?1.  The log's alias is `o`. */
 #define POSTBAG__LOST_FROM_PUBLISHED \
     " FROM outbox o CROSS JOIN outbox_dest d ON d.name = ?1" \
     " CROSS JOIN outbox_cursor c ON c.dest = ?1 AND c.lane = o.priority" \
@@ -62,11 +64,12 @@ POSTBAG_CHECK int postbag__lost_note(const struct dest *d,
  * were not dropped. */
 POSTBAG_CHECK int postbag__lost_note_range(const struct dest *d,
     const struct lost *lost, const char *reason, int64_t at_ms);
-/* Records n dropped rows with unknown seqs in a cover.  Call it after the summary
- * of `reason` has counted them; their count then moves to the cover.
+/* Creates a cover for n dropped rows whose seqs are unknown.  The summary for
+ * `reason` must already count these rows.  Their count is moved from that summary
+ * to the cover.
  *
- * Without a cover, those rows would be shown as delivered if they are still in the
- * log.  So the cover spans all stored rows that are now shown as delivered. */
+ * Any stored row that is shown as delivered could be one of the dropped rows.  So
+ * the cover's range spans all rows that are shown as delivered. */
 POSTBAG_CHECK int postbag__lost_cover(
     const struct dest *d, const char *reason, int64_t n);
 

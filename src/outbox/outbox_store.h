@@ -21,7 +21,7 @@ struct scanned {
 /* A running scan of a lane. */
 struct scan {
     struct stmt rows;
-    int result;      /* the result of the last step: 1, 0 or an error */
+    int result;      /* the result of the last fetch: 1, 0 or an error */
     int has_started; /* postbag__scan_next was called */
 };
 
@@ -34,10 +34,10 @@ void postbag__scan_begin(struct scan *s, const struct dest *d, int lane,
     int64_t after, uint32_t limit);
 POSTBAG_CHECK int postbag__scan_next(struct scan *s, struct scanned *out);
 void postbag__scan_end(struct scan *s);
-/* Checks that a scan of the bulk lane, which jumped from the seq `after` to `seq`,
- * has missed no row.  It looks up the row just before `seq`.  If that is a bulk row
- * above `after`, the scan should have returned it.  A page must then be misplaced,
- * and the result is ECORRUPT. */
+/* Detects a misplaced database page, which can make a scan skip rows.  Call it when
+ * a scan of the bulk lane has jumped from the seq `after` to `seq`.  It looks up
+ * the row just before `seq`.  If that is a bulk row above `after`, the scan has
+ * skipped it, and the result is ECORRUPT. */
 POSTBAG_CHECK int postbag__outbox_check_jump(
     const struct dest *d, int64_t after, int64_t seq);
 /* Reads all columns of the log row `seq`.  Returns OK, ENOTFOUND or another

@@ -16,7 +16,8 @@
 
 /* ---- the trigger ---- */
 
-/* Large enough for all rules.  A truncated statement would fail to compile. */
+/* A buffer in which SQL is built.  It is large enough for a trigger with all of a
+ * profile's rules.  If the SQL were cut off, it would fail to compile. */
 struct sql {
     char text[3072];
     size_t len;
@@ -39,9 +40,9 @@ add(struct sql *s, const char *format, ...)
         s->len += (size_t)len < room ? (size_t)len : room - 1;
 }
 
-/* Trigger names ignore case, but destination names do not.  So a trigger's name
- * contains the destination name in hex.  Otherwise two destinations could share a
- * trigger name. */
+/* A trigger's name is this prefix, followed by the destination's name in hex.  Hex
+ * is needed because SQLite ignores case in trigger names.  The destinations "a" and
+ * "A" would otherwise get the same trigger name. */
 #define TRIGGER_PREFIX "outbox_profile_"
 
 static void add_name(struct sql *s, const char *dest)
@@ -98,8 +99,9 @@ static void add_size_rule(struct sql *s, const struct postbag_profile *p,
             (unsigned long)limit);
 }
 
-/* Selects the part of the topic that the length limits apply to, as counted()
- * does in profile.c. */
+/* Appends the SQL for the column `part`, which is the part of the topic that the
+ * profile's limits apply to.  counted() in profile.c computes the same part in
+ * C. */
 static void add_part(struct sql *s, const struct postbag_profile *p)
 {
     if (p->uncounted == NULL)

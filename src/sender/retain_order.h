@@ -20,9 +20,9 @@
 #include "sender/held_queue.h"
 #include "sender/window.h"
 
-/* Reads the highest seq in outbox_overtaken into c->overtaken_to.  Only rows below
- * that seq need a lookup in the table before they are sent.  Call this after
- * loading the cursors. */
+/* Reads the highest seq in the table outbox_overtaken into c->overtaken_to.  The
+ * table affects only rows below that seq, so later rows are sent without a lookup.
+ * Call this after loading the cursors. */
 POSTBAG_CHECK int postbag__retain_load(struct cursor *c);
 /* Call this before a retained row is sent.  It clears RETAIN if a newer value of
  * the topic has overtaken the row. */

@@ -16,7 +16,7 @@ enum suspicion_end {
     SUSPICION_QUOTA,
     /* A PUBACK did not come in time. */
     SUSPICION_SILENCE,
-    /* The cause is not an outbox message. */
+    /* The connection ended for a reason that is not blamed on an outbox message. */
     SUSPICION_NO_ROWS
 };
 
@@ -49,11 +49,12 @@ struct sender_waits {
     /* Some messages that the broker refused still count as pending in the
      * database. */
     int has_refused;
-    /* If a request for receipts is being repeated, the time when it was first
-     * sent. */
+    /* When the current request for receipts was first sent.  This is set only if
+     * the request is unanswered and has been repeated. */
     int64_t unanswered_us;
-    /* The earliest time at which we asked the back end for a receipt that is still
-     * missing.  Negative for a time before this boot. */
+    /* When we first asked the back end for a receipt that is still missing.  If
+     * several are missing, this is the earliest such time.  It is negative for a
+     * time before this boot. */
     int64_t asked_us;
     /* State of the last request for receipts: "none", "open" or "answered". */
     const char *question;

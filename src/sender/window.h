@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The send window has a slot for each message that was handed to the transport
- * and is not settled yet.  A token identifies both the slot and the connection,
- * so a late result from an old connection matches no slot.
+ * The send window has a slot for each message that was handed to the transport and
+ * is not settled yet.
+ *
+ * Each send gets a number, its *token*, which comes back with the result.  The
+ * token identifies both the slot and the connection.  So a late result from an old
+ * connection matches no slot.
  */
 #ifndef POSTBAG_SRC_WINDOW_H
 #define POSTBAG_SRC_WINDOW_H
@@ -12,7 +15,7 @@
 #include "postbag/postbag.h"
 
 /* The token for a message that is sent outside the window, such as the health
- * message.  It matches no slot, because no window has this many. */
+ * message.  It matches no slot, because it is above the highest slot number. */
 #define WINDOW_NO_SLOT 0xffffu
 
 struct slot {
@@ -43,8 +46,8 @@ struct window {
     struct slot *slots;
     uint32_t size; /* number of slots */
     uint32_t used;
-    /* The rows that batches in flight have beyond their first rows: the sum of
-     * slot.more over the used slots. */
+    /* The sum of slot.more over the used slots.  So `used` + `more` is the number
+     * of rows in flight. */
     uint32_t more;
     uint64_t bytes;   /* bytes of the rows in flight */
     uint64_t packets; /* bytes of the PUBLISH packets in flight */

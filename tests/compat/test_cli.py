@@ -134,7 +134,7 @@ class ExitCodes(Case):
         os.rename(self.config(rig.nowhere()), Path(self.folder, "gw.ini"))
         self.check("commands wait")
 
-    def test_exit_codes_with_kept_replies_and_fleet_ini_are_unchanged(self):
+    def test_exit_codes_on_a_database_with_kept_replies_are_unchanged(self):
         self.copy("replies.db")
         fleet, = release.files("fleet.ini")
         Path(self.folder, "serial").write_text("7\n", "utf-8")

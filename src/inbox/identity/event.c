@@ -86,9 +86,12 @@ static void add_column(struct event *e, struct stmt *s, int col)
     (void)postbag__arena_add(&e->text, text, strlen(text));
 }
 
-/* Adds the event's JSON to e->text, without the attributes that may change
- * between deliveries.  Returns 1, 0 if the JSON is not a CloudEvent, or an error.
- * The CASE keeps invalid JSON away from functions that would raise an error. */
+/* Adds the event's JSON to e->text, without the attributes that may change between
+ * deliveries.  Returns 1 on success, 0 if the JSON is not a CloudEvent, or an
+ * error.
+ *
+ * json_type raises an error for invalid JSON, so the query's CASE calls it only
+ * after json_valid. */
 static int copy_stable_form(struct event *e, const char *json, size_t len)
 {
     struct stmt s;
@@ -120,10 +123,12 @@ static int copy_members(
 
     if (err != 1)
         return err;
-    /* Read the members, except those that SQLite would alter:
-     * - A text with a NUL would be cut short.  The query replaces each NUL by the
-     *   control character \u0001, which makes the loop below skip that member.
-     * - A numeric id might be rounded.  The query omits such an id. */
+    /* Read the JSON members.  Two kinds are left out, because SQLite would alter
+     * their values:
+     * - A text with a NUL would be cut short.  The query replaces each NUL by
+     *   \u0001.  That is invalid in a property, so the loop below skips the member.
+     * - A numeric id might be rounded.  The query omits an id if that can
+     *   happen. */
     err = SQL_SELECT(e->db, &s,
         "SELECT key, iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
         " FROM json_each("

@@ -18,8 +18,10 @@ enum {
 };
 
 /* An "echo" is a message that one of our handlers has put, and that is expected to
- * come back as a command.  Each echo is recorded in outbox_meta under ECHO_KEY.  ?1
- * is the hash of the consumer and the topic, and ?2 is a serial number. */
+ * come back as a command.  Echoes are recorded in order to detect feedback loops.
+ *
+ * ECHO_KEY is the key of an echo's record in outbox_meta.  Bind ?1 to the hash of
+ * the consumer and the topic, and ?2 to the echo's serial number. */
 #define ROUTE_KEY "'" META_ECHO "' || hex(substr(?1, 1, 8))"
 #define ECHO_KEY ROUTE_KEY " || printf('%012d', ?2)"
 /* An echo's record is a blob with these fields:
@@ -63,9 +65,12 @@ static void hash_column(struct stmt *s, int col, uint8_t out[SHA256_BYTES])
 
 /* ---- a command is received --------------------------------------------- */
 
-/* The consumer's entry in outbox_meta is `budget` as 10 digits, followed by the
- * consumer's filter.  Whenever an entry changes, this also cleans up: it deletes
- * the entries of all consumers that have no rows in the inbox. */
+/* Stores the consumer's loop limit (`budget`) and topic filter in outbox_meta,
+ * where record_echoes reads them.  The entry is the limit as 10 digits, followed by
+ * the filter.
+ *
+ * If the entry is new or has changed, this function also deletes the entries of all
+ * consumers that have no rows in the inbox. */
 int postbag__loops_register(
     struct db *db, const struct consumer *who, uint32_t budget)
 {
@@ -163,8 +168,9 @@ static int find_echo(struct db *db, struct stmt *command, struct echo *out)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* Usually no echo is recorded at all.  The EXISTS clause then makes the query
- * return no row, which saves hashing the command. */
+/* Looks up the echo that was recorded for the command `arrival`, if there is one.
+ * Usually the database has no echoes at all.  The EXISTS clause detects that case,
+ * so that the command is not hashed in vain. */
 int postbag__loops_trace(struct db *db, int64_t arrival, struct echo *out)
 {
     struct stmt command;
@@ -191,9 +197,9 @@ int postbag__loops_next_seq(struct db *db, int64_t *out)
         db, "SELECT ifnull(max(seq), 0) + 1 FROM main.outbox", SQL_TO(out));
 }
 
-/* Gets the next serial number for an echo: the record of a message that is
- * expected to come back.  Every TRIM_EVERY numbers, it also deletes old echoes,
- * and the loop counters that no echo refers to. */
+/* Gets the serial number for a new echo.  Once in every TRIM_EVERY calls, it also
+ * cleans up.  It deletes old echoes, and the step counters of old chains that have
+ * no echo left. */
 static int next_serial(struct db *db, int64_t *out)
 {
     int err = SQL_RUN(db,
@@ -213,9 +219,9 @@ static int next_serial(struct db *db, int64_t *out)
         SQL_INT(*out - ECHOES_MAX));
 }
 
-/* Counts one more step of a possible feedback loop, in which the command `cause`
- * has put the message `effect`.  *spent gets the loop's total, including this
- * step. */
+/* Counts one more step of a possible feedback loop.  In this step, the handler of
+ * the command `cause` has put the message `effect`.  Sets *spent to the loop's new
+ * count, which the caller compares with the loop limit. */
 static int spend_budget(struct db *db, const struct echo *cause,
     const struct echo *effect, int64_t *spent)
 {
@@ -231,7 +237,8 @@ static int spend_budget(struct db *db, const struct echo *cause,
         SQL_TO(spent));
 }
 
-/* The columns that record_echoes selects: a consumer and a message. */
+/* The columns of the query in record_echoes.  Each result row pairs a consumer with
+ * a message. */
 enum { CONSUMER, FILTER, BUDGET, TOPIC, MESSAGE_ID, PAYLOAD };
 
 /* Records that a message is expected to come back as a command.  The calls for

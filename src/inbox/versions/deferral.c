@@ -20,10 +20,10 @@
 
 /* ---- the last version of a key ----------------------------------------- */
 
-/* Selects the version that counts as coming before `version`, for consumer ?1 and
- * key ?2.  That is normally the last accepted version.  But versions that an
- * operator has discarded must not look like a gap, so they count too.  For example,
- * if 3 was accepted and 4 and 5 were discarded, the result for version 6 is 5. */
+/* Selects the predecessor of `version`, for consumer ?1 and key ?2.  That is
+ * normally the last accepted version.  But a version that an operator has discarded
+ * can be the predecessor too, so that it does not look like a gap.  For example, if
+ * 3 was accepted and 4 and 5 were discarded, the predecessor of 6 is 5. */
 #define SELECT_PREVIOUS(version) \
     "WITH RECURSIVE come(v) AS (SELECT last_version FROM main.inbox_key" \
     "  WHERE consumer = ?1 AND key = ?2" \
@@ -120,9 +120,9 @@ static int release_row(struct db *db, const char *consumer, const char *key,
     return record_version(db, consumer, key, row->version, arrival);
 }
 
-/* Ends the wait of the key's deferred commands, lowest version first.  It normally
- * stops at the first gap in the versions.  `gaps` is the number of gaps to ignore
- * before stopping, whatever the option version_gap says. */
+/* Ends the wait of the key's deferred commands, lowest version first.  It passes
+ * over at most `gaps` gaps in the versions, and stops at the next gap.  The option
+ * version_gap has no effect here. */
 static int release_key(struct db *db, const struct consumer *who,
     const char *key, int64_t wall_ms, int64_t gaps)
 {
@@ -180,9 +180,10 @@ static int defer_behind_lower(struct db *db, const struct consumer *who,
         SQL_TO(is_deferred));
 }
 
-/* Releases the deferred commands of the new row's key, if the consumer has too many
- * deferred commands.  If the inbox is full, they are released whatever their
- * number, because the missing version could not be stored even if it arrived. */
+/* Limits the number of the consumer's deferred commands.  If there are too many, it
+ * releases those that have the same key as the new row.  It also releases them if
+ * the inbox is full.  Waiting is useless then, because there is no room to store
+ * the missing version. */
 static int enforce_row_limit(
     struct db *db, const struct consumer *who, const struct inbox_arrival *a)
 {

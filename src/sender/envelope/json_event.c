@@ -299,8 +299,8 @@ static int is_json_space(char c)
     return c == ' ' || c == '\t' || c == '\n' || c == '\r';
 }
 
-/* Does the payload begin or end with whitespace, without being an object or
- * array?  Such a payload, for example "\n1", is valid JSON only by chance.
+/* Returns 1 if the payload begins or ends with whitespace, and is not an object or
+ * array.  Such a payload, for example "\n1", is valid JSON only by chance.
  * Embedding it as JSON would lose the whitespace. */
 static int is_padded_scalar(const char *text, size_t len)
 {
@@ -312,8 +312,9 @@ static int is_padded_scalar(const char *text, size_t len)
            text[i] != '[';
 }
 
-/* Returns the payload's enum data_form, or an error.  A payload without a
- * content type is tried as JSON (CloudEvents JSON format, 3.1). */
+/* Chooses how the event carries the payload.  Returns an enum data_form or an
+ * error.  A payload without a content type counts as JSON if it parses as JSON
+ * (CloudEvents JSON format, section 3.1). */
 static int find_form(struct db *db, const struct row *row)
 {
     int valid;
@@ -330,9 +331,9 @@ static int find_form(struct db *db, const struct row *row)
         SQL_TEXT_N(row->payload, row->payload_len));
     if (valid != 0)
         return valid < 0 ? valid : DATA_JSON;
-    /* The payload is not valid JSON.  If its content type says JSON, use base64.
-     * As text, the payload would be taken for a JSON string, and so would not reach
-     * the consumer unchanged. */
+    /* The payload is not valid JSON.  If its content type claims that it is, use
+     * base64.  If we sent it as text, the receiver would take it for a JSON string,
+     * and would not get the original bytes. */
     return row->content_type == NULL ? DATA_TEXT : DATA_BASE64;
 }
 

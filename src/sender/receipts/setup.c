@@ -20,9 +20,10 @@ static struct receipt_options own_options(
 /* Switches receipts on in the database, and stores the receipt options.
  *
  * The previous relay may have used receipts without storing its options, as release
- * 0.2.0 does.  It is then unknown which of its unconfirmed rows need a receipt.  To
- * record that, the options are stored as stale.  They become current when
- * postbag__receipt_setup_change has handled those rows. */
+ * 0.2.0 does.  We then do not know which of its unconfirmed rows need a receipt.
+ * In that case our options are stored with the mark "stale", which says that they
+ * may not describe those rows.  postbag__receipt_setup_change later handles the
+ * rows and removes the mark. */
 static int write_start(struct sender_context *ctx, struct streams *streams,
     int64_t confirmed[POSTBAG__LANES])
 {
@@ -68,7 +69,8 @@ int postbag__receipt_setup_begin(struct sender_context *ctx,
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* Writes one step of the change of receipt options.  The last step stores the
+/* A change of the receipt options can take several transactions.  This function
+ * does the writes of one of them.  In the last transaction, it stores the new
  * options `to`, or switches receipts off if `to` is NULL. */
 static int write_change(struct sender_context *ctx, struct receipt_change *c,
     const struct receipt_options *to, int64_t confirmed[POSTBAG__LANES])

@@ -284,7 +284,7 @@ CASE(test_a_missing_file_is_reported)
 
 /* ---- reading the file inside an application's process ---- */
 
-CASE(test_open_file_does_not_unset_the_http_proxy_environment_variable)
+CASE(test_http_proxy_variable_stays_set_when_the_app_is_opened_from_a_file)
 {
     assert_ok(setenv("http_proxy", "http://127.0.0.1:1", 1));
     assert_ok(setenv("no_proxy", "127.0.0.1", 1));

@@ -106,7 +106,7 @@ class Project:
         self.assertEqual(self.rows(2, "SELECT value FROM reading"),
                          [(1,), (2,)])
 
-    def test_wrong_type_of_database_connection_makes_no_message_dead(self):
+    def test_no_message_becomes_dead_if_the_connection_type_is_wrong(self):
         self.create(None)
         worker = self.worker(*RECIPE)
         self.feed("1")

@@ -37,7 +37,7 @@ class Diagnosis(RelayCase):
             self.assertIn("begins or ends with a blank", result.err)
             self.assertNotIn("sesame", result.err)
 
-    def test_refusal_is_shown_by_two_subcommands_and_in_the_log(self):
+    def test_broker_refusal_is_logged_and_shown_by_status_and_check(self):
         self.put("plant/door", "x")
         relay = self.relay(self.strict_broker().port)
         reason = "on plant/door: not authorized (0x87)"

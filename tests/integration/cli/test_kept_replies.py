@@ -194,7 +194,7 @@ class PlainSql(Case):
             for name in ("create", "keep", "dead" if status else "done"):
                 db.execute(sql[name], values)
 
-    def test_relay_applies_its_options_to_replies_stored_by_plain_sql(self):
+    def test_replies_stored_by_plain_sql_are_checked_before_sending(self):
         self.start(section("a"))
         for i, topic in enumerate(("elsewhere", "res/1", None, "res/1",
                                    "res/1"), 1):
@@ -291,7 +291,7 @@ class FailingStorage(Case):
         os.remove(self.path("disk/filler"))
         self.assert_once()
 
-    def test_exec_result_that_waited_for_disk_space_survives_a_sighup(self):
+    def test_sighup_does_not_lose_an_exec_result_that_is_not_yet_stored(self):
         self.finish_on_a_full_disk()
         self.running.process.send_signal(signal.SIGSTOP)
         os.remove(self.path("disk/filler"))
@@ -318,7 +318,7 @@ class FailingStorage(Case):
                      "the relay gives up waiting for the lock", 60)
         self.assert_once()
 
-    def test_running_command_runs_once_even_if_an_older_one_is_requeued(self):
+    def test_requeuing_an_older_command_does_not_repeat_the_running_one(self):
         self.start(section("a", self.script(
             "a", "[ $POSTBAG_ID = 2 -o -e go ] || exit 65\n" + WAITS)))
         for i in "12":

@@ -114,7 +114,7 @@ class Overlap(Case):
     def test_after_a_relay_crash_the_old_child_is_killed_before_a_retry(self):
         self.crash_beside("")
 
-    def test_child_is_ended_even_with_a_new_process_group_and_empty_env(self):
+    def test_child_with_its_own_process_group_and_no_env_vars_is_ended(self):
         self.crash_beside("env -i timeout 600")
 
     def test_child_of_a_killed_program_is_ended_before_the_retry(self):
@@ -127,7 +127,7 @@ class Overlap(Case):
         self.start_with_child("timeout 600", "exec_timeout_ms = 1s")
         self.assert_retry_ran_alone()
 
-    def test_retry_waits_for_a_child_that_is_in_another_session(self):
+    def test_retry_waits_for_a_child_process_that_has_called_setsid(self):
         pid = self.start_with_child("setsid -w")
         self.running.kill()
         self.restart()
@@ -138,7 +138,7 @@ class Overlap(Case):
         self.assert_retry_ran_alone()
 
     @LONG
-    def test_retry_runs_and_spares_a_daemon_that_the_program_started(self):
+    def test_daemon_started_by_an_exec_handler_survives_a_retry(self):
         pid = self.start_with_child("setsid -w", "exec_timeout_ms = 1s")
         self.wait_for_replies(1)
         self.wait_for_log("taken for a daemon")
@@ -288,7 +288,7 @@ class Recipes(Case):
         self.update(NEW_BOOT + "cp slot version; ")
         self.assert_result("updated", "2.0")
 
-    def test_update_script_reports_rolled_back_if_the_old_version_boots(self):
+    def test_update_is_reported_as_rolled_back_if_the_old_version_boots(self):
         self.update(SECOND_BOOT)
         self.after_end()
         self.assert_result("rolled back", "1.0")

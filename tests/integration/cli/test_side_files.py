@@ -83,7 +83,7 @@ class SideFiles(ServiceUserCase):
         self.assertEqual(self.once(self.ini).returncode, 0)
         self.assertEqual(access(other), (0, 0, 0o600))
 
-    def test_removing_a_destination_gives_its_lock_file_to_the_db_owner(self):
+    def test_lock_file_of_a_removed_destination_belongs_to_the_db_owner(self):
         self.ok("dest", "add", self.db, "other", "--from", "now")
         self.ok("dest", "remove", self.db, "other", "--yes")
         self.assertEqual(access(self.db + "-relay-other"),

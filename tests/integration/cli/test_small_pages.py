@@ -55,7 +55,7 @@ class FullDisk(test_small_disk.OnSmallDisk, BySetup):
         self.fill_and_drain(65000)
 
     @LONG
-    def test_disk_filled_with_payloads_of_460_or_1000_bytes_drains(self):
+    def test_full_disk_drains_if_payloads_have_460_or_1000_bytes(self):
         self.fill_and_drain(460, 1000)
 
 

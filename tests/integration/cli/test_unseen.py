@@ -72,7 +72,7 @@ class Names(ConsumerCase):
             self.assertIn("sett: unknown consumer", result.err)
             self.ok("inbox", args[0], self.db, *args[1:], "--consumer", "set")
 
-    def test_removed_consumer_stays_known_only_if_it_has_stored_commands(self):
+    def test_cli_accepts_a_removed_consumer_only_if_it_has_commands(self):
         self.start(section("a"), section("b"))
         self.send("a", "1")
         self.wait_for_inbox("state", ("due",))

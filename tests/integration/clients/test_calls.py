@@ -56,7 +56,7 @@ class Config:
         folder = self.mock("""printf '{"name":"%s","db":"a","new":1}' "$*" """)
         self.assertEqual(self.read(folder=folder), ["config -o json", "a"])
 
-    def test_read_config_fails_with_the_error_of_the_postbag_command(self):
+    def test_read_config_passes_on_the_error_text_of_the_postbag_cli(self):
         done = subprocess.run([rig.COMMAND, "config", "--config", "no.ini"],
                               cwd=self.folder, capture_output=True, text=True)
         self.assertIn("no.ini", done.stderr)
@@ -183,7 +183,7 @@ class Python(languages.Case):
         self.db.run("DROP TRIGGER mock_limit")
         self.assertEqual(self.count("state"), 0)
 
-    def test_commit_by_executescript_inside_a_transaction_is_reported(self):
+    def test_calling_executescript_inside_a_transaction_raises_an_error(self):
         with self.assertRaisesRegex(postbag.Error, "executescript"):
             with postbag.transaction(self.own):
                 self.own.executescript("SELECT 1")

@@ -28,7 +28,7 @@ def commands(text):
 
 
 class Production(harness.CliTest):
-    def test_page_is_short_and_sets_no_option_by_hand(self):
+    def test_production_guide_is_short_and_has_no_ini_block(self):
         self.assertLessEqual(len(PAGE.split()), 1500)
         with_certificates = PAGE[PAGE.index("## Start the broker"):]
         self.assertLessEqual(len(commands(with_certificates)), 12)

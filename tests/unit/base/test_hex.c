@@ -21,7 +21,7 @@ PLAIN_CASE(test_hex_round_trips_every_byte)
     }
 }
 
-PLAIN_CASE(test_hex_decodes_either_case_in_place)
+PLAIN_CASE(test_upper_and_lower_case_hex_digits_are_decoded_in_place)
 {
     char text[] = "4a4B6f";
 

@@ -19,7 +19,8 @@ static struct moment moment(int boot, int64_t mono_ms, int64_t wall_ms)
     return m;
 }
 
-PLAIN_CASE(test_past_wall_time_is_corrected_or_reported_as_unknown)
+PLAIN_CASE(
+    test_timestamp_from_an_unset_clock_is_corrected_or_reported_as_unknown)
 {
     static const int64_t set = POSTBAG_CLOCK_IS_SET_MS;
     const struct {

@@ -70,7 +70,7 @@ PLAIN_CASE(test_filter_does_not_match_a_topic_outside_its_pattern)
             fail_msg("%s selects %s", all[i][0], all[i][1]);
 }
 
-PLAIN_CASE(test_list_matches_if_any_filter_does)
+PLAIN_CASE(test_filter_list_matches_a_topic_if_any_of_its_filters_matches)
 {
     assert_true(postbag__filters_match("a/+,b/#", "b/c/d"));
     assert_true(postbag__filters_match(" a/+ , b ", "a/x"));
@@ -93,7 +93,7 @@ PLAIN_CASE(test_list_is_valid_only_if_each_filter_is_valid)
 
 /* A filter in a list may have at most 1023 bytes. Real lists never exceed this
  * limit, because they come from options whose whole value is shorter. */
-PLAIN_CASE(test_list_rejects_an_overlong_filter)
+PLAIN_CASE(test_filter_list_is_invalid_if_one_filter_is_too_long)
 {
     static char list[2048];
 

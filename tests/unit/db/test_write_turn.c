@@ -92,7 +92,7 @@ CASE(test_in_process_lock_and_write_lock_are_held_until_the_commit)
     assert_ended(f, 1);
 }
 
-CASE(test_lock_wait_of_zero_keeps_the_busy_timeout_of_the_connection)
+CASE(test_busy_timeout_is_unchanged_if_begin_is_given_a_wait_time_of_zero)
 {
     assert_ok(begin(f, 0));
     assert_int_equal(f->db.busy_ms, OWN_WAIT_MS);

@@ -85,7 +85,7 @@ static enum postbag_outcome write_or_retry(
  * The handler's UPDATE fires a trigger that puts a message. The outbox is full, so
  * the UPDATE itself fails.
  */
-CASE(test_command_uses_no_attempt_if_a_full_outbox_makes_an_sql_trigger_fail)
+CASE(test_attempt_is_not_counted_if_a_trigger_finds_the_outbox_full)
 {
     fill_outbox(w);
     temp_db_run(&w->t, "CREATE TRIGGER tells AFTER UPDATE ON app BEGIN"

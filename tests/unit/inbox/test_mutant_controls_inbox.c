@@ -48,7 +48,7 @@ CASE(test_command_is_not_acknowledged_if_its_commit_fails)
     assert_int_equal(counts.accepted, 0);
 }
 
-CASE(test_completing_a_command_and_its_effect_syncs_the_wal_once)
+CASE(test_handling_a_command_syncs_the_wal_once)
 {
     warm_up_handler(w);
     world_deliver(w, "1", NULL);

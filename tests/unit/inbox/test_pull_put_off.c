@@ -171,7 +171,7 @@ CASE(test_postponed_command_can_still_be_marked_done)
         inbox_columns(p, "state, due_ms, error"), "done|NULL|NULL");
 }
 
-CASE(test_postponing_before_the_work_limits_how_often_a_command_can_crash)
+CASE(test_crashing_command_becomes_dead_if_it_is_postponed_before_each_run)
 {
     const struct postbag_put_off how = {
         .struct_size = sizeof(how), .max_attempts = 3};
@@ -277,7 +277,7 @@ CASE(test_key_is_unblocked_when_another_writer_finishes_a_postponed_command)
     serve(p, "2");
 }
 
-CASE(test_key_is_unblocked_when_its_postponed_command_is_marked_done_early)
+CASE(test_marking_a_postponed_command_done_unblocks_its_key)
 {
     block_a_key(p);
     finish_first(p->w[0]);

@@ -94,7 +94,7 @@ CASE(test_dead_command_lets_the_next_command_of_its_key_run)
     assert_string_equal(script.ids, "1 2 ");
 }
 
-CASE(test_retry_of_one_consumer_does_not_block_another_consumer)
+CASE(test_command_that_waits_for_a_retry_does_not_block_another_consumer)
 {
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", "k");

@@ -78,7 +78,7 @@ CASE(test_rows_on_damaged_leaf_pages_are_skipped_and_recorded_as_lost)
 /* A rebuild changes the schema, so SQLite must recompile the relay's prepared
  * ROLLBACK statement. Compiling needs memory. It must therefore happen early, or a
  * later rollback would fail when memory has run out. */
-CASE(test_rollback_needs_no_memory_after_a_rebuild)
+CASE(test_transaction_can_roll_back_without_free_memory_after_a_rebuild)
 {
     struct db *db;
 
@@ -165,7 +165,7 @@ CASE(test_damaged_overflow_page_loses_one_row)
 
 /* One leaf page of the log is overwritten with a later one.  SQLite raises no error
  * for this damage: a scan just jumps ahead. */
-CASE(test_overwriting_a_page_with_a_later_one_loses_only_one_page_of_rows)
+CASE(test_only_the_rows_of_an_overwritten_page_are_lost)
 {
     int64_t rows;
 
@@ -445,7 +445,7 @@ CASE(test_rebuild_of_unconfirmed_rows_keeps_the_applications_indexes)
 
 /* If the log's last rows are lost, the rebuild inserts a placeholder row at the
  * end.  That row must not violate the application's unique indexes. */
-CASE(test_damaged_last_page_is_repaired_despite_unique_application_indexes)
+CASE(test_repair_of_the_last_page_does_not_violate_a_unique_index)
 {
     sql_run(app(b), "CREATE UNIQUE INDEX topics ON outbox(topic);"
                     "CREATE UNIQUE INDEX payloads ON outbox(payload);"
@@ -692,7 +692,7 @@ CASE(test_relay_reads_a_page_again_after_a_read_error_and_loses_no_row)
     assert_db_valid(&b->w.t);
 }
 
-CASE(test_rebuild_loses_only_damaged_rows_despite_a_temporary_read_error)
+CASE(test_temporary_read_error_during_a_rebuild_loses_no_intact_row)
 {
     put(b, ROWS, 100, 0);
     failing_at = (find(b, "pageno", "outbox", "leaf", 12) - 1) * PAGE;

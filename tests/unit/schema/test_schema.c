@@ -138,7 +138,7 @@ CASE(test_schema_without_a_version_is_reported_as_corrupt)
 /* The application already has an object with a name that Postbag needs.
  * Creating the schema must fail and leave the database unchanged. */
 CASE_OF(set_up_empty, tear_down, struct tempdb *t,
-    test_creation_fails_if_the_application_uses_one_of_the_names)
+    test_schema_creation_fails_if_the_application_uses_a_name_that_postbag_needs)
 {
     static const char *const foreign[] = {
         "CREATE TABLE outbox(a)",

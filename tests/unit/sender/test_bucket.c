@@ -72,7 +72,7 @@ PLAIN_CASE(test_bucket_grants_exactly_its_rate_over_a_day)
  * A caller, such as a busy engine, may take its tokens late. The bucket saves them
  * meanwhile, up to the burst size.
  */
-PLAIN_CASE(test_caller_that_comes_late_loses_no_tokens)
+PLAIN_CASE(test_bucket_keeps_tokens_that_the_caller_takes_late)
 {
     int64_t taken = 0;
 

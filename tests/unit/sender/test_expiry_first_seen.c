@@ -172,7 +172,7 @@ CASE(test_row_age_survives_a_reboot_if_the_clock_was_set_after_the_put)
 
 /* The row was put in an earlier boot while the wall clock was unset, so its
  * timestamp is useless. Its age counts from when the relay first sees it. */
-CASE(test_row_put_with_an_unset_clock_in_an_earlier_boot_expires)
+CASE(test_row_from_an_earlier_boot_expires_even_if_its_timestamp_is_unusable)
 {
     struct relay *r;
 
@@ -304,7 +304,7 @@ CASE(test_dead_row_keeps_its_age_when_the_relay_restarts)
 
 /* The table outbox_seen stores when the relay first saw a row.  The dead row needs
  * one entry there.  The 100 rows that are sent at once must add none. */
-CASE(test_dead_row_does_not_make_later_rows_store_first_seen_times)
+CASE(test_rows_sent_at_once_get_no_first_seen_time_even_if_a_dead_row_has_one)
 {
     struct relay *r = dead_at_once(b, DAY);
 

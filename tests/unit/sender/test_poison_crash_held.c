@@ -199,7 +199,8 @@ CASE(test_suspect_is_sent_alone_on_a_busy_link)
 
 /* The relay sends the suspect before the broker has answered any other message.  A
  * crash now could have any cause, so the suspect's crash count stays at 5. */
-CASE(test_crash_count_of_a_suspect_stays_the_same_until_another_row_is_answered)
+CASE(
+    test_suspect_is_not_blamed_for_a_crash_until_the_broker_answers_another_row)
 {
     struct relay *r = with_suspect(b);
 
