@@ -30,9 +30,9 @@ int echo_has_looped(
     if (frame_own_property(f, s->stream) != NULL ||
         store_is_relay_topic(s, f->topic))
         return 1;
-    /* Forwarding adds this prefix to each topic.  A local topic may begin with it
-     * by coincidence, but a topic that begins with it twice has been through a
-     * loop. */
+    /* Forwarding adds `prefix` to each topic.  A local topic may begin with the
+     * prefix once by coincidence.  But if it begins with the prefix twice, the
+     * message has gone round a forwarding loop. */
     return prefix != NULL && starts_with(f->topic, prefix) &&
            starts_with(f->topic + strlen(prefix), prefix);
 }
@@ -66,9 +66,10 @@ int echo_returns(struct bridge_context *ctx, const struct postbag_frame *f,
         if (routes_map(&ctx->routes, r, LOCAL, local, &to) == MATCH_CROSSES &&
             mapping_equals(&to, f->topic))
             return 1;
-    /* No rule forwards `local` to this remote topic.  The message is still ours if
-     * it equals our outbox row and no rule at all forwards to its topic.  The rule
-     * that sent it may have been removed since. */
+    /* No current rule maps the topic `local` to the topic of `f`.  But we may have
+     * sent `f` under a rule that was removed since.  So count `f` as our own
+     * message if it equals our outbox row, and no current rule can send to its
+     * topic. */
     return is_same == 1 &&
            routes_count(&ctx->routes, NULL, LOCAL, RULE_REACHES, f->topic) == 0;
 }

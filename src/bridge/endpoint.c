@@ -19,9 +19,9 @@ int endpoint_open(struct endpoint *e, struct bridge_context *ctx,
         .broker = broker,
         .log_name = log_name,
         .filters.is_bridge = POSTBAG_TWO_WAY};
-    /* The last argument says whether to stay connected while incoming messages
-     * cannot be stored.  It is 0 only for a local connection that never
-     * publishes. */
+    /* The last argument of reader_open says whether to stay connected while
+     * incoming messages cannot be stored.  A connection that may also publish stays
+     * connected.  Only a local connection that never publishes does not. */
     return reader_open(&e->reader, &e->subscriptions,
         broker == NULL || broker->options.state_topic[LOCAL] != NULL ||
             broker->options.drop_qos0 ||
@@ -80,9 +80,9 @@ static void opened(struct endpoint *e, struct link *l)
 {
     uint32_t *allowed = &l->info.receive_max;
 
-    /* The broker's Receive Maximum limits our messages in flight, and two kinds of
-     * message must share it.  Those that bypass the database get up to
-     * half of it, and stored messages get the rest. */
+    /* The broker's Receive Maximum limits how many of our messages may be in
+     * flight.  Split that limit.  Messages that bypass the database get up to half
+     * of it, as e->window.  Stored messages get the rest, as *allowed. */
     if (*allowed > 0 && e->window > 0) {
         e->window = (unsigned)lesser(e->window, (*allowed + 1) / 2);
         *allowed -= *allowed > 1 ? e->window : 0;
@@ -128,9 +128,9 @@ void endpoint_observe(struct endpoint *e, enum link_phase phase, int may_defer)
         host_count(&s->ctx->host, POSTBAG_PROBLEM_forward_lost, dropped);
     peer->is_up = phase == LINK_OPENED;
     if (phase == LINK_OPENING) {
-        /* If the last connection could not store all messages, wait before
-         * subscribing.  Each SUBSCRIBE would add another copy of the retained
-         * values to the session's backlog. */
+        /* If the last connection could not store all incoming messages, delay the
+         * SUBSCRIBE.  The broker still has a backlog for our session, and each
+         * SUBSCRIBE would add another copy of the retained values to it. */
         e->subscribe_us = e->reader.intake.is_refusing && s->is_announced
                               ? host_us(&s->ctx->host) + STABLE_US
                               : 0;
@@ -211,8 +211,9 @@ static int sends_first(struct endpoint *e, const struct peer *peer)
 }
 
 /* Subscribes when that is due, and returns when to call again.  A new SUBSCRIBE
- * waits until the broker has sent the retained values for the previous one.  We
- * count those values per SUBSCRIBE, so the two sets must not overlap. */
+ * waits until the broker has sent all retained values for the previous one.  The
+ * reason is that replay.c counts the values per SUBSCRIBE, and overlapping replays
+ * would make its counts wrong. */
 static int64_t step_subscriptions(
     struct endpoint *e, struct peer *peer, int64_t now_us)
 {

@@ -52,12 +52,13 @@ int reader_open(
 
 /*
  * Gets the broker to resend a message that we could not store.  This function
- * checks at intervals whether the message fits now, and then asks for a reconnect.
- * Returns when to call it again.
+ * checks at intervals whether there is room for the message.  Once there is, it
+ * asks for a reconnect, after which the broker resends the message.  Returns when
+ * to call it again.
  *
- * A reconnect to the remote broker costs traffic.  So the wait grows each time that
- * a reconnect requested here leads to no stored message.  Other reconnects, as
- * after an outage or a reload, do not lengthen the wait.
+ * A reconnect to the remote broker costs traffic.  So if a reconnect requested here
+ * does not get any message stored, the wait before the next one grows.  Other
+ * reconnects, as after an outage or a reload, do not lengthen the wait.
  */
 static int64_t step_refusal(struct reader *r, int64_t now_us)
 {
@@ -147,8 +148,9 @@ static void sweep(struct reader *r, struct peer *peer, int64_t now_us)
 }
 
 /* Detects when the broker has finished sending its retained values after a
- * SUBSCRIBE, and later deletes the records of values that it no longer has.
- * Returns when to call again.  The caller holds store_lock. */
+ * SUBSCRIBE.  Some time later, it deletes our records of the retained values that
+ * the broker did not send, since the broker no longer has them.  Returns when to
+ * call again.  The caller holds store_lock. */
 static int64_t step_replay(struct reader *r, int64_t now_us)
 {
     const struct intake_setup *s = &r->intake.setup;
@@ -171,8 +173,9 @@ static int64_t step_replay(struct reader *r, int64_t now_us)
     }
     if (!peer->is_read)
         mark_read(s->ctx, s->broker);
-    /* Wait before deleting the records of retained values that the broker did not
-     * send, in case it has only paused. */
+    /* Our records of the retained values that the broker did not send are to be
+     * deleted.  Wait SWEEP_US first, because the broker may only have paused, and
+     * may still send those values. */
     if (peer->sweep_us < end_us + SWEEP_US)
         peer->sweep_us = end_us + SWEEP_US;
     if (stored_us >= peer->sweep_us)

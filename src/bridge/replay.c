@@ -109,7 +109,7 @@ void replay_drop_list(struct replay *r)
 void replay_reset(struct replay *r, int is_over, int is_full)
 {
     replay_drop_list(r);
-    if (r->asked_us != 0) { /* the last connection has subscribed */
+    if (r->asked_us != 0) { /* we subscribed on the connection that ended */
         r->was_cut = !is_over;
         r->has_overflowed = !is_over && is_full;
     }
@@ -129,9 +129,9 @@ void replay_asked(struct replay *r, int64_t now_us)
     r->active_us = INT64_MAX;
 }
 
-/* Records that the SUBACK has arrived.  If we subscribed to no filter, the broker
- * sends no retained values.  active_us is then set to a time in the past, so that
- * the wait for retained values ends at once. */
+/* Records that the SUBACK has arrived.  If has_filters is 0, we subscribed to
+ * nothing, and no retained values will come.  In that case active_us is set to a
+ * time in the past, so that the replay counts as over at once. */
 void replay_answered(struct replay *r, int64_t now_us, int has_filters)
 {
     r->round_trip_us = now_us - r->asked_us;
@@ -149,10 +149,10 @@ int64_t replay_end_us(const struct replay *r)
            (r->was_marked ? MARKED_QUIET_US : UNMARKED_QUIET_US);
 }
 
-/* Guesses whether a retained message is newly published, or is an old value that
- * the broker repeats after our SUBSCRIBE.  It is used for messages that are not
- * marked as repeated, and relies on the broker's behaviour so far.  is_open is
- * set while the broker may still be repeating values. */
+/* Guesses the origin of a retained message that lacks POSTBAG_HINT_REPLAY.  Such a
+ * message may be newly published, or may be an old value that the broker replays
+ * after our SUBSCRIBE.  The guess relies on how this broker has behaved so far.
+ * is_open is set while the replay may still be going on. */
 static enum origin guess_unmarked(struct replay *r,
     const struct postbag_frame *f, unsigned hints, int is_open)
 {
@@ -178,9 +178,10 @@ static enum origin guess_unmarked(struct replay *r,
     r->omits_ids |= !has_id && !r->was_marked;
     if (r->omits_ids)
         return has_id ? ORIGIN_NEW : ORIGIN_REPLAY;
-    /* If the broker marks replayed values, an unmarked message is normally new.
-     * But EMQX marks only some of them.  So stay unsure during the first replay
-     * after a reconnect to an existing session. */
+    /* Some brokers mark replayed values with our Subscription Identifier.  From
+     * such a broker, an unmarked message is normally new.  But EMQX leaves some
+     * replayed values unmarked.  So the origin counts as unsure during the first
+     * replay after a reconnect to an existing session. */
     int follows_outage = r->is_first && r->has_session;
     return r->was_marked && !follows_outage ? ORIGIN_NEW : ORIGIN_UNSURE;
 }
@@ -191,9 +192,10 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     int is_old = (hints & POSTBAG_HINT_OLD_ID) != 0;
     int is_marked = (hints & POSTBAG_HINT_REPLAY) != 0;
     int has_id = (hints & POSTBAG_HINT_HAS_ID) != 0;
-    /* The count of a topic's messages is used below to tell new messages from
-     * replayed ones.  It includes only messages that the broker first sent after
-     * the SUBACK, for the current subscription. */
+    /* We count the retained messages on each topic, because any message beyond the
+     * expected number of replayed values must be new.  A message is counted only if
+     * it belongs to the current subscription, is not a redelivery, and came after
+     * the SUBACK. */
     int is_counted = !is_old && !f->dup && (hints & POSTBAG_HINT_ANSWERED) != 0;
 
     if (!f->retain || f->payload_len == 0)
@@ -211,10 +213,10 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     if (!is_marked && (is_surplus || (earlier == RULED_OUT && has_id)))
         return ORIGIN_NEW;
     r->was_marked |= is_marked;
-    /* The topic has had all its replayed values, so this message may be new
-     * although it is marked as replayed.  The transport subscribes with two
-     * SUBSCRIBE packets, and a new message that is published between the two also
-     * gets the mark. */
+    /* All replayed values for this topic have already arrived.  So this message may
+     * be new, even if its Subscription Identifier marks it as replayed.  A new
+     * message gets that identifier if it is published between the two SUBSCRIBE
+     * packets that the transport sends for one subscription. */
     if (has_id && is_surplus)
         return ORIGIN_UNSURE;
     if (is_marked)
@@ -222,12 +224,13 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     return guess_unmarked(r, f, hints, is_open && !is_old);
 }
 
-/* Returns for how long after the SUBSCRIBE a message of this kind keeps the replay
- * going.  The replay ends after a silence, and such a message restarts the wait for
- * that silence.
- * - A replayed value restarts it.
+/* A replay ends after a silence, and some messages restart the wait for that
+ * silence.  Returns until how long after the SUBSCRIBE this message may do so, or 0
+ * if it never may.
+ *
+ * - A replayed value restarts the wait.
  * - So does a message that was queued in the broker's session, because the replayed
- *   values come only after those messages.
+ *   values come only after the queued messages.
  * - A new message does not.  Otherwise steady traffic could prolong the replay for
  *   ever. */
 static int64_t prolongs_us(
@@ -246,12 +249,12 @@ enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int64_t at_us)
 {
     /* is_open is set if the broker may still be sending retained values for our
-     * SUBSCRIBE.  Use the longer wait, UNMARKED_QUIET_US, because this broker may
-     * not mark those values. */
+     * SUBSCRIBE.  We may not know yet whether this broker marks those values.  So
+     * assume that it does not, and allow the longer silence, UNMARKED_QUIET_US. */
     int is_open = at_us - r->round_trip_us - UNMARKED_QUIET_US < r->active_us;
 
-    /* If the message arrived before our latest SUBSCRIBE and has only waited in our
-     * queue, it belongs to the previous subscription. */
+    /* A message may have waited in our queue since before the latest SUBSCRIBE.  It
+     * then belongs to the previous subscription. */
     if (at_us < r->asked_us)
         hints |= POSTBAG_HINT_OLD_ID;
     enum origin origin = classify(r, f, hints, filters, is_open);

@@ -45,10 +45,10 @@ struct replay {
      * replays. */
     int has_ids, omits_ids;
     int is_first; /* this is the connection's first SUBSCRIBE */
-    /* This SUBSCRIBE may make the broker send retained values. */
+    /* Set if the broker may answer the latest SUBSCRIBE with retained values. */
     int is_expected;
-    /* Set if the broker resumed our session.  It has then kept its state, which
-     * should include its retained values. */
+    /* Set if the broker resumed our session.  A broker that has kept the session
+     * has probably kept its retained values too. */
     int has_session;
     /* Set if `topics` is complete: the broker has retained values only on the
      * topics in that table. */
@@ -63,9 +63,10 @@ struct replay {
     size_t size, used;
 };
 
-/* Resets the state for the next connection.  Set is_over if the last connection
- * received all retained values.  Set is_full if it could not store all
- * messages. */
+/* Resets the state for the next connection.  The flags describe the connection that
+ * has just ended:
+ * - is_over: it received all retained values.
+ * - is_full: some of its incoming messages could not be stored. */
 void replay_reset(struct replay *r, int is_over, int is_full);
 /* Call replay_asked before each SUBSCRIBE, and replay_answered after its SUBACK. */
 void replay_asked(struct replay *r, int64_t now_us);

@@ -32,8 +32,8 @@ enum origin {
     ORIGIN_OLD_REPLAY
 };
 
-/* Which retained value the target has on a message's topic.  The target is the
- * broker that the message would be forwarded to. */
+/* The target is the broker to which a message would be forwarded.  This enum says
+ * what retained value the target already has on the message's topic. */
 enum target {
     TARGET_OPEN,  /* the target has no value that must be preserved */
     TARGET_LACKS, /* the target did not replay a value for this topic */
@@ -55,17 +55,17 @@ struct retained_facts {
     /* Set if the message's envelope or a user property shows that we sent it. */
     int is_own;
     int expects_ours; /* we forwarded the recorded value to this broker */
-    /* Set if we have forwarded a value for this topic to this broker, and that
-     * value had not arrived there when we subscribed. */
+    /* Set if a value that we forward on this topic was still on its way to this
+     * broker when we subscribed. */
     int is_awaited;
-    /* Set if this message may be an outdated value, which one of our forwarded
-     * values is about to overwrite at this broker. */
+    /* Set if this message may carry an outdated value.  That is so if a value that
+     * we forward is about to replace it at this broker. */
     int is_replaced;
     /* Set if we may have sent this message ourselves, but cannot tell, because our
      * messages to this broker have no envelope or user property that marks them. */
     int may_be_ours;
-    /* Set if we have already forwarded the recorded value, and the current rules
-     * still map it to the same place. */
+    /* Set if we have already forwarded the recorded value to the other broker, and
+     * the current rules would still forward it to the same place. */
     int has_crossed;
     enum target target;
 };
@@ -76,7 +76,8 @@ enum retained_action {
     /* Forward it without RETAIN, so that it cannot replace a newer value. */
     RETAINED_REPEAT,
     RETAINED_RECORD, /* record the value, but do not forward it */
-    /* Fetch the value again once the other broker's retained values are known. */
+    /* Put off the decision.  Once the other broker's retained values are known,
+     * this broker is asked to send the value again. */
     RETAINED_WAIT,
     /* The broker has lost the latest value that we forwarded to it, and has an
      * older one instead.  Forward our values to that broker again. */

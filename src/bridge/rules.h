@@ -50,11 +50,12 @@ enum match { MATCH_NONE, MATCH_EXCLUDED, MATCH_CROSSES };
 enum match rules_map(const struct rules *r, enum side from, const char *topic,
     struct mapping *out);
 
-/* Does the option `exclude` cover every topic that this local filter matches? */
+/* Returns 1 if a single filter of the option `exclude` matches every topic that
+ * `filter` matches.  `filter` refers to topics at the local broker. */
 int rules_exclude(const struct rules *r, const char *filter);
 
-/* Joins prefix and rest into a string that the caller frees.  NULL: no
- * memory. */
+/* Joins m->prefix and m->rest into a string that the caller frees.  Returns NULL if
+ * out of memory. */
 char *mapping_topic(const struct mapping *m);
 int mapping_equals(const struct mapping *m, const char *topic);
 

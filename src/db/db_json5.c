@@ -251,8 +251,8 @@ static void json_function(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 }
 
 /*
- * Checks first whether the function exists, because defining it again would
- * expire the connection's prepared statements.
+ * Defines the SQL function postbag_json(), unless it already exists.  Defining it a
+ * second time would expire the connection's prepared statements.
  */
 int postbag__json5_register(struct db *db)
 {

@@ -13,9 +13,9 @@ static int64_t process_id(const struct postbag_port *port)
                : 0;
 }
 
-/* Returns the id of the file that now has the WAL's name, or 0 if there is no such
- * file.  If the lookup fails, returns the id that was recorded when the database
- * was opened. */
+/* Returns the id of the file that is now at the WAL's path, or 0 if no file is
+ * there.  If the lookup fails for another reason, returns the id that was recorded
+ * when the database was opened. */
 static uint64_t wal_id(const struct db *db)
 {
     const struct postbag_port *port = db->guard.port;

@@ -55,8 +55,9 @@ int postbag__with_masked_header(
     err = transact(ctx);
     for (struct mask *m = masks; m < masks + 2 && m->file != NULL; m++)
         m->file->pMethods = m->real;
-    /* Empty the page cache again.  After a rollback it could still contain the
-     * masked page 1, which no other transaction may use. */
+    /* Empty the page cache again.  After a rollback it could still contain page 1
+     * with the zeroed header fields, and later transactions must see the real
+     * header. */
     (void)sqlite3_db_release_memory(db->handle);
     return err;
 }

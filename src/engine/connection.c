@@ -132,8 +132,10 @@ static int on_arrived(
 
 /* Returns the Maximum Packet Size that we announce to an MQTT 5 broker.  A limit is
  * needed because the transport buffers a whole packet before we can check its size.
- * The broker drops larger packets silently, so the limit is generous: a command
- * that is somewhat too large still arrives and becomes a dead letter. */
+ *
+ * The broker silently drops any packet above the limit.  So the limit is well above
+ * max_payload.  A command that is somewhat too large then still arrives, and is
+ * recorded as a dead letter. */
 static uint32_t max_packet(uint32_t max_payload)
 {
     uint64_t bytes = 2 * (uint64_t)max_payload + PACKET_HEADROOM;
@@ -207,15 +209,16 @@ static void log_refusal(const struct connection *c, const char *why)
         c->link.options.name, c->listener.request.filter, why);
 }
 
-/* Sends the listener's SUBSCRIBE.  A broker may refuse the topic filter by
- * disconnecting, and then no connection would last long enough to publish.  So
- * after UNANSWERED_MAX unanswered attempts, we connect without subscribing. */
+/* Sends the listener's SUBSCRIBE.  Some brokers refuse a topic filter by
+ * disconnecting.  If we always subscribed, no connection would then last long
+ * enough to publish.  So after UNANSWERED_MAX unanswered SUBSCRIBEs in a row, the
+ * next connection skips the SUBSCRIBE. */
 static void request(struct connection *c, int64_t now_us)
 {
     struct listener *l = &c->listener;
 
     if (l->generation != 0 && l->generation == c->refused_generation)
-        l->unanswered = 0; /* we ended that connection ourselves */
+        l->unanswered = 0; /* we disconnected; the broker is not to blame */
     l->generation = c->link.generation;
     l->is_pending = ++l->unanswered <= UNANSWERED_MAX;
     if (!l->is_pending) {
@@ -225,7 +228,7 @@ static void request(struct connection *c, int64_t now_us)
                    c->link.transport->ops, update_subscriptions)) {
         l->request.reason = POSTBAG_UNANSWERED;
         postbag__link_update(&c->link, now_us, &l->request, 1);
-    } else { /* with this transport, a refused filter ends the connection */
+    } else { /* fall back to a plain subscribe, where a refusal disconnects */
         postbag__link_subscribe(&c->link, now_us, &l->request.filter, 1);
         l->request.reason = 0;
     }

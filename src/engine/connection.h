@@ -38,15 +38,17 @@ struct listener {
  * bridge is outside the engine, but makes its own subscriptions on the engine's
  * outbound connection.  Each callback gets link.observer as its `arg`. */
 struct subscriber {
-    /* Both run on the transport's thread.  `claims` returns 1 if an incoming
-     * message is for the bridge, and the engine then ignores that message.
-     * `receive` gets every message, claimed or not.  The bridge needs to see them
-     * all, because it must keep the PUBACKs in the order of arrival. */
+    /* `claims` and `receive` run on the transport's thread.
+     * - `claims` returns 1 if an incoming message is for the bridge.  The engine
+     *   then ignores that message.
+     * - `receive` gets every incoming message, claimed or not.  The bridge needs to
+     *   see them all, to keep the PUBACKs in the order in which the messages
+     *   arrived. */
     int (*claims)(void *arg, const struct postbag_frame *f);
     int (*receive)(void *arg, const struct postbag_frame *f, int is_claimed);
-    /* Gets the result of each message that the bridge has sent.  Such a send is
-     * recognized by its token, which lies from SUBSCRIBER_TOKEN to 2 *
-     * SUBSCRIBER_TOKEN - 1. */
+    /* Gets the result of each message that the bridge has sent.  The bridge's
+     * messages are recognized by their tokens, which are at least SUBSCRIBER_TOKEN
+     * and less than twice that value. */
     void (*settled)(void *arg, uint32_t token, int err, int reason);
     /* Runs after each step of the link.  Returns the time of the next call. */
     int64_t (*step)(void *arg, int64_t now_us);
@@ -54,8 +56,9 @@ struct subscriber {
 
 enum {
     /* The MQTT Receive Maximum that we announce.  It is large because the broker
-     * FlashMQ also uses it as the limit of its queue for us.  A large value costs
-     * us no memory: commands that cannot be stored yet wait in TCP's buffers. */
+     * FlashMQ also uses it to limit how many messages it queues for us.  A large
+     * value costs us no memory: commands that cannot be stored yet wait in TCP's
+     * buffers. */
     RECEIVE_MAX = 512,
     SUBSCRIBER_TOKEN = 0x1000
 };
@@ -76,9 +79,9 @@ struct connection {
     int64_t subscriber_us; /* when subscriber->step is next due */
     /* Whether the link came up or went down in this step. */
     enum link_change change;
-    /* The number of the last connection that we closed in order to refuse a
-     * command.  It keeps that disconnect from being blamed on the broker or on an
-     * outgoing message. */
+    /* We close a connection ourselves in order to refuse a command.  This is the
+     * number of the last connection closed that way.  It is recorded so that
+     * neither the broker nor an outgoing message is blamed for the disconnect. */
     atomic_uint refused_generation;
 };
 

@@ -10,8 +10,9 @@
 #include "base/utf8.h"
 #include "db/wal.h"
 
-/* Reads the device's earlier name into n->previous.  Returns 1 if `name` is already
- * the stored name, 0 if it is not, or an error. */
+/* Compares the device's current name, `name`, with the name stored in the database.
+ * Returns 1 if they are equal, 0 if not, or an error.  Sets n->previous to the name
+ * that the device had before `name`, if one is stored. */
 static int load(struct device_name *n, struct lease *lease, const char *name)
 {
     struct stmt row = {0};

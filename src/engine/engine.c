@@ -46,8 +46,8 @@ static int set_up_tables(struct engine *e)
 }
 
 /* Tries to free disk space, because the WAL may have filled the disk while no relay
- * ran.  It resizes the spare file (a placeholder for disk space), and then runs a
- * checkpoint. */
+ * ran.  It first resizes the spare file, which sets space aside for a full disk.
+ * Then it runs a checkpoint. */
 static int make_room(struct engine *e)
 {
     int err = postbag__spare_adjust(&e->db, e->ctx.port, 0);
@@ -57,9 +57,9 @@ static int make_room(struct engine *e)
                : err;
 }
 
-/* Frees space at the start if the disk is full.  Setting up the tables does not
- * always reveal a full disk, because it may write nothing.  But the rest of the
- * engine's start may need to write. */
+/* Frees space if the disk is full when the engine starts, because the later stages
+ * of the start may need to write.  The disk must be checked explicitly: setting up
+ * the tables may write nothing, and so can succeed on a full disk. */
 static void make_room_if_full(struct engine *e)
 {
     if (postbag__db_check_room(&e->db, e->ctx.port, 0) != POSTBAG_ENOSPC)
@@ -169,8 +169,8 @@ static int open_background_jobs(struct engine *e)
                : postbag__fail(&e->db.fault, err, "option run_dir is too long");
 }
 
-/* Commits of other processes are detected by watching the -wal file, or else by
- * polling. */
+/* Starts to watch the -wal file, in order to notice commits of other processes.  If
+ * the file cannot be watched, the engine polls the database instead. */
 static void open_watch(struct engine *e)
 {
     char path[4096];
@@ -269,8 +269,8 @@ static void handle_error(
         (err == POSTBAG_EFENCED && must_reload(e)))
         return;
     if (postbag__storage_note_error(&e->storage, now_us, what, err))
-        /* Update the relay's state file at once, so that it shows the damage before
-         * a repair removes it. */
+        /* This is newly found corruption.  Update the relay's state file at once,
+         * so that the file reports the corruption before it is repaired. */
         postbag__live_hurry(&e->live);
     if (err == POSTBAG_ECORRUPT)
         postbag__repair_schedule(&e->repair, now_us);
@@ -408,9 +408,9 @@ static int poll_links(struct engine *e, int64_t now_us)
     assert(!postbag__in_transaction(&e->db));
     postbag__worst_note(&worst, postbag__outbound_poll(&e->outbound, now_us));
     postbag__inbound_poll(&e->inbound, now_us);
-    /* The call above may have put a request into the outbox.  The watch would miss
-     * that commit, because it sees only commits of other connections.  So force it
-     * to report a change. */
+    /* postbag__inbound_poll may have put a message into the outbox.  The engine
+     * learns of new messages from e->watch, which detects only commits of other
+     * connections.  So force e->watch to report a change. */
     if (e->inbound.polling.has_put)
         postbag__watch_forget(&e->watch, now_us);
     e->inbound.polling.has_put = 0;
@@ -419,9 +419,9 @@ static int poll_links(struct engine *e, int64_t now_us)
 }
 
 /*
- * Returns 1 if the cursor must be saved now instead of with the next batch.  That
- * is always so while the engine stops.  It is also so if nothing is in flight and
- * one of these is true:
+ * Returns 1 if the cursor must be saved now, without waiting for ack_batch or
+ * ack_delay_ms.  That is always so while the engine stops.  It is also so if
+ * nothing is in flight and one of these is true:
  * - Disk space is low.  Saving lets the purge delete the delivered rows.
  * - Replies wait for room in the outbox.
  * - A caller waits in postbag_drain.
@@ -451,9 +451,9 @@ static int serve(struct engine *e, int64_t now_us)
     }
     postbag__worst_note(
         &worst, err == POSTBAG_OK ? poll_links(e, now_us) : err);
-    /* The transport may be collecting packets in order to send them together.  Tell
-     * it whether to continue.  Do so even after an error, so that the collected
-     * packets are sent in time. */
+    /* The transport may be holding back packets in order to send them together.
+     * Tell it whether to keep holding them or to send them now.  Do so even after
+     * an error, so that the packets are not delayed for too long. */
     postbag__flow_cork(&e->sender.flow, now_us);
     if (err != POSTBAG_OK || worst.err == POSTBAG_EFENCED)
         return postbag__worst(&worst);
@@ -472,10 +472,11 @@ static int serve(struct engine *e, int64_t now_us)
 }
 
 /* Calls serve(), and lets it wait briefly for the write lock if another writer is
- * busy.  Normally serve() tries the lock only once.  That seldom succeeds against a
- * busy writer, which frees the lock only for microseconds.  A writer counts as busy
- * if our last step failed to get the lock, and another connection has committed
- * since. */
+ * busy.  We assume a busy writer if our last step failed to get the lock, and
+ * another connection has committed since.
+ *
+ * Normally serve() tries the lock once, without waiting.  That seldom succeeds
+ * against a busy writer, which frees the lock only for microseconds. */
 static int serve_contended(struct engine *e, int64_t now_us, int changed)
 {
     int err;
@@ -492,8 +493,9 @@ static void queue_replies(struct engine *e, int64_t now_us, int changed)
 {
     int count = postbag__inbound_queue_replies(&e->inbound, now_us, changed);
 
-    /* Replies were put into the outbox.  The watch notices only commits of other
-     * connections, so force it to report a change. */
+    /* If count > 0, replies were put into the outbox.  The engine learns of new
+     * messages from e->watch, which detects only commits of other connections.  So
+     * force e->watch to report a change. */
     if (count > 0)
         postbag__watch_forget(&e->watch, now_us);
     else
@@ -662,7 +664,7 @@ void postbag__engine_shut(struct engine *e)
     if (!e->storage.has_moved)
         postbag__losses_step(&e->losses, now_us, 0, 1);
     postbag__live_hurry(&e->live);
-    report(e, now_us); /* only the lease owner writes the state file */
+    report(e, now_us); /* write the state file while we still own the lease */
     err = release_lease(e);
     if (was_owner)
         postbag__witness_step(

@@ -113,9 +113,11 @@ void postbag__health_settle(
         h->is_refused = result->err == POSTBAG_EREFUSED;
     if (result->err == POSTBAG_OK)
         h->accepted = h->link->generation;
-    /* If the connection was lost, record that the health message may be the cause,
-     * so that no outbox message becomes a suspect.  Skip that if both of these are
-     * true, because the outbox messages are then the likelier cause:
+    /* If the connection was lost, the health message may be the cause.  Record that
+     * in h->cut, so that no outbox message is blamed and becomes a suspect.
+     *
+     * The exception is when outbox messages are the likelier cause.  That is so if
+     * both of these are true:
      * - The broker accepted an earlier health message on this connection.
      * - Outbox messages were in flight ahead of this health message. */
     if (result->err == POSTBAG_ELINK &&
@@ -153,7 +155,7 @@ static int64_t next_us(const struct health *h)
     return greater(h->due_us, h->rest_us);
 }
 
-/* Makes a message due at once if the relay's state has changed. */
+/* Makes a health message due at once if the relay's state has changed. */
 static void take_news(struct health *h, const char *stalled)
 {
     const struct sender_status s = postbag__sender_status(h->sender);
@@ -201,8 +203,9 @@ void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
         publish(h, now_us, describe(h, now_us, &stats));
 }
 
-/* The health message's PUBACK timeout starts only when all messages that were sent
- * before it are acknowledged. */
+/* Returns a reason to close the connection if the health message's PUBACK is
+ * overdue, and otherwise NULL.  The timeout starts only when all messages that were
+ * sent before the health message are acknowledged. */
 const char *postbag__health_gives_up(struct health *h, int64_t now_us)
 {
     if (h->answer_us == 0)
@@ -216,7 +219,8 @@ const char *postbag__health_gives_up(struct health *h, int64_t now_us)
     return "no PUBACK in time for the health message";
 }
 
-/* While the send window is full, a due health message needs no deadline.  The next
+/* Returns when the health message next needs a step of the engine.  While the send
+ * window is full, no timer is needed for sending the message, because the next
  * PUBACK frees a slot and wakes the engine. */
 int64_t postbag__health_deadline(const struct health *h)
 {

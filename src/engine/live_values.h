@@ -42,7 +42,7 @@
  * omit some of them. */
 #define LIVE_LAST_VALUES(NUMBER, FLAG, TEXT) \
     TEXT(lease_owner, 33)  /* the relay's id in outbox_dest, in hex */ \
-    /* The database is in RAM on purpose: it is under /tmp, /run or /dev/shm. */ \
+    /* The database is meant to be in RAM: it is under /tmp, /run or /dev/shm. */ \
     FLAG(ram_chosen) \
     TEXT(inbound_error, 280) /* why the inbound link is down */ \
     NUMBER(inbound_down_ms)  /* when the subscription ended; 0 if up or off */ \

@@ -39,8 +39,8 @@ static int check_limits(struct reclaim *r, int64_t now_us)
 }
 
 /* Returns 1 if dropping messages would relieve the shortage of disk space.
- * Dropping is useless if other files have filled the disk.  Either of these signs
- * shows that they have:
+ * Dropping is useless if other files have filled the disk.  We assume that other
+ * files are the cause if either of these is true:
  * - The free space is far below min_free_bytes.
  * - The database already has many free pages. */
 static int would_help(const struct room *room)
@@ -60,8 +60,9 @@ static int free_some(struct reclaim *r)
     int most = r->has_failed ? 1 : EVICTION_ROWS;
     int result = postbag__evict_expired(&r->outbox, r->sender, most);
 
-    /* Delete nothing more if the WAL has grown large.  Shrinking the WAL will
-     * free space without losing any data. */
+    /* Unexpired data is deleted only if disk space is short and deleting would
+     * help.  It is also kept if the WAL has grown large, because shrinking the WAL
+     * will free space without losing any data. */
     if (result != 0 || !h->space.must_yield || !would_help(room) ||
         room->wal_bytes / 2 > h->space.wal_bytes)
         return result;

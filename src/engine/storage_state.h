@@ -25,10 +25,11 @@ struct storage_state {
     int access_error, commit_error;
     int64_t write_test_us; /* when to test next whether writes work */
     int64_t commit_test_us, commit_pause_us;
-    /* An uncommitted WAL frame usually means that a commit has failed, so the
-     * engine reacts to it with a test commit.  But even a successful test commit
-     * can leave an uncommitted frame.  This field remembers that frame, so that the
-     * engine does not test again because of it. */
+    /* The fingerprint of a WAL frame that is known to be no sign of trouble.  An
+     * uncommitted frame usually means that a commit has failed, so the engine
+     * checks with a test commit.  But even a successful test commit can leave an
+     * uncommitted frame.  That frame is remembered here, so that it does not cause
+     * another test. */
     uint32_t harmless_frame;
 };
 

@@ -54,8 +54,8 @@ static int check(const struct postbag_request *r, struct postbag_fault *why)
 
 /* ---- claim ------------------------------------------------------------- */
 
-/* Copy the result, because the row is valid only until the statement is
- * finished. */
+/* Copies the request's stored result to c->result.  A copy is needed because SQLite
+ * frees the row's data when the statement is finished. */
 static int copy_result(
     struct postbag_writer *w, struct stmt *s, struct postbag_claim *c)
 {
@@ -89,9 +89,9 @@ static int read_claim(
     return is_done ? copy_result(w, s, c) : POSTBAG_OK;
 }
 
-/* Inserts the request, or reads its earlier claim.  If the id is stored with
- * other content, the statement returns no row, and the result stays
- * POSTBAG_CLAIM_CONFLICT. */
+/* Stores the request's id.  If the id was claimed earlier, reads that claim
+ * instead.  If the earlier claim has other content, the statement returns no row,
+ * and c->is stays POSTBAG_CLAIM_CONFLICT. */
 static int claim(struct postbag_writer *w, const struct postbag_request *r,
     struct postbag_claim *c)
 {
@@ -117,7 +117,7 @@ static int claim(struct postbag_writer *w, const struct postbag_request *r,
         SQL_INT(port->mono_us(port->ctx) / 1000));
     if (err == 1) {
         err = read_claim(w, &s, c);
-        if (err == POSTBAG_OK) /* step to the end, which can still fail */
+        if (err == POSTBAG_OK) /* complete the INSERT, which can still fail */
             err = postbag__row(&s);
     }
     postbag__finish(&s);

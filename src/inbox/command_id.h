@@ -20,8 +20,9 @@ struct identity {
     int found;      /* 0 if the message has no id */
     int is_random;  /* the id is random, so each delivery is a new command */
     const char *missing; /* why no id was found; a static string */
-    /* Where the id was found, such as "random bytes", for error texts and warnings.
-     * The string is valid as long as the options are. */
+    /* Names where the id came from, for use in error texts and warnings.  For
+     * example, it is "random bytes" for a generated id.  The string is valid as
+     * long as the identity options are. */
     const char *place;
     uint8_t content[SHA256_BYTES];
     uint8_t stable[SHA256_BYTES];

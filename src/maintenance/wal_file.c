@@ -16,10 +16,11 @@ enum {
     SHORT_RETRY_US = 100 * 1000
 };
 
-/* Computes usual_bytes, the size that the WAL file may keep without being
- * truncated.  A WAL that postbag_prepare has allocated must keep its size, so:
- * - The result is at least postbag_prepare's default size, even if the database
- *   records no size.  Release 0.1.0 allocated the WAL without recording it.
+/* Initialises `w`.  This includes usual_bytes, the size that the WAL file may keep
+ * without being truncated.  A WAL that postbag_prepare has allocated must not be
+ * truncated, so:
+ * - usual_bytes is at least postbag_prepare's default WAL size, even if the
+ *   database records no prepared size.  Release 0.1.0 did not record that size.
  * - An eighth is added, since postbag_prepare allocates a little more than
  *   requested. */
 void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
@@ -38,10 +39,11 @@ void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
         .shm_frames = FIRST_SHM_FRAMES};
 }
 
-/* Grows the -shm file before the WAL needs the space.  Returns 1 if the file has
- * grown, and otherwise 0.  A failure is not reported, so that the caller still goes
- * on to grow the database file for the next checkpoint.  A later call tries
- * again. */
+/* Grows the -shm file in advance, before it needs the space to index new WAL
+ * frames.  Returns 1 if the file has grown, and otherwise 0.
+ *
+ * A failure also returns 0, because it must not keep the caller from growing the
+ * database file.  A later call tries again. */
 static int grow_shm(struct wal_file *w)
 {
     const struct checkpointer *c = w->checkpointer;
@@ -63,10 +65,10 @@ int postbag__wal_file_grow(struct wal_file *w)
     return result == 0 ? has_grown : result;
 }
 
-/* Truncates the WAL file to `bytes`.  It checkpoints the whole WAL, and then
- * makes a commit, at which SQLite restarts and truncates the WAL.  It holds this
- * process's write gate meanwhile, so that no other thread's commit restarts the
- * WAL first. */
+/* Truncates the WAL file to `bytes`.  This takes two steps: a checkpoint of the
+ * whole WAL, and then a commit, at which SQLite restarts and truncates the WAL.
+ * The process's write gate is held throughout.  Otherwise another thread could
+ * commit between the steps, and restart the WAL first. */
 static int cut_to(struct wal_file *w, int64_t bytes)
 {
     struct checkpointer *c = w->checkpointer;
@@ -107,9 +109,9 @@ int postbag__wal_file_cut(struct wal_file *w, int64_t now_us)
         err = postbag__wal_bytes(db, &bytes);
     if (err != POSTBAG_OK)
         return err;
-    /* Delay the next attempt to truncate, in two cases:
-     * - Space is not short.  The WAL may soon grow again, and need not be truncated
-     *   each time.
+    /* Delay the next attempt to truncate the WAL, in two cases:
+     * - There is enough disk space.  The WAL may soon grow again, and need not be
+     *   truncated each time.
      * - The WAL is still too large, because a reader has prevented the
      *   truncation. */
     if (!is_short || is_too_large(bytes, keep))

@@ -56,7 +56,7 @@ void postbag__link_init(struct link *l, const struct postbag_port *port,
 
 static uint32_t random_bits(struct link *l)
 {
-    uint32_t bits = 0x80000000u; /* half of the range, should random fail */
+    uint32_t bits = 0x80000000u; /* a middle value, kept if random() fails */
 
     (void)l->port->random(l->port->ctx, &bits, sizeof(bits));
     return bits;
@@ -148,10 +148,12 @@ static int64_t next_try(const struct link *l)
     return at_us > l->hold_us ? at_us : l->hold_us;
 }
 
-/* Ends the wait for the next attempt, unless it is the very first attempt.  The
- * random wait before that one spreads out devices that regain power together.
- * Such devices also get their network and their clock at the same moment.  If
- * those events ended the wait, the devices would all connect at once. */
+/* Makes the next connection attempt due now, unless it is the very first one.
+ *
+ * The first attempt keeps its random delay, which spreads out devices that regain
+ * power together.  Such devices also get their network and set their clocks at the
+ * same moment.  If those events ended the delay, the devices would all connect at
+ * once. */
 static void retry_now(struct link *l, int64_t now_us)
 {
     if (!l->is_first && l->next_us > now_us)
@@ -556,7 +558,8 @@ void postbag__link_note_network(
     reasons &= POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED | POSTBAG_RESUMED;
     if (reasons == 0)
         return;
-    /* Wait for further changes, plus a random time of up to about a second. */
+    /* Network changes come in groups, so handle them only after SETTLE_US.  Add a
+     * random delay of up to about a second. */
     if (l->news == 0 || l->state < LINK_CONNECTING)
         l->news_us = now_us + SETTLE_US + (random_bits(l) >> 12);
     l->news |= reasons;
@@ -577,13 +580,14 @@ static const char *take_news(struct link *l, int64_t now_us)
     if (POSTBAG__TRANSPORT_HAS(ops, is_stranded) &&
         ops->is_stranded(l->transport))
         return "the network has changed";
-    /* The connection has survived this change, so the change is no reason to
-     * retry early after a later disconnect. */
+    /* A network change normally allows early reconnect attempts.  Cancel those if
+     * the link is up: the connection has survived the change, so a later disconnect
+     * must have another cause. */
     if (l->state == LINK_UP)
         l->early.left = 0;
     postbag__link_inspect(l, now_us);
-    /* Restart an attempt that has had no answer, since its packets may have
-     * taken the old route. */
+    /* Restart a connection attempt that has had no answer yet.  Its packets may
+     * have taken a route that was valid only before the network changed. */
     if (l->state == LINK_CONNECTING && l->path.round_trip_ms == 0 &&
         l->path.quiet_ms != 0 &&
         now_us >= postbag__early_tries_deadline(&l->early))
@@ -747,8 +751,9 @@ void postbag__link_stop(struct link *l)
 
 /* ---- events from other threads ---- */
 
-/* Each of these functions writes its data first, and then the atomic variable
- * that tells the engine thread to read the data. */
+/* The functions below pass events to the engine's thread.  Each writes the event's
+ * data first, and then sets an atomic variable.  So the data is complete when the
+ * engine's thread sees that variable change. */
 void postbag__link_note_up(
     struct link *l, uint32_t generation, const struct postbag_link *info)
 {

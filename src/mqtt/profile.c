@@ -31,7 +31,7 @@ static const struct postbag_profile profiles[] = {
         /* AWS has this limit for the payload only.  We apply it to the whole
          * packet, which is slightly stricter. */
         .max_packet = 128 * 1024,
-        .max_inflight = 100, /* unacknowledged publishes of a client */
+        .max_inflight = 100, /* AWS's limit on unacknowledged messages */
         .min_keepalive_s = 30,
         .max_keepalive_s = 1200,
         .max_client_id = 128,
@@ -41,16 +41,18 @@ static const struct postbag_profile profiles[] = {
         /* The hub has topics only for telemetry, twins and direct methods. */
         .topic_prefixes = "devices/,$iothub/",
         .max_packet = 256 * 1024,
-        /* Azure's idle timeout, divided by MQTT's keep-alive factor of 1.5. */
+        /* A broker waits for 1.5 times the keep-alive interval.  So this limit is
+         * Azure's idle timeout divided by 1.5. */
         .max_keepalive_s = 1177,
-        /* IoT Hub supported MQTT 5 only as a preview. */
+        /* IoT Hub's support for MQTT 5 was only a preview, so use MQTT 3.1.1. */
         .no_mqtt5 = 1,
         .one_connection = 1, /* a second connection ends the first */
     },
     {
         .name = "eventgrid",
         .max_topic = 256,
-        /* That is 15 topic levels.  Before May 2025, the limit was 8 levels. */
+        /* 14 slashes make 15 topic levels, which is Event Grid's limit since May
+         * 2025.  Until then, it was 8 levels. */
         .max_slashes = 14,
         .max_packet = 512 * 1024,
         .max_retained = 64 * 1024,
@@ -60,12 +62,14 @@ static const struct postbag_profile profiles[] = {
     },
     {
         .name = "thingsboard",
-        /* These are the topics of the documented API.  For the custom topics of
-         * a ThingsBoard device profile, use Postbag's profile "any". */
+        /* These prefixes cover ThingsBoard's documented API.  To use custom topics
+         * that were set up in ThingsBoard, choose Postbag's profile "any"
+         * instead. */
         .topic_prefixes = "v1/,v2/",
         /* The default of the server's NETTY_MAX_PAYLOAD_SIZE. */
         .max_packet = 64 * 1024,
-        /* The most messages that the server queues while a device logs in. */
+        /* The server queues at most this many messages while a device is still
+         * logging in, so do not send more at once. */
         .max_inflight = 100,
         /* The server limits the number of connections per device, with its
          * option max_concurrent_sessions_per_device. */
@@ -73,9 +77,11 @@ static const struct postbag_profile profiles[] = {
     },
 };
 
-/* The first matching rule applies.  A rule whose profile is NULL applies in
- * every profile.  That matters if we reach a cloud service's topics through a
- * local broker, which bridges them to the service. */
+/* Rules for special topics.  The first matching rule applies.
+ *
+ * A rule whose profile is NULL applies in every profile.  Such rules are needed
+ * because a message can also reach a cloud service indirectly, through a local
+ * broker that forwards it. */
 static const struct topic_rule rules[] = {
     /* AWS Basic Ingest accepts any payload format, unlike the other $aws topics. */
     {"aws", "$aws/rules/#", .no_retain = 1},

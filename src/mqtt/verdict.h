@@ -22,13 +22,14 @@ enum link_verdict {
     LINK_SLOW,         /* back off longer: quick retries only do harm */
     LINK_OTHER_SERVER, /* try the next server at once */
     LINK_TAKEN_OVER,   /* another client uses our client id */
-    LINK_BLAMES_ROWS,  /* a message in flight may be the reason */
+    LINK_BLAMES_ROWS,  /* a sent message may have caused the disconnect */
     LINK_QUOTA         /* like LINK_SLOW, but a message may be the cause */
 };
 
 /* Classifies a PUBACK code of 0x80 or more (MQTT 5, 2.4). */
 enum verdict postbag__verdict(int reason);
-/* Classifies a CONNACK code of MQTT 5, or 1 to 5 of MQTT 3.1.1. */
+/* Classifies a CONNACK code: either an MQTT 5 code, or one of MQTT 3.1.1's codes 1
+ * to 5. */
 enum link_verdict postbag__connack_verdict(int reason);
 /* Classifies the code of a broker's DISCONNECT, or of a refusing SUBACK. */
 enum link_verdict postbag__disconnect_verdict(int reason);

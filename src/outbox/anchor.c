@@ -11,12 +11,13 @@
 /* The result columns of the query in read_and_compare. */
 enum column { EPOCH, STREAM, NEWEST, NEWEST_ID, KNOWN_ID, ACKED, SETTLED };
 
-/* If more rows than this were put since the last check, the full check is cheaper
- * than stepping through the new rows. */
+/* The quick check steps through the rows that were put since the last check.  If
+ * there are more than this many, the full check is cheaper. */
 enum { QUICK_ROWS = 16 };
 
-/* Cursors are compared by their sum.  Each cursor is masked with these bits first,
- * here and in SQL, so that the sum cannot overflow. */
+/* To detect a changed cursor, the full check compares the sum of the cursors in the
+ * database with the sum in memory.  Each cursor is first masked with low_bits, here
+ * and in SQL, so that the sums cannot overflow. */
 static const int64_t low_bits = 0xffffffffffff;
 
 void postbag__anchor_init(struct anchor *a, struct db *db, const char *dest)
@@ -107,9 +108,9 @@ static enum anchor_change compare(
                                                      : ANCHOR_SAME;
 }
 
-/* Detects a corrupt log.  The query reads the newest row in two ways: as the
- * log's last row, and by its seq.  Returns 1 if the two rows have different
- * ids. */
+/* Detects a corrupt log.  The query in read_and_compare reads the newest row's id
+ * twice: from the log's last row, and from the row with the newest seq.  In a sound
+ * log these are the same row.  Returns 1 if the two ids differ. */
 static int has_two_newest(struct anchor *a, struct stmt *s)
 {
     uint8_t scanned[16];
@@ -190,9 +191,9 @@ static int cursors_match(struct anchor *a)
     return found;
 }
 
-/* `tail` lists the log from newest to oldest.  Steps it to the row that we
- * remember as the newest.  Returns 1 if that row exists and still has the same
- * id. */
+/* `tail` is a query that lists the log from newest to oldest.  This function
+ * advances it to the row that was the newest at the last check.  Returns 1 if that
+ * row still exists and has the same id. */
 static int find_known_row(struct anchor *a, struct stmt *tail)
 {
     uint8_t id[16];

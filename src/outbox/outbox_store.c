@@ -29,8 +29,9 @@ uint32_t postbag__outbox_hash(const char *key)
     return hash == 0 ? 1 : hash;
 }
 
-/* SQLite uses the index of urgent rows only if the query contains the literal
- * condition "priority > 0". */
+/* Starts to read a lane's rows after the seq `after`.  In the query for urgent
+ * lanes, "priority > 0" looks redundant.  But SQLite uses the index of urgent rows
+ * only if the query contains that literal condition. */
 void postbag__scan_begin(struct scan *s, const struct dest *d, int lane,
     int64_t after, uint32_t limit)
 {

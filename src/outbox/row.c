@@ -21,10 +21,12 @@ static ptrdiff_t add_column(
 }
 
 /*
- * Returns the name of a column that has the wrong type, or NULL.  A wrong type
- * means damage, because STRICT and the triggers refuse such a row at the put.
- * SQLite does not check types when it reads, so it can return the cells of a
- * damaged or misplaced page as rows of this table.
+ * Returns the name of a column whose value has the wrong type, or NULL.
+ *
+ * A wrong type means that the database is damaged, because STRICT and the triggers
+ * would have refused to insert such a row.  SQLite itself does not check types when
+ * it reads.  It returns even the contents of a damaged or misplaced page as rows of
+ * this table.
  */
 static const char *find_damage(struct stmt *s, int first)
 {

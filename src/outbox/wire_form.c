@@ -12,7 +12,8 @@
  * the property's position. */
 #define FORWARDED "{\"postbag.forwarded\":"
 
-/* What follows `start` in the text; NULL if the text starts otherwise. */
+/* If `text` begins with `start`, returns the rest of `text`.  Otherwise returns
+ * NULL. */
 static const char *after(const char *text, const char *start)
 {
     size_t len = strlen(start);

@@ -22,9 +22,9 @@ static int restart_lane(struct sender *s, int err)
 
 /* ---- a row of the log: coalescing and key order ---- */
 
-/* Drops the older held rows that the row `e` replaces by coalescing.  If one of
- * them is in flight or ahead of the saved cursor, it cannot be dropped yet, and
- * `e` must wait.  Returns an attempt_result or an error. */
+/* Drops the older held rows that the row `e` replaces by coalescing.  A held row
+ * cannot be dropped while it is in flight, or before the saved cursor has passed
+ * it.  In that case `e` must wait.  Returns an attempt_result or an error. */
 static int drop_older_held(struct sender *s, int lane, const struct entry *e)
 {
     struct row row;
@@ -69,8 +69,9 @@ static int coalesce(struct sender *s, int lane, struct entry *e)
                                   : ATTEMPT_PROCEED;
 }
 
-/* Must the row wait for an older row of its key?  This is checked here only with
- * key_order = pipelined.  In strict order, dispatch.c has checked it already. */
+/* Returns 1 if the row must wait for an older row with the same key.  The check is
+ * needed only with key_order = pipelined.  In strict order, dispatch.c has already
+ * made it. */
 static int waits_for_key(struct sender *s, int lane, const struct entry *e)
 {
     return s->ctx.is_pipelined &&

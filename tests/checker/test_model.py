@@ -229,7 +229,7 @@ class Controls(unittest.TestCase):
         self.assertTrue(model.silent_loss(self.view(), "OK"))
         self.assertFalse(model.silent_loss(self.view(), "WARNING"))
 
-    def test_matcher_moves_an_item_to_make_room_for_another(self):
+    def test_matching_reassigns_an_item_so_that_a_second_item_fits(self):
         matching = Matching({"ttl": 1, "limit": 1})
         matching.add("either", ["ttl", "limit"])
         matching.add("expired", ["ttl"])

@@ -53,7 +53,7 @@ class Losses(session_cases.Case):
         self.stop()
         self.assertIn("1 QoS 0 commands are lost", self.firmware.err())
 
-    def test_check_reports_qos1_commands_while_they_cannot_be_stored(self):
+    def test_health_check_reports_qos1_commands_that_cannot_be_stored(self):
         self.start_locked()
         self.command(self.link, "a")
         self.wait_live("commands_blocked", 1)

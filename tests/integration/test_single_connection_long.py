@@ -33,10 +33,10 @@ class FullDisk(single.Case):
     def test_large_command_is_handled_after_a_full_disk_has_drained(self):
         self.recovers(400000, SINGLE)
 
-    def test_medium_command_survives_a_full_disk_on_two_connections(self):
+    def test_medium_command_survives_a_full_disk_with_two_connections(self):
         self.recovers(100000, TWO)
 
-    def test_large_command_survives_a_full_disk_on_two_connections(self):
+    def test_large_command_survives_a_full_disk_with_two_connections(self):
         self.recovers(600000, TWO)
 
     def test_command_larger_than_the_wal_waits_for_free_space(self):

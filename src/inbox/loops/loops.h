@@ -62,8 +62,9 @@ void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
 /* ---- when a command is handled ---- */
 
 /* An echo is a message that one of our handlers put, and that comes back as a
- * command.  The commands that descend from one such message form a chain.  All
- * zeros means that the command is not an echo. */
+ * command.  Its handler may put further echoes.  All echoes that descend from the
+ * same first one form a chain.  For a command that is not an echo, this struct is
+ * all zeros. */
 struct echo {
     int64_t serial; /* the number of the echo's record in outbox_meta, or 0 */
     int64_t chain;

@@ -76,8 +76,8 @@ struct receipts {
         /* The lane's cursor `confirmed`, as last saved.  No log row up to this seq
          * awaits a receipt. */
         int64_t confirmed;
-        /* The rows after the seq `read`, up to read_end, were delivered before
-         * this relay took over.  They have yet to be read into `list`. */
+        /* The rows with read < seq <= read_end were delivered before this relay
+         * took over.  They have yet to be loaded from the log into `list`. */
         int64_t read, read_end;
         /* The lane's current limit on unconfirmed rows.  It shrinks when rows
          * are lost, and grows back to receipt_window. */
@@ -134,7 +134,8 @@ POSTBAG_CHECK int postbag__receipts_check_options(
 /* Points ctx->config to own_config, or to `inherited` if this relay takes over the
  * previous relay's receipt options. */
 POSTBAG_CHECK int postbag__receipts_choose_config(struct receipts *r);
-/* After the cursors are loaded: switch receipts on or off in the database. */
+/* Switches receipts on or off in the database, as the options require, and loads
+ * their state.  Call it after the cursors are loaded. */
 POSTBAG_CHECK int postbag__receipts_load(struct receipts *r);
 void postbag__receipts_log_inherited(const struct receipts *r);
 /* The lease is lost: forget all that was loaded. */
@@ -152,7 +153,7 @@ void postbag__receipts_hurry(struct receipts *r);
 POSTBAG_CHECK int postbag__receipts_save(
     struct receipts *r, int64_t now_us, int force);
 int64_t postbag__receipts_deadline(const struct receipts *r);
-/* Fill the fields about receipts. */
+/* Fills in those fields of *out that concern receipts. */
 void postbag__receipts_report(
     const struct receipts *r, struct sender_waits *out);
 

@@ -40,8 +40,9 @@ static struct receipt *next_lost(struct receipts *r, int lane)
  * Makes the row a dead letter if it was resent too often.  Returns 1 if it did, 0
  * if the row may be resent, or an error.
  *
- * The row is not made dead until the saved cursor has passed it, because that save
- * counts its first delivery.  If the relay crashed before the save, it would find
+ * A row can die only once the saved cursor has passed it.  The reason is that a
+ * row's first delivery is counted when the cursor is saved.  Suppose that the row
+ * died earlier, and the relay crashed before the save.  The next relay would find
  * the row already in outbox_held, and would never count that delivery.
  */
 static int give_up(struct receipts *r, struct receipt *lost)
@@ -170,8 +171,8 @@ int postbag__receipts_resend(struct receipts *r, const struct turn *t)
     note_resending(r, lost);
     if (err == POSTBAG_OK)
         return ATTEMPT_SENT;
-    /* The row could not be sent.  Count it as resent all the same, so that it waits
-     * for a receipt again, as it would after the broker refused it. */
+    /* The row could not be sent.  Treat this like a resend that the broker refused:
+     * it counts as a resend, and the row waits for a receipt again. */
     postbag__receipts_resent(r, row.seq);
     return ATTEMPT_SETTLED;
 }

@@ -47,7 +47,7 @@ CASE(test_server_name_is_checked_instead_of_the_host)
     tls_up_again(rig);
 }
 
-CASE(test_server_name_matches_a_wildcard)
+CASE(test_wildcard_certificate_is_accepted_for_a_matching_server_name)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-elsewhere"});
@@ -106,7 +106,7 @@ CASE(test_server_name_is_sent_as_sni)
 
 /* Names in certificates have no trailing dot, so the transport must remove the
    dot from server_name. */
-CASE(test_server_name_ignores_a_trailing_dot)
+CASE(test_trailing_dot_in_the_server_name_is_ignored)
 {
     struct rig *rig = tls_fake(state, fake_plain);
     rig->config.server_name = "localhost.";

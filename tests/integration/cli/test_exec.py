@@ -291,7 +291,7 @@ class Lifecycle(ConsumerCase):
         self.running.kill()
         wait_for(lambda: not is_running(pid), "the program ends")
 
-    def test_database_name_is_expanded_in_client_id_filter_and_exec(self):
+    def test_placeholder_for_the_database_name_is_expanded_in_options(self):
         for name in ("x", "y 'z"):
             self.ok("init", self.path(f"app-{name}.db"))
         self.db = self.path("app-*.db")

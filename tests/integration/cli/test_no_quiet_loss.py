@@ -209,7 +209,7 @@ class Ways(RelayCase):
         self.ok("replay", self.db, "--from", "1")
         self.assertEqual(self.status()["held_retry"], 4)
 
-    def test_salvage_lowers_an_overtaking_seq_that_is_beyond_the_log(self):
+    def test_salvage_corrects_a_too_high_seq_in_outbox_overtaken(self):
         self.insert(column="retain", value=1)
         self.insert(column="retain, priority", value="1, 3")
         self.drain()

@@ -147,7 +147,7 @@ class Btrfs(Service):
         self.start(self.port)
         self.wait_for_status(link="up", pending=0)
 
-    def test_relay_exits_if_btrfs_fills_and_its_shm_is_copy_on_write(self):
+    def test_relay_exits_on_full_btrfs_if_the_shm_file_is_copy_on_write(self):
         self.mount("btrfs", 128)
         self.sql("SELECT count(*) FROM outbox")
         # Postbag turns copy-on-write off for the -shm file. To leave it on,

@@ -77,7 +77,7 @@ CASE(test_init_creates_all_tables_or_none)
 /* A rollback must work even if no memory is left, so each connection keeps a
  * prepared ROLLBACK statement. Creating the tables invalidates that statement, and
  * preparing it again needs memory. So that must not be left until the rollback. */
-CASE(test_rollback_needs_no_memory_even_just_after_the_tables_were_created)
+CASE(test_transaction_on_a_new_database_rolls_back_without_free_memory)
 {
     struct db db;
 

@@ -326,7 +326,7 @@ CASE(test_connection_uses_the_sector_padding_stored_in_the_database)
     postbag__db_close(&db);
 }
 
-CASE(test_writer_pads_its_commits_if_the_database_has_sector_padding_stored)
+CASE(test_writer_pads_its_commits_if_the_database_asks_for_sector_padding)
 {
     struct postbag_writer_config c = {.struct_size = sizeof(c),
         .port = d->c.port,

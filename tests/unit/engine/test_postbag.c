@@ -145,7 +145,7 @@ CASE(test_close_without_a_stop_loses_no_message)
     assert_int_equal(cursor(d), 1);
 }
 
-CASE(test_wake_calls_the_wake_function_of_the_port)
+CASE(test_postbag_wake_calls_the_wake_function_of_the_port)
 {
     open_engine(d);
     postbag_wake(d->p);

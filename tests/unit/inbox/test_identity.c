@@ -331,7 +331,7 @@ CASE(test_id_is_not_taken_from_trace_properties)
  * the payload. Such an error would make the inbox refuse the command at every
  * redelivery.
  */
-CASE(test_allowed_json_path_causes_no_error_on_any_payload)
+CASE(test_valid_json_path_that_matches_nothing_gives_no_id_and_no_error)
 {
     static const char *const paths[] = {"json:$[0]", "json:$.a[0].b",
         "json:$.a.b[1]", "json:$.\"a\".b", "json:$.\"a[\"", "json:$.#",

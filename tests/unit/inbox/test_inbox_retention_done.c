@@ -123,7 +123,7 @@ CASE(test_purge_deletes_nothing_while_the_clock_is_unset)
  * The commands became done while the wall clock said 1970, so their age is unknown.
  * Their age counts from the first purge that runs with a valid clock.
  */
-CASE(test_age_of_rows_dated_1970_starts_at_the_first_purge_with_a_valid_clock)
+CASE(test_rows_dated_1970_begin_to_age_once_the_clock_is_set)
 {
     put(w, 10, "done", 1000);
     put(w, INBOX_KEEP_NEWEST, "due", NOW);
@@ -178,7 +178,7 @@ CASE(test_wall_clock_determines_the_age_of_rows_from_an_earlier_boot)
  * is unknown. They are at least as old as the current uptime, and the purge uses
  * that as their age.
  */
-CASE(test_purge_uses_the_uptime_as_age_after_a_reboot_with_an_unset_clock)
+CASE(test_rows_from_an_earlier_boot_age_by_the_uptime_if_the_clock_is_unset)
 {
     put_of_boot(w, 1000);
     assert_int_equal(purge_at(w, at(2, HOUR, 1000), 100), 0);
@@ -301,7 +301,7 @@ CASE(test_purge_rescans_from_the_oldest_row_when_over_the_limit)
     assert_int_equal(forgotten(w), 15);
 }
 
-CASE(test_only_rows_purged_for_done_max_rows_count_as_forgotten)
+CASE(test_rows_count_as_forgotten_only_if_the_row_limit_forces_their_purge)
 {
     put(w, 10, "done", NOW - 2 * HOUR);
     put(w, 10, "done", NOW);
@@ -311,7 +311,7 @@ CASE(test_only_rows_purged_for_done_max_rows_count_as_forgotten)
     assert_int_equal(forgotten(w), 2);
 }
 
-CASE(test_purge_reports_the_age_of_the_youngest_row_deleted_for_done_max_rows)
+CASE(test_purge_at_the_row_limit_reports_the_age_of_the_youngest_deleted_row)
 {
     const struct inbox_purge p = {.now = {.wall_ms = NOW},
         .keep_ms = HOUR,

@@ -108,7 +108,7 @@ CASE(test_command_name_is_derived_from_the_end_of_the_topic)
     }
 }
 
-CASE(test_command_is_rejected_or_retried_if_postbag_reply_text_cannot_put)
+CASE(test_invalid_reply_rejects_the_command_but_a_full_outbox_retries_it)
 {
     d->c.max_payload = 4;
     d->c.max_rows = 1;
@@ -208,7 +208,7 @@ static void put_off(struct engine_fixture *d, const char *response_topic,
     step_ms(d, 10000);
 }
 
-CASE(test_failure_reply_to_a_pulled_command_is_sent_only_if_a_reason_is_given)
+CASE(test_postbag_inbox_put_off_sends_a_failure_reply_only_if_given_a_reason)
 {
     const struct postbag_put_off reject = {
         .why = "private", .for_good = 1, .reason = "too\nmuch"};

@@ -26,7 +26,7 @@ CASE(test_connection_lost_event_stores_the_reason_code_and_the_text)
     assert_string_equal(l.lost.text, "thrown out");
 }
 
-CASE(test_text_of_a_connection_lost_event_defaults_to_that_of_its_error_code)
+CASE(test_lost_connection_without_a_text_is_described_by_its_error_code)
 {
     postbag__link_note_lost(&l, 7, POSTBAG_ELINK, 0, NULL);
     assert_string_equal(l.lost.text, postbag_error_text(POSTBAG_ELINK));
@@ -62,7 +62,7 @@ CASE(test_connect_event_copies_the_connection_info)
     assert_int_equal(atomic_load(&l.lost_generation), 0);
 }
 
-CASE(test_subscribe_event_records_which_connection_it_belongs_to)
+CASE(test_link_records_on_which_connection_a_subscription_succeeded)
 {
     postbag__link_note_subscribed(&l, 9);
     assert_int_equal(atomic_load(&l.subscribed_generation), 9);

@@ -74,7 +74,7 @@ static struct postbag_pressure pressure(struct world *w)
 
 /* ---- adding ---- */
 
-CASE(test_destination_added_from_now_skips_existing_rows)
+CASE(test_new_destination_that_starts_now_skips_existing_rows)
 {
     struct postbag_status s;
 
@@ -98,7 +98,7 @@ CASE(test_destination_added_from_now_skips_existing_rows)
 /* Every 256 rows, a running total of bytes is written to outbox_sum. Here 100 rows
  * are put before the destination "cloud" is added, so the first total includes
  * them. Their bytes must not count as pending for "cloud". */
-CASE(test_destination_added_from_now_counts_only_later_bytes_as_pending)
+CASE(test_new_destination_that_starts_now_counts_only_later_bytes_as_pending)
 {
     struct postbag_status s;
 
@@ -119,7 +119,7 @@ CASE(test_destination_added_to_an_empty_log_gets_the_first_row)
 
 /* With keep_s, delivered rows stay in the log. A new destination gets these
  * rows only if it is added with POSTBAG_FROM_OLDEST. */
-CASE(test_new_destination_gets_kept_rows_only_if_added_from_oldest)
+CASE(test_new_destination_gets_old_rows_only_if_it_starts_at_the_oldest_row)
 {
     /* Bulk may use 50 rows; 7 are kept for urgent messages. */
     struct limits l = {.max_rows = 57};
@@ -154,7 +154,7 @@ static int64_t purge(struct world *w, int64_t keep_ms)
 /* Urgent rows may be purged before older bulk rows, which leaves a gap in the
  * seqs. The rows of that gap must not count as pending for a new
  * destination. */
-CASE(test_destination_added_from_oldest_counts_only_stored_rows)
+CASE(test_purged_rows_are_not_pending_for_a_new_destination)
 {
     struct postbag_status s;
 
@@ -176,7 +176,7 @@ CASE(test_destination_added_from_oldest_counts_only_stored_rows)
     assert_int_equal(status(w, "main").pending, 190);
 }
 
-CASE(test_destination_added_from_now_lets_older_rows_be_purged)
+CASE(test_new_destination_that_starts_now_lets_older_rows_be_purged)
 {
     put(w, 600, 0);
     deliver_all(w);

@@ -152,7 +152,7 @@ CASE(test_hung_owner_is_replaced_after_a_message_has_waited_for_lease_ms)
 /* When a put coalesces older rows, it raises the count of settled rows. The
  * standby must not conclude from that count that the hung relay is making
  * progress. */
-CASE(test_hung_owner_is_replaced_while_a_writer_coalesces)
+CASE(test_hung_owner_is_replaced_even_if_the_waiting_message_keeps_changing)
 {
     run_both(p, 1000);
     for (int at = 0; at < 2 * LEASE_MS; at += 1000) {
@@ -307,7 +307,7 @@ CASE(test_replaced_owner_can_take_over_again)
     assert_int_equal(saved_cursor(p), 1);
 }
 
-CASE(test_new_owner_takes_the_released_lock_file_even_while_it_is_idle)
+CASE(test_idle_new_owner_takes_the_lock_file_that_the_old_owner_releases)
 {
     p->b.out->auto_settle = 1;
     relay_put(&p->a, "t", 1);

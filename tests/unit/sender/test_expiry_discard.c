@@ -97,7 +97,7 @@ CASE(test_restarted_relay_discards_the_backlog_even_while_offline)
     assert_int_equal(requests(b), 0);
 }
 
-CASE(test_discard_keeps_pending_rows_if_their_topic_has_only_a_dead_row)
+CASE(test_discarding_a_topic_drops_its_dead_row_but_keeps_its_untried_rows)
 {
     refuse(b, INVALID);
     put(b, "no/a", 2);
@@ -107,7 +107,7 @@ CASE(test_discard_keeps_pending_rows_if_their_topic_has_only_a_dead_row)
     assert_string_equal(lost(b), "main|discarded|1");
 }
 
-CASE(test_discard_drops_nothing_after_the_only_dead_row_was_requeued)
+CASE(test_discarding_a_topic_drops_nothing_once_its_dead_row_is_requeued)
 {
     struct postbag_admin *a;
 

@@ -270,7 +270,7 @@ CASE(test_probe_does_not_overwrite_a_newer_retained_value_at_the_broker)
     assert_int_equal(broker.retained, newest(b));
 }
 
-CASE(test_allowed_row_that_waits_for_its_key_causes_no_drop_of_refused_rows)
+CASE(test_refused_rows_are_not_dropped_to_unblock_a_row_with_the_same_key)
 {
     fill_half(b, 4, "'no/a', NULL, 0");
     put(b, 2, "iif(i = 1, 'no/a', 'ok'), 'key', 0");
@@ -438,7 +438,7 @@ CASE(test_allowed_topics_drain_if_the_broker_refuses_with_a_disconnect_packet)
 
 /* A broker also disconnects with "not authorized" when an access token expires.  So
  * one such disconnect must not make the relay treat the topic as forbidden. */
-CASE(test_single_disconnect_for_authorization_delays_a_message_only_briefly)
+CASE(test_one_refusal_by_disconnect_delays_an_alarm_only_briefly)
 {
     broker.manner = DISCONNECTS;
     relay_open(&b->r);
