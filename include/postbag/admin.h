@@ -122,8 +122,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_init_sql(uint32_t max_payload,
  * repaired damage since the last vacuum.  A table outbox_filler may then remain,
  * which the next call removes.
  *
- * The file stays within db_bytes if that is enough for your own tables and for a
- * backlog of max_bytes.
+ * Puts stay within db_bytes if that is enough for your own tables and for a
+ * backlog of max_bytes.  db_bytes is not a limit: other rows, such as commands and
+ * held or kept messages, need space too and can make the file grow.
  *
  * If one of your own connections is the last to close, SQLite deletes the
  * preallocated WAL and the -shm file.  So close your connections before
@@ -210,7 +211,7 @@ struct postbag_database {
         recreated, or that a salvage lost messages. */
     char recreated[200];
     /** How full the database is, in per mille of what fits on the disk.  From
-        1000 on, puts are refused. */
+        1000 on, puts of priority 0 are refused. */
     int64_t disk_fill;
     int64_t lacks_room; /**< 1: the disk has no room for a put of max_payload */
     /** The age of the oldest due command; 0 if there is none. */
@@ -227,7 +228,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_database(
 
 /** State of the lease by which a relay owns a destination. */
 enum postbag_lease {
-    POSTBAG_LEASE_NONE = 0,  /**< no relay has ever held the lease */
+    /** No relay holds the lease.  It was never taken, or it was released, as by
+        postbag_stop(). */
+    POSTBAG_LEASE_NONE = 0,
     POSTBAG_LEASE_VALID = 1, /**< renewed recently */
     /** The lease has run out.  This can be normal, because an idle relay does not
         renew its lease. */
@@ -273,7 +276,8 @@ struct postbag_status {
         monotonic clock if postbag_put() wrote the message in this boot, and
         otherwise by the wall clock. */
     int64_t oldest_age_ms;
-    /** Puts per 1000 s, averaged over at least 10 s; -1 if unknown. */
+    /** Puts per 1000 s; -1 if unknown.  It is averaged over at least 10 s if the
+        log reaches back that far. */
     int64_t put_rate_milli;
     int lease; /**< enum postbag_lease */
     int64_t epoch;
@@ -427,8 +431,9 @@ struct postbag_row {
     const char *error; /**< why it is held or dead, else NULL */
     int64_t attempts;
     int64_t created_ms;
-    /** When it was delivered.  This time is recorded only with option keep_s.  0
-        if the message is not delivered, or if no time was recorded. */
+    /** When it was delivered.  This time is recorded only with option keep_s or
+        keep_rows.  0 if the message is not delivered, or if no time was
+        recorded. */
     int64_t published_ms;
     int64_t dead_ms; /**< when it became dead; 0 if it is not dead */
     size_t payload_len;

@@ -25,8 +25,9 @@
  *
  * Effects on your own use of OpenSSL:
  * - Paho gives no access to its SSL objects.  To find them, Postbag observes every
- *   SSL object that the process creates once `ssl://` is in use.  It recognizes its
- *   own objects by the exact spelling of the broker's address.
+ *   SSL object that the process creates, from the first use of `ssl://` until the
+ *   process ends.  It recognizes its own objects by the exact spelling of the
+ *   broker's address.
  * - Your SSL objects are left alone, even those for the same broker, with one
  *   exception.  An object that you create while Postbag connects gets Postbag's
  *   info callback.  That callback also calls the info callback of your SSL_CTX.

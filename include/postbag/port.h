@@ -142,10 +142,12 @@ struct postbag_port {
         read_file, machine_id and file_id. */
     int (*read_file)(
         void *ctx, const char *path, void *buf, size_t size, size_t *len_out);
-    /** 16 persistent bytes unique to this machine, or POSTBAG_ENOTFOUND. */
+    /** OPTIONAL.  Get 16 persistent bytes that are unique to this machine, or
+        return POSTBAG_ENOTFOUND. */
     int (*machine_id)(void *ctx, uint8_t out[16]);
-    /** Get a nonzero number that identifies a file.  The number stays the same
-        after a rename, but a copy has another one.  Must not open the file. */
+    /** OPTIONAL.  Get a nonzero number that identifies a file.  The number stays
+        the same after a rename, but a copy has another one.  Must not open the
+        file. */
     int (*file_id)(void *ctx, const char *path, uint64_t *out);
     /** OPTIONAL.  Lets tests stop the process at named points. */
     void (*hook)(void *ctx, const char *point);

@@ -174,7 +174,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_begin(struct postbag_writer *w);
  *         just retry later.  The fault then names one of these causes:
  *         - The backlog has reached the part of max_rows or max_bytes that this
  *           priority may use, and option `overflow` could drop nothing.
- *         - The free disk space is down to min_free_bytes.
+ *         - The free disk space is down to min_free_bytes.  Priority 0 must also
+ *           leave a reserve of up to 1 MiB for urgent messages.
  *         - The disk has too little space for this message.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_put(struct postbag_writer *w,
@@ -240,7 +241,8 @@ POSTBAG_API void postbag_rollback(struct postbag_writer *w);
  * such as those that wait for their key.  To save the cursor beyond it, this call
  * must set the older messages aside as held.  That fails if they exceed the
  * `held_max_*` limits, or if one key has more than 4 x `window` of them.  Up to
- * 4 x `window` acknowledged messages are then resent.
+ * 4 x `window` acknowledged messages per lane are then resent.  If batch_max is
+ * above 1, both numbers are higher by 8 x batch_max.
  * @param grace_ms  longest wait for PUBACKs
  * @return POSTBAG_OK, EAGAIN (messages were still in flight)
  * @note The thread that opened the engine.  Blocks for a little over grace_ms,

@@ -350,10 +350,11 @@ struct postbag_backlog {
     int64_t rows[POSTBAG_LANES]; /**< pending messages, by priority */
     /** Their topic and payload bytes, by priority. */
     int64_t bytes[POSTBAG_LANES];
-    /** How far the purge lags: the cursor of priority 0 minus the oldest stored
-        seq.  The rows in between are still stored because the purge has not
-        reached them, or because keep_s, keep_rows or a slower destination needs
-        them.  The purge also leaves up to 255 of the newest rows. */
+    /** How far the purge lags: the number of seqs from the oldest stored row up to
+        and including the cursor of priority 0.  These rows are still stored
+        because the purge has not reached them, or because keep_s, keep_rows or a
+        slower destination needs them.  The purge also leaves up to 255 of the
+        newest rows. */
     int64_t purge_lag;
     /** The age of the oldest waiting message of priority 1 to 3, measured like
         postbag_status::oldest_age_ms. */
