@@ -146,8 +146,10 @@ static int check_attempt(struct paho *t, struct postbag_fault *why)
     postbag__paho_exit_note_attempt(t);
     if (uses_openssl(t) && postbag__paho_exit_phase() != EXIT_NONE)
         return postbag__paho_refuse(why, POSTBAG_ELINK, EXITING);
-    /* Check now that Paho can receive safely, because a persistent session delivers
-     * messages even without a SUBSCRIBE. */
+    /* Paho before 1.3.10 acknowledges a message before we have stored it, which can
+     * lose the message.  Refuse those versions if this connection may receive
+     * messages.  A check at the SUBSCRIBE would be too late, because a persistent
+     * session delivers messages without one. */
     if (t->request.session_expiry_s > 0 || t->request.receive_max > 0)
         return postbag__paho_check_receiving(&t->base, why);
     return POSTBAG_OK;

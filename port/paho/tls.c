@@ -294,8 +294,10 @@ void postbag__paho_tls_options(struct paho *t, MQTTAsync_SSLOptions *out)
     out->ssl_error_context = t;
 }
 
-/* Creates a TLS client on the tunnel's socket `fd`.  Its context has no trust
- * store, so the handshake fails unless on_start() has applied all our settings. */
+/* Creates a TLS client on the tunnel's socket `fd`.  The client must verify the
+ * broker, but on purpose it starts with no trusted certificates.  on_start() adds
+ * them when it applies our TLS settings.  If that step is ever missed, the
+ * handshake fails instead of accepting an unverified broker. */
 SSL *postbag__paho_tls_client(struct paho *t, int fd)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());

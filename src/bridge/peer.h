@@ -30,11 +30,11 @@ struct peer {
     atomic_int must_subscribe;
     atomic_int has_new_rows; /* the inbox has new rows for this broker */
 
-    /* The fields below are guarded by the database's mutex (store_lock). */
+    /* Hold the store's lock (store_lock) to read or write the fields below. */
     struct replay replay;
-    /* The outbox's cursors at the time of our last SUBSCRIBE to this broker.  They
-     * show which of our retained values the broker had received before its replay.
-     * They are set only for the remote broker. */
+    /* Each lane's outbox cursor at our last SUBSCRIBE to the remote broker.  The
+     * cursors show which of our retained values that broker had received before its
+     * replay.  A local broker's peer does not use this field. */
     int64_t delivered[LANES];
     /* The seq of the oldest held message at the time of our last SUBSCRIBE.  A
      * cursor also moves past held messages.  So a message with this seq or a higher

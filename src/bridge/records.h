@@ -86,9 +86,12 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker);
  * the remote broker, also call records_note_seen once all [forward] sections have
  * handled it. */
 int records_note_stored(struct bridge_context *ctx, const struct crossing *c);
-/* Records that the broker has this retained value.  The topic's previous record may
- * name a carrier.  That carrier stays in the record only if keeps_row is set and
- * the payload is unchanged. */
+/* Records that the broker has the retained value `f`.
+ *
+ * Set keeps_row if `f` only needs to be recorded (RETAINED_RECORD).  If the payload
+ * is unchanged, the value record then keeps its carrier.  Later comparisons need
+ * the carrier to tell which broker the value came from, and whether it has reached
+ * the other broker.  In all other cases, the new value record has no carrier. */
 int records_note_seen(struct bridge_context *ctx, struct route *broker,
     const struct postbag_frame *f, int keeps_row);
 /* Returns 1 if the inbox row `arrival` must lose RETAIN, because a newer value of
@@ -96,9 +99,11 @@ int records_note_seen(struct bridge_context *ctx, struct route *broker,
 int records_is_overtaken(struct store *s, const struct route *r,
     const char *topic, int64_t arrival, int is_retry);
 
-/* The functions below begin a transaction if they must write.
- * records_forget_crossings and records_prepare can also use an open one.
- * records_sweep and records_sweep_orphans must be called outside a transaction. */
+/* Transactions for the functions below:
+ * - records_forget_crossings and records_prepare write in the caller's transaction.
+ *   If none is open, they use their own.
+ * - records_sweep and records_sweep_orphans always use their own transactions, so
+ *   none may be open when you call them. */
 
 /* Call this when the other broker may have lost its retained values.  It marks the
  * values of `broker` as not yet forwarded, so that they will be forwarded again.
@@ -115,8 +120,12 @@ int records_prepare(struct bridge_context *ctx, struct route *broker);
  * its topic.  The function then sets *has_more, and must be called again later. */
 int records_sweep(
     struct bridge_context *ctx, struct route *broker, int *has_more);
-/* Deletes the records of retained values that belong to removed [forward]
- * sections, or that refer to outbox and inbox rows which are gone. */
+/* Deletes two kinds of records that are no longer needed:
+ * - The value records of brokers that no [forward] section uses any more.  Such a
+ *   record stays while its carrier is due or dead in the inbox.
+ * - Order records.  One is deleted once its row and all older rows are gone.
+ *
+ * It also enforces the limit on the number of order records. */
 int records_sweep_orphans(struct bridge_context *ctx);
 /* Returns 1 if the database has any records of forwarded retained values, 0 if
  * not, or an error. */

@@ -96,8 +96,11 @@ static void save(struct losses *l, const struct moment *now, uint32_t now_s)
     memcpy(l->saved, counts, sizeof(counts));
     /* Each total is saved with the age of its last loss.  The real age keeps
      * growing, so schedule another save to update the saved age.  That save comes
-     * when the uptime has doubled, but at most MAX_AGE_S from now.  This limits the
-     * error in the saved age after a power cut. */
+     * when the uptime has doubled, but at most MAX_AGE_S from now.
+     *
+     * After a power cut, the saved age of a recent loss is thus too low by at most
+     * half of the uptime.  That bound does not hold in the first MIN_AGE_S of
+     * uptime, when must_save skips these updates. */
     l->age_s = now_s + (now_s < MAX_AGE_S ? now_s : MAX_AGE_S);
 }
 

@@ -11,8 +11,9 @@
 
 #define SAVED_NAMES "SELECT j.key AS name" CONSUMER_KINDS
 
-/* Stores the JSON object *j in outbox_meta if it differs from the stored one,
- * and frees *j.  A missing key counts as an empty object. */
+/* Stores the JSON object *j in outbox_meta, and frees *j.  The entry's key is
+ * `prefix` followed by the destination's name.  Nothing is written if the entry
+ * already has this value.  A missing entry counts as the empty object {}. */
 static int save_if_changed(
     struct lease *lease, const char *prefix, struct jsonobject *j)
 {

@@ -270,10 +270,12 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     err = read_topic(db, &t);
     if (err != POSTBAG_OK)
         return err;
-    /* Find out whether we have received this message before.  If it differs from
-     * the topic's previous retained message, it was published later than that one.
-     * So only commands that arrived after t.arrival can be copies of it.  An older
-     * command is a different command, even with the same content. */
+    /* Find out whether we have received this message before.  We have, if it equals
+     * the topic's previous retained message.
+     *
+     * Otherwise it was published after that previous message.  So search the purged
+     * commands and the inbox only for arrivals after t.arrival.  An earlier arrival
+     * is a different command, even if it has the same content. */
     found = t.is_same ? 1 : was_purged(db, consumer, identity, t.arrival);
     if (found == 0 && identity->is_random)
         found = index_contents(db, port, t.arrival);

@@ -73,11 +73,12 @@
 #define RESERVED "(SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0)"
 
 /* SQL for the number of bytes that a put must free.  This is the size of the new
- * message, but at most max_bytes.  Without that cap, the put of a message larger
- * than max_bytes could never free enough.
+ * message, capped at the limit for its priority.  Without the cap, the put of a
+ * message above that limit could never free enough.
  *
- * For a bulk message, the cap is an eighth lower.  The expression "value -
- * max(...)" computes it in the same way as postbag__bulk_part. */
+ * For an urgent message, the limit is max_bytes.  For a bulk message, it is
+ * max_bytes less the eighth that is reserved for urgent messages.  The SQL must
+ * compute the same bulk limit as postbag__bulk_part. */
 #define NEEDED_BYTES \
     "min(" POSTBAG__NEW_BYTES ", (SELECT iif(NEW.priority > 0, value," \
     "  value - max(value / 8, value > 1)) FROM outbox_meta" \

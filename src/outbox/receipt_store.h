@@ -75,8 +75,12 @@ POSTBAG_CHECK int postbag__receipt_off(const struct dest *d);
 
 POSTBAG_CHECK int postbag__receipt_load(
     const struct dest *d, int64_t confirmed[POSTBAG__LANES]);
-/* Saves the seq up to which the lane is confirmed.  The call writes one page.  It
- * saves no value above the lane's saved cursor `acked`, so save `acked` first. */
+/* Saves the seq up to which the lane is confirmed.  The value is capped at the
+ * lane's saved cursor `acked`, so save `acked` first.
+ *
+ * The call also flags the lane's rows in outbox_owed that a newer log row replaces
+ * by coalescing.  And it deletes the newly confirmed log rows that an earlier purge
+ * had to skip. */
 POSTBAG_CHECK int postbag__receipt_save(
     const struct dest *d, int lane, int64_t confirmed);
 /* Takes a batch of the lane's unconfirmed rows, and stops waiting for their

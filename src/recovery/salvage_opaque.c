@@ -297,8 +297,9 @@ static int define_over(struct job *j, const char *table, int which)
                : err;
 }
 
-/* Copies the old index's entries into the table TREE.  Returns 1 if there is
- * then one entry for each indexed row, 0 if not, or an error. */
+/* Copies the old index's entries into the B-tree that will become the new index.
+ * For now, that B-tree belongs to the placeholder table TREE.  Returns 1 if the
+ * copy has one entry for each indexed row, 0 if not, or an error. */
 static int fill_index(struct job *j)
 {
     struct salvage *s = j->s;

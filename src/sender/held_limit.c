@@ -32,8 +32,9 @@ int postbag__held_limit_watch(struct held_limit *l, int64_t rows, int64_t bytes)
     return l->is_reached != was_reached;
 }
 
-/* Returns how many rows of average size must be dropped so that the rest fit
- * into max_bytes.  The result is zero or negative if all rows fit. */
+/* Estimates how many rows of average size lie beyond max_bytes.  The result is
+ * rounded down, so dropping that many rows may still leave the rest slightly above
+ * max_bytes.  The result is zero or negative if all rows fit. */
 static int64_t rows_beyond(int64_t rows, int64_t bytes, int64_t max_bytes)
 {
     int64_t row_bytes = bytes / rows + 1;

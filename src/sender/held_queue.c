@@ -384,9 +384,14 @@ static int remove_delivered(struct held_queue *h)
     return err;
 }
 
-/* Delivered rows are usually collected, and removed from outbox_held in groups.
- * With receipts, each row is removed at once, because the relay starts to wait for
- * a row's receipt only after that removal. */
+/* To save commits, delivered rows are collected and removed from outbox_held in
+ * groups.  But a row is removed at once in each of these cases:
+ * - The queue has at most HELD_FEW live rows.
+ * - Receipts are on.  The relay starts to wait for a row's receipt only after the
+ *   row's removal.
+ * - Messages are being sent one at a time, to find one that causes disconnects or
+ *   crashes.
+ * - The collected group is full, and removing it has failed. */
 int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
 {
     if (h->stats.live <= HELD_FEW || sender_uses_receipts(h->ctx) ||

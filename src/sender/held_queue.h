@@ -20,9 +20,9 @@
 #include "sender/cursor.h"
 #include "sender/held_limit.h"
 
-/* Moving a single row into or out of the held queue writes about five pages.  So
- * once the queue has more than HELD_FEW rows, they move in groups of about this
- * size. */
+/* A commit that adds or removes just one held row writes about five pages.  To
+ * write less, a queue of more than HELD_FEW rows adds and removes its rows in
+ * groups.  HELD_GROUP is the approximate number of rows in such a commit. */
 enum { HELD_GROUP = 64 };
 
 struct held_queue {

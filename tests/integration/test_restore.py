@@ -85,7 +85,7 @@ class Restore(rig.Case):
         self.own.connection.backup(self.backup)
         self.restore_while_stopped()
 
-    def test_restore_of_a_backup_that_no_relay_has_used_is_reported(self):
+    def test_relay_reports_a_restore_from_a_newly_initialized_database(self):
         subprocess.run([COMMAND, "init", os.path.join(self.folder,
                                                       "backup.db")],
                        check=True, capture_output=True)

@@ -63,7 +63,9 @@ static const char *skip_blanks(const char *text)
     return text + text_blanks(text, strlen(text));
 }
 
-/* Appends the digits at *at to *n.  Returns their count, or -1 on overflow. */
+/* Reads the decimal digits at *at, and advances *at past them.  The digits continue
+ * the number in *n: if *n is 1, reading "25" makes it 125.  Returns the number of
+ * digits read, or -1 if *n overflows. */
 static int take_digits(const char **at, int64_t *n)
 {
     int count = 0;

@@ -60,13 +60,15 @@ struct lane_receipts {
      * and `lost` covers the rows in RECEIPT_LOST. */
     uint32_t all;
     uint32_t lost;
-    /* Rows that are still missing after a resend, and so wait longer for their next
-     * resend. */
+    /* The weight of the resent rows that are in RECEIPT_MISSING again.  They wait
+     * longer for their next resend. */
     uint32_t resting;
-    /* Rows in RECEIPT_SENT that the pending request for receipts does not list. */
+    /* The weight of the rows in RECEIPT_SENT that are not part of the pending
+     * request for receipts. */
     uint32_t unasked;
-    /* `in_log` counts the unconfirmed rows that have no copy in outbox_owed.  Such
-     * rows cannot be purged from the log.  `oldest` is their lowest seq. */
+    /* `in_log` is the number of unconfirmed rows that have no copy in outbox_owed.
+     * A resend must read such a row from the log, so the row must not be purged.
+     * `oldest` is the lowest seq of these rows. */
     uint32_t in_log;
     int64_t oldest; /* INT64_MAX if there is no such row */
 };

@@ -208,9 +208,12 @@ static enum hold_kind hold_kind_of(struct retry *r, const struct slot *slot,
                : HOLD_RETRY;
 }
 
-/* Counts a refusal that blames the rate or the connection (a "turn-down").
- * Returns 1 if the broker keeps turning this message down while it accepts
- * others.  The message itself is then the cause. */
+/* Call this when the broker turns down the message `e`, which means that the
+ * refusal blames the rate or the connection.  Returns 1 if the real cause seems to
+ * be the message itself, because it has SUSPICION_FAILURES counted turn-downs.
+ *
+ * The first turn-down always counts.  A later one counts only if the broker has
+ * accepted another message since the previous turn-down. */
 static int is_the_cause(const struct flow *f, struct entry *e)
 {
     if (e->turned_down == 0 || e->delivered_at_refusal != f->delivered)

@@ -405,7 +405,8 @@ CASE(test_handshake_of_another_client_in_the_process_is_unaffected)
     expect_foreign_left_alone(state, "127.0.0.1", "127.0.0.1");
 }
 
-CASE(test_ipv6_handshake_of_another_paho_client_is_unaffected)
+/* The server name "[::1" lacks its bracket on purpose: Paho sets it that way. */
+CASE(test_handshake_of_another_client_to_the_same_ipv6_address_is_unaffected)
 {
     expect_foreign_left_alone(state, "[::1]", "[::1");
 }

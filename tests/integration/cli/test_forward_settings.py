@@ -163,7 +163,9 @@ class Check(Case):
         self.assertNotIn("the rule", self.judge('# both 1 "" gw/',
                                                 "# in 1 a/ gw/a/"))
 
-    def test_remote_state_topic_is_refused_if_another_option_sets_a_will(self):
+    def test_conflicting_or_wildcard_remote_state_topic_is_refused(self):
+        # A connection has only one will. So remote_state_topic conflicts with
+        # each other option that sets a will.
         key = "remote_state_topic = up\n"
         for parts in ({"postbag": "health_topic = h"},
                       {"mqtt": "will_topic = w"},

@@ -37,7 +37,7 @@ class Locate(RelayCase):
              for d in self.json("status", self.db)["destinations"]},
             {"main": (1, 0), "cloud": (1, 1)})
 
-    def test_ls_ignores_unset_variables_unless_the_db_path_uses_them(self):
+    def test_ls_requires_only_the_variables_that_the_db_path_uses(self):
         config = self.write("v.ini", (
             "[variables]\nID = env:UNSET_ID\nDIR = env:DB_DIR\n"
             "[postbag]\ndb = ${DIR}/gw.db\nsource = /gw/${ID}\n"))

@@ -55,7 +55,7 @@ static int64_t stored(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-CASE(test_command_is_not_stored_if_its_waiting_successor_cannot_be_made_due)
+CASE(test_storing_a_command_rolls_back_if_releasing_the_next_version_fails)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};

@@ -132,7 +132,8 @@ static void simulate(unsigned faults, int days)
         start_relay();
 }
 
-CASE_WITH(NULL, remove_device, test_year_of_faults_loses_no_required_message)
+CASE_WITH(NULL, remove_device,
+    test_messages_that_must_arrive_are_delivered_despite_a_year_of_faults)
 {
     generator = seed;
     make_device(mib, seed % 5 == 0);

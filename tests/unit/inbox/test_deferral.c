@@ -223,7 +223,7 @@ CASE(test_redelivered_deferred_command_counts_as_a_duplicate)
  * them runs, and the second is refused because it repeats a version.
  */
 CASE_OF(set_up, tear_down, struct inbox_world *w,
-    test_repeated_version_is_refused_when_its_deferral_ends)
+    test_second_of_two_deferred_commands_with_the_same_version_is_refused)
 {
     set_rules(w, &defer);
     w->consumers.list[0].versions.repeat = ORDER_REFUSE;
@@ -271,7 +271,7 @@ CASE(test_deferred_command_runs_even_if_the_rule_now_refuses_gaps)
  * arrives. Version 6 must still wait, because it may not overtake version 4. But it
  * waits only until the timeout of version 4, and gets no full timeout of its own.
  */
-CASE(test_new_command_cannot_overtake_a_deferred_one_after_a_rule_change)
+CASE(test_higher_version_waits_for_a_deferred_one_even_if_gaps_are_now_accepted)
 {
     static const struct order_rules accept = {.defer_rows = ROWS};
     struct inbox_world *w = begin(state);

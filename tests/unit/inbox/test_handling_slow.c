@@ -190,7 +190,7 @@ static void pass_the_gate(struct inbox_world *w)
  * database. This test's slow part tries to take the gate, which succeeds only if
  * the worker has released it.
  */
-CASE(test_other_threads_may_write_while_the_slow_part_runs)
+CASE(test_worker_releases_the_write_gate_while_a_handlers_slow_part_runs)
 {
     assert_int_equal(
         w->port.gate_new(w->port.ctx, &w->shared.gate), POSTBAG_OK);

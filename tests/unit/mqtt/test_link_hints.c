@@ -78,7 +78,7 @@ CASE(test_connects_are_suspended_while_the_network_is_gone)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-CASE(test_link_tries_to_connect_after_the_maximum_backoff_without_a_network)
+CASE(test_link_retries_after_the_maximum_backoff_despite_a_no_network_hint)
 {
     wait_long(w);
     hint(w, 0);

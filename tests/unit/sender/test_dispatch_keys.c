@@ -143,7 +143,7 @@ CASE(test_order_of_held_messages_survives_a_restart)
  * - The relay is killed, and the next relay resends a1.
  * - This time the broker refuses a1, so a2 must wait for a1.
  */
-CASE(test_key_keeps_its_order_if_a_row_resent_after_a_crash_is_refused)
+CASE(test_held_row_waits_for_an_older_row_of_its_key_refused_after_a_crash)
 {
     struct relay *r = bench_up(b);
 

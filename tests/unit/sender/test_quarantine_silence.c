@@ -186,7 +186,7 @@ CASE(test_other_rows_arrive_although_an_unanswered_row_fills_window_bytes)
 /* ---- not the message's fault ---- */
 
 LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_day_without_pubacks_uses_no_attempt_if_rows_are_sent_singly)
+    test_day_without_pubacks_counts_no_failed_attempt_with_a_window_of_one)
 {
     struct relay *r;
 

@@ -100,7 +100,7 @@ CASE(test_turning_receipts_off_does_not_resend_a_replaced_value)
     assert_string_equal(losses(*state), "coalesced|1|9");
 }
 
-CASE(test_unconfirmed_value_can_still_be_replaced_after_receipts_are_turned_off)
+CASE(test_newer_value_replaces_a_value_requeued_by_turning_receipts_off)
 {
     struct relay *r;
 

@@ -18,7 +18,7 @@ PLAIN_CASE(test_rows_are_sent_singly_after_two_connections_end_without_a_puback)
 }
 
 PLAIN_CASE(
-    test_row_that_causes_hang_ups_is_set_aside_although_others_are_accepted)
+    test_row_causing_hang_ups_is_set_aside_even_if_other_rows_get_pubacks)
 {
     struct suspicion s = {0};
     const struct disconnect d = {0};
