@@ -187,35 +187,35 @@ static int storage_check(void *ctx, const char *path)
 /* ---- The table ---- */
 
 /* FILL: add the optional members that your platform can provide.  The table below
- * leaves them NULL.  This is what happens without them:
- *
- * wake_watch         The engine polls for commits (option poll_ms).  This member
- *                    may also start the port's reports of network changes, such
- *                    as POSTBAG_ROUTE_ADDED.
- * thread_start       If either is missing, postbag_start returns POSTBAG_ESTATE.
- * thread_join        The firmware must call postbag_step and postbag_work itself.
- * read_file          If one of these three is missing, Postbag may not notice
- * machine_id         that the database was copied, or that an older one was
- * file_id            restored.
- * hook               Tests cannot stop the process at named points.
- * reserve_pages      A full disk can end the process (SIGBUS) on file systems
- *                    with blocks below 4 KiB.
- * room               Option min_free_bytes and the file system's statistics are
- *                    unavailable.
- * inherit_access     The files and folders that Postbag creates do not get the
- * make_directory     database's owner and mode.
- * deflate            Option compress is refused.
- * is_copy_on_write   The database's free pages always count as room.
- * is_clock_unsynced  No message gets timequality=unsynced.
- * resize_spare       If the WAL fills the disk, it may take a larger disk to go on.
- * prepare_shm        A full btrfs can end the process (SIGBUS).
- * file_size          Postbag asks SQLite for the WAL's size.
- * process_id         Postbag does not refuse a handle that is used after a fork.
- * guard_new          Without these three, Postbag notices lost file locks only
- * guard_check        once the WAL has been deleted, and only if the port has
- * guard_free         file_id.
- * in_handler         Handlers and their child processes run with signals
- *                    blocked. */
+   leaves them NULL.  This is what happens without them:
+
+   wake_watch         The engine polls for commits (option poll_ms).  This member
+                      may also start the port's reports of network changes, such
+                      as POSTBAG_ROUTE_ADDED.
+   thread_start       If either is missing, postbag_start returns POSTBAG_ESTATE.
+   thread_join        The firmware must call postbag_step and postbag_work itself.
+   read_file          If one of these three is missing, Postbag may not notice
+   machine_id         that the database was copied, or that an older one was
+   file_id            restored.
+   hook               Tests cannot stop the process at named points.
+   reserve_pages      A full disk can end the process (SIGBUS) on file systems
+                      with blocks below 4 KiB.
+   room               Option min_free_bytes and the file system's statistics are
+                      unavailable.
+   inherit_access     The files and folders that Postbag creates do not get the
+   make_directory     database's owner and mode.
+   deflate            Option compress is refused.
+   is_copy_on_write   The database's free pages always count as room.
+   is_clock_unsynced  No message gets timequality=unsynced.
+   resize_spare       If the WAL fills the disk, it may take a larger disk to go on.
+   prepare_shm        A full btrfs can end the process (SIGBUS).
+   file_size          Postbag asks SQLite for the WAL's size.
+   process_id         Postbag does not refuse a handle that is used after a fork.
+   guard_new          Without these three, Postbag notices lost file locks only
+   guard_check        once the WAL has been deleted, and only if the port has
+   guard_free         file_id.
+   in_handler         Handlers and their child processes run with signals
+                      blocked. */
 static const struct postbag_port template_port = {
     .struct_size = sizeof(template_port),
     /* FILL: set .ctx if your functions need state.  Each gets it as `ctx`. */
