@@ -251,10 +251,10 @@ struct paho {
      * answered that round.  `lock` guards both fields. */
     unsigned round;
     enum { ROUND_NONE, ROUND_SENT, ROUND_ANSWERED } round_state;
-    /* Remembers that a broker has lost our session, until the engine is told.  We
-     * may drop a connection right after its CONNACK, and the next CONNACK would
-     * hide the loss.  The value is the broker's index plus 1, or 0 if there is no
-     * loss to report. */
+    /* Remembers that a broker has lost our session, until we report that to the
+     * engine.  We may drop a connection right after its CONNACK, and the next
+     * CONNACK would hide the loss.  The value is the broker's index plus 1, or 0 if
+     * there is no loss to report. */
     unsigned sessionless_server;
     /* The broker supports Subscription Identifiers. */
     unsigned has_filter_ids;

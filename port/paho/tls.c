@@ -8,8 +8,8 @@
  * the settings to that object ourselves.
  *
  * If that call never comes or a setting fails, the handshake must fail too, so
- * that CONNECT and its password are never sent.  To ensure this, Paho is told
- * to verify the certificate chain but gets no trust store, not even the
+ * that CONNECT and its password are never sent.  To ensure this, we configure
+ * Paho to verify the certificate chain but give it no trust store, not even the
  * system's.  We set the trust store only after all other settings have
  * succeeded.
  */

@@ -22,7 +22,7 @@ struct outbound {
     struct settled result; /* the last result taken from `results` */
     /* Set if recording `result` in the database has failed and must be retried. */
     int is_result_pending;
-    /* Set if the sender was last told that the link is up. */
+    /* Set if the last link state that we reported to the sender is "up". */
     int is_up;
     /* Set if the broker refused our last login. */
     int is_login_refused;
