@@ -105,7 +105,7 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
 #define POSTBAG_STATS_MAP(X) \
     X(sent, "attempts: messages handed to the transport") \
     X(delivered, "attempts acknowledged with success") \
-    X(refused_denied, "attempts refused as not authorized (0x87)") \
+    X(refused_denied, "attempts refused for their topic (0x87, 0x90)") \
     X(refused_invalid, "attempts refused as permanently invalid") \
     X(refused_throttled, "attempts refused by a rate limit") \
     X(refused_other, "attempts refused for other reasons") \

@@ -63,7 +63,8 @@
     TEXT(health, 16) \
     NUMBER(has_refused)    /* some pending messages were refused */ \
     /* If the device's name seems wrong, a text that says why; otherwise "". */ \
-    TEXT(wrong_name, 256)
+    TEXT(wrong_name, 256) \
+    NUMBER(probe_ms)       /* when a refused topic is probed next, or 0 */
 /* clang-format on */
 
 #endif

@@ -44,6 +44,9 @@ static int record_results(struct outbound *o, int64_t now_us, int has_ended)
         int err = postbag__sender_settle(o->sender, &o->result, now_us);
 
         postbag__health_settle(&o->health, &o->result, now_us);
+        if (o->result.err == POSTBAG_EREFUSED &&
+            postbag__is_denial(o->result.reason))
+            postbag__link_note_denial(&o->connection->link, now_us);
         o->is_result_pending = postbag__puback_is_retryable(err) && !has_ended;
         if (first == POSTBAG_OK)
             first = err;
@@ -257,6 +260,7 @@ void postbag__outbound_report(
     facts->is_jitter = l->state == LINK_WAITING && l->is_first;
     facts->refusal = w.refusal;
     facts->has_refused = w.has_refused;
+    facts->probe_ms = w.probe_ms;
     facts->refusal_ms = w.refusal_us / 1000;
     facts->unanswered_ms = w.unanswered_us / 1000;
     facts->asked_ms = w.asked_us / 1000;

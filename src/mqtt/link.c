@@ -18,6 +18,8 @@ enum {
     STEP_MS = 60000,
     /* How long a planned disconnect waits for outstanding PUBACKs. */
     LEAVE_US = 5000000,
+    /* While the broker refuses a topic, the link logs in again this often. */
+    LOGIN_MS = 3600000,
     /* The time limit of a connection attempt if the transport is unable to report
      * the attempt's progress. */
     BLIND_ATTEMPT_MS = 10000,
@@ -634,6 +636,7 @@ static void take_renewal(struct link *l, int64_t now_us)
     if (atomic_exchange(&l->renew, 0) == 0)
         return;
     log_notice(l, "reconnect requested");
+    l->renewals++;
     l->hold_us = 0; /* the request implies that there is a network */
     if (l->state == LINK_WAITING)
         retry_now(l, now_us);
@@ -641,6 +644,16 @@ static void take_renewal(struct link *l, int64_t now_us)
         l->is_renewing = 1;
     if (l->state != LINK_UP || l->is_leaving)
         return;
+    l->is_renewing = 1;
+    begin_to_leave(l, now_us);
+}
+
+void postbag__link_note_denial(struct link *l, int64_t now_us)
+{
+    if (l->state != LINK_UP || l->is_leaving ||
+        now_us - l->up_us < ms(LOGIN_MS))
+        return;
+    log_notice(l, "logging in again, in case our rights have changed");
     l->is_renewing = 1;
     begin_to_leave(l, now_us);
 }

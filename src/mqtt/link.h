@@ -101,8 +101,8 @@ struct link {
      * in a row counts as a normal failure. */
     int has_learned;
     int is_leaving; /* planned disconnect: send nothing new */
-    /* The application asked for this reconnect.  The link then stays with the
-     * current server, instead of returning to the first one in the list. */
+    /* This reconnect is for a new login.  The link then stays with the current
+     * server, instead of returning to the first one in the list. */
     int is_renewing;
     int64_t suback_us; /* deadline for the SUBACK; 0 if none is awaited */
     /* Set once the broker has answered this connection's initial subscriptions. */
@@ -122,6 +122,7 @@ struct link {
     /* Totals since the start.  `ends` counts failed attempts and lost
      * connections, and includes `refusals` and `timeouts`. */
     uint32_t connects, ends, refusals, timeouts;
+    uint32_t renewals; /* reconnects that were asked for */
     struct postbag_link info;
     enum link_verdict verdict; /* how to react to the last failure */
     char error[280];           /* text of the last failure */
@@ -200,6 +201,10 @@ void postbag__link_fail(struct link *l, int64_t now_us, const char *why);
  * if there had been only `failures` failures.  `why` is logged. */
 void postbag__link_ease(
     struct link *l, int64_t now_us, uint32_t failures, const char *why);
+/* Call when the broker has refused a message because its topic is forbidden.  Some
+ * brokers read a client's rights only at login, so this starts a planned reconnect
+ * if the connection is an hour old. */
+void postbag__link_note_denial(struct link *l, int64_t now_us);
 /* Completes a planned disconnect.  Call it when nothing is in flight any more,
  * or when the deadline l->next_us has passed.  When it returns, the transport
  * has reported a result for every send. */

@@ -15,7 +15,6 @@
 enum verdict postbag__verdict(int reason)
 {
     switch (reason) {
-    case 0x90: /* Topic Name invalid */
     case 0x95: /* Packet too large */
     case 0x99: /* Payload format invalid */
         return VERDICT_DEAD;
@@ -26,6 +25,11 @@ enum verdict postbag__verdict(int reason)
     default:
         return VERDICT_RETRY;
     }
+}
+
+int postbag__is_denial(int reason)
+{
+    return reason == 0x87 || reason == 0x90;
 }
 
 /* The codes that mean the same in a CONNACK and in a DISCONNECT. */

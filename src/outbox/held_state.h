@@ -7,6 +7,7 @@
  *   behind a row of its key   behind  ignored            any
  *   refused, to be retried    retry   next attempt       HELD_REFUSED...
  *   parked                    retry   HELD_PARKED, 0     HELD_REFUSED...
+ *   a parked suspect          retry   HELD_PARKED, 0     HELD_LINK_SUSPECT...
  *   suspected of disconnects  retry   next attempt       HELD_LINK_SUSPECT...
  *   suspected of crashes      retry   next attempt       HELD_CRASH_SUSPECT
  *   dead                      dead    requeue, or NULL   the reason
@@ -53,10 +54,10 @@
  * exceeded" or "packet id in use". */
 #define HELD_WAS_TURNED_DOWN "error GLOB '" HELD_REFUSED "*(0x9[17])*'"
 /* SQL condition: the broker refused the row, but did not call the message itself
- * invalid.  The excluded reasons are an invalid topic name, a packet that is too
- * large, and an invalid payload format. */
+ * invalid.  The excluded reasons are a packet that is too large and an invalid
+ * payload format. */
 #define HELD_WAS_REFUSED_THOUGH_VALID \
-    "error GLOB '" HELD_REFUSED "*' AND error NOT GLOB '*(0x9[059])*'"
+    "error GLOB '" HELD_REFUSED "*' AND error NOT GLOB '*(0x9[59])*'"
 /* SQL condition: a row in the state 'retry' waits because the broker refused it or
  * its topic.  A requeued dead letter does not match: it keeps its error text, but
  * its attempts are reset to 0. */

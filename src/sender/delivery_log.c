@@ -11,7 +11,9 @@
 #include "db/db_json5.h"
 #include "mqtt/verdict.h"
 
-enum { NOT_AUTHORIZED = 0x87, SUMMARY_US = 10 * 1000000 };
+#define HANGS_UP "the broker hangs up on this topic"
+
+enum { SUMMARY_US = 10 * 1000000 };
 enum { TOPIC_US = 1000000, REFUSAL_US = 60 * 1000000 };
 
 /* ---- reading the row, which is held or in the log ---- */
@@ -104,7 +106,7 @@ static atomic_uint *counter_of(struct meter *m, const struct settled *result)
         return &m->delivered;
     if (result->err != POSTBAG_EREFUSED)
         return &m->unanswered;
-    if (result->reason == NOT_AUTHORIZED)
+    if (postbag__is_denial(result->reason))
         return &m->refused_denied;
     verdict = postbag__verdict(result->reason);
     if (verdict == VERDICT_DEAD)
@@ -120,10 +122,8 @@ static const char *outcome_of(const struct settled *result)
     return result->err == POSTBAG_EREFUSED ? "refused" : "unanswered";
 }
 
-/* Keeps at most one refusal per second for the status, and logs at most one per
- * minute. */
-static void note_refusal(struct delivery_log *d, int64_t seq,
-    const struct settled *result, int64_t now_us)
+void postbag__delivery_log_refusal(
+    struct delivery_log *d, int64_t seq, int reason, int64_t now_us)
 {
     struct sender_context *ctx = d->ctx;
     int is_name_suspect =
@@ -136,10 +136,13 @@ static void note_refusal(struct delivery_log *d, int64_t seq,
     if (!postbag__log_allow(&d->topic_limit, now_us, TOPIC_US))
         return;
     err = read_topic(ctx, seq, topic, sizeof(topic));
-    (void)snprintf(d->refusal, sizeof(d->refusal), "%s: %.40s (0x%02x)%s",
-        topic, postbag_reason_text(result->reason, 0),
-        (unsigned)result->reason & 0xffu,
-        result->reason == NOT_AUTHORIZED ? advice : "");
+    if (reason == 0)
+        (void)snprintf(d->refusal, sizeof(d->refusal), "%s: " HANGS_UP "%s",
+            topic, advice);
+    else
+        (void)snprintf(d->refusal, sizeof(d->refusal), "%s: %.40s (0x%02x)%s",
+            topic, postbag_reason_text(reason, 0), (unsigned)reason & 0xffu,
+            postbag__is_denial(reason) ? advice : "");
     d->refusal_us = now_us;
     if (postbag__log_allow(&d->refusal_limit, now_us, REFUSAL_US))
         postbag__log(ctx->log, POSTBAG_LOG_WARNING, err,
@@ -162,7 +165,7 @@ void postbag__delivery_log_attempt(struct delivery_log *d,
         sender_uses_receipts(ctx))
         (void)postbag__meter_count(&m->receipts_exempt, now_us);
     if (result->err == POSTBAG_EREFUSED)
-        note_refusal(d, slot->seq, result, now_us);
+        postbag__delivery_log_refusal(d, slot->seq, result->reason, now_us);
     if (!ctx->config->log_attempts)
         return;
     /* an unreadable row is logged too, with the error as the line's code */
@@ -258,7 +261,10 @@ int64_t postbag__delivery_log_deadline(const struct delivery_log *d)
 void postbag__describe_refusal(
     char out[HELD_ERROR_MAX + 1], int reason, const char *text)
 {
-    (void)snprintf(out, HELD_ERROR_MAX + 1, HELD_REFUSED_FORMAT,
-        postbag_reason_text(reason, 0), (unsigned)reason & 0xffu,
-        text[0] == '\0' ? "" : ": ", text);
+    if (reason == 0)
+        (void)snprintf(out, HELD_ERROR_MAX + 1, HELD_REFUSED HANGS_UP);
+    else
+        (void)snprintf(out, HELD_ERROR_MAX + 1, HELD_REFUSED_FORMAT,
+            postbag_reason_text(reason, 0), (unsigned)reason & 0xffu,
+            text[0] == '\0' ? "" : ": ", text);
 }

@@ -9,6 +9,9 @@
 #include "outbox/outbox_store.h"
 
 #define AWAITS_REQUEUE "dest = ?1 AND state = 'dead' AND due_ms IS NOT NULL"
+#define REQUEUE \
+    "UPDATE outbox_held SET state = 'retry', attempts = 0," \
+    " due_boot = NULL, due_ms = NULL, dead_ms = NULL, revived = 1"
 #define OLD_PLANS AWAITS_REQUEUE " AND (due_boot IS NOT ?2 OR due_ms > ?3)"
 
 enum {
@@ -472,6 +475,26 @@ void postbag__held_queue_note_dead(struct held_queue *h, const char *error)
     h->may_trim = 1;
 }
 
+int postbag__held_queue_revive(struct held_queue *h, int64_t seq)
+{
+    struct sender_context *ctx = h->ctx;
+    int err = postbag__lease_begin(ctx->lease, DB_FULL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = SQL_RUN(ctx->db,
+        "UPDATE outbox_held SET state = 'behind' WHERE dest = ?1"
+        " AND state = 'retry' AND seq > ?2 AND (key, priority) = (SELECT key,"
+        " priority FROM outbox_held WHERE dest = ?1 AND seq = ?2 AND state = "
+        "'dead')",
+        SQL_TEXT(ctx->dest.name), SQL_INT(seq));
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(ctx->db,
+            REQUEUE " WHERE dest = ?1 AND seq = ?2 AND state = 'dead'",
+            SQL_TEXT(ctx->dest.name), SQL_INT(seq));
+    return finish(h, err);
+}
+
 int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
 {
     struct sender_context *ctx = h->ctx;
@@ -485,10 +508,9 @@ int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
     if (err != POSTBAG_OK)
         return err;
     err = SQL_RUN(ctx->db,
-        "UPDATE outbox_held SET state = 'retry', attempts = 0,"
-        " due_boot = NULL, due_ms = NULL, dead_ms = NULL, revived = 1"
-        " WHERE dest = ?1 AND seq IN (SELECT seq FROM outbox_held"
-        "  WHERE " AWAITS_REQUEUE " AND due_ms <= ?2 ORDER BY due_ms LIMIT ?3)",
+        REQUEUE " WHERE dest = ?1 AND seq IN (SELECT seq FROM outbox_held"
+                "  WHERE " AWAITS_REQUEUE
+                " AND due_ms <= ?2 ORDER BY due_ms LIMIT ?3)",
         SQL_TEXT(ctx->dest.name), SQL_INT(now_us / 1000),
         SQL_INT(greater(1, lesser(room, REQUEUE_ROWS))));
     count = postbag__changes(ctx->db);

@@ -151,6 +151,9 @@ POSTBAG_CHECK int postbag__held_queue_remove(
 void postbag__held_queue_note_dead(struct held_queue *h, const char *error);
 POSTBAG_CHECK int postbag__held_queue_requeue(
     struct held_queue *h, int64_t now_us);
+/* Requeues one dead letter, if it is still dead.  Later held rows of its key wait
+ * behind it again.  Nothing may be in flight. */
+POSTBAG_CHECK int postbag__held_queue_revive(struct held_queue *h, int64_t seq);
 /* Drop a batch of the oldest dead letters beyond dead_max_rows or
  * dead_max_bytes. */
 POSTBAG_CHECK int postbag__held_queue_trim(struct held_queue *h);

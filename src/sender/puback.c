@@ -60,7 +60,7 @@ static int apply(
     int err = postbag__receipts_reserve(&s->receipts);
 
     if (slot->is_resend) {
-        postbag__receipts_resent(&s->receipts, slot->seq);
+        postbag__receipts_resent(&s->receipts, slot, result->err == POSTBAG_OK);
         return POSTBAG_OK;
     }
     if (err == POSTBAG_OK && result->err == POSTBAG_OK && slot->is_retained)

@@ -381,8 +381,11 @@ struct sender_waits postbag__sender_waits(const struct sender *s)
 {
     struct sender_waits w = {
         .refusal = s->log.refusal, .refusal_us = s->log.refusal_us};
+    int64_t probe_ms = postbag__retry_probe_ms(&s->retry);
 
     postbag__receipts_report(&s->receipts, &w);
+    if (probe_ms != INT64_MAX)
+        w.probe_ms = greater(probe_ms, 1);
     for (int i = 0; i < POSTBAG__LANES; i++)
         w.unsaved += s->cursor.lanes[i].gain.delivered;
     for (int i = 0; w.refusal_us != 0 && i < POSTBAG__LANES; i++)

@@ -49,6 +49,7 @@ struct sender_waits {
     /* Some messages that the broker refused still count as pending in the
      * database. */
     int has_refused;
+    int64_t probe_ms; /* when a refused topic is probed next */
     /* When the current request for receipts was first sent.  This is set only if
      * the request is unanswered and has been repeated. */
     int64_t unanswered_us;

@@ -16,6 +16,7 @@
  *
  * Two choices save flash writes:
  * - Lost rows are resent straight from the log, without a copy in the held queue.
+ *   They are copied there only after a resend has failed.
  * - `confirmed` is saved only after a window's worth of rows, or when deliveries
  *   pause, because each save writes a page.
  *
@@ -82,6 +83,9 @@ struct receipts {
         /* The lane's current limit on unconfirmed rows.  It shrinks when rows
          * are lost, and grows back to receipt_window. */
         uint32_t window;
+        /* Set if a resend was refused or got no answer.  The rows that are lost
+         * by then are sent as held rows. */
+        int has_failed;
     } lanes[POSTBAG__LANES];
     /* A large row takes several places in the receipt window: one, plus one for
      * every unit_bytes of its size.  So the window also limits the unconfirmed
@@ -123,9 +127,10 @@ int postbag__receipts_lost_lanes(const struct receipts *r);
  * error; ATTEMPT_SKIPPED if no row may be resent now. */
 POSTBAG_CHECK int postbag__receipts_resend(
     struct receipts *r, const struct turn *t);
-/* Call when a resend has ended, with any result.  The consumer is then asked
- * about the row again. */
-void postbag__receipts_resent(struct receipts *r, int64_t seq);
+/* Call when a resend has ended, with any result.  After a success, the consumer is
+ * asked about the row again.  After a failure, the row normally becomes a held row. */
+void postbag__receipts_resent(
+    struct receipts *r, const struct slot *slot, int is_accepted);
 
 /* ---- for sender.c: lifecycle, in the order of the calls ---- */
 

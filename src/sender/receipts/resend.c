@@ -36,33 +36,56 @@ static struct receipt *next_lost(struct receipts *r, int lane)
     return NULL;
 }
 
-/*
- * Makes the row a dead letter if it was resent too often.  Returns 1 if it did, 0
- * if the row may be resent, or an error.
- *
- * A row can die only once the saved cursor has passed it.  The reason is that a
- * row's first delivery is counted when the cursor is saved.  Suppose that the row
- * died earlier, and the relay crashed before the save.  The next relay would find
- * the row already in outbox_held, and would never count that delivery.
- */
-static int give_up(struct receipts *r, struct receipt *lost)
+/* Returns 1 if the row may move to the held queue, which it can only once the saved
+ * cursor has passed it.  The reason is that a row's first delivery is counted when the
+ * cursor is saved.  Suppose that the row moved earlier, and the relay crashed before
+ * the save.  The next relay would find the row already in outbox_held, and would never
+ * count that delivery. */
+static int is_saved(const struct receipts *r, const struct receipt *row)
+{
+    return row->seq <= r->cursor->lanes[row->lane].saved;
+}
+
+static int is_exhausted(const struct receipts *r, const struct receipt *row)
+{
+    return row->resends >= max_attempts_of(r->ctx->config->max_attempts);
+}
+
+/* Returns 1 if the row is to be sent as a held row, because a resend of its lane has
+ * failed.  The broker may refuse the row or its topic, and the rules for that apply
+ * only to rows of the log and held rows. */
+static int needs_retry_rules(
+    const struct receipts *r, const struct receipt *row)
+{
+    return r->lanes[row->lane].has_failed && is_saved(r, row) &&
+           !is_exhausted(r, row) && !r->held->limit.is_reached;
+}
+
+/* Moves the row to the held queue if it needs the retry rules, or as a dead letter if
+ * it was resent too often.  Returns 1 if it did, 0 if the row may be resent, or an
+ * error. */
+static int hold(struct receipts *r, struct receipt *lost)
 {
     struct sender_context *ctx = r->ctx;
+    int is_dead = is_exhausted(r, lost) && is_saved(r, lost);
     int err;
 
-    if (lost->resends < max_attempts_of(ctx->config->max_attempts) ||
-        lost->seq > r->cursor->lanes[lost->lane].saved)
+    if (!is_dead && !needs_retry_rules(r, lost))
         return 0;
     err = postbag__lease_begin(ctx->lease, DB_FULL);
     if (err == POSTBAG_OK)
         err = postbag__lease_end(
-            ctx->lease, postbag__receipt_requeue(
-                            &ctx->dest, lost->seq, 1, sender_wall_ms(ctx)));
+            ctx->lease, postbag__receipt_requeue(&ctx->dest, lost->seq, is_dead,
+                            sender_wall_ms(ctx)));
     if (err != POSTBAG_OK)
         return err;
     lost->state = RECEIPT_DONE;
     postbag__unconfirmed_update(&r->list);
-    postbag__held_queue_note_dead(r->held, HELD_NO_RECEIPT);
+    r->lanes[lost->lane].has_failed &= r->list.lanes[lost->lane].lost > 0;
+    if (is_dead)
+        postbag__held_queue_note_dead(r->held, HELD_NO_RECEIPT);
+    else
+        postbag__held_queue_try_refresh(r->held);
     return 1;
 }
 
@@ -101,15 +124,26 @@ static void note_resending(struct receipts *r, struct receipt *lost)
     postbag__unconfirmed_update(&r->list);
 }
 
-void postbag__receipts_resent(struct receipts *r, int64_t seq)
+/* Lets a resent row wait for its receipt again. */
+static void await_receipt(struct receipts *r, struct receipt *row)
 {
-    size_t at = postbag__unconfirmed_seek(&r->list, seq);
+    row->state = RECEIPT_SENT;
+    row->due_us = sender_now_us(r->ctx) + RECEIPT_GRACE_US;
+}
 
-    if (at == r->list.count || r->list.rows[at].seq != seq ||
+void postbag__receipts_resent(
+    struct receipts *r, const struct slot *slot, int is_accepted)
+{
+    size_t at = postbag__unconfirmed_seek(&r->list, slot->seq);
+
+    if (at == r->list.count || r->list.rows[at].seq != slot->seq ||
         r->list.rows[at].state != RECEIPT_RESENDING)
         return;
-    r->list.rows[at].state = RECEIPT_SENT;
-    r->list.rows[at].due_us = sender_now_us(r->ctx) + RECEIPT_GRACE_US;
+    r->lanes[slot->lane].has_failed |= !is_accepted;
+    if (is_accepted || !needs_retry_rules(r, &r->list.rows[at]))
+        await_receipt(r, &r->list.rows[at]);
+    else
+        r->list.rows[at].state = RECEIPT_LOST;
     postbag__unconfirmed_update(&r->list);
 }
 
@@ -140,7 +174,7 @@ int postbag__receipts_resend(struct receipts *r, const struct turn *t)
     struct receipt *lost = next_lost(r, t->lane);
     struct row row = {0};
     int state;
-    int is_dead;
+    int is_held;
     int admission;
     int err;
 
@@ -153,9 +187,9 @@ int postbag__receipts_resend(struct receipts *r, const struct turn *t)
         lapse(r, lost, (enum receipt_state)state);
         return ATTEMPT_SETTLED;
     }
-    is_dead = give_up(r, lost);
-    if (is_dead != 0)
-        return is_dead < 0 ? is_dead : ATTEMPT_SETTLED;
+    is_held = hold(r, lost);
+    if (is_held != 0)
+        return is_held < 0 ? is_held : ATTEMPT_SETTLED;
     admission = postbag__flow_admit(r->flow, t, postbag__row_bytes(&row), 0);
     if (admission != ATTEMPT_PROCEED)
         return admission;
@@ -171,8 +205,9 @@ int postbag__receipts_resend(struct receipts *r, const struct turn *t)
     note_resending(r, lost);
     if (err == POSTBAG_OK)
         return ATTEMPT_SENT;
-    /* The row could not be sent.  Treat this like a resend that the broker refused:
-     * it counts as a resend, and the row waits for a receipt again. */
-    postbag__receipts_resent(r, row.seq);
+    /* The row could not be sent.  That counts as a resend, and the row waits for a
+     * receipt again. */
+    await_receipt(r, lost);
+    postbag__unconfirmed_update(&r->list);
     return ATTEMPT_SETTLED;
 }

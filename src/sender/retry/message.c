@@ -175,17 +175,15 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
 {
     int is_turned = is_turned_down(result);
 
-    if (slot->is_resend) {
-        /* This was a resend for a missing receipt, so do not use it to detect
-         * suspects.  Such a row cannot cause endless disconnects, because
-         * max_attempts limits its resends. */
-    } else if (is_answer(result)) {
+    /* The answer to a resend for a missing receipt is not used to detect suspects.  A
+     * resend that fails is repeated as a held row. */
+    if (!is_answer(result)) {
+        postbag__poison_note_lost(r, slot);
+    } else if (!slot->is_resend) {
         postbag__marks_note_answer(&r->cursor->marks,
             slot->is_held ? MARK_HELD : slot->lane, slot->seq);
         if (!is_turned)
             postbag__poison_note_answer(r, slot, result);
-    } else {
-        postbag__poison_note_lost(r, slot);
     }
     if (result->err == POSTBAG_OK) {
         postbag__probe_note_puback(r, slot);

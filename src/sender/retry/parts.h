@@ -9,7 +9,7 @@
 #include "sender/retry/suspicion.h"
 #include "sender/transmit.h"
 
-enum { REASON_NOT_AUTHORIZED = 0x87, KNOWN_TOPICS = 128 };
+enum { KNOWN_TOPICS = 128 };
 
 struct topic {
     /* The highest seq that the broker has accepted on this topic since the topic
@@ -19,11 +19,18 @@ struct topic {
     /* The seq of the topic's last refused message.  It keeps a repeated refusal of
      * that message from being counted again. */
     int64_t refused;
+    /* The seq of a suspect that died before another message could show whether the
+     * topic is allowed, or 0.  It may be requeued later (poison.c). */
+    int64_t given_up;
     uint32_t hash;
+    /* How many of the topic's messages have become suspects since the broker last
+     * accepted one. */
+    uint32_t suspects;
     /* How many of the topic's messages were refused in a row.  This helps to decide
      * when to block the topic. */
     uint8_t refusals;
     uint8_t is_blocked;
+    uint8_t may_return; /* requeuing `given_up` would keep its key in order */
     /* Bit i is set if lane i has probed this topic in its current round.  A lane
      * sends only one probe per topic and round. */
     uint8_t probed;
@@ -65,7 +72,7 @@ struct probe {
      * FIRST_REFUSALS (probe.c), the relay blames the broker instead of single
      * messages, and stops counting. */
     uint32_t refusals;
-    int reason; /* reason code of the last refusal */
+    int reason; /* reason code of the last refusal; 0 for a bare hang-up */
     /* Set if the broker has accepted a message since it last began to refuse a
      * topic.  This shows that the broker refuses only some messages, not all. */
     int accepts;
@@ -74,6 +81,10 @@ struct probe {
     int is_refusing;
     /* The broker ended the last connection because it refuses a topic. */
     int has_hung_up;
+    /* The values of flow->delivered at the last two such hang-ups, the last one
+     * first.  If they differ, a hang-up interrupts other messages. */
+    uint32_t delivered[2];
+    uint32_t renewals; /* link->renewals when the connection came up */
     /* When the refusals may be forgotten.  After this time, the table `topics` is
      * cleared as soon as no row is held.  Each refusal sets this time to one day
      * after that refusal. */
@@ -121,12 +132,14 @@ struct passing {
 struct poison {
     struct suspicion suspicion;
     /* Counts the disconnects by which the broker has refused a topic.  The count
-     * sets the delay before reconnecting.  An accepted message resets it. */
+     * sets the delay before reconnecting.  An accepted message resets it, and so
+     * does a connection that lasts. */
     uint32_t hang_ups;
-    uint32_t suspect_topic; /* topic hash of the last suspect */
-    /* How many suspects in a row had that topic.  After many, the topic is
-     * blocked. */
-    uint32_t suspects;
+    /* Counts the disconnects that a message may have caused, since the connection was
+     * last stable or a refusal was found.  It also sets that delay. */
+    uint32_t searches;
+    /* The bytes of the largest packet that the broker has accepted. */
+    uint32_t largest;
     /* A suspect normally waits for another message's PUBACK before it is sent.
      * This counts the connections that have ended during that wait.  After several,
      * the suspect may be sent without waiting. */
@@ -143,7 +156,8 @@ struct poison {
     /* A probe that was in flight when the connection ended; its seq is 0 if there
      * was none.  The broker may have hung up to refuse the probe's topic. */
     struct slot lost_probe;
-    int lost_batch;
+    /* Set if a batch or a resend was in flight.  No single row is blamed then. */
+    int lost_other;
     int has_deferred; /* a suspect is due, but may not be sent yet */
 };
 
@@ -167,18 +181,28 @@ struct retry {
 /* ---- probe.c ---- */
 
 POSTBAG_CHECK int postbag__probe_load(struct retry *r);
-/* Returns 1 if the reason is "not authorized" and the option max_attempts is unset.
- * Such a refusal is usually blamed on the topic, and not on the message. */
-int postbag__probe_is_denial(const struct retry *r, int reason);
+/* Returns 1 if a message may wait for its topic from the first refusal on, without
+ * using attempts.  The options max_attempts and held_max_* can prevent that. */
+int postbag__probe_is_patient(const struct retry *r);
+/* Returns what is known about a topic.  An unknown topic has an entry of zeros. */
+struct topic postbag__probe_topic(struct retry *r, uint32_t hash);
 /* Records a refusal that may be temporary.  Returns 1 if the row must now wait for
  * a probe.  Such a row uses up none of its attempts.  Pass 0 for is_new if the
  * refused send was an ordinary retry. */
 int postbag__probe_note_refusal(
     struct retry *r, const struct slot *slot, int reason, int is_new);
-/* Call when the broker has hung up because it refuses this message's topic.  Blocks
- * the topic.  Probes then become rare, because each refused probe would end the
+/* Call when the broker has hung up, probably because it refuses this message's topic.
+ * `reason` is the broker's reason code, or 0.  If must_block is set, the topic is
+ * blocked.  Probes then become rare, because each refused probe would end the
  * connection again. */
-void postbag__probe_note_hang_up(struct retry *r, const struct slot *slot);
+void postbag__probe_note_hang_up(
+    struct retry *r, const struct slot *slot, int reason, int must_block);
+/* Call when a message has become a suspect by ending connections. */
+void postbag__probe_note_suspect(struct retry *r, const struct slot *slot);
+/* Call when a suspect is to die although its topic may be the cause.  The topic's next
+ * message then starts without suspicion. */
+void postbag__probe_note_given_up(
+    struct retry *r, const struct slot *slot, int may_return);
 void postbag__probe_link_up(struct retry *r);
 void postbag__probe_note_puback(struct retry *r, const struct slot *slot);
 /* Call when a row of the lane waits for a probe.  Schedules the lane's next

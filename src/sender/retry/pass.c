@@ -468,13 +468,14 @@ static int step_lane(struct retry *r, int lane, int64_t now_us, int force)
     }
     moved = hold_group(r, lane, count);
     /* since_us is the start of the wait for a larger group.  If rows were moved,
-     * a new wait starts now.  If none was moved, since_us is cleared, and
-     * postbag__pass_wait sets it again later.  If the database was busy, since_us
-     * is kept and the move is retried soon. */
+     * a new wait starts now.  So it does if none could be moved yet, because a row
+     * may still wait further back.  If the database was busy, since_us is kept and
+     * the move is retried soon.  After any other error it is cleared, and
+     * postbag__pass_wait sets it again later. */
     if (moved == POSTBAG_EBUSY)
         r->passing.due_us = lesser(r->passing.due_us, now_us + RETRY_US);
     else
-        w->since_us = moved > 0 ? now_us : 0;
+        w->since_us = moved >= 0 ? now_us : 0;
     return moved < 0 ? moved : POSTBAG_OK;
 }
 

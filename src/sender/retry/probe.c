@@ -18,6 +18,7 @@
 #include "sender/retry/retry.h"
 
 #include "base/lesser.h"
+#include "mqtt/verdict.h"
 #include "outbox/outbox_store.h"
 
 enum {
@@ -75,6 +76,7 @@ int postbag__probe_load(struct retry *r)
         return count;
     r->probe = (struct probe){.refusals = (uint32_t)count,
         .reason = UNSPECIFIED_ERROR,
+        .renewals = r->ctx->link->renewals,
         .end_ms = sender_now_us(r->ctx) / 1000 + DAY_MS};
     for (int i = 0; i < POSTBAG__LANES; i++)
         r->probe.rounds[i].due_ms = count > FIRST_REFUSALS ? 0 : INT64_MAX;
@@ -117,6 +119,13 @@ static struct topic *find(struct probe *p, uint32_t hash)
         if (p->topics[i].hash == hash)
             return &p->topics[i];
     return NULL;
+}
+
+struct topic postbag__probe_topic(struct retry *r, uint32_t hash)
+{
+    const struct topic *topic = find(&r->probe, hash);
+
+    return topic != NULL ? *topic : (struct topic){0};
 }
 
 /* Returns the topic's entry, and adds one if there is none.  If the table is full,
@@ -180,9 +189,9 @@ static void forget_if_over(struct retry *r)
 
 /* ---- results ---- */
 
-int postbag__probe_is_denial(const struct retry *r, int reason)
+int postbag__probe_is_patient(const struct retry *r)
 {
-    return reason == REASON_NOT_AUTHORIZED && r->ctx->config->max_attempts == 0;
+    return r->ctx->config->max_attempts == 0 && may_park(r);
 }
 
 /* Decides whether a refusal is the fault of the topic (returns 1) or of the message
@@ -215,6 +224,7 @@ int postbag__probe_note_refusal(
     struct retry *r, const struct slot *slot, int reason, int is_new)
 {
     struct probe *p = &r->probe;
+    int is_denial = postbag__is_denial(reason) && postbag__probe_is_patient(r);
     struct topic *topic;
     int waits;
 
@@ -229,8 +239,7 @@ int postbag__probe_note_refusal(
     }
     topic->refused = slot->seq;
     topic->is_idle = 0;
-    waits = may_park(r) && is_topics_fault(r, topic,
-                               postbag__probe_is_denial(r, reason), is_new);
+    waits = may_park(r) && is_topics_fault(r, topic, is_denial, is_new);
     p->end_ms = sender_now_us(r->ctx) / 1000 + DAY_MS;
     p->reason = reason;
     /* Report the broker as refusing if this message waits for a probe, or if
@@ -242,32 +251,83 @@ int postbag__probe_note_refusal(
     return waits;
 }
 
-void postbag__probe_note_hang_up(struct retry *r, const struct slot *slot)
+/* Records a hang-up that concerns the message's topic, and returns that topic. */
+static struct topic *count_hang_up(struct retry *r, const struct slot *slot)
 {
-    block(r, find_or_add(&r->probe, slot->topic));
+    struct probe *p = &r->probe;
+
+    p->end_ms = sender_now_us(r->ctx) / 1000 + DAY_MS;
+    p->delivered[1] = p->delivered[0];
+    p->delivered[0] = r->flow->delivered;
+    return find_or_add(p, slot->topic);
+}
+
+void postbag__probe_note_suspect(struct retry *r, const struct slot *slot)
+{
+    count_hang_up(r, slot)->suspects++;
+}
+
+void postbag__probe_note_given_up(
+    struct retry *r, const struct slot *slot, int may_return)
+{
+    struct topic *topic = count_hang_up(r, slot);
+
+    topic->suspects = 0;
+    topic->given_up = slot->seq;
+    topic->may_return = (uint8_t)may_return;
+}
+
+void postbag__probe_note_hang_up(
+    struct retry *r, const struct slot *slot, int reason, int must_block)
+{
+    struct topic *topic = count_hang_up(r, slot);
+
+    topic->suspects += topic->suspects == 0;
+    topic->is_idle = 0;
+    if (must_block)
+        block(r, topic);
     postbag__probe_note_waiting(r, slot->lane);
+    postbag__delivery_log_refusal(
+        r->held->log, slot->seq, reason, sender_now_us(r->ctx));
+    r->probe.reason = reason;
     r->probe.has_hung_up = 1;
 }
 
-/* Call this on a new connection.  Some brokers refuse a topic by disconnecting.  If
- * that ended the last connection, a refused probe would end this one too.  So the
- * probes wait for a long backoff, and other topics use the connection meanwhile.
+/*
+ * Call this on a new connection.  After a reconnect on request, as at a reload, all
+ * probes are due at once.
  *
- * If there is no backlog, the first probe comes sooner.  Another disconnect then
- * does little harm.  Also, the broker may have disconnected only because an access
- * token had expired. */
+ * If the broker ended the last connection to refuse a topic, a refused probe would end
+ * this one too.  So the round is over, and the probes wait for a long backoff while
+ * other topics use the connection.  The backoff stays short in two cases:
+ * - No message is getting through, so another disconnect interrupts nothing.  The
+ *   cause may be an outage.
+ * - This is the lane's first probe.  The broker may have disconnected only because an
+ *   access token had expired.  But bulk does not interrupt a backlog for that.
+ */
 void postbag__probe_link_up(struct retry *r)
 {
-    for (int i = 0; r->probe.has_hung_up && i < POSTBAG__LANES; i++) {
-        struct probe_round *round = &r->probe.rounds[i];
+    struct probe *p = &r->probe;
+    int is_renewed = p->renewals != r->ctx->link->renewals;
 
-        if (round->number != 0 || postbag__cursor_has_backlog(r->cursor))
-            round->number = (uint32_t)greater(round->number, HANG_UP_ROUND);
-        round->probes = 2 * ROUND_PROBES;
-        if (round->due_ms != INT64_MAX)
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        struct probe_round *round = &p->rounds[i];
+        int is_first = round->number == 0 &&
+                       (i > 0 || !postbag__cursor_has_backlog(r->cursor));
+
+        if (round->due_ms == INT64_MAX)
+            continue;
+        if (is_renewed) {
+            *round = (struct probe_round){0};
+        } else if (p->has_hung_up) {
+            if (!is_first && p->delivered[0] != p->delivered[1])
+                round->number = (uint32_t)greater(round->number, HANG_UP_ROUND);
+            round->probes = 2 * ROUND_PROBES;
             schedule(r, round);
+        }
     }
-    r->probe.has_hung_up = 0;
+    p->renewals = r->ctx->link->renewals;
+    p->has_hung_up = 0;
 }
 
 void postbag__probe_sweep(struct retry *r)
@@ -303,6 +363,8 @@ void postbag__probe_note_puback(struct retry *r, const struct slot *slot)
         p->changes++;
     }
     topic->refusals = 0;
+    topic->suspects = 0;
+    topic->given_up = 0;
     topic->accepted = greater(topic->accepted, slot->seq);
     p->accepts = 1;
     p->is_refusing &= !slot->is_held;
@@ -340,8 +402,7 @@ int postbag__probe_is_waiting(struct retry *r, const struct slot *slot)
 
     return known != NULL && may_park(r) &&
            (known->is_blocked ||
-               (postbag__probe_is_denial(r, REASON_NOT_AUTHORIZED) &&
-                   slot->seq > known->accepted));
+               (postbag__probe_is_patient(r) && slot->seq > known->accepted));
 }
 
 /* Decides whether a row is sent normally, is sent as a probe, or waits.
@@ -523,17 +584,24 @@ void postbag__retry_note_tried(struct retry *r, int lane, int64_t seq)
     r->probe.rounds[lane].offered = 0;
 }
 
-/* Sets *send_us to the time when probes are next due.  A round that has begun but
- * not finished has no due time, because it waits for room in the send window.  Such
- * a round is tried again after POLL_US. */
-int64_t postbag__retry_deadline(
-    const struct retry *r, int64_t now_us, int64_t *send_us)
+int64_t postbag__retry_probe_ms(const struct retry *r)
 {
     const struct probe_round *rounds = r->probe.rounds;
     int64_t ms = INT64_MAX;
 
     for (int i = r->held->pauses->bulk_waits; i < POSTBAG__LANES; i++)
         ms = lesser(ms, rounds[i].is_walking ? 0 : rounds[i].due_ms);
+    return ms;
+}
+
+/* Sets *send_us to the time when probes are next due.  A round that has begun but
+ * not finished has no due time, because it waits for room in the send window.  Such
+ * a round is tried again after POLL_US. */
+int64_t postbag__retry_deadline(
+    const struct retry *r, int64_t now_us, int64_t *send_us)
+{
+    int64_t ms = postbag__retry_probe_ms(r);
+
     if (ms == INT64_MAX)
         *send_us = ms;
     else

@@ -62,6 +62,8 @@ POSTBAG_CHECK int postbag__retry_end_sends(struct retry *r, int64_t now_us);
  * rows can be moved together. */
 POSTBAG_CHECK int postbag__retry_save(
     struct retry *r, int64_t now_us, int force);
+/* Returns when the next probe is due, or INT64_MAX if no row waits for one. */
+int64_t postbag__retry_probe_ms(const struct retry *r);
 /* Returns the time at which postbag__retry_save is due.  Sets *send_us to the time
  * at which the next probe is due. */
 int64_t postbag__retry_deadline(

@@ -79,7 +79,7 @@ static void requeue(struct power_cut *c)
     for (int i = 0; i < 4; i++)
         outbox_cut_put(&b, i % 3, 1);
     outbox_cut_answer(&b, 0, 0x99);
-    outbox_cut_answer(&b, 1, 0x90);
+    outbox_cut_answer(&b, 1, 0x99);
     outbox_cut_settle(&b);
     outbox_cut_run_ms(&b, 2000);
     outbox_cut_requeue(&b);

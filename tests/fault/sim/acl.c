@@ -21,8 +21,11 @@ void acl_correct(struct world *w)
 void acl_inject(struct world *w, enum sim_event fault)
 {
     struct acl *acl = &w->acl;
+    uint32_t first = w->p.mqtt_version < 5 ? ACL_CLOSES : ACL_REFUSES;
+    uint32_t end =
+        w->p.has_all_denials ? ACL_DENIAL_MODES : ACL_CALLS_IT_INVALID;
 
-    if (w->p.mqtt_version < 5)
+    if (first >= end)
         return;
     if (acl->denied != 0) {
         acl_correct(w);
@@ -31,7 +34,7 @@ void acl_inject(struct world *w, enum sim_event fault)
     acl->denied = rng_chance(&w->rng, 300) ? ALL_TOPICS
                                            : 1 + rng_below(&w->rng, ALL_TOPICS);
     acl->denial_mode =
-        (enum acl_denial_mode)rng_below(&w->rng, ACL_DENIAL_MODES);
+        (enum acl_denial_mode)(first + rng_below(&w->rng, end - first));
     count_event(w, fault);
     trace_line(w, "broker: the ACL denies 0x%x in manner %d", acl->denied,
         (int)acl->denial_mode);
@@ -42,6 +45,12 @@ int acl_denies(const struct world *w, const struct message *m)
     return w->acl.denied >> (model_topic(w, m) & 3) & 1;
 }
 
+int acl_ends_connections(const struct world *w)
+{
+    return w->acl.denial_mode != ACL_REFUSES &&
+           w->acl.denial_mode != ACL_CALLS_IT_INVALID;
+}
+
 int acl_may_be_probe(const struct world *w, const struct message *m)
 {
     return w->acl.is_disk_tight && m->acked == 0 && m->state == 0 &&
@@ -49,20 +58,26 @@ int acl_may_be_probe(const struct world *w, const struct message *m)
 }
 
 /* Schedules the broker's answer to a packet that the ACL denies. Depending on
- * denial_mode, the broker refuses it in a PUBACK, sends a DISCONNECT, or sends the
- * PUBACK and hangs up. The broker answers all earlier packets before it ends the
- * connection. */
+ * denial_mode, the broker refuses it in a PUBACK, sends a DISCONNECT, sends the
+ * PUBACK and hangs up, or only hangs up. Except in the mode ACL_CLOSES_AT_ONCE, the broker
+ * answers all earlier packets before it ends the connection. */
 void acl_answer(struct wire *wire, struct flight *flight)
 {
     static const enum sim_event marks[] = {[ACL_REFUSES] = DENIED,
         [ACL_HANGS_UP] = DENIED_AND_HUNG_UP,
-        [ACL_DISCONNECTS] = DENIED_BY_DISCONNECT};
+        [ACL_DISCONNECTS] = DENIED_BY_DISCONNECT,
+        [ACL_CALLS_IT_INVALID] = DENIED_AS_INVALID,
+        [ACL_CLOSES] = DENIED_SILENTLY,
+        [ACL_CLOSES_AT_ONCE] = DENIED_SILENTLY};
     struct world *w = wire->world;
     enum acl_denial_mode denial_mode = w->acl.denial_mode;
 
     count_event(w, marks[denial_mode]);
-    if (denial_mode == ACL_REFUSES)
+    if (denial_mode == ACL_CALLS_IT_INVALID)
+        flight->reason = TOPIC_NAME_INVALID;
+    if (!acl_ends_connections(w))
         return;
+    wire->is_deaf |= denial_mode == ACL_CLOSES_AT_ONCE;
     for (int i = 0; i < wire->flight_count; i++)
         if (wire->flights[i].ack_us > flight->ack_us)
             flight->ack_us = wire->flights[i].ack_us;
@@ -73,6 +88,8 @@ void acl_answer(struct wire *wire, struct flight *flight)
     if (denial_mode == ACL_HANGS_UP)
         return;
     flight->ack_us = 0;
+    if (denial_mode != ACL_DISCONNECTS)
+        return;
     wire->lost_err = POSTBAG_EREFUSED;
     wire->lost_reason = NOT_AUTHORIZED;
 }

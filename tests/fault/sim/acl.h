@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Simulates a misconfigured ACL on the broker. Until the ACL is corrected, the
- * broker denies some or all topics with the reason code 0x87. Reason codes need
- * MQTT 5, so episodes on MQTT 3.1.1 never get this fault.
+ * broker denies some or all topics, with a reason code or by ending the connection.
+ * On MQTT 3.1.1 it can only do the latter.
  */
 #ifndef POSTBAG_SIM_ACL_H
 #define POSTBAG_SIM_ACL_H
@@ -16,12 +16,17 @@ struct message;
 struct wire;
 struct world;
 
-enum { NOT_AUTHORIZED = 0x87 };
+enum { NOT_AUTHORIZED = 0x87, TOPIC_NAME_INVALID = 0x90 };
 
 enum acl_denial_mode {
     ACL_REFUSES,
     ACL_HANGS_UP,
     ACL_DISCONNECTS,
+    /* The next three modes are those of ejabberd, and of RabbitMQ and Aedes.  They need
+     * the episode's parameter has_all_denials. */
+    ACL_CALLS_IT_INVALID,
+    ACL_CLOSES,
+    ACL_CLOSES_AT_ONCE, /* earlier packets get no PUBACK either */
     ACL_DENIAL_MODES
 };
 
@@ -44,6 +49,7 @@ void acl_inject(struct world *w, enum sim_event fault);
 void acl_step(struct world *w);
 void acl_correct(struct world *w);
 int acl_denies(const struct world *w, const struct message *m);
+int acl_ends_connections(const struct world *w);
 /* Returns 1 if a send of m may be a probe. On a nearly full disk, the relay may
  * pick a probe from far ahead in the log, and send that message again when its turn
  * comes. "Far ahead" means that m's seq exceeds the cursor by more than the option

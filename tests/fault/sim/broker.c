@@ -125,7 +125,7 @@ static void answer(
     if (f->reason == 0x97)
         count_event(w, THROTTLE);
     else if (is_refused)
-        count_event(w, f->reason == 0x90 ? REFUSE_FOR_GOOD : REFUSE);
+        count_event(w, f->reason == 0x99 ? REFUSE_FOR_GOOD : REFUSE);
     else
         count_event(w, DELIVERED);
     /* The model counts a refusal only for a message that was sent on its own. The

@@ -11,6 +11,9 @@
 #include "memdisk.h"
 
 enum { REST_STEPS = 60000, ARRIVAL_S = 3600 };
+/* The longest time that allowed messages may wait beside a wrong ACL.  An episode has up
+ * to 12 denied topics, and each may take several connections to find. */
+enum { ALLOWED_S = 300 };
 
 /* ---- the parameters of an episode ---- */
 
@@ -464,10 +467,10 @@ static void check_quiet(struct world *w)
     count_event(w, QUIET);
 }
 
-static void await_arrivals(
-    struct world *w, const char *rule, int (*waiting)(const struct world *w))
+static void await_arrivals(struct world *w, const char *rule,
+    int (*waiting)(const struct world *w), int64_t most_s)
 {
-    int64_t until_us = w->now_us + (int64_t)ARRIVAL_S * 1000000;
+    int64_t until_us = w->now_us + most_s * 1000000;
     uint64_t last = w->steps + REST_STEPS;
 
     while (w->violation[0] == '\0' && waiting(w) >= 0) {
@@ -483,11 +486,16 @@ static void await_arrivals(
  * arrive after the correction. */
 static void heal_acl(struct world *w)
 {
+    int64_t start_us = w->now_us;
+
     if (w->acl.denied == 0)
         return;
-    await_arrivals(w, "A3_allowed_topics_arrive", A3_allowed_one_that_waits);
+    await_arrivals(
+        w, "A3_allowed_topics_arrive", A3_allowed_one_that_waits, ALLOWED_S);
+    w->allowed_wait_s[w->acl.denial_mode] = (w->now_us - start_us) / 1000000;
     acl_correct(w);
-    await_arrivals(w, "A4_denied_topics_arrive", A4_denied_one_that_waits);
+    await_arrivals(
+        w, "A4_denied_topics_arrive", A4_denied_one_that_waits, ARRIVAL_S);
 }
 
 static void heal_and_drain(struct world *w)
@@ -525,6 +533,9 @@ static void add_up(struct tally *t, const struct world *w)
     for (int i = 0; i < w->model.message_count; i++)
         t->committed_messages +=
             model_is_committed(w, &w->model.messages[i]) ? 1u : 0u;
+    for (int i = 0; i < ACL_DENIAL_MODES; i++)
+        if (w->allowed_wait_s[i] > t->allowed_wait_s[i])
+            t->allowed_wait_s[i] = w->allowed_wait_s[i];
     t->sent_before_healed += w->sent_before_healed;
     t->waited_before_healed += w->waited_before_healed;
     t->hash = w->hash;

@@ -39,7 +39,7 @@ void S1_S2_transactions(struct world *w);
 void S9_attempts_and_delay(struct world *w, const struct message *m,
     int64_t attempts, char state, int due_is_of_boot, int64_t due_ms,
     const char *error);
-void S10_dead_for_a_reason(struct world *w, const struct message *m, char state,
+void S10_dead_for_a_reason(struct world *w, struct message *m, char state,
     int64_t attempts, const char *error);
 
 /* ---- invariants checked for each packet ---- */
@@ -88,7 +88,7 @@ void R1_consumer_has_all(struct world *w);
  * later message on the same topic. This rule applies only if max_attempts and
  * held_max_* are unset. */
 void A1_not_dead_of_the_acl(
-    struct world *w, const struct message *m, const char *error);
+    struct world *w, struct message *m, const char *error);
 /* Checks that the relay drops messages for lack of disk space (with the reason
  * dead_overflow) only after the broker has accepted at least one message. */
 void A2_nothing_gives_way_in_vain(struct world *w);

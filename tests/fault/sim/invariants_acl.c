@@ -28,16 +28,52 @@ static int was_later_one_accepted(
     return 0;
 }
 
+/* Returns 1 if m must still be sent: it is held or above its lane's cursor, and
+ * is not dead. */
+static int waits(const struct world *w, const struct message *m)
+{
+    if (!model_is_committed(w, m) || m->state == 'd')
+        return 0;
+    return m->state != 0 ||
+           (m->is_stored && m->seq > w->seen.lanes[m->lane].acked);
+}
+
+/* Returns 1 if m may be the one message of its topic that a relay gives up.  After silent
+ * hang-ups, only another message of the topic can distinguish a forbidden topic from a bad
+ * message.  So m may die if no such message waits in its lane without sharing its key. */
+static int may_be_given_up(const struct world *w, const struct message *m)
+{
+    for (int i = 0; i < w->model.message_count; i++) {
+        const struct message *other = &w->model.messages[i];
+
+        if (other == m || model_topic(w, other) != model_topic(w, m))
+            continue;
+        if (other->given_up_by == w->owner_number &&
+            !was_later_one_accepted(w, other))
+            return 0;
+        if (other->seq > m->seq && other->lane == m->lane &&
+            (m->key == 0 || other->key != m->key) && waits(w, other) &&
+            other->seq <= w->before.newest && !model_may_drop(w, other))
+            return 0;
+    }
+    return w->count[DENIED_SILENTLY] > 0;
+}
+
 /* Checks that m has not become dead merely because the ACL denies it. A broker may
  * deny m by closing the connection. That makes m a suspect, but must not make it
  * dead either. */
 void A1_not_dead_of_the_acl(
-    struct world *w, const struct message *m, const char *error)
+    struct world *w, struct message *m, const char *error)
 {
-    int is_of_acl = strstr(error, "not authorized") != NULL ||
-                    (m->is_denied && strstr(error, "the link died") != NULL);
+    int has_hung_up = m->is_denied && strstr(error, "the link died") != NULL;
+    int is_of_acl = has_hung_up || strstr(error, "not authorized") != NULL ||
+                    strstr(error, "topic name invalid") != NULL;
 
-    if (is_of_acl && has_default_limits(w) && !was_later_one_accepted(w, m))
+    if (!is_of_acl || !has_default_limits(w) || was_later_one_accepted(w, m))
+        return;
+    if (has_hung_up && may_be_given_up(w, m))
+        m->given_up_by = w->owner_number;
+    else
         violation(w, "A1_not_dead_of_the_acl", "m%d is dead: %s",
             (int)(m - w->model.messages), error);
 }
@@ -48,16 +84,6 @@ void A2_nothing_gives_way_in_vain(struct world *w)
         violation(w, "A2_nothing_gives_way_in_vain",
             "%" PRId64 " were dropped, and the broker has accepted nothing",
             w->seen.lost_overflow);
-}
-
-/* Returns 1 if m must still be sent: it is held or above its lane's cursor, and
- * is not dead. */
-static int waits(const struct world *w, const struct message *m)
-{
-    if (!model_is_committed(w, m) || m->state == 'd')
-        return 0;
-    return m->state != 0 ||
-           (m->is_stored && m->seq > w->seen.lanes[m->lane].acked);
 }
 
 static int waits_behind_denied(const struct world *w, const struct message *m)

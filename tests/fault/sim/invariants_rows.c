@@ -204,16 +204,33 @@ void S9_attempts_and_delay(struct world *w, const struct message *m,
             due_ms - boot_ms(w));
 }
 
+/* Returns 1 if the relay may requeue m by itself.  It does so if m died of disconnects,
+ * and the next message of its topic ends connections too.  No later message of m's key
+ * may have been acknowledged by then. */
+static int may_return(const struct world *w, const struct message *m)
+{
+    for (int i = 0; i < w->model.message_count; i++) {
+        const struct message *later = &w->model.messages[i];
+
+        if (later->key == m->key && later->lane == m->lane &&
+            later->seq > m->seq && later->acked > 0)
+            return 0;
+    }
+    return m->ends > 3 && m->state == 'r' && w->seen.boot == w->boot;
+}
+
 /* Once later messages of its key have been sent, a dead message must stay dead
  * until an operator requeues it. */
 void S9_released_stays_released(struct world *w)
 {
     for (int i = 0; i < w->model.message_count; i++) {
-        const struct message *m = &w->model.messages[i];
+        struct message *m = &w->model.messages[i];
         int is_rolled_back =
             m->state == 'r' || m->state == 'b' ||
             (m->state == 0 && m->seq > w->seen.lanes[m->lane].acked);
 
+        if (m->was_released && is_rolled_back && may_return(w, m))
+            m->was_released = 0;
         if (m->was_released && is_rolled_back && model_is_committed(w, m))
             violation(w, "S9_released_stays_released",
                 "m%d is no longer dead, but its key had moved on", i);
@@ -232,7 +249,7 @@ static int is_a_reason(const struct world *w, const struct message *m,
 
     if (is_like(error, "no receipt"))
         return m->denials >= 2 * (most + 1);
-    if (is_like(error, "refused: topic name invalid"))
+    if (is_like(error, "refused: payload format invalid"))
         return m->is_refused_permanently;
     if (is_like(error, "refused:"))
         return attempts >= (int64_t)most && m->refused >= most;
@@ -249,7 +266,7 @@ static int is_a_reason(const struct world *w, const struct message *m,
            m->ends > 3;
 }
 
-void S10_dead_for_a_reason(struct world *w, const struct message *m, char state,
+void S10_dead_for_a_reason(struct world *w, struct message *m, char state,
     int64_t attempts, const char *error)
 {
     if (state == 'd' && m->previous != 'd')
@@ -268,7 +285,7 @@ void S10_dead_for_a_reason(struct world *w, const struct message *m, char state,
             "m%d lives after %" PRId64 " attempts: %s", number_of(w, m),
             attempts, error);
     if (state == 'r' && attempts > 0 &&
-        is_like(error, "refused: topic name invalid"))
+        is_like(error, "refused: payload format invalid"))
         violation(w, "S10_dead_for_a_reason",
             "m%d lives, and can never be sent: %s", number_of(w, m), error);
 }

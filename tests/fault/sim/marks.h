@@ -102,6 +102,8 @@
     X(DENIED, "the ACL denied a packet with a PUBACK") \
     X(DENIED_AND_HUNG_UP, "it did so, and the broker hung up") \
     X(DENIED_BY_DISCONNECT, "the ACL denied a packet with a DISCONNECT") \
+    X(DENIED_AS_INVALID, "the ACL denied a packet with reason code 0x90") \
+    X(DENIED_SILENTLY, "the ACL denied a packet by closing the connection") \
     X(GAVE_WAY, "a held message was dropped beyond its share of the disk")
 
 enum sim_event {

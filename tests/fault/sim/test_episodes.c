@@ -99,6 +99,19 @@ static void tune_tight_disk(struct params *p, struct rng *l)
     p->tight_bytes = 8192 << rng_below(l, 3);
 }
 
+/* Sets up a wrong ACL on a broker that denies in any of the known ways, on either MQTT
+ * version, and sometimes with receipts. */
+static void tune_all_denials(struct params *p, struct rng *l)
+{
+    tune_acl(p, l);
+    p->has_all_denials = 1;
+    p->most_messages = 200;
+    p->mqtt_version = rng_chance(l, 300) ? 4 : 5;
+    p->loses = rng_chance(l, 250) ? 100 : 0;
+    if (p->loses != 0)
+        p->config.receipt_topic = BACKEND_TOPIC;
+}
+
 static void run_acl(
     const char *test, episode_tune tune, uint64_t first_seed, uint64_t episodes)
 {
@@ -109,14 +122,24 @@ static void run_acl(
         .marks = {WRONG_ACL, SIM_EVENTS}});
 
     (void)printf("denied %" PRIu64 ", with a hang-up %" PRIu64
-                 ", by DISCONNECT %" PRIu64 "; gave way %" PRIu64 "\n",
+                 ", by DISCONNECT %" PRIu64 ", as invalid %" PRIu64
+                 ", silently %" PRIu64 "; gave way %" PRIu64 "\n",
         t.count[DENIED], t.count[DENIED_AND_HUNG_UP],
-        t.count[DENIED_BY_DISCONNECT], t.count[GAVE_WAY]);
+        t.count[DENIED_BY_DISCONNECT], t.count[DENIED_AS_INVALID],
+        t.count[DENIED_SILENTLY], t.count[GAVE_WAY]);
+    for (int i = 0; i < ACL_DENIAL_MODES; i++)
+        (void)printf("mode %d: allowed messages waited up to %" PRId64 " s\n",
+            i, t.allowed_wait_s[i]);
 }
 
 PLAIN_CASE(test_invariants_hold_when_the_acl_denies_topics)
 {
     run_acl(__func__, tune_acl, 600001, 5);
+}
+
+PLAIN_CASE(test_invariants_hold_however_the_broker_denies_topics)
+{
+    run_acl(__func__, tune_all_denials, 800001, 5);
 }
 
 PLAIN_CASE(test_invariants_hold_when_held_messages_nearly_fill_the_disk)

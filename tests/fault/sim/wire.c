@@ -194,7 +194,7 @@ static void plan_answer(
     if (should_inject(w, REFUSE_FOR_GOOD))
         m->is_refused_permanently = 1;
     if (m->is_refused_permanently && !w->is_healed) {
-        flight->reason = 0x90;
+        flight->reason = 0x99;
     } else if (m->refusals_left > 0 && !w->is_healed) {
         m->refusals_left--;
         flight->reason = reasons[rng_below(&w->rng, 3)];

@@ -55,7 +55,8 @@ struct params {
     int consumer_confirms_missing;
     /* If set, the option single_connection is never switched on. */
     int has_two_connections;
-    int starts_denied; /* the ACL is wrong from the start */
+    int has_all_denials; /* the broker may deny in any mode of acl.h */
+    int starts_denied;   /* the ACL is wrong from the start */
     /* The free space that the port reports while it simulates a nearly full disk
      * (acl.is_disk_tight). With 0, the episode never simulates that. */
     int64_t tight_bytes;
@@ -125,6 +126,10 @@ struct world {
     uint64_t disruptions;
     int is_healed, needs_full_check;
     uint64_t sent_before_healed, waited_before_healed;
+
+    /* How long the allowed messages still waited beside a wrong ACL, once all other
+     * faults had stopped.  The index is the mode of denial. */
+    int64_t allowed_wait_s[ACL_DENIAL_MODES];
 
     uint64_t count[SIM_EVENTS];
     uint64_t steps;

@@ -113,7 +113,7 @@ void populate_all(struct sqlite3 *db)
     populate_bare(db);
     make_tables(&sim);
     testdb_run(db, settled);
-    relay(&sim, "poison", 0x90);
+    relay(&sim, "poison", 0x99);
     testdb_run(db, refused);
     relay(&sim, "held", 0x87);
     add_destination(&sim);

@@ -265,7 +265,7 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
     relay_put(r, "t", 2);
     wait_for_all(r);
     r->out->refuse_topic = "t1";
-    r->out->refuse_reason = 0x90;
+    r->out->refuse_reason = 0x99;
     assert_int_equal(replay_all(b), 2);
     wait_for_all(r);
     assert_string_equal(

@@ -148,7 +148,7 @@ static void dead_letter_one(struct relay *r)
 {
     relay_put(r, "t", 1);
     relay_run_ms(r, 1);
-    fake_settle(r->out, r->out->count - 1, 0x90);
+    fake_settle(r->out, r->out->count - 1, 0x99);
     relay_run_ms(r, 1);
 }
 
@@ -158,7 +158,7 @@ CASE(test_engine_logs_a_dead_message_at_once)
 
     dead_letter_one(r);
     assert_has(r->log,
-        "\n1 message is dead: refused: topic name invalid (0x90);"
+        "\n1 message is dead: refused: payload format invalid (0x99);"
         " see postbag dead ls\n");
     assert_int_equal(r->errors, 0);
 }
@@ -194,8 +194,8 @@ CASE(test_engine_logs_many_dead_messages_in_one_line)
     /* The engine wakes by itself to log the 17 dead messages. */
     relay_idle_ms(r, 10000);
     assert_string_equal(r->log,
-        "17 messages are dead, the last one: refused: topic name invalid"
-        " (0x90); see postbag dead ls\n");
+        "17 messages are dead, the last one: refused: payload format invalid"
+        " (0x99); see postbag dead ls\n");
     r->log[0] = '\0';
     relay_run_ms(r, 60000);
     assert_null(strstr(r->log, "dead"));

@@ -53,7 +53,7 @@ static void set_script(struct relay *r)
 {
     r->out->auto_settle = 1;
     r->out->refuse_topic = "bad";
-    r->out->refuse_reason = random_below(2) ? 0x87 : 0x90;
+    r->out->refuse_reason = random_below(2) ? 0x87 : 0x99;
 }
 
 static int see_row(void *ctx, const struct postbag_row *row)

@@ -55,7 +55,7 @@ static const struct {
     {0x8d, "keep alive timeout", 'r', 'a', 'a'},
     {0x8e, "session taken over", 'r', 'a', 't'},
     {0x8f, "topic filter invalid", 'r', 'a', 's'},
-    {0x90, "topic name invalid", 'd', 's', 'b'},
+    {0x90, "topic name invalid", 'r', 's', 'b'},
     {0x91, "packet identifier in use", 'c', 'a', 'a'},
     {0x92, "packet identifier not found", 'r', 'a', 'a'},
     {0x93, "receive maximum exceeded", 'r', 'a', 'a'},

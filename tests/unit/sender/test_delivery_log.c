@@ -15,7 +15,7 @@ static struct postbag_stats stats(struct relay *r)
 
 CASE(test_each_attempt_is_counted_under_one_outcome)
 {
-    static const int reasons[] = {0, 0x87, 0x90, 0x97, 0x80};
+    static const int reasons[] = {0, 0x87, 0x99, 0x97, 0x80};
     struct relay *r = bench_up(b);
     struct postbag_stats s;
 

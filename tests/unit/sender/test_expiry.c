@@ -104,7 +104,7 @@ CASE(test_expiry_of_a_requeued_row_is_logged)
 
     put(b, "a", "", 500);
     relay_run_ms(r, 10);
-    fake_settle(r->out, 0, 0x90);
+    fake_settle(r->out, 0, 0x99);
     relay_run_ms(r, 3000);
     sql_run(b->w.t.app,
         "UPDATE outbox_held SET state = 'retry', dead_ms = NULL,"

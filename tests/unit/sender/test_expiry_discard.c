@@ -4,7 +4,7 @@
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
-enum { DENIED = 0x87, INVALID = 0x90 };
+enum { DENIED = 0x87, INVALID = 0x99 };
 
 static const char *lost(struct bench *b)
 {

@@ -24,8 +24,10 @@ static int64_t seconds_to_finish(struct bench *b, int good, int bad)
     int64_t from_us = b->w.sim.mono_us;
 
     while (delivered(b) < good || sql_get(db, "SELECT count(*) FROM outbox_held"
-                                              " WHERE state = 'dead'") < bad)
+                                              " WHERE state = 'dead'") < bad) {
         serve_once(&b->r, "bad");
+        assert_true(b->w.sim.mono_us - from_us < INT64_C(7200000000));
+    }
     return (b->w.sim.mono_us - from_us) / 1000000;
 }
 
@@ -62,12 +64,16 @@ CASE(test_ten_poison_messages_delay_a_backlog_by_under_47_minutes)
     check_head(b, 10, 2800);
 }
 
+/* Each bad message has its own topic.  On one topic, they would wait as a forbidden topic
+ * does. */
 CASE(test_scattered_poison_messages_delay_a_backlog_by_under_20_seconds_each)
 {
     struct relay *r = slowest(b);
 
     for (int i = 0; i < 10; i++) {
-        relay_put(r, "bad", 1);
+        const char topic[] = {'b', 'a', 'd', (char)('a' + i), '\0'};
+
+        relay_put(r, topic, 1);
         relay_put(r, "good", 10);
     }
     assert_true(seconds_to_finish(b, 100, 10) < 10 * 20);

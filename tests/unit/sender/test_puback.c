@@ -261,17 +261,17 @@ CASE(test_refused_row_backs_off_and_dies_after_max_attempts)
 
 CASE(test_permanently_refused_row_becomes_dead_at_once)
 {
-    static const int hopeless[] = {0x90, TOO_LARGE, 0x99};
-    struct relay *r = sending(b, 4);
+    static const int hopeless[] = {TOO_LARGE, 0x99};
+    struct relay *r = sending(b, 3);
 
     for (size_t i = 0; i < COUNT(hopeless); i++)
         fake_settle(r->out, i, hopeless[i]);
-    fake_settle(r->out, 3, 0);
+    fake_settle(r->out, 2, 0);
     relay_run_ms(r, 2000);
-    assert_string_equal(held(b), "t1|dead|1 t2|dead|1 t3|dead|1");
-    assert_int_equal(cursor(b), 4);
+    assert_string_equal(held(b), "t1|dead|1 t2|dead|1");
+    assert_int_equal(cursor(b), 3);
     relay_run_ms(r, 3600 * 1000);
-    assert_int_equal(r->out->count, 4);
+    assert_int_equal(r->out->count, 3);
 }
 
 /* The PUBACK reason 0x91, "packet identifier in use", is a problem of the
@@ -312,7 +312,7 @@ static const char *wanted_after(int reason)
 {
     if (reason < 0x80)
         return "delivered";
-    if (reason == 0x90 || reason == 0x95 || reason == 0x99)
+    if (reason == 0x95 || reason == 0x99)
         return "t1|dead|1";
     if (reason == 0x97)
         return "paused";

@@ -101,6 +101,7 @@ CASE(test_two_messages_that_end_the_connection_in_turn_both_become_dead)
     put(r, "close", "c", 0);
     put(r, "silent", "a", 0);
     serve_for(r, 60);
+    assert_ok(postbag__sender_save(r->sender, b->w.sim.mono_us, 1));
     assert_string_equal(held_now(b), "bad dead 3, close dead 1, silent dead 1");
     assert_int_equal(delivered(b), 60);
 }

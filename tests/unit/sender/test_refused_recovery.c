@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests that a refused topic holds up no other, and recovers without an operator. */
+#include "acl_broker.h"
+#include "sender/sender.h"
+
+/* A row with a key is usually at the head of the lane, in flight or waiting, while a
+ * refused row waits behind it. */
+CASE(test_drain_with_a_busy_key_never_pauses_for_a_refused_topic)
+{
+    int pause_s = 0;
+
+    b->r.options.bulk_rate = 100;
+    b->r.options.ack_delay_ms = 10000;
+    broker.round_trip_ms = 40;
+    put(b, 5, "'no/a', NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 1800);
+    put(b, 2000,
+        "iif(i % 400 = 99, 'no/a', 'ok'), iif(i % 3 AND i % 400 <> 99, 'k', "
+        "NULL), 0");
+    while (broker.accepted < 1995) {
+        int before = broker.accepted;
+
+        run_seconds(b, 1);
+        pause_s = broker.accepted == before ? pause_s + 1 : 0;
+        assert_in_range(pause_s, 0, 1);
+    }
+    assert_all_arrive(b);
+}
+
+CASE(test_relay_logs_in_again_once_an_hour_while_a_topic_is_refused)
+{
+    broker.reads_rights_at_login = 1;
+    put(b, 20, "'no/a', NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 5 * 3600 + 1800);
+    assert_int_equal(b->r.out->connects, 6);
+    broker.denied = NULL;
+    run_seconds(b, 3600 + 600);
+    assert_int_equal(broker.accepted, 20);
+    run_seconds(b, 5 * 3600);
+    assert_int_equal(b->r.out->connects, 7);
+}
+
+/* A reload of the command calls postbag_reconnect, which renews the link. */
+CASE(test_reconnect_on_request_probes_at_once_however_the_broker_refuses)
+{
+    relay_open(&b->r);
+    for (broker.manner = REFUSES; broker.manner < MANNERS; broker.manner++) {
+        broker.denied = "no/*";
+        put(b, 20, "'no/a', NULL, i = 1");
+        run_seconds(b, 3000);
+        broker.denied = NULL;
+        postbag__link_note_renewal(b->r.link);
+        run_seconds(b, 7);
+        assert_int_equal(broker.accepted, newest(b));
+    }
+}
+
+CASE(test_reported_time_of_the_next_probe_is_when_it_is_sent)
+{
+    int64_t wait_s;
+    int refusals;
+
+    put(b, 20, "'no/a', NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 1800);
+    wait_s = (postbag__sender_waits(b->r.sender).probe_ms -
+                 b->w.sim.mono_us / 1000) /
+             1000;
+    refusals = broker.refusals;
+    run_seconds(b, wait_s);
+    assert_int_equal(broker.refusals, refusals);
+    run_seconds(b, 2);
+    assert_int_equal(broker.refusals, refusals + 1);
+    assert_all_arrive(b);
+    assert_int_equal(postbag__sender_waits(b->r.sender).probe_ms, 0);
+}
+
+/* A broker also disconnects with "not authorized" when an access token expires.  So
+ * one such disconnect must not make the relay treat the topic as forbidden. */
+CASE(test_one_refusal_by_disconnect_delays_an_alarm_only_briefly)
+{
+    broker.manner = DISCONNECTS;
+    relay_open(&b->r);
+    for (int turn = 1; turn <= 10; turn++) {
+        broker.denied = "alarm";
+        put(b, 1, "'alarm', NULL, 3");
+        while (broker.refusals < turn) {
+            b->w.sim.mono_us += 100000;
+            relay_step(&b->r);
+            serve(b->r.out);
+        }
+        broker.denied = NULL;
+        relay_step(&b->r);
+        put(b, 1, "'reading', NULL, 0");
+        run_seconds(b, 5);
+        assert_int_equal(broker.accepted, 2 * turn);
+        run_seconds(b, 3600);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    return run_cases();
+}
