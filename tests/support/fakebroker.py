@@ -36,7 +36,12 @@ Settings, at the start or later by a line "set key=value" on standard input
                     (%1b: the byte 0x1b)
   wordslen=N        with as many x behind it that it has N bytes
   refusetopic=T:RC  a PUBLISH to a topic that begins with T gets a PUBACK with
-                    that reason
+                    that reason, or a plain PUBACK on 3.1.1
+  refusefirst=1     a PUBACK that refuses is not delayed by ackdelay
+  closetopic=T      close the connection, without PUBACK or DISCONNECT, at a
+                    PUBLISH to a topic that begins with T
+  sizelimit=N       close it at a PUBLISH of more than N bytes, after a
+                    DISCONNECT with 0x95 on MQTT 5; only maxpacket announces it
   subrefuse=RC      answer SUBSCRIBE with this code
   subsilent=FILTER  never answer SUBSCRIBE of this filter
   subcut=FILTER     reset the connection at a SUBSCRIBE of this filter
@@ -49,6 +54,18 @@ At the start only, TLS with files beside LOG:
   alpn=A,B          know these protocols
 
 A PUBLISH whose payload begins with "rc=0x97" gets a PUBACK with that reason.
+
+Real brokers forbid a topic T in these ways (see test_real_brokers.py):
+
+  mosquitto         refusetopic=T:0x87
+  ejabberd          refusetopic=T:0x90
+  RabbitMQ          closetopic=T ackdelay=5
+    or, if it is set not to disconnect, refusetopic=T:0x87 ackdelay=5
+    refusefirst=1
+  Aedes             closetopic=T ackdelay=5 v3only=1
+
+With ackdelay, the messages just before the forbidden one are taken but get no
+PUBACK, as on those two brokers.
 
 Other lines on standard input:
 
@@ -280,6 +297,13 @@ class Connection:
                 or self.broker.is_too_fast()):
             self.reset()
             return
+        if len(r.body) > int(self.setting("sizelimit", "1000000000")):
+            self.hang_up(0x95)
+            return
+        if self.setting("closetopic") and topic.startswith(
+                self.setting("closetopic")):
+            self.hang_up()
+            return
         if self.is_nth("halfpacket"):
             self.send_part(PUBACK, struct.pack(">H", mid))
             return
@@ -307,6 +331,14 @@ class Connection:
         self.send(DISCONNECT, 0, self.reason(reason))
         self.writer.close()
 
+    def hang_up(self, reason=None):
+        """Closes the connection.  Only MQTT 5 can give a reason."""
+        if reason and self.version == 5:
+            self.disconnect(reason)
+        else:
+            self.log("> CLOSE")
+            self.writer.close()
+
     def refusal(self, topic, payload):
         """Returns the reason code for the PUBACK of this PUBLISH."""
         if payload.startswith(b"rc=0x"):
@@ -319,12 +351,13 @@ class Connection:
         if self.version == 5 and reason:
             body += self.reason(reason)
         answer = packet(PUBACK, 0, body)
+        overtakes = reason and self.setting("refusefirst")
         loop = asyncio.get_running_loop()
         if self.setting("hold") or self.setting("ackorder"):
             self.held.append((mid, answer))
             if not self.setting("hold") and len(self.held) == 1:
                 loop.call_later(0.005, self.release)
-        elif self.setting("ackdelay"):
+        elif self.setting("ackdelay") and not overtakes:
             loop.call_later(int(self.setting("ackdelay")) / 1000,
                             self.send_ack, mid, answer)
         else:
