@@ -33,7 +33,8 @@ endfunction()
 # Every test_NAME.py here is the test integration_NAME; these need more, below.
 file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 list(TRANSFORM tests REPLACE "^test_(.*)\\.py$" "\\1")
-list(REMOVE_ITEM tests days upgrade examples mainloop others pasted paths)
+list(REMOVE_ITEM tests days upgrade examples mainloop others pasted paths
+  real_brokers)
 # A sanitizer's runtime works neither with LD_PRELOAD (faketime) nor under
 # strace, and its memory keeps growing.
 if(POSTBAG_SANITIZE)
@@ -76,6 +77,15 @@ if(TARGET postbag_cli AND NOT BUILD_SHARED_LIBS AND NOT POSTBAG_SANITIZE)
   foreach(name days upgrade)
     postbag_add_process_test(integration_${name}
       ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
+  endforeach()
+endif()
+if(TARGET postbag_cli AND NOT POSTBAG_SANITIZE)
+  foreach(broker RabbitMQ RabbitMQStayingConnected Ejabberd Ejabberd311 Aedes
+      Mosquitto)
+    string(TOLOWER ${broker} name)
+    postbag_add_process_test(brokers_${name}
+      ${CMAKE_CURRENT_SOURCE_DIR}/test_real_brokers.py ${broker})
+    postbag_label(prove brokers_${name})
   endforeach()
 endif()
 # boards/host/examples

@@ -15,6 +15,7 @@ import rig
 
 SERVER = "/usr/lib/rabbitmq/bin/rabbitmq-server"
 CONTROL = "/usr/lib/rabbitmq/bin/rabbitmqctl"
+ON_LOOPBACK = "-kernel inet_dist_use_interface {127,0,0,1}"
 BOOT_S = 90
 # of the node, which takes ten seconds to boot; messages for each
 KILLS = 25 if rig.PROVE else 2 if rig.FULL else 1
@@ -26,6 +27,8 @@ class Node(rig.Process):
     service, which otherwise would outlive it."""
 
     USER, PASSWORD = "gw", "right"
+    server, controller, epmd = SERVER, CONTROL, "epmd"
+    settings = "cluster_partition_handling = pause_minority"
 
     def __init__(self, folder, name="node", beside=None):
         """beside: a node whose name service and cookie it shares."""
@@ -34,7 +37,7 @@ class Node(rig.Process):
         self.home = beside.home if beside else folder
         self.names_port = beside.names_port if beside else rig.free_port()
         self.names = beside.names if beside else rig.Process(
-            folder, "epmd", ["epmd", "-port", str(self.names_port),
+            folder, "epmd", [self.epmd, "-port", str(self.names_port),
                              "-address", "127.0.0.1"])
         self.write("conf", f"""\
 listeners.tcp = none
@@ -45,7 +48,7 @@ default_pass = {self.PASSWORD}
 loopback_users = none
 log.console = true
 log.file = false
-cluster_partition_handling = pause_minority
+{self.settings}
 """)
         self.write("plugins", "[rabbitmq_mqtt].\n")
         self.boots = 0
@@ -65,10 +68,11 @@ cluster_partition_handling = pause_minority
         return {
             "HOME": self.home,  # for the cookie
             "ERL_EPMD_PORT": str(self.names_port),
+            "ERL_EPMD_ADDRESS": "127.0.0.1",
             "RABBITMQ_NODENAME": self.node,
             "RABBITMQ_DIST_PORT": str(self.node_port),
-            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS":
-                "-kernel inet_dist_use_interface {127,0,0,1}",
+            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": ON_LOOPBACK,
+            "RABBITMQ_CTL_ERL_ARGS": ON_LOOPBACK,
             "RABBITMQ_CONF_ENV_FILE": self.path("none"),
             "RABBITMQ_CONFIG_FILE": self.path("conf"),
             "RABBITMQ_ENABLED_PLUGINS_FILE": self.path("plugins"),
@@ -83,7 +87,8 @@ cluster_partition_handling = pause_minority
 
     def begin(self):
         self.boots += 1
-        super().__init__(self.folder, "rabbitmq", [SERVER], env=self.env())
+        super().__init__(self.folder, "rabbitmq", [self.server],
+                         env=self.env())
 
     def wait_booted(self, seconds=BOOT_S):
         self.wait_out("Server startup complete", self.boots, seconds)
@@ -101,7 +106,7 @@ cluster_partition_handling = pause_minority
     def control(self, *words):
         """What rabbitmqctl says to it."""
         return subprocess.run(
-            [CONTROL, "-n", self.node, *words],
+            [self.controller, "-n", self.node, *words],
             env={**os.environ, **self.env()}, check=True, text=True,
             stdout=subprocess.PIPE, timeout=BOOT_S).stdout
 

@@ -34,8 +34,9 @@ NONE = "$"
 # together. Tests that mostly wait can then overlap with tests that compute.
 #
 # Tests that run compilers get a separate round, because compilers would take
-# the CPU from the low-priority relays of other tests. The round that fails
-# most often comes first.
+# the CPU from the low-priority relays of other tests. So do the real
+# brokers, whose tests measure delays. The round that fails most often comes
+# first.
 ROUNDS = (
     (Section("simulation", "sim_", "simulated device lifetimes with faults"),
      Section("power_cuts", "crash_power_cut_",
@@ -65,6 +66,9 @@ ROUNDS = (
              "|puback|quarantine)|test_paho_.*(resets|attempts)|fuzz_"
              "|cli_(forward|in_ram|kept_replies|runs|small_disk)"
              "|clients_relay")),
+    (Section("brokers", "brokers_",
+             "one scenario on mosquitto, RabbitMQ, ejabberd and Aedes",
+             is_searched=False),),
     (Section("asan", "", "tests under ASan and UBSan", ASAN,
              "sim_(episodes|bridge)$|torture_own_memory|test_paho_(cuts|tls)"
              "|crash_(kill|power_cut_outbox)$|compat_(databases|state)"

@@ -38,7 +38,7 @@ full+=("${fleet[@]}")
 debs=("${demo[@]}" build-essential debhelper dh-python scdoc)
 static=(gcc libc6-dev make cmake ninja-build pkg-config perl tcl dpkg-dev
     xz-utils debian-archive-keyring)
-prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server
+prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server ejabberd
     golang-go golang-github-mattn-go-sqlite3-dev
     cargo librust-rusqlite-dev lua5.4 lua-sql-sqlite3 lua-check prometheus
     prometheus-node-exporter lintian debootstrap systemd-container
@@ -148,15 +148,23 @@ for package in "${missing[@]}"; do
     fi
 done
 [ ${#available[@]} -gt 0 ] || exit 0
+had_erlang=no
+! is_installed erlang-base || had_erlang=yes
 echo "install.sh: installing ${available[*]}"
 apt install --no-install-recommends "${available[@]}"
 
+disable() {
+    ! command -v systemctl >/dev/null || "${as_root[@]}" systemctl disable "$@"
+}
+
 # These would start at the next boot, most of them on every interface.
+if [ "$had_erlang" = no ] && is_installed erlang-base; then
+    disable epmd.service epmd.socket
+fi
 for package in "${available[@]}"; do
     case $package in
-    nats-server | nginx | haproxy | pgbouncer | tpm2-abrmd)
-        ! command -v systemctl >/dev/null ||
-            "${as_root[@]}" systemctl disable "$package"
+    nats-server | nginx | haproxy | pgbouncer | tpm2-abrmd | ejabberd | rabbitmq-server)
+        disable "$package"
         ;;
     esac
 done

@@ -25,7 +25,7 @@ declare -A program=(
     [build-essential]=dpkg-buildpackage [systemd-container]=systemd-nspawn
     [qemu-system-x86]=qemu-system-x86_64 [qemu-user-static]=qemu-arm-static
     [lua-check]=luacheck [f2fs-tools]=mkfs.f2fs [llvm-14]=llvm-cov-14
-    [tcl]=tclsh [dpkg-dev]=dpkg-source [xz-utils]=xz)
+    [ejabberd]=ejabberdctl [tcl]=tclsh [dpkg-dev]=dpkg-source [xz-utils]=xz)
 
 status=0
 unchecked=()
