@@ -27,7 +27,8 @@ import test_rabbitmq
 USER, PASSWORD = test_rabbitmq.Node.USER, test_rabbitmq.Node.PASSWORD
 TOOLS = ("mosquitto", "micromamba", "ejabberdctl", "erl", "node", "npm")
 MAX_BYTES = 20000
-BOOT_S = 180
+# RabbitMQ needs minutes to boot on a heavily loaded machine.
+BOOT_S = 600
 RABBITMQ = ("rabbitmq-server=4.2.5", "erlang=27.3.4")
 # Erlang's schedulers would otherwise spin, and slow down the other tests.
 NO_BUSY_WAIT = "+sbwt none +sbwtdcpu none +sbwtdio none".split()
