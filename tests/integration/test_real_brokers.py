@@ -89,6 +89,7 @@ class Scenario:
 
     kind = None
     version = "5"
+    setup_flags = ()
     # Whether the broker acknowledges a forbidden message and then discards it.
     discards = False
 
@@ -115,11 +116,9 @@ class Scenario:
         self.addCleanup(self.server.close)
 
     def set_up_gateway(self):
-        """`setup` tests a broker only over MQTT 5.  For 3.1.1, it runs
-        offline, and `doctor` tests the edited file."""
-        offline = [] if self.version == "5" else ["--offline"]
         self.postbag("setup", self.url, "--name", "gw1", "--db", self.db_path,
-                     "-c", self.ini, "--receipts", *self.login, *offline)
+                     "-c", self.ini, "--receipts", *self.login,
+                     *self.setup_flags)
         # A lower retry_cap_ms shortens the wait for the probe that follows
         # the correction of the ACL.
         ini = self.ini.read_text("utf-8").replace(
@@ -127,8 +126,6 @@ class Scenario:
             "retry_cap_ms = 30s\n").replace(
             "[consumer commands]\n",
             f"[consumer commands]\nexec = tee -a {self.effects}\n")
-        if offline:
-            ini = ini.replace("[mqtt]\n", "[mqtt]\nmqtt_version = 4\n")
         self.ini.write_text(ini, "utf-8")
         self.postbag("doctor", "-c", self.ini, "--end-to-end")
         self.own = self.database()
@@ -136,7 +133,7 @@ class Scenario:
     def start_relay(self, name):
         self.relay = self.keep(rig.Process(
             self.folder, name, [rig.COMMAND, "relay", "-c", self.ini]))
-        self.relay.wait_err(": connected (")
+        self.relay.wait_err(f": connected (MQTT {self.version},")
 
     def connections(self):
         return self.relay.err().count(": connected (")
@@ -319,9 +316,12 @@ class Ejabberd311(Scenario, rig.Case):
     """Only receipts show that the broker has discarded a message."""
 
     kind, version, discards = real_brokers.Ejabberd, "3.1.1", True
+    setup_flags = ("--mqtt-version", version)
 
 
 class Aedes(Scenario, rig.Case):
+    """`setup` finds out that the broker lacks MQTT 5."""
+
     kind, version = real_brokers.Aedes, "3.1.1"
 
 
