@@ -14,9 +14,6 @@
 enum {
     GRACE_US = 60 * 1000 * 1000,
     CHECK_US = 10 * 1000 * 1000,
-    /* How often to check whether a slow destination fills the outbox.  The interval
-     * is short, so that its rows are dropped before puts are refused. */
-    LAG_CHECK_US = 200 * 1000,
     BATCH_ROWS = 1024
 };
 
@@ -367,31 +364,35 @@ static int detach_some(struct detach *d, int is_partial, int64_t now_us)
 }
 
 /* With overflow = drop_oldest, drops the oldest bulk rows of a destination that
- * lags far behind ours.  An idle relay need not wake up for this check.  The lag
- * grows only when our own cursors advance, and the relay is then awake anyway. */
+ * lags far behind ours.
+ *
+ * Fast puts can use up the remaining room within any fixed interval, so the check
+ * follows each put and each of our commits.  The relay is awake then anyway.  The
+ * timer only finds new limits and destinations, and does not wake an idle relay. */
 static int follow_limits(struct detach *d, int64_t now_us)
 {
-    d->is_lag_due = d->lag.can_occur;
-    if (now_us < d->lag_us)
+    int64_t changes = d->lease->anchor.newest + d->db->commits;
+
+    if (now_us < d->lag_us && (!d->lag.can_occur || changes == d->lag_changes))
         return POSTBAG_OK;
     int result = detach_some(d, 1, now_us);
+    d->lag_changes = changes;
     d->is_lag_due = result != 0 && d->lag.can_occur;
-    if (result != 1)
-        d->lag_us = now_us + (d->lag.can_occur ? LAG_CHECK_US : CHECK_US);
+    d->lag_us = d->is_lag_due ? now_us : now_us + CHECK_US;
     return result < 0 ? result : POSTBAG_OK;
 }
 
 int postbag__detach_step(struct detach *d, int64_t now_us)
 {
-    if (!is_on(d) || now_us < d->next_us)
-        return follow_limits(d, now_us);
-    if (!d->are_options_stored)
-        store_options(d);
-    int result = detach_some(d, 0, now_us);
-    if (result >= 0)
-        d->next_us = result == 1 ? now_us : now_us + at_most_after(d, CHECK_US);
-    d->is_lag_due = d->lag.can_occur;
-    return result < 0 ? result : POSTBAG_OK;
+    if (is_on(d) && now_us >= d->next_us) {
+        if (!d->are_options_stored)
+            store_options(d);
+        int result = detach_some(d, 0, now_us);
+        if (result != 0)
+            return result < 0 ? result : POSTBAG_OK;
+        d->next_us = now_us + at_most_after(d, CHECK_US);
+    }
+    return follow_limits(d, now_us);
 }
 
 int64_t postbag__detach_deadline(const struct detach *d)

@@ -33,10 +33,10 @@ struct detach {
     int are_options_stored;
     int64_t next_us;
     struct limit_lag lag;
-    /* The earliest time to check again whether a slow destination fills the
-       outbox. */
-    int64_t lag_us;
-    int is_lag_due; /* set if that check is to run at lag_us */
+    /* The check whether a slow destination fills the outbox is repeated at lag_us,
+     * or earlier if the count of puts and commits differs from lag_changes. */
+    int64_t lag_us, lag_changes;
+    int is_lag_due; /* set if the relay must wake up for that check */
     /* Set while a detach is in progress, which can take several steps.  The detach
      * moves the cursors of the destination `other` to the seqs in `upto`. */
     int is_running;

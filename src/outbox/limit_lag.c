@@ -7,16 +7,23 @@
 #include "outbox/gauge.h"
 #include "outbox/limit_store.h"
 
-/* Returns how much of a destination's backlog (`lag`) to drop.  `bulk` is the part
- * of `limit` that bulk messages may use.  Nothing is dropped until the backlog
- * reaches 7/8 of `bulk`.  The backlog is then cut a little further, to 13/16 of
- * `bulk`, so that the next drop is not needed soon. */
-static int64_t excess(int64_t lag, uint32_t limit)
+#define ALL_ROWS ROWS_PUT("")
+#define ALL_BYTES POSTBAG__BYTES_PUT("")
+
+/* Returns how much of a destination's backlog to drop.  `lag` is the part of that
+ * backlog which our destination has settled and saved.  `bulk` is the part of
+ * `limit` that bulk messages may use.
+ *
+ * Nothing is dropped until the backlog reaches 7/8 of `bulk`.  The backlog is then
+ * cut a little further, to 13/16 of `bulk`, so that the next drop is not needed
+ * soon.  A destination that lags by less than half of `bulk` loses nothing, because
+ * it may be draining the same backlog as ours. */
+static int64_t excess(int64_t lag, int64_t backlog, uint32_t limit)
 {
     int64_t bulk = postbag__bulk_part(limit);
-    int64_t over = lag - (bulk - bulk / 8);
+    int64_t over = backlog - (bulk - bulk / 8);
 
-    return limit == 0 || over < 0 ? 0 : over + bulk / 16 + 1;
+    return limit == 0 || over < 0 || lag < bulk / 2 ? 0 : over + bulk / 16 + 1;
 }
 
 static int is_lagging(
@@ -24,8 +31,10 @@ static int is_lagging(
 {
     (void)snprintf(
         out->dest, sizeof(out->dest), "%s", postbag__col_string(s, 0));
-    out->rows = excess(postbag__col_i64(s, 1), l->max_rows);
-    out->bytes = excess(postbag__col_i64(s, 2), l->max_bytes);
+    out->rows =
+        excess(postbag__col_i64(s, 1), postbag__col_i64(s, 4), l->max_rows);
+    out->bytes =
+        excess(postbag__col_i64(s, 2), postbag__col_i64(s, 5), l->max_bytes);
     return postbag__col_i64(s, 3) && (out->rows > 0 || out->bytes > 0);
 }
 
@@ -38,7 +47,9 @@ int postbag__limit_find_lag(
         "SELECT t.dest, sum(m.settled_rows - t.settled_rows),"
         " sum(m.settled_bytes - t.settled_bytes),"
         " max(t.lane = 0 AND m.acked > t.acked"
-        "  AND m.settled_rows > t.settled_rows)"
+        "  AND m.settled_rows > t.settled_rows),"
+        " " ALL_ROWS " - sum(t.settled_rows),"
+        " " ALL_BYTES " - sum(t.settled_bytes)"
         " FROM outbox_cursor t"
         " CROSS JOIN outbox_cursor m ON m.dest = ?1 AND m.lane = t.lane"
         " WHERE t.dest <> ?1 GROUP BY t.dest",

@@ -435,6 +435,56 @@ CASE(test_with_drop_oldest_only_the_offline_destination_loses_rows_at_max_bytes)
     assert_only_cloud_loses(p);
 }
 
+/* Puts `bursts` times `size` messages, with a burst every 10 ms.  A refused put
+ * fails the test. */
+static void assert_bursts_pass(struct pair *p, int bursts, int size)
+{
+    for (int i = 0; i < bursts; i++) {
+        put(p, size, 0, "");
+        relay_run_ms(&p->a, 10);
+    }
+    relay_run_ms(&p->a, 2000);
+    assert_int_equal(status(p, "main").delivered, bursts * size);
+}
+
+CASE(test_offline_destination_causes_no_refusal_of_fast_puts_at_max_rows)
+{
+    open_dropping(p, 2000, 0);
+    assert_bursts_pass(p, 40, 50);
+    assert_in_range(status(p, "cloud").pending, 1421, 1531);
+}
+
+CASE(test_offline_destination_causes_no_refusal_of_fast_puts_at_max_bytes)
+{
+    open_dropping(p, 0, 20000);
+    assert_bursts_pass(p, 40, 50);
+    assert_in_range(status(p, "cloud").pending, 1421, 1531);
+}
+
+/* The limit holds 87 bulk messages.  "main" saves its cursor only after 26, which is
+ * more than the eighth of the limit that a partial detach keeps free. */
+CASE(test_offline_destination_causes_no_refusal_while_the_cursor_is_unsaved)
+{
+    open_dropping(p, 0, 1000);
+    assert_bursts_pass(p, 50, 2);
+    assert_in_range(status(p, "cloud").pending, 70, 76);
+}
+
+/* After an outage of both destinations, one of them is always a little ahead. */
+CASE(test_destination_that_is_a_little_behind_in_a_full_outbox_loses_nothing)
+{
+    p->a.out->auto_settle = 0;
+    open_dropping(p, 2000, 0);
+    put(p, 1750, 0, "");
+    for (int i = 0; i < 8; i++) {
+        relay_run_ms(&p->a, 100);
+        (void)fake_settle_all(p->a.out, 0);
+    }
+    relay_run_ms(&p->a, 2000);
+    assert_in_range(status(p, "main").delivered, 64, 800);
+    assert_string_equal(lost(p), "");
+}
+
 CASE(test_offline_relay_resumes_after_its_oldest_rows_were_dropped)
 {
     int64_t dropped;
