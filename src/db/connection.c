@@ -421,7 +421,8 @@ static int explain_open(
  * may then take them.
  *
  * The caller may have to call this many times.  File systems reserve some blocks
- * for root.  If those are used up, the freed space first refills that reserve. */
+ * for root.  If those are used up, the freed space first refills that reserve.  If
+ * the reserve is larger than the spare file, only root can open the database. */
 static int free_spare_space(struct db *db, const struct postbag_port *port)
 {
     const char *path;

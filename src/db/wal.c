@@ -520,11 +520,14 @@ static sqlite3_file *shm_owner(struct db *db)
                : NULL;
 }
 
+/* The text names root's reserved blocks, because deleting files does not help
+ * another user until that reserve is full again. */
 static int no_space(struct db *db)
 {
     return postbag__fail_file(&db->fault, POSTBAG_ENOSPC,
-        "storage is full: no room for the -shm file", postbag__db_path(db),
-        ENOSPC);
+        "storage is full: no room for the -shm file (blocks reserved for root"
+        " are not counted as room)",
+        postbag__db_path(db), ENOSPC);
 }
 
 /* Maps one region of the -shm file and allocates its disk blocks.  Only a lack of

@@ -46,16 +46,20 @@ class Service(RelayCase):
         self.lives = 0
         os.mkdir(self.disk)
 
-    def mount(self, kind, mib):
+    def mount(self, kind, mib, *mkfs_options):
+        """Mounts a new file system, and returns the path of its image."""
         if kind not in pathlib.Path("/proc/filesystems").read_text():
             self.skipTest(f"not permitted: the kernel has no {kind}")
-        with tempfile.NamedTemporaryFile(dir="/dev/shm") as image:
-            image.truncate(mib * MIB)
-            run("mkfs." + kind, "-q", image.name)
-            run("mount", "-o", "loop", image.name, self.disk)
+        descriptor, image = tempfile.mkstemp(dir="/dev/shm")
+        self.addCleanup(os.unlink, image)
+        os.close(descriptor)
+        os.truncate(image, mib * MIB)
+        run("mkfs." + kind, "-q", *mkfs_options, image)
+        run("mount", "-o", "loop", image, self.disk)
         self.addCleanup(mounts.unmount, self.disk)
         os.chown(self.disk, NOBODY, NOBODY)
         run(*self.command, "init", self.db)
+        return image
 
     def fill(self, user=()):
         for size in ("1M", "1K"):
@@ -111,6 +115,19 @@ class Restart(Service):
     def test_restarted_relay_sends_after_root_has_filled_all_of_ext4(self):
         self.mount("ext4", 32)
         self.drain_after_restart(())
+
+    def test_relay_names_reserved_blocks_and_sends_after_their_release(self):
+        # As on any large disk, the reserve is larger than the spare file.
+        image = self.mount("ext4", 32, "-m", "40")
+        self.queue(100)
+        self.fill()
+        with self.assertRaisesRegex(AssertionError, "reserved for root"):
+            self.start(self.port)
+        run("umount", self.disk)
+        run("tune2fs", "-m", "0", image)
+        run("mount", "-o", "loop", image, self.disk)
+        self.start(self.port)
+        self.wait_for_status(delivered=100)
 
     def test_relay_starts_and_sends_on_a_full_ext4_without_an_shm_file(self):
         self.mount("ext4", 32)
@@ -245,7 +262,7 @@ class SeveralDatabases(RelayCase):
 
 
 if __name__ == "__main__":
-    need("mosquitto_sub", "mkfs.ext4", "mkfs.xfs", "mkfs.btrfs")
+    need("mosquitto_sub", "mkfs.ext4", "tune2fs", "mkfs.xfs", "mkfs.btrfs")
     if not mounts.isolate():
         print("skipped: not permitted: a mount namespace")
         sys.exit(77)
