@@ -70,12 +70,16 @@ static const char *properties_library(void)
     return name_of((uintptr_t)MQTTProperties_copy);
 }
 
+/* The warning names --no-as-needed for programs that link Postbag's shared
+ * libraries.  Such a program may call no asynchronous function itself.  Many
+ * toolchains then ignore the asynchronous library on its link line, and so that
+ * library is loaded after the synchronous one. */
 static void describe_mixture(void)
 {
     if (strcmp(async_library(), properties_library()) != 0)
         (void)snprintf(warning, sizeof(warning),
             "%.32s replaces functions of %.32s, which can leak memory or crash "
-            "with MQTT 5; link %.32s first",
+            "with MQTT 5; link %.32s first, after -Wl,--no-as-needed",
             properties_library(), async_library(), async_library());
 }
 

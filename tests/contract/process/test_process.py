@@ -260,6 +260,7 @@ class Libraries(Case):
             self.assert_delivers()
             self.assertEqual(re.findall(r"(\S+) replaces .* first", app.err()),
                              names[:1] if "c" in order[0] else [])
+            self.assertEqual("--no-as-needed" in app.err(), "c" in order[0])
             app.kill()
 
     def test_firmware_with_an_old_paho_can_send_but_cannot_take_commands(self):
