@@ -80,11 +80,14 @@
     X(U32, held_max_per_key, 0, 0, 100000000, "messages", \
         "maximum messages of one key held behind a refused one; later ones " \
         "wait in the log; 0: no limit, or 1000 if one of those two is set") \
-    X(U32, dead_max_rows, 10000, 1, 100000000, "messages", \
+    X(U32, dead_max_rows, 0, 1, 100000000, "messages", \
         "maximum dead messages; beyond it the oldest are dropped " \
-        "(dead_overflow in outbox_lost)") \
-    X(U32, dead_max_bytes, 16777216, 1, 4000000000, "bytes", \
-        "like dead_max_rows, for topic and payload bytes") \
+        "(dead_overflow in outbox_lost); unset: a share of the disk, or " \
+        "10000 if dead_max_bytes, held_max_rows or held_max_bytes is set") \
+    X(U32, dead_max_bytes, 0, 1, 4000000000, "bytes", \
+        "like dead_max_rows, for topic and payload bytes; unset: a share of " \
+        "the disk, or 16M if dead_max_rows, held_max_rows or held_max_bytes " \
+        "is set") \
     X(U32, dead_requeue_s, 0, 0, 31536000, "s", \
         "requeue a message once, this long after it died of " \
         "refusals that may be temporary; 0: never") \

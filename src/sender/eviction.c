@@ -97,6 +97,9 @@ int postbag__evict_dead(struct sender *s, int64_t share, int most)
         return 0;
     err = postbag__held_row_overhead(&ctx->dest, ctx->room.page_size, &each);
     each = greater(each + s->held.stats.dead_bytes / dead, 1);
+    if (s->held.limit.dead_use_share)
+        share = lesser(
+            share, lesser(HELD_DEFAULT_BYTES, (HELD_DEFAULT_ROWS - 1) * each));
     rows = lesser(dead - share / each - 1, lesser(most, STEP_BYTES / each + 1));
     if (err == POSTBAG_OK && rows > 0)
         err = postbag__lease_begin(ctx->lease, DB_NORMAL);

@@ -31,7 +31,9 @@ struct eviction {
 POSTBAG_CHECK int postbag__evict_expired(
     struct eviction *e, struct sender *s, int most);
 /* Drops the oldest dead letters until the remaining ones take at most `share` bytes
- * of the disk. */
+ * of the disk.  Unless a fixed limit applies to them (held_limit.h), it also drops
+ * those beyond the default limits, because they were kept only while there was
+ * room. */
 POSTBAG_CHECK int postbag__evict_dead(
     struct sender *s, int64_t share, int most);
 /* Drops the oldest bulk rows, if option overflow is drop_oldest. */

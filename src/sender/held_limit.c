@@ -3,8 +3,7 @@
 
 #include "base/lesser.h"
 
-enum { DEFAULT_ROWS = 10000, DEFAULT_BYTES = 16777216, DEFAULT_PER_KEY = 1000 };
-enum { FEW_BYTES = 256 * 1024 };
+enum { DEFAULT_PER_KEY = 1000, FEW_BYTES = 256 * 1024 };
 
 /* Fill levels of the held queue, in eighths of its limit. */
 enum level { HALF_FULL = 4, BULK_RESUMES = 6, BULK_STOPS = 7, FULL = 8 };
@@ -58,52 +57,81 @@ static int64_t free_bytes(const struct room *room)
     return greater(0, on_disk + in_files);
 }
 
-/* Computes the held queue's share of the disk, and compares it with the size of
- * the held and dead rows.  Sets is_fixed, is_ample and `excess` in *l. */
-static int measure(struct held_limit *l, struct sender_context *ctx,
-    int64_t rows, int64_t bytes)
+/* The room in the held queue's share.  A negative value is an excess. */
+struct share {
+    int64_t disk_bytes;
+    int64_t rows, bytes; /* `bytes` counts topics and payloads */
+    int64_t row_overhead;
+};
+
+/* Subtracts these rows from the share.  Returns how many of them do not fit. */
+static int64_t take(struct share *s, int64_t rows, int64_t bytes)
 {
-    const struct postbag_config *c = ctx->config;
+    int64_t disk_bytes = bytes + rows * s->row_overhead;
+    int64_t excess;
+
+    if (rows <= 0 || bytes < 0)
+        return 0;
+    excess = greater(rows_beyond(rows, disk_bytes, s->disk_bytes),
+        greater(rows_beyond(rows, bytes, s->bytes), rows - s->rows));
+    s->disk_bytes -= disk_bytes;
+    s->rows -= rows;
+    s->bytes -= bytes;
+    return greater(0, lesser(excess, rows));
+}
+
+/* The options max_rows and max_bytes also limit the share, but never to less than
+ * `least`. */
+static int64_t share_limit(uint32_t option, int64_t least)
+{
+    return option == 0 ? INT64_MAX : greater(option, least);
+}
+
+/* Computes the held queue's share of the disk, and compares it with the size of
+ * the held and dead rows.  Sets is_fixed, is_ample and the excess in *l. */
+static int measure(struct held_limit *l, struct sender_context *ctx,
+    const struct held_stats *held)
+{
     const struct room *room = &ctx->room;
-    /* Has the held queue grown since the last measurement?  At the first
+    int64_t rows = held->live + held->dead;
+    /* Rows must not be dropped merely because other files fill the disk.  So an
+     * excess can begin only when the held queue has grown.  At the first
      * measurement (measured_rows is 0), assume that it has not, because its rows
      * may be left over from an earlier run. */
-    int has_grown = l->measured_rows != 0 && rows > l->measured_rows;
-    int64_t row_overhead = 0;
+    int may_drop =
+        l->excess > 0 || (l->measured_rows != 0 && rows > l->measured_rows);
+    struct share share = {
+        .rows = share_limit(ctx->config->max_rows, HELD_DEFAULT_ROWS),
+        .bytes = share_limit(ctx->config->max_bytes, HELD_DEFAULT_BYTES)};
     int64_t disk_bytes; /* what the queue takes on the disk */
     int64_t available;  /* disk_bytes plus the free space */
-    int64_t share;
-    int64_t excess;
+    int64_t live_excess;
+    int64_t dead_excess;
     int err = postbag__room_measure(&ctx->room);
 
+    l->excess = l->dead_excess = 0;
     if (err == POSTBAG_OK)
         err = postbag__held_row_overhead(
-            &ctx->dest, room->page_size, &row_overhead);
-    if (err != POSTBAG_OK || rows <= 0 || bytes < 0)
+            &ctx->dest, room->page_size, &share.row_overhead);
+    if (err != POSTBAG_OK)
         return err;
-    disk_bytes = bytes + rows * row_overhead;
+    disk_bytes =
+        held->live_bytes + held->dead_bytes + rows * share.row_overhead;
     available = disk_bytes + free_bytes(room);
-    share = greater(
-        available / 4 * 3, lesser(room->disk_size_bytes / 8, DEFAULT_BYTES));
-    excess = greater(0, rows_beyond(rows, disk_bytes, share));
-    /* The options max_rows and max_bytes also limit the held queue, but never to
-     * less than DEFAULT_ROWS rows or DEFAULT_BYTES bytes. */
-    if (c->max_rows != 0)
-        excess = greater(excess, rows - greater(c->max_rows, DEFAULT_ROWS));
-    if (c->max_bytes != 0)
-        excess = greater(excess,
-            rows_beyond(rows, bytes, greater(c->max_bytes, DEFAULT_BYTES)));
+    share.disk_bytes = greater(available / 4 * 3,
+        lesser(room->disk_size_bytes / 8, HELD_DEFAULT_BYTES));
+    /* The rows that can still be delivered take their part of the share first. */
+    live_excess = take(&share, held->live, held->live_bytes);
+    dead_excess = take(&share, held->dead, held->dead_bytes);
 
     /* If the free space is unknown, no share of the disk can be computed, so the
      * fixed default limits apply. */
     l->is_fixed = room->bytes < 0;
-    l->is_ample = excess == 0 && disk_bytes < available / 8;
-    /* l->excess tells the callers how many rows to drop.  Rows must not be
-     * dropped merely because other files fill the disk.  So l->excess may rise
-     * above 0 only when the held queue has grown.  Once it is above 0, every
-     * measurement updates it. */
-    if (has_grown || l->excess > 0)
-        l->excess = l->is_fixed ? 0 : excess;
+    l->is_ample = live_excess + dead_excess == 0 && disk_bytes < available / 8;
+    if (may_drop && !l->is_fixed) {
+        l->excess = live_excess + dead_excess;
+        l->dead_excess = dead_excess;
+    }
     return POSTBAG_OK;
 }
 
@@ -116,34 +144,54 @@ static uint32_t limit_of(uint32_t option, int uses_default, uint32_t by_default)
     return uses_default ? by_default : UINT32_MAX;
 }
 
+static int fits_any_disk(int64_t rows, int64_t bytes)
+{
+    return rows <= HELD_FEW && bytes < FEW_BYTES;
+}
+
 int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
     const struct held_stats *held, int drops_excess)
 {
     const struct postbag_config *c = ctx->config;
     int64_t rows = held->live + held->dead;
     int has_user_limit = c->held_max_rows != 0 || c->held_max_bytes != 0;
-    int fits_any_disk = held->live <= HELD_FEW && held->live_bytes < FEW_BYTES;
+    int has_dead_limit = c->dead_max_rows != 0 || c->dead_max_bytes != 0;
+    int has_few_live = fits_any_disk(held->live, held->live_bytes);
+    int is_small = has_dead_limit ? has_few_live
+                                  : fits_any_disk(rows,
+                                        held->live_bytes + held->dead_bytes);
+    int64_t trimmed; /* dead letters that are about to be dropped */
     int uses_defaults;
     int err = POSTBAG_OK;
 
     /* The free disk space is irrelevant if the user has set a limit, or if the
      * held queue is very small.  In other cases, measure it if the queue has
      * grown, or if the last measurement found little room. */
-    if (has_user_limit || fits_any_disk) {
+    if (has_user_limit || is_small) {
         l->is_fixed = has_user_limit;
         l->is_ample = 1;
-        l->excess = 0;
-    } else if (rows > l->measured_rows || !l->is_ample) {
-        err = measure(l, ctx, rows, held->live_bytes + held->dead_bytes);
+        l->excess = l->dead_excess = 0;
+    } else if (rows > l->measured_rows || !l->is_ample || l->excess > 0) {
+        err = measure(l, ctx, held);
+        l->is_ample |= has_few_live;
     }
     l->measured_rows = rows;
+
+    l->dead_use_share = !l->is_fixed && !has_dead_limit;
+    trimmed = l->dead_use_share ? l->dead_excess : 0;
+    l->max_dead_rows = trimmed > 0 ? (uint32_t)(held->dead - trimmed)
+                                   : limit_of(c->dead_max_rows,
+                                         !l->dead_use_share, HELD_DEFAULT_ROWS);
+    l->max_dead_bytes =
+        limit_of(c->dead_max_bytes, !l->dead_use_share, HELD_DEFAULT_BYTES);
 
     /* The default limits also apply if the queue exceeds its share of the disk
      * and the caller does not drop the excess rows.  Without those limits, the
      * queue would keep growing. */
-    uses_defaults = l->is_fixed || (l->excess > 0 && !drops_excess);
-    l->max_rows = limit_of(c->held_max_rows, uses_defaults, DEFAULT_ROWS);
-    l->max_bytes = limit_of(c->held_max_bytes, uses_defaults, DEFAULT_BYTES);
+    uses_defaults = l->is_fixed || (l->excess > trimmed && !drops_excess);
+    l->max_rows = limit_of(c->held_max_rows, uses_defaults, HELD_DEFAULT_ROWS);
+    l->max_bytes =
+        limit_of(c->held_max_bytes, uses_defaults, HELD_DEFAULT_BYTES);
     l->max_per_key =
         limit_of(c->held_max_per_key, uses_defaults, DEFAULT_PER_KEY);
     if (l->is_fixed)

@@ -14,8 +14,13 @@
  *   10,000 rows or 16 MiB.  These are the defaults of held_max_rows and
  *   held_max_bytes.
  *
- * When the queue exceeds its share, refused messages are dropped (retry/pass.c).
- * If dropping is not allowed, those two defaults act as a fixed limit instead.
+ * Dead letters may use the part of the share that the other held rows leave free.
+ * Beyond that, the oldest dead letters are dropped.  They have fixed limits if
+ * there is no share, or if the user has set dead_max_rows or dead_max_bytes.
+ *
+ * When the other held rows alone exceed the share, refused messages are dropped
+ * (retry/pass.c).  If dropping is not allowed, the two defaults act as a fixed
+ * limit instead.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_LIMIT_H
 #define POSTBAG_SRC_SENDER_HELD_LIMIT_H
@@ -26,9 +31,16 @@
  * to fit on any disk.  Its rows are added and removed one per commit, instead of in
  * groups. */
 enum { HELD_FEW = 100 };
+/* The defaults of the fixed limits, both for held rows and for dead letters. */
+enum { HELD_DEFAULT_ROWS = 10000, HELD_DEFAULT_BYTES = 16777216 };
 
 struct held_limit {
     uint32_t max_rows, max_bytes, max_per_key; /* UINT32_MAX means no limit */
+    /* The oldest dead letters beyond these limits must be dropped. */
+    uint32_t max_dead_rows, max_dead_bytes;
+    /* Set if the share of the disk limits the dead letters, and no fixed limit
+     * does. */
+    int dead_use_share;
     /* Set while new bulk messages must wait.  That begins when the held queue
      * reaches 7/8 of a limit, and ends when it is below 6/8 again. */
     int is_reached;
@@ -45,6 +57,8 @@ struct held_limit {
      * It stays 0 until the queue itself grows, so that no row is dropped merely
      * because other files fill the disk. */
     int64_t excess;
+    /* How many of those rows are dead letters. */
+    int64_t dead_excess;
     /* The number of held and dead rows at the last update, to detect growth. */
     int64_t measured_rows;
 };

@@ -529,8 +529,8 @@ int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
 int postbag__held_queue_must_trim(const struct held_queue *h)
 {
     return (h->may_trim || h->trim_saves != h->cursor->saves) &&
-           (h->stats.dead > h->ctx->config->dead_max_rows ||
-               h->stats.dead_bytes > h->ctx->config->dead_max_bytes);
+           (h->stats.dead > h->limit.max_dead_rows ||
+               h->stats.dead_bytes > h->limit.max_dead_bytes);
 }
 
 /* Drops one batch of dead letters, if they exceed the limit `rows` or `bytes`.
@@ -555,32 +555,33 @@ static int trim_to(struct held_queue *h, int64_t rows, uint32_t bytes)
 
 int postbag__held_queue_trim(struct held_queue *h)
 {
-    const struct postbag_config *c = h->ctx->config;
     int dropped = 0;
 
     if (postbag__held_queue_must_trim(h))
-        dropped = trim_to(h, c->dead_max_rows, c->dead_max_bytes);
+        dropped = trim_to(h, h->limit.max_dead_rows, h->limit.max_dead_bytes);
     return dropped < 0 ? dropped : POSTBAG_OK;
 }
 
 /* Drops some rows because the held queue exceeds its share of the disk.  Dead rows
- * go first, then bulk rows, then urgent rows.  Of the rows that are not dead, these
- * are never dropped:
+ * go first, then bulk rows, then urgent rows.  A row that is not dead is never
+ * dropped to make room for dead ones, even if those cannot be dropped yet.  Nor are
+ * these:
  * - delivered messages that were queued again (column `replay`);
  * - rows that the saved cursor has not passed yet;
  * - rows that were sent, and whose result is not stored yet. */
 int postbag__held_queue_shed(struct held_queue *h)
 {
-    int64_t most = lesser(h->limit.excess, SHED_ROWS);
+    int64_t most = lesser(h->limit.excess - h->limit.dead_excess, SHED_ROWS);
     int64_t seqs[SHED_ROWS];
     int count = 0;
     int err;
 
     assert(h->limit.excess > 0);
-    if (h->stats.dead != 0) {
-        int trimmed = trim_to(h, greater(h->stats.dead - most, 0), UINT32_MAX);
+    if (h->limit.dead_excess > 0) {
+        int trimmed =
+            trim_to(h, h->stats.dead - h->limit.dead_excess, UINT32_MAX);
 
-        if (trimmed != 0)
+        if (trimmed != 0 || most == 0)
             return trimmed;
     }
     for (int is_urgent = 0; is_urgent <= 1; is_urgent++) {

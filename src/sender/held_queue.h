@@ -52,7 +52,7 @@ struct held_queue {
     /* Counts how often the state was read from the database.  Other modules compare
      * it with an earlier value to notice that the state may have changed. */
     uint32_t refreshes;
-    /* Set if there may be dead letters to drop because of the dead_max_* limits. */
+    /* Set if there may be dead letters to drop because of their limits. */
     int may_trim;
     /* The value of cursor->saves when dead letters were last dropped.  A dead
      * letter can be dropped only once the saved cursor has passed it, so each
@@ -154,8 +154,7 @@ POSTBAG_CHECK int postbag__held_queue_requeue(
 /* Requeues one dead letter, if it is still dead.  Later held rows of its key wait
  * behind it again.  Nothing may be in flight. */
 POSTBAG_CHECK int postbag__held_queue_revive(struct held_queue *h, int64_t seq);
-/* Drop a batch of the oldest dead letters beyond dead_max_rows or
- * dead_max_bytes. */
+/* Drops a batch of the oldest dead letters beyond their limits (held_limit.h). */
 POSTBAG_CHECK int postbag__held_queue_trim(struct held_queue *h);
 int postbag__held_queue_must_trim(const struct held_queue *h);
 /* Drops some of the rows by which the queue exceeds its share of the disk.  Dead

@@ -22,7 +22,7 @@ set(full_tier attempt_coalesce quarantine_mixed puback
   refused_hang_ups
   small_disk)
 set(prove_tier engine_outages no_statement no_statement_repair
-  no_statement_salvage disk_budget year)
+  no_statement_salvage disk_budget held_limit_dead year)
 # These take a quarter of the unit tests' time under ASan, so only the gate runs
 # them there.
 set(slow_asan detach expiry expiry_first_seen held_queue_bound held_queue_requeue

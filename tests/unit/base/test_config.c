@@ -159,6 +159,9 @@ PLAIN_CASE(test_defaults_are_within_their_ranges)
          * topic that the broker forbids. */
         if (strcmp(o->name, "max_attempts") == 0 && o->number == 0)
             continue;
+        /* A dead_max_* of 0 selects a share of the disk. */
+        if (strstr(o->name, "dead_max_") == o->name && o->number == 0)
+            continue;
         assert_in_range(
             o->kind == U32 ? o->number : strlen(o->text), o->min, o->max);
     }
