@@ -545,6 +545,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_put(struct postbag_admin *a,
  *
  * A held message that waits for a retry also becomes due if you select it by
  * seq or ID.  It keeps its attempts, and a suspect is still sent alone.
+ *
+ * Many dead messages take several transactions, oldest first.  After an error,
+ * the earlier ones stay requeued; call again for the rest.
  * @param id         NULL: select by seq, or all dead messages if seq is 0
  * @param count_out  optional; number requeued
  * @return POSTBAG_OK, ENOTFOUND (unknown destination or message, or neither

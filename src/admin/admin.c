@@ -339,11 +339,11 @@ static int open_second(struct postbag_admin *a, struct db *second)
 }
 
 /*
- * Checkpoints before a put if the WAL has reached an eighth of the free space,
+ * Checkpoints before a write if the WAL has reached an eighth of the free space,
  * or SQLite's default of 1000 frames. The client libraries use the same rule. A
- * failed checkpoint is ignored, because the put may still fit.
+ * failed checkpoint is ignored, because the write may still fit.
  */
-static int bound_wal_for_put(struct postbag_admin *a)
+static int bound_wal_for_write(struct postbag_admin *a)
 {
     enum { STEP_FRAMES = 16, MAX_FRAMES = 1000 };
     struct postbag_database d = {0};
@@ -419,33 +419,58 @@ int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
     err = postbag__writer_open(&w, a->db.handle, a->port, NULL, &a->db.fault);
     if (err != POSTBAG_OK)
         return err;
-    err = bound_wal_for_put(a);
+    err = bound_wal_for_write(a);
     if (err == POSTBAG_OK)
         err = put_through(a, w, m, id_out);
     postbag_writer_close(w);
     return err;
 }
 
+/* Pauses, so that other writers can take the write lock, and bounds the WAL. */
+static int end_batch(struct postbag_admin *a)
+{
+    enum { PAUSE_US = 10 * 1000 };
+    const struct postbag_port *port = a->port;
+    struct postbag_wake *timer;
+
+    if (port->wake_new != NULL &&
+        port->wake_new(port->ctx, &timer) == POSTBAG_OK) {
+        (void)port->wait(port->ctx, timer, port->mono_us(port->ctx) + PAUSE_US);
+        port->wake_free(port->ctx, timer);
+    }
+    return bound_wal_for_write(a);
+}
+
+/* Dead letters can fill most of the disk, and the WAL would have no room to change
+ * them all at once.  So they are requeued in batches. */
 int postbag_admin_requeue(struct postbag_admin *a, const char *dest,
     int64_t seq, const struct postbag_id *id, int64_t *count_out)
 {
+    const char *name = postbag__admin_dest(dest);
+    int takes_all = seq == 0 && id == NULL;
+    int64_t after = 0;
     int64_t count = 0;
+    int more = 1;
     int err = postbag__admin_writable(a);
 
-    if (err == POSTBAG_OK)
+    while (err == POSTBAG_OK && more == 1) {
         err = postbag__begin(&a->db, DB_FULL);
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__schema_find_dest(&a->db, postbag__admin_dest(dest));
-    if (err == POSTBAG_OK)
-        err = postbag__requeue(
-            &a->db, postbag__admin_dest(dest), seq, id, &count);
-    if (err == POSTBAG_OK && count == 0 && (seq != 0 || id != NULL))
-        err = postbag__fail(&a->db.fault, POSTBAG_ENOTFOUND,
-            "there is no such message that is dead or waiting for a retry");
-    err = postbag__db_end(&a->db, err);
-    if (err == POSTBAG_OK && count_out != NULL)
-        *count_out = count;
+        if (err != POSTBAG_OK)
+            return err;
+        more = postbag__schema_find_dest(&a->db, name);
+        if (more == POSTBAG_OK)
+            more = takes_all
+                       ? postbag__requeue_dead(&a->db, name, &after, &count)
+                       : postbag__requeue(&a->db, name, seq, id, &count);
+        if (more == POSTBAG_OK && count == 0 && !takes_all)
+            more = postbag__fail(&a->db.fault, POSTBAG_ENOTFOUND,
+                "there is no such message that is dead or waiting for a retry");
+        err = postbag__db_end(&a->db, more < 0 ? more : POSTBAG_OK);
+        if (err == POSTBAG_OK && count_out != NULL)
+            *count_out = count;
+        if (err == POSTBAG_OK && more == 1)
+            err = end_batch(a);
+    }
     return err;
 }
 

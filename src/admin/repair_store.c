@@ -8,30 +8,63 @@
 #include "outbox/row.h"
 #include "schema/schema.h"
 
+/* One transaction requeues about STEP_BYTES.  ROW_BYTES is the estimated size of a
+ * held row without its payload. */
+enum { STEP_BYTES = 128 * 1024, ROW_BYTES = 256 };
+
+/* SQL condition: the held row has the id ?3, or the seq ?2 if ?3 is NULL.  The range
+ * lets SQLite find a seq without a scan. */
+#define IS_CHOSEN \
+    " (?3 IS NULL OR id = ?3) AND seq BETWEEN iif(?3 IS NULL, ?2, 0)" \
+    " AND iif(?3 IS NULL, ?2, 0x7fffffffffffffff)"
+
 /* ---- requeue ---- */
 
 /* A requeued row keeps its id and seq, and so its place among the held rows of
  * its key.  The relay needs no signal: it notices the commit, and finds the row
- * due. */
+ * due, because its due_boot is NULL.  Only a dead row has its attempts reset. */
+#define REQUEUE \
+    "UPDATE outbox_held SET state = 'retry'," \
+    " attempts = iif(state = 'dead', 0, attempts)," \
+    " deaths = iif(state = 'dead', 0, deaths)," \
+    " due_boot = NULL, due_ms = NULL, dead_ms = NULL"
+#define DEAD_AFTER " WHERE dest = ?1 AND state = 'dead' AND seq > ?2"
+
 int postbag__requeue(struct db *db, const char *dest, int64_t seq,
-    const struct postbag_id *id, int64_t *count_out)
+    const struct postbag_id *id, int64_t *count)
 {
-    /* A NULL due_boot means that the row is due at once.  Only a dead row has
-     * its attempts reset. */
     int err = SQL_RUN(db,
-        "UPDATE outbox_held SET state = 'retry',"
-        " attempts = iif(state = 'dead', 0, attempts),"
-        " deaths = iif(state = 'dead', 0, deaths),"
-        " due_boot = NULL, due_ms = NULL, dead_ms = NULL"
-        " WHERE dest = ?1 AND (?2 = 0 OR seq = ?2) AND (?3 IS NULL OR id = ?3)"
-        " AND (state = 'dead'"
-        "  OR (state = 'retry' AND (?2 <> 0 OR ?3 IS NOT NULL)))",
-        SQL_TEXT(dest), SQL_INT(id == NULL ? seq : 0),
+        REQUEUE " WHERE dest = ?1 AND state IN ('dead', 'retry') AND" IS_CHOSEN,
+        SQL_TEXT(dest), SQL_INT(seq),
         SQL_BLOB_IF(id != NULL, id->b, sizeof(id->b)));
 
     if (err == POSTBAG_OK)
-        *count_out = postbag__changes(db);
+        *count += postbag__changes(db);
     return err;
+}
+
+int postbag__requeue_dead(
+    struct db *db, const char *dest, int64_t *after, int64_t *count)
+{
+    int64_t start = *after;
+    struct stmt s;
+    int more = SQL_SELECT(db, &s,
+        "SELECT seq, length(payload) FROM outbox_held" DEAD_AFTER
+        " ORDER BY seq",
+        SQL_TEXT(dest), SQL_INT(start));
+
+    for (int64_t n = 0; more == 1 && n < STEP_BYTES; more = postbag__row(&s)) {
+        *after = postbag__col_i64(&s, 0);
+        n += postbag__col_i64(&s, 1) + ROW_BYTES;
+    }
+    postbag__finish(&s);
+    int err = more < 0 ? more
+                       : SQL_RUN(db, REQUEUE DEAD_AFTER " AND seq <= ?3",
+                             SQL_TEXT(dest), SQL_INT(start), SQL_INT(*after));
+    if (err != POSTBAG_OK)
+        return err;
+    *count += postbag__changes(db);
+    return more;
 }
 
 /* ---- discard ---- */
@@ -47,8 +80,7 @@ static int find_discardable(
     int found = SQL_FIND(db,
         "SELECT h.seq, h.seq <= c.acked FROM outbox_held h"
         " JOIN outbox_cursor c ON c.dest = h.dest AND c.lane = h.priority"
-        " WHERE h.dest = ?1 AND (?3 IS NOT NULL OR h.seq = ?2)"
-        " AND (?3 IS NULL OR h.id = ?3)",
+        " WHERE h.dest = ?1 AND" IS_CHOSEN,
         SQL_TEXT(dest), SQL_INT(*seq),
         SQL_BLOB_IF(id != NULL, id->b, sizeof(id->b)), SQL_TO(seq),
         SQL_TO(&is_passed));

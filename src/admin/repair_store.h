@@ -10,10 +10,14 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
-/* Requeues a row that is dead or waits for a retry, so that it is due now.  If
- * `seq` is 0 and `id` is NULL, it requeues all dead rows. */
+/* Requeues a row that is dead or waits for a retry, so that it is due now.  Adds
+ * the number of requeued rows to *count. */
 POSTBAG_CHECK int postbag__requeue(struct db *db, const char *dest, int64_t seq,
-    const struct postbag_id *id, int64_t *count_out);
+    const struct postbag_id *id, int64_t *count);
+/* Requeues a batch of the dead rows after the seq *after, and advances *after and
+ * *count.  Returns 1 if more may follow, 0 if not, or an error. */
+POSTBAG_CHECK int postbag__requeue_dead(
+    struct db *db, const char *dest, int64_t *after, int64_t *count);
 /*
  * Drops a held row. Returns ENOTFOUND if it is not held, and EAGAIN if the
  * saved cursor has not passed it yet.
