@@ -654,6 +654,64 @@ class WrongAcl040(WrongAcl):
         return relay
 
 
+class ManyDeadLetters(Case):
+    """The broker's size limit kills large messages, and its ACL refuses the
+    topic gw/no."""
+
+    def put_many(self, count, topic="gw/t", size=60):
+        numbers = range(self.puts + 1, self.puts + 1 + count)
+        self.db.run(
+            "INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS"
+            " (VALUES (?1) UNION ALL SELECT i + 1 FROM n WHERE i + 1 < ?2)"
+            " SELECT ?3, printf('%-*d', ?4, i) FROM n",
+            numbers.start, numbers.stop, topic, size)
+        self.puts += count
+
+    def run_until(self, build, uri, **wanted):
+        """Runs a relay until these totals of outbox_cursor are reached."""
+        def counts():
+            return {key: self.db.value(f"SELECT sum({key}) FROM outbox_cursor")
+                    for key in wanted}
+        relay = self.start(build, uri)
+        rig.wait_long(lambda: counts() == wanted, str(wanted), counts,
+                      interval=.1)
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.verify_with_both()
+
+    def upgrade(self):
+        """Leaves 20 refused messages, and 12,000 dead ones."""
+        self.begin()
+        acl = Path(self.folder, "acl")
+        acl.write_text("topic write gw/t\n", "utf-8")
+        strict = self.broker(name="strict", lines=[
+            f"acl_file {acl}", "message_size_limit 50"]).uri()
+        self.put_many(100)
+        self.put_many(20, "gw/no", 1)
+        self.run_until(self.old, strict, dead_rows=100, held_rows=20)
+        self.put_many(11900)
+        self.run_until(rig.COMMAND, strict, settled_rows=12020,
+                       dead_rows=12000, held_rows=20)
+
+    def test_old_relay_applies_its_limit_to_dead_letters_when_it_starts(self):
+        self.upgrade()
+        cloud = self.subscriber(self.mosquitto)
+        # The release needs no broker to drop the oldest dead letters.
+        self.options = {"dead_max_rows": 11900}
+        self.run_until(self.old, rig.nowhere(), dead_rows=11900)
+        self.options = {}
+        self.run_until(self.old, rig.nowhere(), dead_rows=10000)
+        self.assertEqual(
+            self.db.rows("SELECT reason, lo, hi FROM outbox_lost ORDER BY lo"),
+            [("dead_overflow", 1, 100), ("dead_overflow", 121, 2020)])
+
+        self.ok_with(self.old, "dead requeue", "--all")
+        self.options = {"retry_cap_ms": 1000}
+        self.run_until(self.old, None, delivered=10020, dropped=2000)
+        expected = {*range(101, 121), *range(2021, 12021)}
+        rig.wait_for(lambda: set(map(int, cloud.payloads())) == expected,
+                     "all others arrive", interval=.1)
+
+
 class TablesOnDemand(Case):
     options = {"detach_after_s": 3600}
 
