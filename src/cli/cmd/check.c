@@ -113,18 +113,22 @@ static void check_messages(struct check *c, const struct report *r)
     int64_t age_ms = is_all_delivered ? 0 : r->due_age_ms;
     int64_t unconfirmed_ms = problem_unconfirmed_ms(r);
     const char *last = report_refusal(r);
+    const struct refused_topics *t = &r->refused;
 
     GRADE(c, age, age_ms / 1000, "the oldest message has waited for %s",
         AS_SPAN(age_ms));
     GRADE(c, dead, s->dead, "dead messages: %jd", s->dead);
     if (s->paused)
         GRADE(c, paused, 1, "paused");
-    if (s->held_refused != 0)
-        GRADE(c, refused, 1, "refused messages that wait for a retry: %jd%s%s",
-            s->held_refused, last == NULL ? "" : ", the last on ",
-            last == NULL ? "" : last);
-    else if (report_has_refused(r) && last != NULL)
-        GRADE(c, refused, 1, "refused messages wait, the last on %s", last);
+    if (t->count > 0)
+        GRADE(c, refused, 1,
+            "refused messages that wait for a retry: %s%jd, %s %.128s: %s",
+            t->is_partial ? "at least " : "", t->waiting,
+            t->count > 1 ? "most on" : "on", t->largest->name,
+            t->largest->reason);
+    else if (report_has_refused(r))
+        GRADE(c, refused, 1, "refused messages wait%s%s",
+            last == NULL ? "" : ", the last on ", last == NULL ? "" : last);
     GRADE(c, unconfirmed, unconfirmed_ms / 1000,
         "unconfirmed messages: %jd, the oldest has waited for %s",
         s->unconfirmed, AS_SPAN(unconfirmed_ms));

@@ -174,6 +174,22 @@ static void backlog_plain(const struct report *r)
             AS_SPAN(when_boot_ms() - r->live.unanswered_ms));
 }
 
+static void refused_plain(const struct report *r)
+{
+    const struct refused_topics *t = &r->refused;
+    const char *least = t->is_partial ? "at least " : "";
+    int64_t probe_ms = greater(r->live.probe_ms - when_boot_ms(), 0);
+
+    for (int i = 0; i < lesser(t->count, REFUSED_NAMED); i++)
+        line(i == 0 ? "REFUSED" : "", "%s%jd waiting on %s: %s", least,
+            t->largest[i].waiting, t->largest[i].name, t->largest[i].reason);
+    if (t->count > REFUSED_NAMED)
+        line("", "%s%jd waiting on %s%d topics in all", least, t->waiting,
+            least, t->count);
+    if (report_link_is_known(r) && r->live.probe_ms > 0)
+        line("probe", "next in %s", AS_SPAN(probe_ms));
+}
+
 /* Print the numbers of held and dead messages, and their likely cause. */
 static void held_plain(const struct report *r)
 {
@@ -195,8 +211,12 @@ static void held_plain(const struct report *r)
     out_line(text.to, " (%s)", AS_BYTES(s->dead_bytes));
     if (report_link_is_known(r) && r->live.wrong_name[0] != '\0')
         line("NAME", "%s", r->live.wrong_name);
+    refused_plain(r);
+    /* The last refusal may be on a topic that has been discarded since.  So it is
+     * only a note, unless refused messages wait and no held row names a topic. */
     if (refusal != NULL && (has_refused_or_dead || is_recent))
-        line(has_refused_or_dead ? "REFUSED" : "note",
+        line(
+            report_has_refused(r) && r->refused.count == 0 ? "REFUSED" : "note",
             "last refusal %s ago, on %s", AS_SPAN(refusal_age_ms), refusal);
 }
 
@@ -490,6 +510,8 @@ static void relay_json(struct json *j, const struct report *r)
         j, "stalled", is_known && l->stalled[0] != '\0' ? l->stalled : NULL);
     json_text(j, "waiting_for", report_waiting_for(r));
     json_text(j, "last_refusal", report_refusal(r));
+    json_maybe(j, "next_probe_in_ms", greater(l->probe_ms - when_boot_ms(), 0),
+        is_known && l->probe_ms > 0);
     json_time(j, "last_puback", l->last_puback_ms);
     json_text(j, "inbound", is_known ? l->inbound : NULL);
     json_text(j, "inbound_error",
@@ -501,6 +523,22 @@ static void relay_json(struct json *j, const struct report *r)
     json_maybe(j, "inbound_nacks", l->stats.nacks, is_known);
     for (const struct problem *p = problems; p->name != NULL; p++)
         json_maybe(j, p->name, problem_count(p, r), problem_is_known(p, r));
+}
+
+static void refused_json(struct json *j, const struct refused_topics *t)
+{
+    json_number(j, "refused_waiting", t->waiting);
+    json_number(j, "refused_topic_count", t->count);
+    json_number(j, "refused_at_least", t->is_partial);
+    json_open(j, "refused_topics", '[');
+    for (int i = 0; i < lesser(t->count, REFUSED_NAMED); i++) {
+        json_open(j, NULL, '{');
+        json_text(j, "topic", t->largest[i].name);
+        json_number(j, "waiting", t->largest[i].waiting);
+        json_text(j, "reason", t->largest[i].reason);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
 }
 
 static void dest_json(struct json *j, const struct report *r)
@@ -545,6 +583,7 @@ static void dest_json(struct json *j, const struct report *r)
     json_maybe(
         j, "unconfirmed_age_ms", s->unconfirmed_age_ms, s->unconfirmed != 0);
     json_maybe(j, "put_per_1000s", s->put_rate_milli, s->put_rate_milli >= 0);
+    refused_json(j, &r->refused);
     j->is_unknown = 0;
     json_maybe(j, "drain_per_1000s", drain, drain >= 0);
     json_maybe(j, "empty_in_ms", empty, r->has_status && empty >= 0);

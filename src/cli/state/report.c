@@ -653,6 +653,13 @@ static int take_once(struct survey *s, const struct args *args)
         (void)add_dest(s, args->dest == NULL ? "main" : args->dest);
     for (int i = 0; i < s->count && code == CLI_OK; i++)
         code = survey_note(s, read_report(s, &s->dests[i]));
+    /* `top` takes a survey again and again, and does not show refused topics. */
+    int is_top = args->command != NULL && strcmp(args->command, "top") == 0;
+    for (struct report *r = s->dests; r < s->dests + s->count && code == CLI_OK;
+         r++)
+        if (report_has_refused(r) && !is_top)
+            code = survey_note(s, refused_topics_read(&r->refused, s->admin,
+                                      r->dest, &r->status));
     return code;
 }
 

@@ -8,6 +8,7 @@
 #include "common/out.h"
 #include "query/finding_rules.h"
 #include "state/live.h"
+#include "state/topic_counts.h"
 
 enum { REPORT_LANES = 4 };
 
@@ -45,6 +46,7 @@ struct report {
     struct postbag_stats losses;
     struct live live;
     struct reserved reserved;
+    struct refused_topics refused; /* not read by report_take, or for `top` */
     /* The topic and the reason, if the local broker refused a forwarded message.
      * Otherwise "". */
     char local_refusal[200];

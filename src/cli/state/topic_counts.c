@@ -2,8 +2,11 @@
 /* See topic_counts.h. */
 #include "state/topic_counts.h"
 
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/lesser.h"
 #include "base/mem.h"
 #include "outbox/held_state.h"
 
@@ -47,14 +50,18 @@ static int add_row(void *ctx, const struct postbag_row *row)
                          held_error_is_suspect(row->error));
     struct topic_count *topic;
 
-    if (!topic_is_within(row->topic, t->parent))
+    if (t->parent != NULL && !topic_is_within(row->topic, t->parent))
         return 0;
     t->waiting += !is_dead;
     topic = find(t, row->topic, is_dead || is_refused);
-    if (topic != NULL) {
-        ++*(is_dead ? &topic->dead : &topic->waiting);
-        topic->is_refused |= is_refused;
-    }
+    if (topic == NULL)
+        return 0;
+    ++*(is_dead ? &topic->dead : &topic->waiting);
+    if (is_refused && !topic->is_refused)
+        (void)snprintf(topic->reason, sizeof(topic->reason), "%s",
+            row->error +
+                (held_error_is_refusal(row->error) ? strlen(HELD_REFUSED) : 0));
+    topic->is_refused |= is_refused;
     return 0;
 }
 
@@ -84,4 +91,51 @@ void topic_counts_free(struct topic_counts *t)
 {
     while (t->count > 0)
         postbag__free(t->topics[--t->count].name);
+}
+
+static int compare_waiting(const void *a, const void *b)
+{
+    int64_t x = ((const struct topic_count *)a)->waiting;
+    int64_t y = ((const struct topic_count *)b)->waiting;
+
+    return (x < y) - (x > y);
+}
+
+int refused_topics_read(struct refused_topics *out, struct postbag_admin *a,
+    const char *dest, const struct postbag_status *s)
+{
+    enum { SCAN_ROWS = 20000, SCAN_BYTES = 4 << 20 };
+    int64_t row_bytes =
+        (s->pending_bytes + s->held_bytes) / greater(s->pending + s->held, 1);
+    int64_t most = lesser(SCAN_ROWS, SCAN_BYTES / greater(row_bytes, 1) + 1);
+    /* Of a long log, read only the newest rows.  A limit on the rows found would
+     * not bound the rows of other lanes and destinations that are skipped. */
+    int64_t after = s->pending > most ? s->put - most : 0;
+    /* The state "retry" comes first, because its rows name the refused topics. */
+    const struct postbag_row_filter filters[] = {
+        {sizeof(*filters), dest, POSTBAG_ROW_RETRY, .limit = most},
+        {sizeof(*filters), dest, POSTBAG_ROW_BEHIND, .limit = most},
+        {sizeof(*filters), dest, POSTBAG_ROW_SENDING, .after_seq = after},
+        {sizeof(*filters), dest, POSTBAG_ROW_PENDING, .after_seq = after}};
+    struct topic_counts t = {0};
+    int err = POSTBAG_OK;
+
+    for (size_t i = 0; i < sizeof(filters) / sizeof(*filters) && err == 0; i++)
+        if (filters[i].state != POSTBAG_ROW_BEHIND || s->held_behind > 0)
+            err = postbag_admin_list(a, &filters[i], add_row, &t);
+    qsort(t.topics, (size_t)t.count, sizeof(*t.topics), compare_waiting);
+    for (int i = 0; i < t.count; i++)
+        out->waiting += t.topics[i].waiting;
+    for (int i = 0; i < lesser(t.count, REFUSED_NAMED); i++) {
+        struct refused_topic *to = &out->largest[i];
+
+        (void)snprintf(to->name, sizeof(to->name), "%s", t.topics[i].name);
+        memcpy(to->reason, t.topics[i].reason, sizeof(to->reason));
+        to->waiting = t.topics[i].waiting;
+    }
+    out->waiting = greater(out->waiting, s->held_refused);
+    out->count = t.count;
+    out->is_partial = t.has_more || greater(s->pending, s->held) > most;
+    topic_counts_free(&t);
+    return err;
 }

@@ -1,19 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /* Counts the dead and waiting messages of each topic that --topic selects, for
- * `dead requeue` and `dead discard`. */
+ * `dead requeue` and `dead discard`.  Also counts the messages that wait for
+ * refused topics, for `status` and `check`. */
 #ifndef POSTBAG_CLI_TOPIC_COUNTS_H
 #define POSTBAG_CLI_TOPIC_COUNTS_H
 
 #include "common/cli.h"
 
-enum { TOPIC_COUNTS_MAX = 100 };
+enum { TOPIC_COUNTS_MAX = 100, TOPIC_REASON_BYTES = 100 };
 
 struct topic_counts {
-    const char *parent;
+    const char *parent; /* NULL selects all topics */
     struct topic_count {
         char *name;
         int64_t dead, waiting;
         int is_refused;
+        char reason[TOPIC_REASON_BYTES]; /* of its oldest refused message */
     } topics[TOPIC_COUNTS_MAX]; /* topics with a dead or refused message */
     int count;
     /* Set if `topics` was too small for all topics with a dead or refused
@@ -32,5 +34,25 @@ int topic_is_within(const char *topic, const char *parent);
 int topic_counts_read(
     struct topic_counts *out, struct postbag_admin *a, const struct args *args);
 void topic_counts_free(struct topic_counts *t);
+
+enum { REFUSED_NAMED = 3 };
+
+/* The held and pending messages of the topics that the broker refuses. */
+struct refused_topics {
+    int64_t waiting;
+    int count;      /* the number of topics */
+    int is_partial; /* not everything was counted, so each number is a minimum */
+    /* The topics with the most messages, largest first.  Long texts are cut. */
+    struct refused_topic {
+        char name[256], reason[TOPIC_REASON_BYTES];
+        int64_t waiting;
+    } largest[REFUSED_NAMED];
+};
+
+/* Fill `out`, which must be zeroed, for the destination `dest` with the status `s`.
+ * Of a large backlog, only a part is read.  Returns POSTBAG_OK or a library
+ * error. */
+int refused_topics_read(struct refused_topics *out, struct postbag_admin *a,
+    const char *dest, const struct postbag_status *s);
 
 #endif

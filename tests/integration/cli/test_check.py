@@ -20,7 +20,7 @@ class Refusal(RelayCase):
         relay = self.relay(self.strict_broker().port,
                            more="[postbag]\nack_delay_ms = 1m\n")
         where = (self.db, "--run-dir", self.run_dir)
-        wait_for(lambda: "the last on denied: not authorized"
+        wait_for(lambda: " on denied: not authorized"
                  in self.run_cli("check", *where).out, "check warns", 10)
         self.rewrite_state(relay, rate_delivered_milli=10**9)
         status = self.status()
