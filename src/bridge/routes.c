@@ -54,10 +54,24 @@ static int passes(const struct route *r, const struct rule *rule,
     return 1;
 }
 
+/* Returns 1 if no earlier rule has the filter of `rule`.  The search begins at the
+ * route `r`, which is the rule's route or an earlier one. */
+static int is_first(
+    const struct route *r, const struct rule *rule, enum side from)
+{
+    for (;; r = r->next)
+        for (size_t i = 0; i < r->options.rules.count; i++) {
+            const struct rule *other = &r->options.rules.list[i];
+
+            if (other->is_source[from] &&
+                strcmp(other->filter[from], rule->filter[from]) == 0)
+                return other == rule;
+        }
+}
+
 unsigned routes_count(const struct routes *all, const struct route *r,
     enum side from, enum rule_test test, const char *text)
 {
-    const char *last = "";
     unsigned count = 0;
 
     for (const struct route *one = all->first; one != NULL; one = one->next) {
@@ -65,11 +79,10 @@ unsigned routes_count(const struct routes *all, const struct route *r,
              (r == NULL || one == r) && i < one->options.rules.count; i++) {
             const struct rule *rule = &one->options.rules.list[i];
 
-            if (!rule->is_source[from] || !passes(one, rule, from, test, text))
-                continue;
-            count +=
-                test != RULE_MATCHES || strcmp(last, rule->filter[from]) != 0;
-            last = rule->filter[from];
+            count += rule->is_source[from] &&
+                     passes(one, rule, from, test, text) &&
+                     (test != RULE_MATCHES ||
+                         is_first(r != NULL ? r : all->first, rule, from));
         }
     }
     return count;

@@ -63,8 +63,8 @@ int routes_take(const struct routes *all, const struct route *r, enum side from,
 enum rule_test {
     RULE_ANY,
     RULE_DROPS, /* the rule has QoS 0, and drop_qos0 is set */
-    /* The rule's filter matches the topic `text`.  If consecutive matching rules
-     * have the same filter, only the first is counted. */
+    /* The rule's filter matches the topic `text`.  Rules with the same filter
+     * share a subscription, and count as one. */
     RULE_MATCHES,
     RULE_EQUALS, /* the rule's filter is `text` */
     /* The rule's filter overlaps the filter `text`, and the rule stores its
