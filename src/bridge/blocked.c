@@ -68,8 +68,16 @@ enum blocked_action blocked_action(const struct blocked *b, uint64_t topic,
     if ((t->needs_probe && b->is_probing) ||
         (now_ms < t->second_until_ms && arrival > t->tried))
         return BLOCKED_SEND_ALONE;
-    return is_inbox_full && b->accepts > t->accepts ? BLOCKED_DISPLACE
-                                                    : BLOCKED_WAIT;
+    return is_inbox_full && b->accepts > t->accepts && !t->may_be_outage
+               ? BLOCKED_DISPLACE
+               : BLOCKED_WAIT;
+}
+
+int blocked_has(const struct blocked *b, uint64_t topic)
+{
+    const struct blocked_topic *t = find(b, topic);
+
+    return t != NULL && t->is_blocked;
 }
 
 int blocked_is_overtaken(
@@ -87,8 +95,8 @@ int blocked_is_oldest(const struct blocked *b, uint64_t topic, int64_t arrival)
     return t != NULL && arrival == t->oldest;
 }
 
-int blocked_note_refused(
-    struct blocked *b, uint64_t topic, int64_t arrival, int64_t now_ms)
+int blocked_note_refused(struct blocked *b, uint64_t topic, int64_t arrival,
+    int64_t now_ms, int is_silent)
 {
     struct blocked_topic *t = find(b, topic);
 
@@ -97,6 +105,7 @@ int blocked_note_refused(
     if (!t->is_blocked)
         t->accepts = b->accepts;
     t->is_blocked = 1;
+    t->may_be_outage = is_silent && t->accepts == b->accepts;
     t->oldest = lesser(t->oldest, arrival);
     t->tried = greater(t->tried, arrival);
     t->second_until_ms = t->needs_probe ? now_ms + SECOND_PROBE_MS : 0;
@@ -128,6 +137,13 @@ void blocked_begin_probes(struct blocked *b)
         b->topics[i].needs_probe = b->topics[i].is_blocked;
     b->is_probing = 1;
     b->rounds++;
+}
+
+void blocked_cancel_probes(struct blocked *b)
+{
+    for (size_t i = 0; i < b->count; i++)
+        b->topics[i].needs_probe = 0;
+    b->is_probing = 0;
 }
 
 void blocked_end_scan(struct blocked *b)

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tracks the *blocked* topics: those that a local broker has refused as not
- * authorized.  The inbox rows of a blocked topic wait unsent.  The caller scans the
- * inbox in order, and asks this module what to do with each row.
+ * Tracks the *blocked* topics: those that a local broker forbids, with a reason
+ * code or by closing the connection.  The inbox rows of a blocked topic wait unsent.
+ * The caller scans the inbox in order, and asks this module what to do with each
+ * row.
  *
  * In each round of probes, the oldest row of each blocked topic is sent.  If the
  * broker refuses that row, a later row follows at once as a second probe.  The
@@ -38,6 +39,9 @@ struct blocked_topic {
      * if the counter has risen may this topic's rows be made dead to free space in
      * a full inbox. */
     uint64_t accepts;
+    /* The last refusal was only a lost connection, and the counter had not risen by
+     * then.  An outage looks the same, so no row may be made dead to free space. */
+    int may_be_outage;
 };
 
 /* The list of topics that the local broker refuses.  Initialize it with zeros. */
@@ -65,6 +69,7 @@ enum blocked_action {
  * name. */
 enum blocked_action blocked_action(const struct blocked *b, uint64_t topic,
     int64_t arrival, int64_t now_ms, int is_inbox_full);
+int blocked_has(const struct blocked *b, uint64_t topic);
 /* Returns 1 if this row's topic was unblocked by a row that arrived later.  The
  * broker then accepts the topic, so a refusal concerns only this row. */
 int blocked_is_overtaken(
@@ -72,10 +77,10 @@ int blocked_is_overtaken(
 /* Returns 1 if this is the oldest refused row of its topic. */
 int blocked_is_oldest(const struct blocked *b, uint64_t topic, int64_t arrival);
 
-/* Records that the broker refused this row as not authorized, and blocks its
- * topic.  Returns OK or ENOMEM. */
-int blocked_note_refused(
-    struct blocked *b, uint64_t topic, int64_t arrival, int64_t now_ms);
+/* Records that the broker refused this row, and blocks its topic.  is_silent says
+ * that the broker only closed the connection.  Returns OK or ENOMEM. */
+int blocked_note_refused(struct blocked *b, uint64_t topic, int64_t arrival,
+    int64_t now_ms, int is_silent);
 /* Records that the broker accepted this row.  If its topic was blocked, this
  * unblocks it and returns the arrival number of its oldest refused row.  Otherwise
  * returns 0. */
@@ -85,6 +90,9 @@ int64_t blocked_note_accepted(
 /* Begins a round in which each blocked topic gets a probe, or continues an
  * interrupted round.  The caller must then scan the inbox from its start. */
 void blocked_begin_probes(struct blocked *b);
+/* Ends the current round, so that the next one probes the oldest row of every
+ * topic. */
+void blocked_cancel_probes(struct blocked *b);
 /* Call this when the scan of the inbox has passed the last row.  It ends the round
  * of probes, and forgets the topics that are unblocked or have no rows left. */
 void blocked_end_scan(struct blocked *b);

@@ -270,6 +270,12 @@ int bridge_start_section(struct bridge *b, const char *section,
     return POSTBAG_OK;
 }
 
+void bridge_probe_now(struct bridge *b)
+{
+    for (size_t i = 0; i < SLOTS; i++)
+        site_probe_now(b->sections[i].site);
+}
+
 /* ---- stopping or restarting the engine ---- */
 
 void bridge_expect_restart(struct bridge *b)

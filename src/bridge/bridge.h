@@ -51,6 +51,9 @@ void bridge_default_client_id(
  * transport, and destroys it if the section is already running. */
 int bridge_start_section(struct bridge *b, const char *section,
     struct postbag_transport *t, const char *client_id);
+/* Makes each section whose local broker refuses a topic log in again, and probe
+ * that topic at once. */
+void bridge_probe_now(struct bridge *b);
 /* On a platform without threads, does the work of the bridge's threads.  Returns
  * when to call again, in microseconds since boot. */
 int64_t bridge_step(struct bridge *b);

@@ -20,10 +20,12 @@ enum {
     POLL_MS = 2000,
     BUFFER_FULL_MS = 10,
     STORAGE_RETRY_MS = 500,
-    /* A broker may refuse a message by closing the connection.  So a message is
-     * charged one failed attempt if it was the oldest in flight at this many
-     * consecutive disconnects. */
+    /* A broker may refuse a message by closing the connection.  So a message
+     * counts as refused if it was alone in flight at this many disconnects. */
     BREAKS_MAX = 3,
+    /* If such a message is no larger than this, the likely cause is its topic, not
+     * its size. */
+    SMALL_BYTES = 8 * 1024,
     /* If the broker disconnects within this time after a PUBACK that refused a
      * message, that refusal is taken as the cause. */
     HANG_UP_MS = 2000,
@@ -35,12 +37,9 @@ enum {
 /* Values of a slot's `result`, in addition to the transport's error codes. */
 enum { IN_FLIGHT = 1, EXPIRED, BREAKS_LINK, DISPLACED };
 
-enum {
-    UNSPECIFIED_ERROR = 0x80,
-    IMPLEMENTATION_ERROR = 0x83,
-    NOT_AUTHORIZED = 0x87,
-    QUOTA = 0x97
-};
+enum { UNSPECIFIED_ERROR = 0x80, IMPLEMENTATION_ERROR = 0x83, QUOTA = 0x97 };
+
+#define CLOSES "it closes the connection"
 
 static struct delivery_slot *slot_at(struct delivery *d, size_t n)
 {
@@ -65,9 +64,17 @@ static size_t count_settled(struct delivery *d)
     return n;
 }
 
-static int is_not_authorized(const struct delivery_slot *slot)
+/* Returns 1 if the row's failure is put down to its topic. */
+static int is_forbidden(
+    const struct delivery *d, const struct delivery_slot *slot)
 {
-    return slot->result == POSTBAG_EREFUSED && slot->reason == NOT_AUTHORIZED;
+    if (blocked_is_overtaken(&d->blocked, slot->topic, slot->arrival))
+        return 0;
+    if (slot->result == BREAKS_LINK)
+        return !d->ctx->store.options.is_max_attempts_set &&
+               (slot->bytes <= SMALL_BYTES ||
+                   blocked_has(&d->blocked, slot->topic));
+    return slot->result == POSTBAG_EREFUSED && postbag__is_denial(slot->reason);
 }
 
 /* Moves the scan of the inbox back, so that it reaches the row `arrival` again.
@@ -130,7 +137,7 @@ static int describe(const struct delivery_slot *slot, char *out, size_t size)
         : slot->result == DISPLACED
             ? "the local broker refuses its topic, and the inbox is full"
         : slot->result == BREAKS_LINK
-            ? "the local broker closes the connection after it"
+            ? BRIDGE_REFUSED CLOSES
             : "the local broker takes no such message: it is too "
               "large, or retained";
 
@@ -199,20 +206,22 @@ static int store_refusal(struct delivery *d, const struct delivery_slot *slot)
     return store_end(s, err);
 }
 
-static void log_refusal(struct delivery *d, int64_t arrival)
+static void log_refusal(struct delivery *d, const struct delivery_slot *slot)
 {
     char topic[128];
     struct stmt row;
     int found = SQL_SELECT(&d->ctx->store.db, &row,
-        "SELECT topic FROM inbox WHERE arrival = ?1", SQL_INT(arrival));
+        "SELECT topic FROM inbox WHERE arrival = ?1", SQL_INT(slot->arrival));
 
     postbag__printable(
         topic, sizeof(topic), found == 1 ? postbag__col_string(&row, 0) : "?");
     postbag__finish(&row);
     host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->log_name,
-        "the local broker refused incoming message %lld on %s: not authorized; "
+        "the local broker refused incoming message %lld on %s: %s; "
         "the messages of its topic wait; check that broker's ACL",
-        (long long)arrival, topic);
+        (long long)slot->arrival, topic,
+        slot->result == BREAKS_LINK ? CLOSES
+                                    : postbag_reason_text(slot->reason, 0));
 }
 
 static int block_topic(struct delivery *d, const struct delivery_slot *slot)
@@ -221,10 +230,10 @@ static int block_topic(struct delivery *d, const struct delivery_slot *slot)
     struct store *s = &d->ctx->store;
 
     if (blocked_note_refused(&d->blocked, slot->topic, slot->arrival,
-            host_ms(host)) != POSTBAG_OK)
+            host_ms(host), slot->result == BREAKS_LINK) != POSTBAG_OK)
         return store_no_memory(s);
     if (throttle_allows(host, &d->refusals, ""))
-        log_refusal(d, slot->arrival);
+        log_refusal(d, slot);
     if (s->options.is_max_attempts_set)
         return count_attempt(d, slot, 1);
     /* Store the refusal in the topic's oldest row.  Ignore a failure of this
@@ -243,8 +252,7 @@ static int record_failure(struct delivery *d, const struct delivery_slot *slot)
         d->hang_up_until_ms = host_ms(&d->ctx->host) + HANG_UP_MS;
     if (slot->result == POSTBAG_ELINK)
         rewind_to(d, slot->arrival);
-    else if (is_not_authorized(slot) &&
-             !blocked_is_overtaken(&d->blocked, slot->topic, slot->arrival))
+    else if (is_forbidden(d, slot))
         err = block_topic(d, slot);
     else
         err = count_attempt(d, slot, 0);
@@ -381,19 +389,20 @@ static int64_t send_next(struct delivery *d)
     return wait_ms;
 }
 
-static int64_t backoff_ms(struct delivery *d, int is_longest)
+/* Returns the pause between two rounds of probes.  If a probe costs a connection,
+ * the pause has no jitter, starts at 16 times retry_base_ms and grows eightfold. */
+static int64_t backoff_ms(struct delivery *d, int has_hung_up)
 {
     const struct postbag_port *port = d->ctx->host.port;
-    uint32_t bits = UINT32_MAX;
+    uint32_t bits = UINT32_MAX, rounds = d->blocked.rounds;
 
     store_lock(&d->ctx->store);
     const struct postbag_put_off o = d->ctx->store.options.retries;
     store_unlock(&d->ctx->store);
-    if (is_longest)
-        return o.retry_cap_ms;
-    (void)port->random(port->ctx, &bits, sizeof(bits));
-    return postbag__backoff_ms(
-        d->blocked.rounds + 1, o.retry_base_ms, o.retry_cap_ms, bits);
+    if (!has_hung_up)
+        (void)port->random(port->ctx, &bits, sizeof(bits));
+    return postbag__backoff_ms(has_hung_up ? 3 * rounds + 5 : rounds + 1,
+        o.retry_base_ms, o.retry_cap_ms, bits);
 }
 
 /*
@@ -408,10 +417,12 @@ static void step_blocked(struct delivery *d)
     int64_t now_ms = host_ms(&d->ctx->host);
     int is_inbox_full = d->ctx->remote.is_store_full;
 
-    if (d->blocked.count == 0)
+    if (d->blocked.count == 0) {
         d->probe_ms = 0;
-    else if (is_inbox_full && !d->is_inbox_full)
+        d->round_ms = now_ms;
+    } else if (is_inbox_full && !d->is_inbox_full) {
         rewind_to(d, 1);
+    }
     d->is_inbox_full = is_inbox_full;
     d->route->local.has_blocked_topics = d->blocked.count > 0;
     if (d->blocked.count == 0 || d->blocked.is_probing)
@@ -424,6 +435,7 @@ static void step_blocked(struct delivery *d)
     if (d->count > 0)
         return;
     d->probe_ms = 0;
+    d->round_ms = now_ms;
     blocked_begin_probes(&d->blocked);
 }
 
@@ -476,29 +488,19 @@ void delivery_connected(struct delivery *d, struct postbag_transport *t,
     d->next_check_ms = d->hang_up_until_ms = 0;
 }
 
-static void note_break(struct delivery *d)
-{
-    for (size_t n = 0; n < d->count; n++) {
-        struct delivery_slot *slot = slot_at(d, n);
-
-        if (slot->result != POSTBAG_ELINK)
-            continue;
-        d->breaks = slot->arrival == d->suspect ? d->breaks + 1 : 1;
-        d->suspect = slot->arrival;
-        if (d->breaks >= BREAKS_MAX)
-            slot->result = BREAKS_LINK;
-        return;
-    }
-}
-
 /* Returns 1 if the broker disconnected because it refused a message.
  *
- * A DISCONNECT does not say which message was refused.  If just one row was
- * unanswered, that row is blamed.  If several were, they are resent one at a time
- * to find the refused one. */
+ * A disconnect does not say which message was refused, so the unanswered rows are
+ * resent one at a time.  Only a row that was alone in flight is blamed:
+ * - at once, if it is a probe;
+ * - when it has been resent, if the broker gave a reason.  The first DISCONNECT may
+ *   only mean that the login has expired;
+ * - after BREAKS_MAX disconnects otherwise. */
 static int note_hang_up(struct delivery *d, int reason)
 {
     int has_puback = host_ms(&d->ctx->host) < d->hang_up_until_ms;
+    int has_reason =
+        postbag__is_denial(reason) || postbag__verdict(reason) == VERDICT_DEAD;
     struct delivery_slot *last = NULL;
     size_t unanswered = 0;
 
@@ -511,34 +513,40 @@ static int note_hang_up(struct delivery *d, int reason)
             unanswered++;
         }
     }
-    if (has_puback)
-        return 1;
-    if (last == NULL ||
-        (reason != NOT_AUTHORIZED && postbag__verdict(reason) != VERDICT_DEAD))
-        return 0;
-    if (unanswered > 1) {
-        d->alone_upto = last->arrival;
-    } else {
-        last->reason = reason;
-        last->result = POSTBAG_EREFUSED;
-    }
+    if (has_puback || last == NULL)
+        return has_puback;
+    int was_resent = last->arrival <= d->alone_upto;
+    d->alone_upto = greater(d->alone_upto, last->arrival);
+    if (unanswered > 1)
+        return has_reason;
+    d->breaks = last->arrival == d->suspect ? d->breaks + 1 : 1;
+    d->suspect = last->arrival;
+    if (!blocked_has(&d->blocked, last->topic) &&
+        (has_reason ? !was_resent : d->breaks < BREAKS_MAX))
+        return has_reason;
+    last->reason = reason;
+    last->result = has_reason ? POSTBAG_EREFUSED : BREAKS_LINK;
     return 1;
 }
 
 int delivery_disconnected(struct delivery *d, int is_broken, int reason)
 {
-    int was_cut = is_broken && d->transport != NULL;
-    int has_hung_up = was_cut && note_hang_up(d, reason);
+    int has_hung_up =
+        is_broken && d->transport != NULL && note_hang_up(d, reason);
 
-    if (was_cut && !has_hung_up)
-        note_break(d);
     d->transport = NULL;
     (void)record(d);
     if (has_hung_up) {
         d->blocked.is_probing = 0;
-        d->probe_ms = host_ms(&d->ctx->host) + backoff_ms(d, 1);
+        d->probe_ms = d->round_ms + backoff_ms(d, 1);
     }
     return has_hung_up;
+}
+
+void delivery_probe_now(struct delivery *d)
+{
+    blocked_cancel_probes(&d->blocked);
+    d->probe_ms = host_ms(&d->ctx->host);
 }
 
 void delivery_close(struct delivery *d)

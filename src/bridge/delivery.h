@@ -5,7 +5,8 @@
  *
  * If a send fails, the cause decides what happens:
  * - The connection was lost: the row is sent again, and no attempt is counted.
- * - The broker says "not authorized": all rows of that topic wait (blocked.h).
+ * - The broker forbids the topic: all rows of that topic wait (blocked.h).  A small
+ *   row that keeps ending connections counts as such a refusal.
  * - The refusal is temporary: the row is retried, and all later rows wait for it.
  * - Any other refusal makes the row dead at once.
  */
@@ -54,7 +55,7 @@ struct delivery {
     /* How many times in succession the results could not be stored.  After too many
      * failures, the pause before the next try gets longer. */
     int64_t full_retries;
-    /* The arrival number of the oldest row that was in flight when the link last
+    /* The arrival number of the last row that was alone in flight when the link
      * broke.  That row may have caused the break. */
     int64_t suspect;
     int breaks; /* how many disconnects in a row had this suspect */
@@ -70,6 +71,8 @@ struct delivery {
     /* When the next round of probes for refused topics begins; 0 if not yet
      * chosen. */
     int64_t probe_ms;
+    /* When the last round began, or when no topic was blocked. */
+    int64_t round_ms;
     /* Some brokers disconnect after they refuse a message.  Each refusal sets this
      * time, and a disconnect before it is blamed on that refusal. */
     int64_t hang_up_until_ms;
@@ -89,6 +92,8 @@ int64_t delivery_step(struct delivery *d, int has_new_rows);
  * or 0.  Returns 1 if the broker disconnected because it refused a message; the
  * next connection is then likely to last. */
 int delivery_disconnected(struct delivery *d, int is_broken, int reason);
+/* Begins a round of probes as soon as rows can be sent. */
+void delivery_probe_now(struct delivery *d);
 void delivery_close(struct delivery *d);
 
 #endif

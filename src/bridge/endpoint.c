@@ -266,6 +266,8 @@ int64_t endpoint_step(struct endpoint *e, int64_t now_us, int is_down)
                   ? direct_send(&peer->direct, l->transport, e->window)
                   : POSTBAG_OK;
 
+    if (atomic_exchange(&e->is_denied, 0))
+        postbag__link_note_denial(l, now_us);
     if (err == POSTBAG_EINVAL)
         report_refusal(e, "it is too large, or otherwise unsupported");
     host_set_blocked(&s->ctx->host, &e->is_blocked,
@@ -289,6 +291,7 @@ void endpoint_settled(struct endpoint *e, uint32_t token, int err, int reason)
     const struct subscriptions *s = &e->subscriptions;
 
     direct_settled(&peer_of(s->ctx, s->broker)->direct, token);
+    e->is_denied |= postbag__is_denial(reason);
     if (err == POSTBAG_EREFUSED && token >= DIRECT_STATE_TOKEN)
         host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->log_name,
             "the %sstate_topic: %s",

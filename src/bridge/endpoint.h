@@ -32,6 +32,9 @@ struct endpoint {
     int has_asked;        /* we have subscribed on this connection */
     int lacks_filters;
     int is_blocked;
+    /* The broker has refused a message because its topic is forbidden.  The
+     * transport's thread sets this, and endpoint_step passes it on to the link. */
+    atomic_int is_denied;
     struct throttle failures;
     /* Counts the messages that the broker refused, to limit how often a refusal is
      * logged. */

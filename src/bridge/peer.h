@@ -23,7 +23,7 @@ struct peer {
     atomic_int is_store_full;
     /* We are reconnecting, to fetch the messages that could not be stored. */
     atomic_int is_refetching;
-    /* This broker refuses some topics as not authorized. */
+    /* This broker forbids some topics. */
     atomic_int has_blocked_topics;
     /* A request to subscribe again, so that the broker resends its retained
      * values. */

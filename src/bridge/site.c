@@ -90,6 +90,7 @@ static void on_settled(
     struct site *s = arg;
 
     (void)text;
+    s->endpoint.is_denied |= postbag__is_denial(reason);
     if (token >= DIRECT_TOKEN)
         endpoint_settled(&s->endpoint, token, err, reason);
     else
@@ -126,6 +127,9 @@ static void observe(void *arg, enum link_phase phase)
     if (phase == LINK_CLOSED)
         s->has_hung_up = delivery_disconnected(&s->delivery, s->is_broken,
             l->error_code == POSTBAG_EREFUSED ? l->lost.reason : 0);
+    /* The next login may have other rights. */
+    if (phase == LINK_CLOSED && l->is_renewing)
+        delivery_probe_now(&s->delivery);
 }
 
 /* Runs one step of the link, and logs a failure at a limited rate.  The link's own
@@ -226,7 +230,18 @@ int64_t site_step(struct site *s)
     if (!is_full || r->has_room)
         postbag__link_start(&s->link, now_us);
     step_link(s, now_us);
-    return lesser(serve(s, now_us), now_us + LEASE_CHECK_US);
+    int64_t at_us = serve(s, now_us);
+    if (s->link.state == LINK_UP && s->link.is_renewing)
+        return step_close(s, now_us);
+    return lesser(at_us, now_us + LEASE_CHECK_US);
+}
+
+void site_probe_now(struct site *s)
+{
+    if (s == NULL || !s->route->local.has_blocked_topics)
+        return;
+    postbag__link_note_renewal(&s->link);
+    wake_link(s->ctx, s->route);
 }
 
 /* ---- start and stop ---- */

@@ -326,6 +326,9 @@ static int reload(struct relay *r)
             code = start(r, old);
         }
     }
+    for (int i = 0; i < r->count; i++)
+        if (r->codes[i] == CLI_OK)
+            bridge_probe_now(r->served[i]->bridge);
     config_wipe(r->plan == old ? &next->config : &old->config);
     notify_or_warn("READY=1");
     return code;

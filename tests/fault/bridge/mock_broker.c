@@ -71,20 +71,24 @@ static void hand_over(struct mock_broker *b)
 {
     struct mock_connection *l = &b->link;
     const struct message *m = &l->current;
+    static int payload[2049];
     char serial[16];
     struct postbag_property list[3] = {{"serial", serial}};
     size_t count = 1;
 
     l->current = b->queue[l->handed];
     b->queue[l->handed++].dup = 1;
+    payload[0] = m->value;
     (void)snprintf(serial, sizeof(serial), "%d", m->serial);
     if (m->sequence[0] != '\0')
         list[count++] = (struct postbag_property){"sequence", m->sequence};
     if (m->mark[0] != '\0')
         list[count++] = (struct postbag_property){"postbagin", m->mark};
     const struct postbag_frame f = {.topic = topic_names[m->topic],
-        .payload = &m->value,
-        .payload_len = m->value != 0 ? sizeof(m->value) : 0,
+        .payload = payload,
+        .payload_len = m->is_large     ? sizeof(payload)
+                       : m->value != 0 ? sizeof(m->value)
+                                       : 0,
         .properties = list,
         .property_count = count,
         .retain = m->retain,
@@ -116,6 +120,23 @@ static void take_send(struct mock_broker *b)
         l->events->ctx, l->generation, POSTBAG_EREFUSED, reason, "DISCONNECT");
 }
 
+static void take_burst(struct mock_broker *b)
+{
+    struct mock_connection *l = &b->link;
+
+    for (size_t i = 0; i < l->send_count; i++) {
+        if (b->puback_reason(b, &l->sends[i]) != 0) {
+            mock_cut(b);
+            return;
+        }
+        mock_publish(b, l->sends[i], b->ignores_no_local);
+    }
+    for (size_t i = 0; i < l->send_count; i++)
+        l->events->settled(
+            l->events->ctx, l->sends[i].token, POSTBAG_OK, 0, NULL);
+    l->send_count = 0;
+}
+
 int mock_step(struct mock_broker *b, unsigned budget)
 {
     struct mock_connection *l = &b->link;
@@ -134,7 +155,7 @@ int mock_step(struct mock_broker *b, unsigned budget)
     }
     for (; l->state == OPEN && budget > 0; budget--) {
         if (l->send_count > 0)
-            take_send(b);
+            (b->refusal_mode == CLOSE ? take_burst : take_send)(b);
         if (l->state != OPEN)
             break;
         if (l->handed < b->queued)

@@ -34,7 +34,10 @@ enum refusal_mode {
     PUBACK,
     PUBACK_AND_DISCONNECT,
     PUBACK_AND_CLOSE,
-    DISCONNECT
+    DISCONNECT,
+    /* It closes the connection without an answer, as RabbitMQ and Aedes do. Earlier
+     * messages of the same burst are delivered, but get no PUBACK. */
+    CLOSE
 };
 
 struct message {
@@ -43,6 +46,7 @@ struct message {
     int topic;
     int value; /* the payload; 0 stands for an empty payload */
     unsigned retain;
+    unsigned is_large; /* the payload is padded to just over 8 KiB */
     char sequence[64]; /* the envelope's property "sequence" */
     char mark[32];
     /* The next three fields are set only while the message is queued for the relay.

@@ -4,6 +4,7 @@
 #include "base/lesser.h"
 #include "base/mem.h"
 #include "bridge/bridge.h"
+#include "bridge/refusal.h"
 #include "engine/postbag.h"
 #include "mock_broker.h"
 #include "sim_port.h"
@@ -11,7 +12,7 @@
 #include "unit.h"
 
 enum { UP, DOWN, SET_A, SET_B }; /* indexes into topic_names */
-enum { NOT_AUTHORIZED = 0x87, TOO_LARGE = 0x95 };
+enum { NOT_AUTHORIZED = 0x87, TOPIC_INVALID = 0x90, TOO_LARGE = 0x95 };
 enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE };
 enum { LONGEST_BACKOFF = 30 * SECOND, ALL_TOPICS = (1 << TOPICS) - 1 };
 
@@ -22,24 +23,36 @@ static struct world {
     struct postbag *engine;
     struct bridge *bridge;
     unsigned forbidden; /* bit i is set if the ACL forbids topic i */
+    int denial;         /* the reason code for a forbidden topic */
+    /* If this is not 0, `forbidden` applies only to the connection with this
+     * generation, as on a broker that reads a client's rights at login. */
+    uint32_t login;
+    int is_large; /* the next messages are large */
     /* The broker refuses each message whose serial number is at most bad_upto, with
      * the PUBACK code `reason`. */
     int bad_upto, reason;
     int serial, refusals;
     int accepted[2]; /* messages that each broker has accepted */
     int newest[TOPICS], overtaken;
+    char has_arrived[1024]; /* by serial number */
 } w;
 
 static int puback_reason(struct mock_broker *b, const struct message *m)
 {
-    int reason = (w.forbidden & 1u << m->topic) != 0 ? NOT_AUTHORIZED
-                 : m->serial <= w.bad_upto           ? w.reason
-                                                     : 0;
+    int is_forbidden = (w.forbidden & 1u << m->topic) != 0 &&
+                       (w.login == 0 || w.login == b->link.generation);
+    int reason = is_forbidden              ? w.denial
+                 : m->serial <= w.bad_upto ? w.reason
+                                           : 0;
 
     if (reason != 0) {
         w.refusals++;
         return reason;
     }
+    /* A message whose PUBACK was withheld must come again. */
+    if (b->refusal_mode == CLOSE && w.has_arrived[m->serial])
+        return 0;
+    w.has_arrived[m->serial] = 1;
     w.accepted[b - w.brokers]++;
     w.overtaken += m->serial <= w.newest[m->topic];
     w.newest[m->topic] = m->serial;
@@ -87,6 +100,7 @@ static void start(enum refusal_mode refusal_mode, struct postbag_config c)
     struct postbag_fault why;
 
     memset(&w, 0, sizeof(w));
+    w.denial = NOT_AUTHORIZED;
     sim_port_init(&w.sim);
     tempdb_make(&w.db);
     for (int side = LOCAL; side <= REMOTE; side++) {
@@ -127,8 +141,10 @@ static void stop(void)
 static void publish(int topic, int count)
 {
     while (count-- > 0) {
-        const struct message m = {
-            .serial = ++w.serial, .topic = topic, .value = 1};
+        const struct message m = {.serial = ++w.serial,
+            .topic = topic,
+            .value = 1,
+            .is_large = w.is_large != 0};
 
         mock_publish(&w.brokers[topic == UP ? LOCAL : REMOTE], m, 1);
     }
@@ -157,10 +173,11 @@ static const struct postbag_config quick = {.retry_cap_ms = LONGEST_BACKOFF};
 
 PLAIN_CASE(test_wrong_acl_makes_no_message_dead_and_causes_no_db_writes)
 {
-    for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= DISCONNECT;
-         refusal_mode++) {
-        int hours = getenv("POSTBAG_PROVE") != NULL ? 24 : 1;
+    int is_long = getenv("POSTBAG_PROVE") != NULL;
+    int hours = is_long ? 24 : 1;
 
+    for (enum refusal_mode refusal_mode = PUBACK;
+         refusal_mode <= (is_long ? CLOSE : DISCONNECT); refusal_mode++) {
         start(refusal_mode, defaults);
         w.forbidden = ALL_TOPICS;
         publish(DOWN, 100);
@@ -209,7 +226,7 @@ PLAIN_CASE(test_allowed_topics_are_forwarded_while_one_topic_is_forbidden)
 
 PLAIN_CASE(test_newly_allowed_topic_resumes_while_another_stays_forbidden)
 {
-    for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= DISCONNECT;
+    for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= CLOSE;
          refusal_mode++) {
         start(refusal_mode, quick);
         w.forbidden = ALL_TOPICS;
@@ -277,7 +294,7 @@ PLAIN_CASE(test_forbidden_messages_become_dead_after_max_attempts_if_it_is_set)
 PLAIN_CASE(
     test_forbidden_messages_become_dead_only_to_make_room_for_allowed_ones)
 {
-    for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= DISCONNECT;
+    for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= CLOSE;
          refusal_mode++) {
         start(refusal_mode, (struct postbag_config){.inbox_max_rows = 16,
                                 .retry_cap_ms = LONGEST_BACKOFF});
@@ -327,6 +344,180 @@ PLAIN_CASE(
     run_ms(SECOND);
     assert_int_equal(stats().forward_lost.count, lost);
     stop();
+}
+
+/* Runs until the local broker has accepted `count` messages, which must take at
+ * most limit_ms. */
+static void expect_accepted(int count, int64_t limit_ms)
+{
+    int64_t start_us = w.sim.mono_us;
+
+    while (
+        w.accepted[LOCAL] < count && w.sim.mono_us - start_us < limit_ms * 1000)
+        run_ms(limit_ms / 10);
+    assert_int_equal(w.accepted[LOCAL], count);
+}
+
+static void forbid_one_message_in_ten(
+    enum refusal_mode refusal_mode, int denial)
+{
+    start(refusal_mode, quick);
+    w.denial = denial;
+    w.forbidden = 1 << SET_A | 1 << SET_B;
+    for (int i = 0; i < 20; i++) {
+        publish(DOWN, 9);
+        publish(SET_A + i % 2, 1);
+    }
+    expect_accepted(180, 10 * SECOND);
+    run_ms(3 * MINUTE);
+    assert_int_equal(dead(), 0);
+    assert_int_equal(stats().forwards_blocked.count, 1);
+    /* `postbag check` names the topic of such a row. */
+    assert_int_equal(get("SELECT count(DISTINCT topic) FROM inbox"
+                         " WHERE error GLOB '" BRIDGE_REFUSED "*'"),
+        2);
+    w.forbidden = 0;
+    expect_accepted(200, MINUTE);
+    assert_int_equal(w.overtaken, 0);
+    stop();
+}
+
+PLAIN_CASE(test_reason_code_0x90_means_a_forbidden_topic)
+{
+    forbid_one_message_in_ten(PUBACK, TOPIC_INVALID);
+    forbid_one_message_in_ten(DISCONNECT, TOPIC_INVALID);
+}
+
+PLAIN_CASE(test_topic_waits_if_the_broker_refuses_it_by_closing_the_connection)
+{
+    forbid_one_message_in_ten(CLOSE, NOT_AUTHORIZED);
+}
+
+PLAIN_CASE(test_single_message_that_ends_connections_becomes_dead)
+{
+    for (int is_large = 0; is_large <= 1; is_large++) {
+        start(CLOSE, quick);
+        w.bad_upto = 1;
+        w.reason = TOO_LARGE;
+        w.is_large = is_large;
+        publish(DOWN, 1);
+        /* A small message is blamed only if a later one of its topic passes. */
+        run_ms(20 * LONGEST_BACKOFF);
+        assert_int_equal(dead(), is_large);
+        publish(DOWN, 5);
+        expect_accepted(5, 20 * LONGEST_BACKOFF);
+        assert_int_equal(dead(), 1);
+        assert_int_equal(w.overtaken, 0);
+        stop();
+    }
+}
+
+PLAIN_CASE(test_broker_that_keeps_crashing_makes_nothing_dead_in_a_full_inbox)
+{
+    start(CLOSE, (struct postbag_config){.inbox_max_rows = 16});
+    w.forbidden = ALL_TOPICS;
+    publish(SET_A, 10);
+    publish(DOWN, 10);
+    /* Four lost connections block set/a, but not yet down/a. */
+    while (w.refusals < 4)
+        run_ms(10);
+    w.forbidden = 0;
+    expect_accepted(20, 30 * SECOND);
+    assert_int_equal(dead(), 0);
+    assert_int_equal(w.overtaken, 0);
+    stop();
+}
+
+/* Starts a bridge whose topic set/a has just been refused. Its probes have the
+ * longest backoff, five minutes, from the start. */
+static void start_with_forbidden_topic(enum refusal_mode refusal_mode)
+{
+    start(refusal_mode, (struct postbag_config){.retry_base_ms = 5 * MINUTE});
+    w.forbidden = 1 << SET_A;
+    publish(SET_A, 5);
+    run_ms(2 * SECOND);
+}
+
+PLAIN_CASE(test_expired_token_does_not_delay_a_topic)
+{
+    start_with_forbidden_topic(DISCONNECT);
+    w.forbidden = ALL_TOPICS;
+    w.login = w.brokers[LOCAL].link.generation;
+    publish(DOWN, 1);
+    expect_accepted(1, SECOND);
+    stop();
+}
+
+PLAIN_CASE(test_other_refusals_do_not_put_off_the_probe_of_a_topic)
+{
+    start_with_forbidden_topic(DISCONNECT);
+    w.forbidden = 1 << SET_B;
+    w.denial = TOO_LARGE;
+    for (int i = 0; i < 6; i++) {
+        publish(SET_B, 1);
+        run_ms(MINUTE);
+    }
+    assert_int_equal(w.accepted[LOCAL], 5);
+    stop();
+}
+
+PLAIN_CASE(test_bridge_logs_in_again_hourly_while_a_topic_is_refused)
+{
+    /* Both brokers forbid a topic on the first connection only. The messages of UP
+     * have QoS 0, so they are not kept. */
+    start_with_forbidden_topic(PUBACK);
+    w.forbidden |= 1 << UP;
+    w.login = 1;
+    run_ms(55 * MINUTE);
+    publish(UP, 1);
+    run_ms(4 * MINUTE);
+    assert_int_equal(w.accepted[LOCAL], 0);
+    assert_int_equal(w.brokers[REMOTE].link.generation, 1);
+    run_ms(6 * MINUTE);
+    assert_int_equal(w.accepted[LOCAL], 5);
+    assert_int_equal(w.overtaken, 0);
+    assert_int_equal(w.brokers[LOCAL].link.generation, 2);
+    for (int i = 0; i < 2; i++) {
+        publish(UP, 1);
+        run_ms(10 * SECOND);
+    }
+    assert_int_equal(w.accepted[REMOTE], 1);
+    stop();
+}
+
+PLAIN_CASE(test_reload_logs_in_again_and_probes_only_if_a_topic_is_refused)
+{
+    for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= CLOSE;
+         refusal_mode++) {
+        start_with_forbidden_topic(refusal_mode);
+        w.login = w.brokers[LOCAL].link.generation;
+        bridge_probe_now(w.bridge);
+        expect_accepted(5, SECOND);
+        assert_int_equal(w.overtaken, 0);
+        run_ms(SECOND);
+        bridge_probe_now(w.bridge);
+        run_ms(SECOND);
+        assert_int_equal(w.brokers[LOCAL].link.generation, w.login + 1);
+        stop();
+    }
+}
+
+PLAIN_CASE(test_equal_filters_count_as_one_subscription)
+{
+    char wide[] = "set/#", narrow[] = "set/a";
+    struct rule list[] = {{.is_source = {1, 0}, .filter = {wide, wide}},
+        {.is_source = {0, 1}, .filter = {wide, wide}},
+        {.is_source = {0, 1}, .filter = {narrow, narrow}}};
+    struct rule again = list[1];
+    struct route second = {.options.rules = {.list = &again, .count = 1}};
+    struct route first = {
+        .next = &second, .options.rules = {.list = list, .count = 3}};
+    const struct routes all = {.first = &first};
+
+    assert_int_equal(
+        routes_count(&all, NULL, REMOTE, RULE_MATCHES, "set/a"), 2);
+    assert_int_equal(
+        routes_count(&all, &second, REMOTE, RULE_MATCHES, "set/a"), 1);
 }
 
 int main(void)

@@ -137,6 +137,32 @@ class WayIn(TwoWayCase):
         self.assertEqual(self.waiting("dead"), 0)
 
     @LONG
+    def test_reload_probes_a_forbidden_topic_at_once(self):
+        self.write("acl", "topic readwrite mark/#\ntopic read cmd\n")
+        self.begin(local=[f"acl_file {self.path('acl')}"])
+        relay = self.bridge("cmd in", postbag="retry_base_ms = 5m")
+        self.cloud.send("cmd", "open")
+        self.wait_counters(forwards_blocked=1)
+        self.write("acl", "topic readwrite #\n")
+        self.local.signal(signal.SIGHUP)
+        self.local.wait_err("Reloading config")
+        relay.signal(signal.SIGHUP)
+        wait_for(lambda: self.waiting() == 0, "the probe passes", 20)
+        self.assert_crossed(back=on("cmd", ["open"]))
+
+    @LONG
+    def test_check_names_the_topic_on_which_the_local_broker_hangs_up(self):
+        self.begin(local=["max_packet_size 1000"])
+        relay = self.bridge("cmd/# in", forward="mqtt_version = 4")
+        self.cloud.send("cmd/a", "x" * 2000)
+        self.cloud.send("cmd/b", "other")
+        self.site.until("other")
+        self.wait_log(relay, " on cmd/a: it closes the connection")
+        self.wait_counters(forwards_blocked=1)
+        self.assert_check(1, "refuses cmd/a: it closes the connection")
+        self.assertEqual(self.waiting("dead"), 0)
+
+    @LONG
     def test_message_that_causes_local_disconnects_blocks_no_others(self):
         self.begin(local=["max_packet_size 1000"])
         self.bridge("cmd in", forward="mqtt_version = 4",
