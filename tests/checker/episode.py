@@ -19,6 +19,8 @@ STALL_S = 20
 # has waited for longer than this.
 OVERDUE_S = 3
 COUNTS = ("pending", "held", "unconfirmed")
+# The events that delay no message.
+HARMLESS = ("put", "wait", "audit", "forward", "commands", "backup")
 
 
 def lasting(violations_of, seconds, progress=lambda: None):
@@ -53,6 +55,11 @@ class Episode:
         # Later audits then skip the checks that poll, to save time.
         self.has_waited_in_vain = False
         self.began = time.time()
+        # When the last event that is not HARMLESS ended.
+        self.calm_since = self.began
+        # The longest wait of an allowed message while the ACL was wrong, in
+        # seconds.  It is None if no such message was seen.
+        self.longest_wait = None
 
     def run(self):
         try:
@@ -94,8 +101,12 @@ class Episode:
         self._note(f"{relay.name}: {event}")
         if event.name == "audit":
             self._audit()
-        else:
+        elif event.name in HARMLESS:
             world.apply(event)
+        else:
+            self._measure_waits()
+            world.apply(event)
+            self.calm_since = time.time()
         if event.name in ("wait", "audit"):
             self._judge_now(reported=event.name == "audit")
         if not world.has_small_disk:
@@ -108,6 +119,23 @@ class Episode:
             view = self._view(relay, reported)
             for rule in model.AT_ANY_TIME:
                 self._record(rule(view))
+
+    def _measure_waits(self):
+        for relay in self.world.relays:
+            self._kept_waiting(relay)
+
+    def _kept_waiting(self, relay):
+        """Updates `longest_wait`, and returns a Violation if allowed messages
+        are still waiting while the ACL is wrong."""
+        if not self.plan.way or not self.world.has_only_refusals(relay):
+            return []
+        view = self._view(relay)
+        waits = list(model.waits(view, relay.proxy.refuse.covers,
+                                 self.calm_since))
+        if waits:
+            self.longest_wait = max(self.longest_wait or 0,
+                                    *(wait.seconds for wait in waits))
+        return model.kept_waiting(view, waits)
 
     def _exited(self):
         return [Violation(4, "the relay exited", [relay.process.err()[-500:]])
@@ -134,6 +162,11 @@ class Episode:
         for rule in rules:
             self.has_waited_in_vain |= not self._record(
                 lasting(rule, PATIENCE_S, lambda: relay.state().acked))
+        if self.plan.way:
+            state = relay.state()
+            self.has_waited_in_vain |= not self._record(lasting(
+                lambda: self._kept_waiting(relay),
+                model.wait_bound(len(state.pending) + len(state.held))))
 
     def _completes(self):
         world = self.world

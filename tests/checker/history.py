@@ -20,6 +20,8 @@ Row = namedtuple("Row", "seq id topic payload at")
 # The outbox's history: every Row, Send and Loss, the seqs of the dead
 # messages, and each set of options that the relay has had.
 Outbox = namedtuple("Outbox", "rows sends losses dead options")
+# How long a message has waited for its first accepted send.
+Wait = namedtuple("Wait", "message seconds is_over")
 Violation = namedtuple("Violation", "rule text examples")
 
 
@@ -90,6 +92,10 @@ class Send:
     # - "lost": it acknowledged the message, but discarded it.
     # - "refused": it refused the message.
     fate: str = "passed"
+    closed: bool = False  # the proxy refused it by closing the connection
+    size: int = 0  # the bytes of the whole PUBLISH
+    # How often the relay had started or reloaded before this send.
+    starts: int = 0
     acked: bool = False  # it got a PUBACK that reports success
     # Whether the relay may have missed the PUBACK or failed to save it.  If
     # so, the checker allows the relay to send the message again.

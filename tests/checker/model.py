@@ -8,7 +8,8 @@ They come from the manual. "The consumer" is the back end.
 2. A message is reported as confirmed only if the consumer has committed it.
 3. The order per key, coalescing, repeats and size limits work as the manual
    states.
-4. When the faults end, all work completes and a put is accepted.
+4. When the faults end, all work completes and a put is accepted. While the
+   broker refuses some messages, the others pass.
 5. `postbag check` warns if messages are lost, or are delayed although the
    settings do not ask for that. It reports OK in a healthy run.
 
@@ -19,8 +20,9 @@ import json
 import re
 
 import options
-from history import Violation
+from history import Violation, Wait
 from matching import Matching
+from messages import TOPICS
 
 CLOCK_SLACK_S = .02
 # An upper bound on the bytes that the envelope adds to a packet.
@@ -37,6 +39,20 @@ RESTORE_NOTICE_S = 3
 # ranges that it lists exactly. Above that, the relay merges the oldest ones.
 LOST_RANGES = 1000
 JSON_BLANKS = " \t\r\n"
+# How the errors of dead messages begin: after a PUBACK that refuses the topic,
+# and after connections that the broker has closed.
+DENIED = ("refused: not authorized", "refused: topic name invalid")
+HUNG_UP = "the link died"
+# If a packet up to this size ends connections, the relay suspects its topic.
+SMALL_BYTES = 8192
+# The relay finds a message that ends connections after this many of them: up
+# to three with others in flight, three alone, and one as a suspect.
+SEARCH_CONNECTIONS = 7
+# The longest that a suspect waits for the PUBACK of another message.
+SUSPECT_WAIT_S = 5
+# The fewest messages per second that a relay sends on a loaded machine.  It is
+# half of the lowest bulk_rate in options.py.
+SLOWEST_RATE = 200
 
 
 def rule(number, text):
@@ -144,6 +160,37 @@ class View:
     def may_die_unauthorized(self, message):
         return (any(map(self.trail.ever, options.LIMITS_OF_WAITING))
                 or message.seq < self.last_accepted.get(message.topic, 0))
+
+    def hang_ups(self, message):
+        """Returns the sends in which this message alone made the broker close
+        the connection."""
+        return [send for send in self.trail.sent(message)
+                if send.closed and not send.batched]
+
+    def is_large(self, hang_up):
+        """Whether the relay may blame this Send on its size.  The packet must
+        be larger than any whose PUBACK the same process has surely read."""
+        return hang_up.size > SMALL_BYTES and not any(
+            send.size >= hang_up.size and send.acked and not send.doubted
+            and not send.replay
+            and send.starts == hang_up.starts and send.at < hang_up.at
+            for sends in self.trail.sends.values() for send in sends)
+
+    def followers(self, message):
+        """Returns the later messages that keep their order with this one."""
+        return [m for m in self.known if message.key and m.seq > message.seq
+                and (m.key, m.lane) == (message.key, message.lane)]
+
+    @functools.cached_property
+    def dead_of_topic(self):
+        """Returns the messages that are dead because they ended connections,
+        although nothing showed that the message itself was at fault."""
+        dead = [self.trail.messages[seq] for seq, error
+                in sorted(self.state.dead().items())
+                if error.startswith(HUNG_UP)]
+        return [m for m in dead if self.hang_ups(m)
+                and not self.may_die_unauthorized(m)
+                and not any(map(self.is_large, self.hang_ups(m)))]
 
     @functools.cached_property
     def beyond_share(self):
@@ -317,6 +364,8 @@ def falsely_dead(view):
             continue
         if error.startswith("refused"):
             applies = view.had(message, "refused")
+        elif error.startswith(HUNG_UP):
+            applies = view.hang_ups(message)
         elif error.startswith("no receipt"):
             # The error "no receipt" is valid if the broker lost the message.
             #
@@ -343,9 +392,32 @@ def falsely_dead(view):
 def dead_of_acl(view):
     for seq, error in view.state.dead().items():
         message = view.trail.messages[seq]
-        if (error.startswith("refused: not authorized") and message.topic
+        if (error.startswith(DENIED) and message.topic
                 and not view.may_die_unauthorized(message)):
             yield f"{view.describe(message)}; {error}"
+
+
+@rule(1, "dead because the broker hangs up on its topic")
+def dead_of_hang_ups(view):
+    """Each relay process may give up one message per topic, and only one that
+    holds up its key."""
+    for group in groups(view.dead_of_topic,
+                        lambda m: (m.topic, view.hang_ups(m)[-1].starts)):
+        excused = next(filter(view.followers, group), None)
+        yield from (view.describe(m) for m in group if m is not excused)
+
+
+@rule(1, "still dead, although the next of its key ends connections too")
+def not_requeued(view):
+    for message in view.dead_of_topic:
+        last = view.hang_ups(message)[-1]
+        for follower in view.followers(message)[:1]:
+            later = [send for send in view.hang_ups(follower)
+                     if last.at < send.at < view.state.at
+                     and send.starts == last.starts]
+            if (follower.topic == message.topic
+                    and len(later) > SEARCH_CONNECTIONS):
+                yield f"{view.describe(message)}; next is seq {follower.seq}"
 
 
 @rule(1, "the payload or topic changed")
@@ -528,6 +600,68 @@ def unbounded_log(trails, state):
         yield f"{trails[0].name}: {state.settled_rows} rows, above {bound}"
 
 
+# Rule 4: while the broker refuses some messages, the others pass.
+
+def allowed(view, is_refused):
+    """Returns the messages that have no reason to wait, although the broker
+    refuses each message for which is_refused(topic, size) is true."""
+    chosen = view.trail.options[-1][1]
+    found, waiting_keys, full_lanes = [], set(), set()
+    for m in view.known:
+        if (m.key, m.lane) in waiting_keys:
+            # At this limit, a key's messages stay in the log and block it.
+            if "held_max_per_key" in chosen:
+                full_lanes.add(m.lane)
+        elif is_refused(m.topic, len(m.payload)):
+            if m.key and (view.state.is_unfinished(m)
+                          or view.had(m, "refused")):
+                waiting_keys.add((m.key, m.lane))
+        elif m.lane not in full_lanes and (m.lane
+                                           or "bulk_hours" not in chosen):
+            found.append(m)
+    return found
+
+
+def waits(view, is_refused, since):
+    """Yields a Wait for each allowed message that had no PUBACK at the time
+    `since`.  From that time on, refusals must have been the only fault."""
+    state, dead = view.state, view.state.dead()
+    for m in allowed(view, is_refused):
+        began = max(since, m.put_by)
+        sent_at = next((send.at for send in view.trail.sent(m) if send.acked),
+                       None)
+        has_expired = m.ttl_ms and m.put_at + m.ttl_ms / 1000 < state.at
+        if sent_at is not None:
+            if sent_at > began:
+                yield Wait(m, sent_at - began, True)
+        elif ((m.seq in state.pending or m.seq in state.held)
+              and not (m.seq in dead or has_expired or view.is_replaced(m))):
+            yield Wait(m, state.at - began, False)
+
+
+def wait_bound(backlog):
+    """Returns how many seconds an allowed message may wait for refused ones,
+    with `backlog` messages pending or held.
+
+    For each topic, the relay may search for two suspects.  Each connection of
+    a search may cost a reconnect backoff, and each suspect a retry backoff.
+    A suspect may also wait in vain for another message's PUBACK, and then the
+    backlog must be sent."""
+    search_ms = (SEARCH_CONNECTIONS * options.TIMERS["reconnect_cap_ms"]
+                 + options.TIMERS["retry_cap_ms"])
+    return (2 * len(TOPICS) * search_ms / 1000 + SUSPECT_WAIT_S
+            + backlog / SLOWEST_RATE)
+
+
+@rule(4, "an allowed message waits too long for refused ones")
+def kept_waiting(view, found):
+    """Yields each of the Waits in `found` that is not over.  It is a violation
+    if that lasts for longer than wait_bound()."""
+    for wait in found:
+        if not wait.is_over:
+            yield f"{view.describe(wait.message)}; {wait.seconds:.1f} s"
+
+
 # Rule 5: `postbag check` warns of losses and delays, and is OK in a healthy
 # run.
 
@@ -635,6 +769,7 @@ def false_alarm(view, report, happened):
             yield f"{trail.name}: {finding['check']}: {finding['text']}"
 
 
-AT_ANY_TIME = (falsely_confirmed, falsely_dead, dead_of_acl, falsely_dropped)
+AT_ANY_TIME = (falsely_confirmed, falsely_dead, dead_of_acl, dead_of_hang_ups,
+               not_requeued, falsely_dropped)
 AT_THE_END = (*AT_ANY_TIME, unaccounted, overcounted, changed, out_of_order,
               stale_value, repeated, too_many_dead)

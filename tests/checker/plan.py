@@ -22,16 +22,30 @@ HEALTHY = .06  # the share of seeds without faults
 # The share of seeds in which a standby takes over whenever a relay stops.
 STANDBYS = .2
 # The probability that a run with refused messages imitates a wrong ACL.  In
-# such a run, every refusal is "not authorized", and no option limits how long
-# a refused message waits.
+# such a run, the broker refuses in one of the WAYS, and no option limits how
+# long a refused message waits.
 ACLS = .5
+# The ways in which real brokers refuse, as fields of proxy.Trouble.  The last
+# two imitate a size limit that the broker does not announce.
+WAYS = {
+    "PUBACK 0x87": {"code": 0x87},
+    "PUBACK 0x87 that overtakes": {"code": 0x87, "overtakes": True},
+    "PUBACK 0x90": {"code": 0x90},
+    "close": {"code": 0, "closes": True},
+    "close that overtakes": {"code": 0, "closes": True, "overtakes": True},
+    "oversized, DISCONNECT 0x95": {"code": 0x95, "closes": True, "topic": "#",
+                                   "above": messages.SIZE_LIMIT},
+    "oversized, close": {"code": 0, "closes": True, "overtakes": True,
+                         "topic": "#", "above": messages.SIZE_LIMIT},
+}
+# The most oversized messages in one run.  Each costs several connections.
+MAX_OVERSIZED = 3
 # How many messages a put event adds.  Each run picks one of these tuples.
 # Each put event then picks a number from that tuple, and varies it at random.
 COUNTS = ((1, 3, 8, 30), (1, 8, 30, 100, 300), (1, 30, 100, 300, 900),
           (8, 300, 900))
 MAX_MESSAGES = 4000
 MAX_WAIT_S = 12
-NOT_AUTHORIZED = 0x87
 
 
 class Event(namedtuple("Event", "name relay values")):
@@ -48,6 +62,7 @@ class Event(namedtuple("Event", "name relay values")):
 class Plan:
     faults, setups, traits = FAULTS, SETUPS, messages.TRAITS
     waits = (.05, .3, 1.2, 2.5)
+    ways = tuple(WAYS)
 
     def __init__(self, seed):
         self.seed = seed
@@ -74,12 +89,10 @@ class Plan:
             # could not tell which ones a relay would inherit.
             self.excluded.add("receipt_inherit")
         self.options = options.draw(rng, self.excluded)
-        if ("refuse" in self.features
-                and random.Random(f"{seed}/acl").random() < ACLS):
-            self.features.add("acl")
-            self.excluded.update(options.LIMITS_OF_WAITING)
-            for name in options.LIMITS_OF_WAITING:
-                self.options.pop(name, None)
+        self.way = None  # one of WAYS, if the run imitates a wrong ACL
+        self._oversized_left = 0
+        if "refuse" in self.features:
+            self._draw_acl(random.Random(f"{seed}/acl"))
         if self.disk_bytes and rng.random() < .5:
             self.options["min_free_bytes"] = 1 << 20
         self.dests = ["main"] + ["cloud"] * ("second_dest" in self.features)
@@ -92,6 +105,24 @@ class Plan:
         self._counts = rng.choice(COUNTS)
         self._prepare()
         self._generate()
+
+    def _draw_acl(self, rng):
+        """Decides whether the run imitates a wrong ACL, and in which way.  It
+        has its own `rng`, so that it does not change the seed's events."""
+        if rng.random() >= ACLS:
+            return
+        self.features.add("acl")
+        self.excluded.update(options.LIMITS_OF_WAITING)
+        for name in options.LIMITS_OF_WAITING:
+            self.options.pop(name, None)
+        # A PUBACK of MQTT 3.1.1 has no reason code.
+        closing = [way for way in self.ways if "closes" in WAYS[way]]
+        ways = "mqtt.mqtt_version" in self.options and closing or self.ways
+        self.way, = rng.choices(
+            ways, [1 if "above" in WAYS[way] else 2 for way in ways])
+        if "above" in WAYS[self.way]:
+            self.features.discard("large_payloads")
+            self._oversized_left = MAX_OVERSIZED
 
     def _prepare(self):
         """A subclass overrides this to choose its own random settings before
@@ -153,6 +184,9 @@ class Plan:
             by = "sql"
         self._add("put", count=count, by=by, style=rng.randrange(self._styles),
                   seed=rng.getrandbits(32))
+        if self._oversized_left and "refuse" in self._endings:
+            self._oversized_left -= 1
+            self.events[-1].values.update(by="sql", oversized=True)
 
     def _wait(self):
         seconds = min(self.rng.choice(self.waits), self._wait_left)
@@ -200,8 +234,8 @@ class Plan:
 
     def _refuse(self):
         self._trouble("refuse", code=self.rng.choice((0x80, 0x87, 0x87, 0x99)))
-        if "acl" in self.features:
-            self.events[-1].values.update(share=1, code=NOT_AUTHORIZED)
+        if self.way:
+            self.events[-1].values.update(WAYS[self.way], share=1)
 
     def _pause(self):
         self._add("pause")

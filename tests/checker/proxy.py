@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: MIT
 """A proxy between one relay and the broker.  It records each message on the
 wire, and loses or refuses some."""
-import collections
 import contextlib
 import json
 import random
 import time
+import typing
 import zlib
 
 import faultproxy
@@ -22,8 +22,22 @@ MESSAGE_EXPIRY, USER_PROPERTY = 0x02, 0x26
 # possibly unacknowledged.
 UNREAD_S = 3
 
-Trouble = collections.namedtuple("Trouble", "share topic code",
-                                 defaults=(0, "#", 0))
+
+class Trouble(typing.NamedTuple):
+    """Which messages the proxy loses or refuses, and how it refuses them."""
+    share: float = 0
+    topic: str = "#"
+    above: int = 0  # only packets of more bytes than this
+    # The reason code of the PUBACK.  With `closes`, it is that of the
+    # DISCONNECT, and 0 means that there is no DISCONNECT.
+    code: int = 0
+    closes: bool = False
+    # Whether the refusal comes before the PUBACKs of earlier messages.  With
+    # `closes`, those never come, although the messages are delivered.
+    overtakes: bool = False
+
+    def covers(self, topic, size):
+        return options.matches(self.topic, topic) and size > self.above
 
 
 def decode(topic, attributes, payload):
@@ -69,6 +83,9 @@ class Link(faultproxy.Link):
         # its Send records, and its PUBACK (None until there is one). The proxy
         # passes the PUBACKs to the relay in the order of this dictionary.
         self.unanswered = {}
+        # The Trouble for which this connection is about to be closed.  The
+        # proxy first waits until the broker has taken the earlier messages.
+        self.closing = None
 
     def after_properties(self, body, at):
         reader = Reader(body, at)
@@ -77,6 +94,8 @@ class Link(faultproxy.Link):
         return reader
 
     def _from_client(self, *one):
+        if self.closing:
+            return b""
         passed = self.proxy.to_broker(self, *one)
         self.down.put(self._due_pubacks())
         return passed
@@ -91,10 +110,29 @@ class Link(faultproxy.Link):
             if answer is None:
                 break
             del self.unanswered[mid]
+            if self.closing and self.closing.overtakes:
+                continue
             answers += answer
             for send in sends:
                 send.acked = len(answer) == 4 or answer[4] < 0x80
+        if self.closing and not self.unanswered:
+            self.proxy.loop.call_soon(self._hang_up)
         return answers
+
+    def _hang_up(self):
+        if self.closing.code and self.version == 5:
+            self.down.put(packet(DISCONNECT, 0, bytes([self.closing.code, 0])))
+        self.close()
+
+    def refuse(self, trouble, mid, sends):
+        answer = packet(PUBACK, 0,
+                        mid.to_bytes(2, "big") + bytes([trouble.code]))
+        if trouble.closes:
+            self.closing = trouble
+        elif trouble.overtakes:
+            self.down.put(answer)
+        else:
+            self.unanswered[mid] = [sends, answer]
 
     def close(self, reset=False):
         if self.up.to and not self.gone:
@@ -109,6 +147,7 @@ class Proxy(faultproxy.Proxy):
         self.rng = random.Random(seed)
         self.lose = self.refuse = Trouble()
         self.options = {}  # the relay's options, or None during a reload
+        self.starts = 0  # how often the relay has started or reloaded
         self.sends = []
         self.commands = []  # the payload of each command passed to the relay
         self.connected_at = self.answered_at = 0
@@ -187,14 +226,20 @@ class Proxy(faultproxy.Proxy):
         sends = [] if is_ignored else decode(
             topic, dict(value for code, value in properties
                         if code == USER_PROPERTY), payload)
-        fate = self._fate(link, topic, sends) if sends else "passed"
+        refusal = self.refuse  # another thread may replace it
         for send in sends:
-            send.fate, send.retain = fate, bool(first & 1)
+            send.retain, send.size = bool(first & 1), len(whole)
+            send.starts = self.starts
+        fate = self._fate(link, refusal, sends) if sends else "passed"
+        for send in sends:
+            send.fate, send.closed = fate, fate == "refused" and refusal.closes
         link.sends += sends
         self.sends += sends
-        code = bytes([self.refuse.code]) if fate == "refused" else b""
+        if fate == "refused":
+            link.refuse(refusal, mid, sends)
+            return b""
         link.unanswered[mid] = [sends, None if fate == "passed" else packet(
-            PUBACK, 0, mid.to_bytes(2, "big") + code)]
+            PUBACK, 0, mid.to_bytes(2, "big"))]
         return without_expiry(whole, properties, payload) \
             if fate == "passed" else b""
 
@@ -209,21 +254,22 @@ class Proxy(faultproxy.Proxy):
         else:
             self.filters -= filters
 
-    def _fate(self, link, topic, sends):
-        known = self.options
+    def _fate(self, link, refusal, sends):
+        known, topic = self.options, sends[0].topic
         receipt = None
         if known is not None and not topic.endswith(FOREIGN_TOPIC):
             receipt = (options.needs_receipt(known, topic)
                        and sends[0].is_readable)
         for send in sends:
             send.receipt = receipt
-        if link.version == 5 and self._strikes(self.refuse, topic):
+        if ((link.version == 5 or refusal.closes)
+                and self._strikes(refusal, sends[0])):
             return "refused"
-        return "lost" if receipt and self._strikes(self.lose, topic) \
+        return "lost" if receipt and self._strikes(self.lose, sends[0]) \
             else "passed"
 
-    def _strikes(self, trouble, topic):
-        return (options.matches(trouble.topic, topic)
+    def _strikes(self, trouble, send):
+        return (trouble.covers(send.topic, send.size)
                 and self.rng.random() < trouble.share)
 
     def to_relay(self, link, first, body, whole):

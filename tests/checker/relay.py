@@ -78,6 +78,7 @@ class Relay:
         if self.is_running():
             return
         self.proxy.options = self.applied
+        self.proxy.starts += 1
         self.process, self.was_standby = self._spawn(self.ini), False
         self._wait_started(0)
 
@@ -103,6 +104,7 @@ class Relay:
         standby = self._spawn(self.ini + ".standby")
         standby.wait_err("standing by")
         self.stop(kill)
+        self.proxy.starts += 1
         self.process, self.was_standby = standby, True
         standby.wait_err(", epoch ")
         self.trail.started_at = time.time()
@@ -124,6 +126,7 @@ class Relay:
             starts = self._starts()
             self.process.signal(signal.SIGHUP)
             self._wait_started(starts)
+            self.proxy.starts += 1
         self.proxy.options = self.applied
 
     @contextlib.contextmanager

@@ -38,6 +38,7 @@ class SuitePlan(Plan):
     setups = {}
     traits = ("lanes",)
     waits = (.05, .1, .3, .6)
+    ways = ("PUBACK 0x87",)
 
     def _prepare(self):
         self._counts, self._wait_left = (8, 60, 100), MAX_WAIT_S
@@ -139,6 +140,9 @@ class SuiteEpisode(Episode):
     `outbox` checks those."""
 
     def _judge_now(self, reported):
+        pass
+
+    def _measure_waits(self):
         pass
 
     def _audit(self):

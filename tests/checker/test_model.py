@@ -10,6 +10,11 @@ from matching import Matching
 SOURCE = "/gateways/main"
 OPTIONS = {"receipt_topic": "r", "receipt_topics": "gw/#"}
 LANES = range(4)
+HUNG_UP = Held("dead", "the link died while it alone was in flight")
+
+
+def is_forbidden(topic, _):
+    return topic == "gw/forbidden"
 
 
 class Controls(unittest.TestCase):
@@ -37,6 +42,15 @@ class Controls(unittest.TestCase):
             self.commits.setdefault((SOURCE, message.id),
                                     Commit(self.now, message.payload))
         return send
+
+    def hang_up(self, message, size=100, starts=0):
+        send = self.send(message, "refused")
+        send.closed, send.size, send.starts = True, size, starts
+        return send
+
+    def waits(self, since=0):
+        return {wait.message.seq: (wait.seconds, wait.is_over)
+                for wait in model.waits(self.view(), is_forbidden, since)}
 
     def record(self, lo, hi, n, reason, exact=True):
         self.state.losses = self.state.shown_losses = [
@@ -114,6 +128,102 @@ class Controls(unittest.TestCase):
         self.expect("dead_of_acl")
         self.send(self.put())
         self.expect()
+
+    def test_reason_0x90_counts_as_a_denial(self):
+        self.send(self.put(), "refused")
+        self.state.held = {1: Held("dead", "refused: topic name invalid")}
+        self.expect("dead_of_acl")
+
+    def test_only_a_message_that_alone_ended_a_connection_may_die_of_it(self):
+        self.trail.options.append((5, {**OPTIONS, "max_attempts": 3}))
+        message = self.put()
+        self.send(message, "refused")
+        self.state.held = {1: HUNG_UP}
+        self.expect("falsely_dead")
+        self.hang_up(message).batched = True
+        self.expect("falsely_dead")
+        self.hang_up(message)
+        self.expect()
+
+    def test_small_message_may_die_of_hang_ups_if_a_later_one_arrives(self):
+        self.hang_up(self.put(), model.SMALL_BYTES)
+        self.send(self.put("gw/other"))
+        self.state.held = {1: HUNG_UP}
+        self.expect("dead_of_hang_ups")
+        self.send(self.put())
+        self.expect()
+
+    def test_large_message_may_die_unless_its_size_was_accepted(self):
+        accepted = self.send(self.put("gw/other"))
+        hang_up = self.hang_up(self.put(), model.SMALL_BYTES + 1)
+        self.state.held = {2: HUNG_UP}
+        self.expect()
+        accepted.size = hang_up.size
+        self.expect("dead_of_hang_ups")
+        hang_up.starts += 1
+        self.expect()
+
+    def test_one_message_per_topic_and_process_may_die_for_its_key(self):
+        first, second, third = (self.put(key="k") for _ in range(3))
+        self.hang_up(first)
+        self.state.held = {1: HUNG_UP, 2: Held("retry", ""),
+                           3: Held("retry", "")}
+        self.expect()
+        second.key = third.key = "other"
+        self.expect("dead_of_hang_ups")
+        second.key = third.key = "k"
+        hang_up = self.hang_up(second)
+        self.state.held[2] = HUNG_UP
+        self.expect("dead_of_hang_ups")
+        hang_up.starts += 1
+        self.expect()
+
+    def test_dead_message_must_return_if_the_next_ends_connections_too(self):
+        first, second = self.put(key="k"), self.put(key="k")
+        self.hang_up(first)
+        self.state.at, self.state.held = 99, {1: HUNG_UP, 2: Held("retry", "")}
+        for _ in range(model.SEARCH_CONNECTIONS):
+            self.hang_up(second)
+        self.expect()
+        self.hang_up(second)
+        self.expect("not_requeued")
+        self.state.held[1] = Held("retry", "")
+        self.expect()
+
+    def test_wait_lasts_from_the_put_or_last_fault_to_the_accepted_send(self):
+        self.put("gw/forbidden")
+        message = self.put(put_by=10)
+        self.state.at, self.state.pending = 15, {1, 2}
+        self.send(message).acked = False
+        self.assertEqual(self.waits(), {2: (5, False)})
+        self.assertEqual(self.waits(since=11), {2: (4, False)})
+        self.send(message)
+        self.assertEqual(self.waits(), {2: (2, True)})
+        self.assertEqual(self.waits(since=13), {})
+
+    def test_allowed_message_must_not_keep_waiting(self):
+        def is_violation():
+            view = self.view()
+            return model.kept_waiting(view, model.waits(view, is_forbidden, 0))
+        message = self.put()
+        self.state.at, self.state.held = 15, {1: Held("retry", "suspect:")}
+        self.assertTrue(is_violation())
+        message.ttl_ms = 1000
+        self.assertFalse(is_violation())
+        message.ttl_ms = None
+        self.send(message)
+        self.assertFalse(is_violation())
+
+    def test_message_may_wait_for_its_key_or_for_an_option(self):
+        self.send(self.put("gw/forbidden", key="k"), "refused")
+        self.put(key="k")
+        self.put(key="other")
+        self.put(key="k", lane=1)
+        self.state.pending = {1, 2, 3, 4}
+        self.assertEqual(set(self.waits()), {3, 4})
+        for option in ("held_max_per_key", "bulk_hours"):
+            self.trail.options.append((5, {**OPTIONS, option: 1}))
+            self.assertEqual(set(self.waits()), {4})
 
     def test_a_slow_destination_may_lose_only_bulk_messages(self):
         message = self.put(may_overflow=True)

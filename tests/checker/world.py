@@ -130,9 +130,13 @@ class World:
 
     # Events caused by the firmware and other programs of the gateway
 
-    def put(self, relay, count, by, style, seed):
+    def put(self, relay, count, by, style, seed, oversized=False):
         burst = messages.burst(self.plan.style(style), seed, count,
                                alike=by == "cli")
+        if oversized:
+            # Random digits keep the packet too large even if it is compressed.
+            burst[count // 2].payload = random.Random(seed).randbytes(
+                messages.SIZE_LIMIT).hex().encode()
         if by == "cli":
             relay.device.put_by_cli(burst)
             return
@@ -220,6 +224,15 @@ class World:
 
     def refuse(self, relay, **trouble):
         relay.proxy.refuse = Trouble(**trouble)
+
+    def has_only_refusals(self, relay):
+        """Whether the relay's broker refuses messages, and no other fault or
+        command can delay the relay."""
+        lacks_receipts = "receipt_topic" in relay.applied and (
+            relay.proxy.lose.share or not self.consumer.is_running())
+        return (relay.proxy.refuse.share and relay.proxy.is_up
+                and relay.is_running() and not lacks_receipts
+                and not self.has_small_disk and not relay.state().paused)
 
     def kill_consumer(self, _):
         self.consumer.kill()
