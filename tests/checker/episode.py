@@ -163,10 +163,9 @@ class Episode:
             self.has_waited_in_vain |= not self._record(
                 lasting(rule, PATIENCE_S, lambda: relay.state().acked))
         if self.plan.way:
-            state = relay.state()
-            self.has_waited_in_vain |= not self._record(lasting(
-                lambda: self._kept_waiting(relay),
-                model.wait_bound(len(state.pending) + len(state.held))))
+            bound = model.wait_bound(self._view(relay), proxy.refuse.covers)
+            self.has_waited_in_vain |= not self._record(
+                lasting(lambda: self._kept_waiting(relay), bound))
 
     def _completes(self):
         world = self.world

@@ -22,7 +22,6 @@ import re
 import options
 from history import Violation, Wait
 from matching import Matching
-from messages import TOPICS
 
 CLOCK_SLACK_S = .02
 # An upper bound on the bytes that the envelope adds to a packet.
@@ -48,6 +47,10 @@ SMALL_BYTES = 8192
 # The relay finds a message that ends connections after this many of them: up
 # to three with others in flight, three alone, and one as a suspect.
 SEARCH_CONNECTIONS = 7
+# After this many large suspects in a row, the relay blocks their topic.
+TOPIC_SUSPECTS = 12
+# How long a loaded machine may take to connect, send and hang up.
+CONNECTION_S = .8
 # The longest that a suspect waits for the PUBACK of another message.
 SUSPECT_WAIT_S = 5
 # The fewest messages per second that a relay sends on a loaded machine.  It is
@@ -639,18 +642,22 @@ def waits(view, is_refused, since):
             yield Wait(m, state.at - began, False)
 
 
-def wait_bound(backlog):
-    """Returns how many seconds an allowed message may wait for refused ones,
-    with `backlog` messages pending or held.
+def wait_bound(view, is_refused):
+    """Returns how many seconds an allowed message may wait from now on.
 
-    For each topic, the relay may search for two suspects.  Each connection of
-    a search may cost a reconnect backoff, and each suspect a retry backoff.
-    A suspect may also wait in vain for another message's PUBACK, and then the
-    backlog must be sent."""
-    search_ms = (SEARCH_CONNECTIONS * options.TIMERS["reconnect_cap_ms"]
-                 + options.TIMERS["retry_cap_ms"])
-    return (2 * len(TOPICS) * search_ms / 1000 + SUSPECT_WAIT_S
-            + backlog / SLOWEST_RATE)
+    The relay needs two searches to block a topic, and one more for each large
+    message.  A search costs its connections and a retry backoff.  A suspect
+    may also wait in vain for a PUBACK, and then the backlog must be sent."""
+    backlog = [m for m in view.known
+               if m.seq in view.state.pending or m.seq in view.state.held]
+    large = sum(is_refused(m.topic, len(m.payload))
+                and len(m.payload) + ENVELOPE_BYTES > SMALL_BYTES
+                for m in backlog)
+    connection_s = options.TIMERS["reconnect_cap_ms"] / 1000 + CONNECTION_S
+    search_s = (SEARCH_CONNECTIONS * connection_s
+                + options.TIMERS["retry_cap_ms"] / 1000)
+    return ((2 + min(large, TOPIC_SUSPECTS)) * search_s + SUSPECT_WAIT_S
+            + len(backlog) / SLOWEST_RATE)
 
 
 @rule(4, "an allowed message waits too long for refused ones")

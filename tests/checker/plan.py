@@ -62,7 +62,7 @@ class Event(namedtuple("Event", "name relay values")):
 class Plan:
     faults, setups, traits = FAULTS, SETUPS, messages.TRAITS
     waits = (.05, .3, 1.2, 2.5)
-    ways = tuple(WAYS)
+    may_hang_up = True
 
     def __init__(self, seed):
         self.seed = seed
@@ -115,9 +115,15 @@ class Plan:
         self.excluded.update(options.LIMITS_OF_WAITING)
         for name in options.LIMITS_OF_WAITING:
             self.options.pop(name, None)
-        # A PUBACK of MQTT 3.1.1 has no reason code.
-        closing = [way for way in self.ways if "closes" in WAYS[way]]
-        ways = "mqtt.mqtt_version" in self.options and closing or self.ways
+        if self.features & {"forward", "commands"} or not self.may_hang_up:
+            # While the relay has a second connection, Paho takes two seconds
+            # to connect.  A run with many hang-ups would take minutes.
+            ways = [way for way in WAYS if "closes" not in WAYS[way]]
+        elif "mqtt.mqtt_version" in self.options:
+            # A PUBACK of MQTT 3.1.1 has no reason code.
+            ways = [way for way in WAYS if "closes" in WAYS[way]]
+        else:
+            ways = list(WAYS)
         self.way, = rng.choices(
             ways, [1 if "above" in WAYS[way] else 2 for way in ways])
         if "above" in WAYS[self.way]:

@@ -38,7 +38,7 @@ class SuitePlan(Plan):
     setups = {}
     traits = ("lanes",)
     waits = (.05, .1, .3, .6)
-    ways = ("PUBACK 0x87",)
+    may_hang_up = False
 
     def _prepare(self):
         self._counts, self._wait_left = (8, 60, 100), MAX_WAIT_S

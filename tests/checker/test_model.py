@@ -214,6 +214,17 @@ class Controls(unittest.TestCase):
         self.send(message)
         self.assertFalse(is_violation())
 
+    def test_only_large_refused_messages_add_a_search_to_the_bound(self):
+        def growth(topic, size):
+            before = model.wait_bound(self.view(), is_forbidden)
+            self.state.pending.add(self.put(topic, bytes(size)).seq)
+            return model.wait_bound(self.view(), is_forbidden) - before
+        self.assertLess(growth("gw/forbidden", 100), .1)
+        self.assertLess(growth("gw/event", 9000), .1)
+        for _ in range(model.TOPIC_SUSPECTS):
+            self.assertGreater(growth("gw/forbidden", 9000), 1)
+        self.assertLess(growth("gw/forbidden", 9000), .1)
+
     def test_message_may_wait_for_its_key_or_for_an_option(self):
         self.send(self.put("gw/forbidden", key="k"), "refused")
         self.put(key="k")
