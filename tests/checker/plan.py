@@ -34,9 +34,9 @@ WAYS = {
     "close": {"code": 0, "closes": True},
     "close that overtakes": {"code": 0, "closes": True, "overtakes": True},
     "oversized, DISCONNECT 0x95": {"code": 0x95, "closes": True, "topic": "#",
-                                   "above": messages.SIZE_LIMIT},
+                                   "min_bytes": messages.SIZE_LIMIT},
     "oversized, close": {"code": 0, "closes": True, "overtakes": True,
-                         "topic": "#", "above": messages.SIZE_LIMIT},
+                         "topic": "#", "min_bytes": messages.SIZE_LIMIT},
 }
 # The most oversized messages in one run.  Each costs several connections.
 MAX_OVERSIZED = 3
@@ -62,7 +62,7 @@ class Event(namedtuple("Event", "name relay values")):
 class Plan:
     faults, setups, traits = FAULTS, SETUPS, messages.TRAITS
     waits = (.05, .3, 1.2, 2.5)
-    may_hang_up = True
+    may_hang_up = True  # whether a wrong ACL may close connections
 
     def __init__(self, seed):
         self.seed = seed
@@ -125,8 +125,8 @@ class Plan:
         else:
             ways = list(WAYS)
         self.way, = rng.choices(
-            ways, [1 if "above" in WAYS[way] else 2 for way in ways])
-        if "above" in WAYS[self.way]:
+            ways, [1 if "min_bytes" in WAYS[way] else 2 for way in ways])
+        if "min_bytes" in WAYS[self.way]:
             self.features.discard("large_payloads")
             self._oversized_left = MAX_OVERSIZED
 

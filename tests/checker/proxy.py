@@ -27,7 +27,7 @@ class Trouble(typing.NamedTuple):
     """Which messages the proxy loses or refuses, and how it refuses them."""
     share: float = 0
     topic: str = "#"
-    above: int = 0  # only packets of more bytes than this
+    min_bytes: int = 0  # only packets of at least this size
     # The reason code of the PUBACK.  With `closes`, it is that of the
     # DISCONNECT, and 0 means that there is no DISCONNECT.
     code: int = 0
@@ -37,7 +37,7 @@ class Trouble(typing.NamedTuple):
     overtakes: bool = False
 
     def covers(self, topic, size):
-        return options.matches(self.topic, topic) and size > self.above
+        return options.matches(self.topic, topic) and size >= self.min_bytes
 
 
 def decode(topic, attributes, payload):
