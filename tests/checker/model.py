@@ -184,6 +184,15 @@ class View:
         return [m for m in self.known if message.key and m.seq > message.seq
                 and (m.key, m.lane) == (message.key, message.lane)]
 
+    def witnesses(self, message):
+        """Returns the later messages of this one's topic and lane that could
+        have been tried when it last ended a connection."""
+        return [m for m in self.known if m.seq > message.seq
+                and (m.topic, m.lane) == (message.topic, message.lane)
+                and not (message.key and m.key == message.key)
+                and m.put_by < self.hang_ups(message)[-1].at
+                and self.state.is_unfinished(m)]
+
     @functools.cached_property
     def dead_of_topic(self):
         """Returns the messages that are dead because they ended connections,
@@ -201,10 +210,11 @@ class View:
         messages take too much of a small disk.
 
         These are all messages that may have been held or dead. But the result
-        is empty if they are sure to fit in an eighth of the disk, or if the
-        broker has never accepted a message."""
+        is empty if they are sure to fit in an eighth of the disk, or if no
+        message is dead and the broker has never accepted one."""
         held, keys = set(), set()
-        may_give_way = self.trail.disk_bytes and self.last_accepted
+        may_give_way = self.trail.disk_bytes and (self.last_accepted
+                                                  or self.state.dead())
         for m in self.known if may_give_way else ():
             if (self.may_have_failed(m) or m.replays or m.handed_back
                     or m.key and (m.key, m.lane) in keys):
@@ -402,11 +412,11 @@ def dead_of_acl(view):
 
 @rule(1, "dead because the broker hangs up on its topic")
 def dead_of_hang_ups(view):
-    """Each relay process may give up one message per topic, and only one that
-    holds up its key."""
+    """Each relay process may give up one message per topic, and only if no
+    other message could have shown that the topic is forbidden."""
     for group in groups(view.dead_of_topic,
                         lambda m: (m.topic, view.hang_ups(m)[-1].starts)):
-        excused = next(filter(view.followers, group), None)
+        excused = next((m for m in group if not view.witnesses(m)), None)
         yield from (view.describe(m) for m in group if m is not excused)
 
 

@@ -146,17 +146,24 @@ class Controls(unittest.TestCase):
         self.expect()
 
     def test_small_message_may_die_of_hang_ups_if_a_later_one_arrives(self):
-        self.hang_up(self.put(), model.SMALL_BYTES)
+        first, second = self.put(), self.put(put_by=0)
+        self.hang_up(first, model.SMALL_BYTES)
         self.send(self.put("gw/other"))
-        self.state.held = {1: HUNG_UP}
+        self.state.held = {1: HUNG_UP, 2: Held("retry", "")}
         self.expect("dead_of_hang_ups")
-        self.send(self.put())
+        self.send(second)
+        self.expect()
+
+    def test_message_may_die_of_hang_ups_if_it_is_alone_on_its_topic(self):
+        self.hang_up(self.put())
+        self.state.held = {1: HUNG_UP}
         self.expect()
 
     def test_large_message_may_die_unless_its_size_was_accepted(self):
         accepted = self.send(self.put("gw/other"))
         hang_up = self.hang_up(self.put(), model.SMALL_BYTES + 1)
-        self.state.held = {2: HUNG_UP}
+        self.put(put_by=0)
+        self.state.held = {2: HUNG_UP, 3: Held("retry", "")}
         self.expect()
         accepted.size = hang_up.size
         self.expect("dead_of_hang_ups")
@@ -164,7 +171,7 @@ class Controls(unittest.TestCase):
         self.expect()
 
     def test_one_message_per_topic_and_process_may_die_for_its_key(self):
-        first, second, third = (self.put(key="k") for _ in range(3))
+        first, second, third = (self.put(key="k", put_by=0) for _ in range(3))
         self.hang_up(first)
         self.state.held = {1: HUNG_UP, 2: Held("retry", ""),
                            3: Held("retry", "")}

@@ -78,9 +78,17 @@ void A1_not_dead_of_the_acl(
             (int)(m - w->model.messages), error);
 }
 
+/* Dead letters beyond the share of the disk are dropped in any case. */
 void A2_nothing_gives_way_in_vain(struct world *w)
 {
-    if (w->seen.lost_overflow > 0 && w->count[DELIVERED] == 0)
+    int64_t dead = 0;
+
+    if (w->seen.lost_overflow == 0 || w->count[DELIVERED] > 0)
+        return;
+    for (int i = 0; i < w->model.message_count; i++)
+        dead += w->model.messages[i].was_dead ||
+                w->model.messages[i].is_refused_permanently;
+    if (w->seen.lost_overflow > dead)
         violation(w, "A2_nothing_gives_way_in_vain",
             "%" PRId64 " were dropped, and the broker has accepted nothing",
             w->seen.lost_overflow);
