@@ -15,10 +15,12 @@ SOURCES = sorted(str(path) for path in Path("postbag_backend").rglob("*")
 
 
 def lines(*texts: str) -> bytes:
+    """The texts as the lines of a file."""
     return "".join(text + "\n" for text in texts).encode()
 
 
 def metadata() -> bytes:
+    """The package's core metadata, from pyproject.toml and the manual."""
     extras = PROJECT["optional-dependencies"]
     return lines(
         "Metadata-Version: 2.1", f"Name: {PROJECT['name']}",
@@ -33,23 +35,27 @@ def metadata() -> bytes:
 
 
 def record(name: str, data: bytes) -> str:
+    """A file's line in the wheel's RECORD."""
     digest = base64.urlsafe_b64encode(hashlib.sha256(data).digest())
     return f"{name},sha256={digest.decode().rstrip('=')},{len(data)}"
 
 
 def build_wheel(wheel_directory: str, config_settings: object = None,
                 metadata_directory: str | None = None) -> str:
+    """The hook of PEP 517 that builds a wheel."""
     return write_wheel(wheel_directory,
                        {name: Path(name).read_bytes() for name in SOURCES})
 
 
 def build_editable(wheel_directory: str, config_settings: object = None,
                    metadata_directory: str | None = None) -> str:
+    """The hook of PEP 660 that builds a wheel which points to this folder."""
     return write_wheel(wheel_directory,
                        {"postbag_backend.pth": lines(str(Path.cwd()))})
 
 
 def write_wheel(wheel_directory: str, files: dict[str, bytes]) -> str:
+    """Writes these files and the metadata, and returns the wheel's name."""
     info = f"{NAME}.dist-info"
     files[f"{info}/LICENSE"] = Path("LICENSE").read_bytes()
     files[f"{info}/METADATA"] = metadata()
@@ -70,6 +76,7 @@ def write_wheel(wheel_directory: str, files: dict[str, bytes]) -> str:
 
 
 def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
+    """The hook of PEP 517 that builds a source archive."""
     path = Path(sdist_directory, f"{NAME}.tar.gz")
     with tarfile.open(path, "w:gz") as sdist:
         for name in (*SOURCES, "wheel_builder.py", "pyproject.toml",

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: MIT
--- What release 0.4.0 lacks and ignores. Each is created if it is missing.
+-- What earlier releases lack and ignore. Each is created if it is missing.
 
 -- One row: the default of --name.
 CREATE TABLE postbag_name(name text NOT NULL);
@@ -63,6 +63,15 @@ CREATE TABLE postbag_postponed(
   attempts integer NOT NULL,
   due_ms bigint NOT NULL);
 CREATE INDEX postbag_postponed_due ON postbag_postponed(consumer, due_ms);
+
+-- The messages of a worker's last transaction, for a while after a crash.
+CREATE TABLE postbag_attempt(
+  consumer text NOT NULL,
+  worker text NOT NULL,
+  digest text NOT NULL,
+  alone boolean NOT NULL,
+  began_ms bigint NOT NULL DEFAULT ({now}));
+CREATE INDEX postbag_attempt_worker ON postbag_attempt(worker);
 
 CREATE TABLE postbag_key(
   consumer text NOT NULL,

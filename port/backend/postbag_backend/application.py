@@ -25,7 +25,7 @@ def transaction(db: Database, begin: Begin, worker: str) -> Iterator[Any]:
             token = secrets.randbits(62)
             db.run("UPDATE postbag_worker SET commit_token = ? WHERE id = ?",
                    token, worker)
-    except Exception as error:
+    except BaseException as error:
         if token is None or not _has_committed(db, worker, token):
             raise
         log.warning("the application has failed after the commit: %.1000r",

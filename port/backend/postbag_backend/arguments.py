@@ -6,6 +6,7 @@ import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 
 from . import __version__, environment, logs
+from .commands import DEFAULT_MAX_BYTES
 from .model import DEFAULT_CONSUMER
 
 UNITS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -13,6 +14,7 @@ DEFAULT = " (default: %(default)s)"
 
 
 def duration(text: str) -> float:
+    """The seconds in a time such as 90, 30s, 5m, 2h or 1d."""
     parts = re.fullmatch(r"(\d{1,6}(?:\.\d+)?)([smhd]?)", text)
     if not parts or float(parts[1]) == 0:
         raise ValueError(text)
@@ -27,35 +29,41 @@ def retention(text: str) -> float:
 
 
 def count(text: str) -> int:
+    """A positive integer that the database can store."""
     if not 0 < int(text) < 2**62:
         raise ValueError(text)
     return int(text)
 
 
 def version(text: str) -> int:
+    """A key's version, which may be 0."""
     if not 0 <= int(text) < 2**63:
         raise ValueError(text)
     return int(text)
 
 
 def packet_size(text: str) -> int:
+    """A size that MQTT allows as Maximum Packet Size."""
     if not 1024 <= int(text) < 2**28:
         raise ValueError(text)
     return int(text)
 
 
 def consumer(text: str) -> str:
+    """A consumer's name, which becomes part of a client id."""
     if not re.fullmatch(r"[A-Za-z0-9_-]{1,64}", text):
         raise ValueError(text)
     return text
 
 
 def header(text: str) -> tuple[str, str]:
+    """Splits NAME=VALUE."""
     name, value = text.split("=", 1)
     return name, value
 
 
 def address(text: str) -> tuple[str, int]:
+    """Splits [HOST:]PORT. An IPv6 address needs brackets."""
     host, _, port = text.rpartition(":")
     if not 0 < int(port) < 65536:
         raise ValueError(text)
@@ -67,6 +75,7 @@ def address(text: str) -> tuple[str, int]:
 
 
 def parse() -> Namespace:
+    """Reads the command line and the environment. Exits for a wrong value."""
     parser = ArgumentParser(
         prog="postbag-backend", description="Receive each message of Postbag"
         " gateways once, and send them commands.")
@@ -92,8 +101,8 @@ def parse() -> Namespace:
     metrics = verb("metrics", "Print or serve Prometheus metrics.")
     metrics.add_argument("--listen", type=address, metavar="[HOST:]PORT",
                          help="serve HTTP, by default on 127.0.0.1")
-    dead = verb("dead", "List, retry or discard dead letters.")
-    dead.add_argument("action", choices=("list", "retry", "discard"))
+    dead = verb("dead", "List, show, retry or discard dead letters.")
+    dead.add_argument("action", choices=("list", "show", "retry", "discard"))
     # With "*", Python 3.11 accepts no numbers after an option.
     dead.add_argument("numbers", type=count, nargs="+", metavar="NUMBER",
                       default=[], help="as in the list").required = False
@@ -134,9 +143,9 @@ def _run(parser: ArgumentParser) -> None:
     add("--resend-for", type=duration, default="3d", metavar="TIME",
         help="resend a command this long after its first send; keep it below"
         " the gateways' inbox_keep_s" + DEFAULT)
-    add("--max-command", type=count, default=65536, metavar="BYTES",
-        help="reject larger commands; at most the gateways' max_payload"
-        + DEFAULT)
+    add("--max-command", type=count, default=DEFAULT_MAX_BYTES,
+        metavar="BYTES", help="reject larger commands; at most the gateways'"
+        " max_payload" + DEFAULT)
     add("--keep-days", type=count, default=90, metavar="N",
         help="remember an id for N days with new messages from its gateway"
         + DEFAULT)
@@ -147,7 +156,8 @@ def _run(parser: ArgumentParser) -> None:
     add("--limit", type=count, default=1000, metavar="N",
         help="name at most N gateways in /metrics, the worst first" + DEFAULT)
     add("--keep-messages", type=retention, metavar="TIME",
-        help="delete stored messages after this time, such as 30d")
+        help="delete stored messages after this time, such as 30d; m means"
+        " minutes")
     add("--keep-commands", type=retention, metavar="TIME",
         help="delete commands this long after they are settled")
     add("--log-level", choices=logs.LEVELS, default="info",

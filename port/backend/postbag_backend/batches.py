@@ -28,11 +28,13 @@ def has_events(content_type: str | None, payload: bytes) -> bool:
 
 
 def events(payload: bytes) -> list[bytes]:
+    """The text of each event in a JSON array, which may be compressed."""
     body = _body(payload, compressed=payload.startswith(ZLIB_MAGIC))
     return _limited(_split_array(body))
 
 
 def raw_payloads(payload: bytes) -> list[bytes]:
+    """The payloads of a batch that begins with RAW_MAGIC."""
     return _limited(_split_raw(_body(payload[4:], compressed=payload[3] == 1)))
 
 

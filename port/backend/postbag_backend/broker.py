@@ -4,7 +4,6 @@
 It is never reused, so no PUBACK or command of a lost connection is sent late.
 """
 import contextlib
-import importlib
 import logging
 import math
 import secrets
@@ -13,27 +12,27 @@ import socket
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
+from . import paho_api
 from .endpoint import Endpoint, is_padded
-from .model import Error, Publish
+from .model import Error, Publish, printable
+from .paho_api import Client, Properties, Reason
 
-# Untyped, because the signatures of the two versions differ.
-mqtt: Any = importlib.import_module("paho.mqtt.client")
-properties: Any = importlib.import_module("paho.mqtt.properties")
+# Gets the topic of a PUBLISH, and the broker's reason if it has refused it.
+Acknowledged = Callable[[str, str | None], None]
 
-CAN_DELAY_ACKS = hasattr(mqtt.Client, "ack")
+CAN_DELAY_ACKS = paho_api.IS_VERSION_2
 RECEIVE_MAXIMUM = 1000
 SESSION_S = 7 * 86400
 SUBSCRIBE_TIMEOUT_S = 20
 KEEPALIVE_S = 60
 MOST_IN_FLIGHT = 100
-UNSUPPORTED_VERSION = 0x84
+FIRST_FAILURE, UNSUPPORTED_VERSION, TAKEN_OVER = 0x80, 0x84, 0x8e
 PINGREQ = b"\xc0\0"
 log = logging.getLogger(__name__)
 
@@ -48,6 +47,7 @@ class Unreadable(Lost):
 
 @dataclass
 class Subscription:
+    """What a worker subscribes to, and under which name."""
     filter: str | None  # None only resumes the session
     name: str  # empty until the database has supplied the default
     ending: str  # distinguishes the consumers, and an observer
@@ -58,11 +58,19 @@ class Subscription:
 
     @property
     def client_id(self) -> str:
+        """Unique for a shared worker, and otherwise stable for its session."""
         return self.name + self.ending + f"-{self.instance}" * self.shared
 
     @property
     def shared_filter(self) -> str:
+        """The filter within the consumer's shared subscription."""
         return f"$share/{self.name}{self.ending}/{self.filter}"
+
+
+def _words(given: Properties | None) -> str:
+    """The broker's Reason String in brackets, or nothing."""
+    text = getattr(given, "ReasonString", "")
+    return text and f" ({printable(text)})"
 
 
 class Connection:
@@ -71,12 +79,14 @@ class Connection:
     def __init__(self, subscription: Subscription,
                  receive: Callable[[Publish], None]) -> None:
         self.subscribed = self.is_unsubscribing = False
+        self.may_be_taken_over = True  # unless the broker gives another reason
         self.received = 0
         self._subscription = subscription
         self._receive = receive
         self._unacknowledged: deque[tuple[int, int]] = deque()
         self._unsent: deque[Publish] = deque()
-        self._in_flight: set[int] = set()
+        self._in_flight: dict[int, tuple[str, Acknowledged | None]] = {}
+        self._end = ""  # what the broker's DISCONNECT has said
         self._hint = ""  # for a refused connection
         self._max_packet = 2**28 - 1
         self._most_in_flight = 20  # MQTT 3.1.1 announces no limit
@@ -87,20 +97,17 @@ class Connection:
         self._lock = threading.Lock()  # excludes `keep_alive` from the socket
 
     def _create_client(self, endpoint: Endpoint) -> None:
-        options: dict[str, Any] = {"protocol": mqtt.MQTTv5}
-        if not self._subscription.mqtt5:
-            options = {"clean_session": self._subscription.shared}
-        if CAN_DELAY_ACKS:
-            options |= {"manual_ack": True, "callback_api_version":
-                        mqtt.CallbackAPIVersion.VERSION2}
-        if endpoint.websocket_path:
-            options["transport"] = "websockets"
-        self._client = mqtt.Client(client_id=self._subscription.client_id,
-                                   reconnect_on_failure=False, **options)
+        wanted = self._subscription
+        self._client = paho_api.new_client(
+            wanted.client_id, wanted.mqtt5, wanted.shared,
+            bool(endpoint.websocket_path))
         if endpoint.websocket_path:
             self._client.ws_set_options(endpoint.websocket_path)
         self._client.max_inflight_messages_set(MOST_IN_FLIGHT)
         self._client.on_connect = self._on_connect
+        self._client.on_disconnect = self._on_disconnect_1_6
+        if paho_api.IS_VERSION_2:
+            self._client.on_disconnect = self._on_disconnect
         self._client.on_subscribe = self._on_subscribe
         self._client.on_unsubscribe = self._on_unsubscribe
         self._client.on_message = self._on_message
@@ -109,17 +116,8 @@ class Connection:
             self._client.on_socket_register_write = lambda *_: None
 
     def open(self, endpoint: Endpoint) -> None:
+        """Connects. The subscription follows during `poll`."""
         self._create_client(endpoint)
-        options: dict[str, Any] = {"keepalive": KEEPALIVE_S}
-        if self._subscription.mqtt5:
-            # With a session, an absent worker would keep getting its share.
-            shared = self._subscription.shared
-            wishes = properties.Properties(PacketTypes.CONNECT)
-            wishes.SessionExpiryInterval = 0 if shared else SESSION_S
-            wishes.ReceiveMaximum = RECEIVE_MAXIMUM
-            if self._subscription.max_packet:
-                wishes.MaximumPacketSize = self._subscription.max_packet
-            options |= {"clean_start": shared, "properties": wishes}
         try:
             if endpoint.has_tls:
                 self._client.tls_set_context(endpoint.tls())
@@ -127,12 +125,27 @@ class Connection:
             if password and is_padded(password):
                 self._hint = "; the password begins or ends with a blank"
             self._client.username_pw_set(endpoint.username, password)
-            self._client.connect(endpoint.host, endpoint.port, **options)
+            self._connect(endpoint)
         except (OSError, ValueError, Error) as error:
             raise Lost(str(error)) from error
         self._set_tcp_option("TCP_NODELAY", True)
 
+    def _connect(self, endpoint: Endpoint) -> None:
+        wanted = self._subscription
+        if not wanted.mqtt5:
+            self._client.connect(endpoint.host, endpoint.port, KEEPALIVE_S)
+            return
+        wishes = paho_api.new_properties(PacketTypes.CONNECT)
+        # With a session, an absent worker would keep getting its share.
+        wishes.SessionExpiryInterval = 0 if wanted.shared else SESSION_S
+        wishes.ReceiveMaximum = RECEIVE_MAXIMUM
+        if wanted.max_packet:
+            wishes.MaximumPacketSize = wanted.max_packet
+        self._client.connect(endpoint.host, endpoint.port, KEEPALIVE_S,
+                             clean_start=wanted.shared, properties=wishes)
+
     def close(self) -> None:
+        """Sends a DISCONNECT if it can, and closes the socket."""
         with self._lock:
             self._pinged = math.inf
             with contextlib.suppress(OSError):
@@ -165,6 +178,7 @@ class Connection:
             return True
         self._flush()
         link = self._client.socket()
+        assert link  # or `_flush` has raised Lost
         writers = [link] if self._client.want_write() else []
         with self._lock:
             is_readable = hasattr(link, "pending") and link.pending()
@@ -192,12 +206,13 @@ class Connection:
                 self._client.ack(*self._unacknowledged.popleft())
         self._flush()
 
-    def unsubscribe(self) -> None:
+    def unsubscribe(self, topic_filter: str) -> None:
+        """Sets `is_unsubscribing` until the broker has answered."""
         self.is_unsubscribing = True
-        self._call(lambda: int(self._client.unsubscribe(
-            self._subscription.shared_filter)[0]))
+        self._call(lambda: self._client.unsubscribe(topic_filter)[0])
 
     def fits(self, publish: Publish) -> bool:
+        """Whether the broker's limits allow this PUBLISH."""
         texts = (publish.topic, *publish.properties,
                  *publish.properties.values())
         sizes = [len(text.encode()) + 3 for text in texts]
@@ -205,7 +220,13 @@ class Connection:
                 21 + sum(sizes) + len(publish.payload) <= self._max_packet)
 
     @property
+    def has_room(self) -> bool:
+        """Whether the broker's Receive Maximum allows another PUBLISH."""
+        return len(self._in_flight) < self._most_in_flight
+
+    @property
     def has_unsent_commands(self) -> bool:
+        """Whether commands still wait for room."""
         return bool(self._unsent)
 
     def send_commands(self, commands: Iterable[Publish]) -> None:
@@ -213,15 +234,18 @@ class Connection:
         self._unsent += commands
         self._flush()
 
-    def send_answer(self, answer: Publish) -> None:
-        """With QoS 0, since the gateway asks again."""
+    def send_answer(self, answer: Publish,
+                    acknowledged: Acknowledged | None = None) -> None:
+        """With QoS 0, since the gateway asks again, unless the broker's
+        verdict is wanted."""
         if self.fits(answer):
-            self._publish(answer, qos=0)
+            self._publish(answer, 1 if acknowledged else 0, acknowledged)
 
-    def _publish(self, publish: Publish, qos: int) -> None:
+    def _publish(self, publish: Publish, qos: int,
+                 acknowledged: Acknowledged | None = None) -> None:
         packed = None
         if self._subscription.mqtt5 and qos:
-            packed = properties.Properties(PacketTypes.PUBLISH)
+            packed = paho_api.new_properties(PacketTypes.PUBLISH)
             if user := dict(publish.properties):
                 packed.ResponseTopic = user.pop("responsetopic")
                 if "datacontenttype" in user:
@@ -238,7 +262,7 @@ class Connection:
                 sent = self._client.publish(publish.topic, publish.payload,
                                             qos, properties=packed)
             if qos:
-                self._in_flight.add(sent.mid)
+                self._in_flight[sent.mid] = publish.topic, acknowledged
         except ValueError as error:
             log.warning("cannot publish on %.200r: %s", publish.topic, error)
         except OSError as error:
@@ -250,14 +274,14 @@ class Connection:
             link.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), on)
 
     def _flush(self) -> None:
-        while self._unsent and len(self._in_flight) < self._most_in_flight:
+        while self._unsent and self.has_room:
             self._publish(self._unsent.popleft(), qos=1)
         if self._client.want_write():
             self._set_tcp_option("TCP_CORK", True)
             self._call(self._client.loop_write)
             self._set_tcp_option("TCP_CORK", False)
         if self._client.socket() is None:
-            raise Lost("connection lost")
+            raise Lost(self._end or "connection lost")
 
     def _call(self, function: Callable[[], int]) -> None:
         try:
@@ -265,37 +289,38 @@ class Connection:
                 code = function()
         except Lost:
             raise
-        except (properties.MQTTException, UnicodeDecodeError) as error:
+        except (paho_api.MQTTException, UnicodeDecodeError) as error:
             raise Unreadable(f"paho cannot read a message: {error}") from error
         except Exception as error:  # paho's parser raises many kinds
             raise Lost(f"{type(error).__name__}: {error}") from error
         if code or self._client.socket() is None:
-            raise Lost("connection lost" if self.subscribed else
-                       "closed before the subscription; check TLS, the"
-                       " credentials and --mqtt-version")
+            raise Lost(self._end or (
+                "connection lost" if self.subscribed else "closed before the"
+                " subscription; check TLS, the credentials and"
+                " --mqtt-version"))
 
-    def _on_connect(self, client: Any, _data: Any, _flags: Any, reason: Any,
-                    granted: Any = None) -> None:
-        if getattr(reason, "value", reason) == UNSUPPORTED_VERSION:
+    def _on_connect(self, client: Client, _data: None, _flags: object,
+                    reason: Reason, granted: Properties | None = None) -> None:
+        if paho_api.code(reason) == UNSUPPORTED_VERSION:
             raise Lost("connection refused: unsupported protocol version; if"
                        " the broker lacks MQTT 5, give --mqtt-version 3.1.1")
-        if reason != 0:
-            raise Lost("connection refused: " + (
-                mqtt.connack_string(reason) if isinstance(reason, int)
-                else str(reason)) + self._hint)
+        if paho_api.code(reason):
+            raise Lost("connection refused: " + paho_api.refusal_text(reason)
+                       + _words(granted) + self._hint)
         wanted = self._subscription
         if wanted.mqtt5:
             self._obey(granted)
         self._pinged = time.monotonic()
         if wanted.shared:
             client.subscribe(wanted.shared_filter, qos=1)
-        elif wanted.mqtt5:  # retained messages only for a new subscription
+        elif wanted.filter and wanted.mqtt5:
+            # Retained messages arrive only for a new subscription.
             client.subscribe(wanted.filter, options=SubscribeOptions(
                 qos=1, retainHandling=1))
         elif wanted.filter:
             client.subscribe(wanted.filter, qos=1)
 
-    def _obey(self, granted: Any) -> None:
+    def _obey(self, granted: Properties | None) -> None:
         self._max_packet = getattr(granted, "MaximumPacketSize",
                                    self._max_packet)
         self._most_in_flight = min(MOST_IN_FLIGHT, getattr(
@@ -313,24 +338,55 @@ class Connection:
             log.warning("the broker keeps messages for only %d s while this"
                         " worker is stopped", session_s)
 
-    def _on_unsubscribe(self, *_: Any) -> None:
+    def _on_disconnect(self, _client: Client, _data: None,
+                       flags: paho_api.DisconnectFlags, reason: Reason,
+                       given: Properties | None) -> None:
+        if flags.is_disconnect_packet_from_server:
+            self._note_disconnect(reason, given)
+
+    def _on_disconnect_1_6(self, _client: Client, _data: None, reason: Reason,
+                           given: Properties | None = None) -> None:
+        if not isinstance(reason, int):  # a number is paho's own error
+            self._note_disconnect(reason, given)
+
+    def _note_disconnect(self, reason: Reason,
+                         given: Properties | None) -> None:
+        """paho drops the reason of a DISCONNECT that has no properties."""
+        self._end = "the broker has ended the connection"
+        if paho_api.code(reason) or _words(given):
+            self._end += f": {reason}{_words(given)}"
+            self.may_be_taken_over = paho_api.code(reason) == TAKEN_OVER
+
+    def _on_unsubscribe(self, *_: object) -> None:
         self.is_unsubscribing = False
 
-    def _on_subscribe(self, _client: Any, _data: Any, _mid: int, reasons: Any,
-                      _properties: Any = None) -> None:
-        if getattr(reasons[0], "value", reasons[0]) != 1:
-            raise Lost(f"subscription with QoS 1 refused: {reasons[0]}")
+    def _on_subscribe(self, _client: Client, _data: None, _mid: int,
+                      reasons: Sequence[Reason],
+                      given: Properties | None = None) -> None:
+        if paho_api.code(reasons[0]) != 1:
+            raise Lost(f"subscription with QoS 1 refused: {reasons[0]}"
+                       + _words(given))
         self.subscribed = True
         log.info("subscribed to %s as %s", self._subscription.filter,
                  self._subscription.client_id)
 
-    def _on_publish(self, _client: Any, _data: Any, mid: int,
-                    reason: Any = None, _properties: Any = None) -> None:
-        self._in_flight.discard(mid)
-        if reason is not None and reason.is_failure:
-            log.warning("the broker has refused a command: %s", reason)
+    def _on_publish(self, _client: Client, _data: None, mid: int,
+                    reason: Reason | None = None,
+                    given: Properties | None = None) -> None:
+        """Only paho-mqtt 2 passes the reason, and only MQTT 5 has one."""
+        refusal = None
+        if reason is not None and paho_api.code(reason) >= FIRST_FAILURE:
+            refusal = f"{reason}{_words(given)}"
+        topic, acknowledged = self._in_flight.pop(mid, ("", None))
+        if not acknowledged:
+            if refusal:
+                log.warning("the broker has refused a command on %.200r: %s",
+                            topic, refusal)
+        elif reason is not None and self._subscription.mqtt5:
+            acknowledged(topic, refusal)
 
-    def _on_message(self, _client: Any, _data: Any, message: Any) -> None:
+    def _on_message(self, _client: Client, _data: None,
+                    message: paho_api.Message) -> None:
         given = getattr(message, "properties", None)
         found = dict(getattr(given, "UserProperty", ()))
         if content_type := getattr(given, "ContentType", None):

@@ -9,6 +9,7 @@ import logging
 import os
 import pkgutil
 import re
+import shutil
 import signal
 import sys
 import time
@@ -36,10 +37,14 @@ from .writer import Writer
 GATEWAY_KEEPS_IDS_S = 7 * 86400  # the least default of inbox_keep_s
 # Signs of a connection string, an address or an unexpanded variable.
 NOT_A_FILE = re.compile(r"[=:@$]|^[\s~]|\s$")
+# An environment file can leave quotes, a CR or a BOM in a value.
+QUOTES = tuple("'\"`\u2018\u2019\u201c\u201d")
+CONTROL = re.compile("[\0-\x1f\x7f-\x9f\u2028\u2029\ufeff]")
 log = logging.getLogger("postbag_backend")
 
 
 def main() -> int:
+    """Runs the verb on the command line, and returns the exit code."""
     args = arguments.parse()
     if args.verb == "run":
         logs.for_worker(args.log_level)
@@ -68,9 +73,13 @@ def main() -> int:
     except (Error, OSError, UnicodeError) as error:
         log.error("%s", error)
         return 1
+    except MemoryError:
+        log.error("there is not enough memory")
+        return 1
 
 
 def open_database(place: str, create: bool) -> Database:
+    """Refuses a value of --db that is probably a mistake. Does not connect."""
     if place.startswith(("postgresql://", "postgres://")):
         try:
             from .postgresql import Postgresql
@@ -79,6 +88,12 @@ def open_database(place: str, create: bool) -> Database:
         return Postgresql(place)
     if place in ("", ":memory:") or "://" in place or "dbname=" in place:
         raise Error("--db needs a file name or a postgresql:// URL")
+    if control := CONTROL.search(place):
+        raise Error(f"the file name of --db has the control character"
+                    f" {control[0]!a}; check POSTBAG_BACKEND_DB too")
+    if place.startswith(QUOTES):
+        raise Error("the file name of --db is in quotes; check"
+                    " POSTBAG_BACKEND_DB too, or begin the name with ./")
     if (NOT_A_FILE.search(place) and not os.path.exists(place)
             and not place.startswith(("/", "./"))):
         raise Error("--db needs a file name or a postgresql:// URL; if this"
@@ -125,14 +140,12 @@ def _run(db: Database, args: Namespace) -> int:
     # First, because its module may set up the handler's framework.
     begin = None if args.transaction is None else _load(args.transaction)
     handler = None if args.handler is None else _load_handler(args.handler)
+    logs.restore()
     writer = Writer(db, topics, handler, shared, args.consumer,
                     observe=args.observe,
                     watchdog=Watchdog(args.handler_timeout))
-    retentions = [Retention(table, keep_s) for table, keep_s in (
-        ("postbag_message", args.keep_messages),
-        ("postbag_command", args.keep_commands)) if keep_s]
     worker = Worker(writer, begin, endpoints, subscription, args.resend_for,
-                    args.keep_days, args.max_command, retentions)
+                    args.keep_days, args.max_command, _retentions(args))
     log.info("using %s", db.name)
     if args.resend_for >= GATEWAY_KEEPS_IDS_S:
         log.warning("a command can run twice unless the gateways'"
@@ -141,7 +154,8 @@ def _run(db: Database, args: Namespace) -> int:
         log.warning("shared workers LOSE MESSAGES of gateways without"
                     " receipts, which `status` marks; otherwise use --alone")
     if not broker.CAN_DELAY_ACKS:
-        log.info("paho-mqtt 1.6 needs a commit per message; 2 is faster")
+        log.warning("paho-mqtt 1.6 needs a commit for each message, which is"
+                    " many times slower; install paho-mqtt 2 for a fleet")
     gc.set_threshold(20_000)  # do not scan each group while it is gathered
     with contextlib.ExitStack() as stack:
         if isinstance(db, Sqlite):
@@ -152,6 +166,17 @@ def _run(db: Database, args: Namespace) -> int:
                 worker.is_ready)))
         worker.run()
     return 0
+
+
+def _retentions(args: Namespace) -> list[Retention]:
+    retentions = []
+    for option, table, keep_s in (
+            ("--keep-messages", "postbag_message", args.keep_messages),
+            ("--keep-commands", "postbag_command", args.keep_commands)):
+        if keep_s:
+            retentions.append(Retention(table, keep_s))
+            retentions[-1].warn_if_short(option)
+    return retentions
 
 
 @contextlib.contextmanager
@@ -172,6 +197,7 @@ def _load(name: str, *parameters: str) -> Callable[..., Any]:
         function: Callable[..., Any] = pkgutil.resolve_name(name)
         inspect.signature(function).bind(*parameters)
     except Exception as error:
+        logs.restore()
         raise Error(f"cannot use {name} as MODULE:FUNCTION"
                     f"({', '.join(parameters)}): {error}") from error
     if inspect.iscoroutinefunction(function):
@@ -192,19 +218,24 @@ def _load_handler(name: str) -> Handler:
 
 def _status(db: Database, args: Namespace) -> int:
     if args.workers:
-        _show(args, consumers.WORKERS, consumers.workers(db)[:args.limit])
+        _show(db, args, consumers.WORKERS, consumers.workers(db)[:args.limit])
     else:
-        _show(args, overview.COLUMNS, report.fleet(db, args.limit))
+        _show(db, args, report.FLEET, report.fleet(db, args.limit))
     sys.stdout.flush()
     for problem in consumers.problems(db):
         log.warning("WARNING: %s", problem)
     return 0
 
 
-def _show(args: Namespace, columns: tuple[str, ...],
+def _show(db: Database, args: Namespace, columns: tuple[str, ...],
           records: list[overview.Record]) -> int:
-    print(json.dumps(records) if args.output == "json"
-          else report.table(columns, records))
+    if args.output == "json":
+        print(json.dumps(records))
+        return 0
+    with db.transaction(write=False):
+        now_ms = db.now_ms()
+    width = shutil.get_terminal_size().columns if sys.stdout.isatty() else None
+    print(report.table(columns, records, now_ms, width))
     return 0
 
 
@@ -234,10 +265,16 @@ def _check_owner(db: Database, consumer: str) -> None:
 def _dead(db: Database, args: Namespace) -> int:
     _check_owner(db, args.consumer)
     if args.action == "list":
-        return _show(args, report.DEAD,
+        return _show(db, args, report.DEAD,
                      report.dead_letters(db, args.limit, args.consumer))
     if args.all == bool(args.numbers):
         raise Error(f"dead {args.action} needs either numbers or --all")
+    if args.action == "show":
+        letters = report.whole_dead_letters(db, args.consumer, args.numbers,
+                                            args.limit)
+        print(json.dumps(letters) if args.output == "json"
+              else "\n\n".join(map(report.details, letters)))
+        return 0
     table, own, values = dead.place(args.consumer)
     change, outcome = {
         "retry": (f"UPDATE {table} SET retry = true", "queued for retry"),

@@ -13,6 +13,7 @@ from .model import Message, Publish, printable
 from .topics import Topics
 
 SOURCE = "postbag-backend"
+DEFAULT_MAX_BYTES = 65536  # the gateways' default max_payload
 FIRST_RESEND_MS = 5000
 IN_FLIGHT = 16  # per gateway
 # A gateway can report that it is online before it has subscribed.
@@ -112,7 +113,8 @@ def note_replies(db: Database, topics: Topics,
                " WHERE id = ? AND gateway = ? AND state <> 'answered'",
                DEAD_REPLIES.get(status, "answered"),
                _detail(db, status, reply.attributes.get("reason", "")),
-               reply.payload, reply.attributes["causationid"], reply.gateway)
+               reply.payload, db.storable(reply.attributes["causationid"]),
+               db.storable(reply.gateway))
 
 
 def parse_headers(text: str | None) -> dict[str, str]:
@@ -138,7 +140,7 @@ def _detail(db: Database, status: str, reason: str) -> str | None:
     reason = db.storable(printable(reason).strip())[:MAX_REASON_LENGTH]
     if reason and status in DEAD_REPLIES:
         return f"the gateway reports: {status}: {reason}"
-    return f"the gateway reports: {status}" if status else None
+    return f"the gateway reports: {db.storable(status)}" if status else None
 
 
 def _limits(db: Database, resend_for_s: float) -> tuple[int, int]:

@@ -13,6 +13,7 @@ log = logging.getLogger(__name__)
 
 
 def register(db: Database, name: str) -> None:
+    """Adds the consumer if it is new, with a warning if there are others."""
     if db.run("INSERT INTO postbag_consumer(name) VALUES (?)"
               " ON CONFLICT DO NOTHING RETURNING 1", name) and (
             known := others(db, name)):
@@ -22,7 +23,43 @@ def register(db: Database, name: str) -> None:
                     name, ", ".join(sorted(known)), name)
 
 
+def check_start(db: Database, name: str) -> None:
+    """Refuses a new consumer in the place of a stopped one. Ids are hashed
+    with their consumer's name, so they cannot be moved to another name."""
+    with db.transaction(write=False):
+        last = db.run("SELECT consumer FROM postbag_answering"
+                      " ORDER BY heartbeat_ms DESC LIMIT 1")
+        if (last and last[0][0] != name and not exists(db, name)
+                and _has_ids(db) and not db.run(
+                    "SELECT 1 FROM postbag_worker_state"
+                    " WHERE state <> 'dead'")):
+            raise Error(_doubling(last[0][0], name))
+
+
+def _check_retirement(db: Database, name: str) -> None:
+    """Refuses if none of the remaining consumers has run beside this one."""
+    for successor, is_later in db.run(
+            "SELECT name, started_ms > heartbeat_ms FROM postbag_consumer,"
+            " postbag_answering WHERE consumer = ?"
+            " ORDER BY started_ms LIMIT 1", name):
+        if is_later and _has_ids(db):
+            raise Error(_doubling(name, successor))
+
+
+def _has_ids(db: Database) -> bool:
+    return bool(db.run("SELECT 1 FROM postbag_id LIMIT 1"))
+
+
+def _doubling(old: str, new: str) -> str:
+    return (f"consumer {new} cannot replace {old}: it would apply the"
+            f" unconfirmed messages of {old} again. For the same handler, keep"
+            f" --consumer {old}. Start a different handler while {old} runs,"
+            " or first run `DELETE FROM postbag_answering WHERE consumer ="
+            f" '{old}'`")
+
+
 def exists(db: Database, name: str) -> bool:
+    """Whether the consumer is registered and not retired."""
     return db.has_table("postbag_consumer") and bool(
         db.run("SELECT 1 FROM postbag_consumer WHERE name = ?", name))
 
@@ -48,11 +85,15 @@ def workers(db: Database) -> list[dict[str, Any]]:
 
 
 def problems(db: Database) -> list[str]:
+    """The problems of the workers and consumers, as sentences."""
     records = workers(db)
     found = [f"worker {each['id']} on {each['host']} is {each['state']}: "
              + ("it has no heartbeat" if each["state"] == "dead"
                 else each["reason"])
              for each in records if each["state"] in ("dead", "stalled")]
+    found += [f"worker {each['id']} on {each['host']}: {each['reason']}"
+              for each in records
+              if each["state"] == "running" and each["reason"]]
     idle = ({each["consumer"] for each in records} - {
         each["consumer"] for each in records if each["state"] == "running"})
     found += [f"consumer {name} has no running worker, so gateways get no"
@@ -65,6 +106,7 @@ def problems(db: Database) -> list[str]:
 
 
 def has_rival(db: Database) -> bool:
+    """Whether another back end has recently answered a receipt question."""
     return bool(db.run(
         "SELECT 1 FROM postbag_worker WHERE foreign_answer_ms > {now} - ?",
         FOREIGN_ANSWER_MS))
@@ -80,4 +122,5 @@ def retire(db: Database, name: str) -> None:
         if db.run("SELECT 1 FROM postbag_worker_state"
                   " WHERE consumer = ? AND state <> 'dead'", name):
             raise Error(f"consumer {name} has a live worker; stop it first")
+        _check_retirement(db, name)
         db.run("DELETE FROM postbag_worker WHERE consumer = ?", name)

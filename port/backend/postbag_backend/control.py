@@ -22,6 +22,7 @@ def members(payload: bytes) -> dict[str, Any]:
 
 
 def question(given: dict[str, Any]) -> Question:
+    """The receipt question in the members of a JSON object."""
     ask = given["ask"]
     if not (isinstance(ask, list) and len(ask) <= MAX_RANGES and all(
             isinstance(pair, list) and len(pair) == 2 for pair in ask)):
@@ -37,6 +38,7 @@ def question(given: dict[str, Any]) -> Question:
 
 
 def health(given: dict[str, Any]) -> Health:
+    """The health report or last will in the members of a JSON object."""
     if given["state"] == "offline":
         return Health(online=False)
     problems = given.get("problems")

@@ -13,8 +13,10 @@ DELAY_BOUNDS_S = (0.1, 0.3, 1, 3, 10, 30, 60, 300, 900, 3600, 21600, 86400)
 
 @dataclass
 class Counters:
+    """The values of the worker's own metrics."""
     messages: int = 0  # applied
     duplicates: int = 0
+    ignored: int = 0  # by the version guard
     dead_letters: int = 0
     postponed: int = 0
     errors: int = 0  # failed transactions and connections
@@ -25,6 +27,7 @@ class Counters:
         default_factory=lambda: [0] * (len(DELAY_BOUNDS_S) + 1))
 
     def note_commit(self, applied: Iterable[Message]) -> None:
+        """Counts the applied messages, and their delays."""
         now = self.last_commit = time.time()
         for message in applied:
             self.messages += 1

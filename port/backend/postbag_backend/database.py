@@ -9,10 +9,12 @@ Statements are written once, with ? for parameters and these macros:
     {row_id}       the address of a row
     {as_digest}    converts 32 hex digits to the type {digest}
     {skip_locked}  locks the selected rows, and omits those already locked
+    {locked}       is true, once it has the lock with the given number
 """
+import json
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
 from .model import Error, Handler, Message
@@ -34,12 +36,20 @@ def causes(error: BaseException | None) -> Iterator[BaseException]:
         error = error.__cause__ or error.__context__
 
 
+def json_array(elements: Iterable[object]) -> str:
+    """A parameter for {rows} or {among} that contains text. PostgreSQL cannot
+    decode the escapes of JSON in a database with the encoding SQL_ASCII."""
+    return json.dumps(list(elements), ensure_ascii=False)
+
+
 def insert_sql(table: str, columns: str) -> str:
+    """An INSERT with a parameter for each of the columns."""
     marks = "?" + ", ?" * columns.count(",")
     return f"INSERT INTO {table}({columns}) VALUES ({marks})"
 
 
 class Database(ABC):
+    """One connection, for one thread."""
     name: str  # for the log, without a password
     limits_lock_waits = False
 
@@ -48,8 +58,12 @@ class Database(ABC):
         """Connects if necessary. Raises Unavailable for temporary errors."""
 
     @abstractmethod
-    def translate_errors(self) -> AbstractContextManager[None]:
-        """Raises Unavailable or Error for the errors of the driver."""
+    def translate(self, error: Exception) -> Exception:
+        """Unavailable or Error for an error of the driver, or else `error`."""
+
+    @abstractmethod
+    def encoding(self) -> str:
+        """The encoding of the database's text, such as UTF8."""
 
     @abstractmethod
     def borrow(self, connection: Any) -> AbstractContextManager[None]:
@@ -83,6 +97,19 @@ class Database(ABC):
     def close(self) -> None:
         """The next transaction connects again."""
 
+    @contextmanager
+    def translate_errors(self) -> Iterator[None]:
+        """Raises Unavailable or Error for the errors of the driver."""
+        try:
+            yield
+        except Exception as error:
+            translated = self.translate(error)
+            if translated is error:
+                raise
+            if isinstance(translated, Unavailable):
+                self.close()  # the server may have become a standby
+            raise translated from error
+
     def restore_settings(self) -> None:
         """During `call`, undoes the settings that could hide the tables."""
 
@@ -90,8 +117,8 @@ class Database(ABC):
         """From another thread, ends a statement that ignores signals."""
 
     def storable(self, text: str) -> str:
-        """Spells out characters that the database's encoding may lack."""
-        return text
+        """Spells out characters that the database cannot store."""
+        return text.replace("\0", r"\x00")
 
     def peek(self, sql: str) -> Row:
         """Outside a transaction, reads one row as cheaply as possible."""
@@ -99,4 +126,5 @@ class Database(ABC):
             return self.run(sql)[0]
 
     def now_ms(self) -> int:
+        """The database's clock. In PostgreSQL, the transaction's start."""
         return int(self.run("SELECT {now}")[0][0])

@@ -3,13 +3,14 @@
 import json
 from collections.abc import Iterable
 
-from .database import Database, Row
+from .database import Database, Row, json_array
 from .model import DEFAULT_CONSUMER, Arrival, Message, printable
 
-RETRY_STEP = 50
+RETRY_STEP = 200
 # As `row` writes them, and as `message` reads them.
 COLUMNS = "gateway, topic, attributes, payload, error, malformed"
 MESSAGE = "gateway, topic, CAST(attributes AS text), CAST(payload AS {bytes})"
+NUMBERS = "number IN (SELECT CAST(value->>0 AS bigint) FROM {rows})"
 
 
 def place(consumer: str) -> tuple[str, str, Row]:
@@ -31,24 +32,33 @@ def owners(db: Database) -> list[str]:
     return names
 
 
-def row(arrival: Arrival) -> Row:
+def row(db: Database, arrival: Arrival) -> Row:
+    """The values for COLUMNS, in a form that the database can store."""
     kept = arrival.message
-    return (kept.gateway, kept.topic, json.dumps(kept.attributes),
-            kept.payload, printable(arrival.error or ""), arrival.malformed)
+    return (db.storable(kept.gateway), db.storable(kept.topic),
+            json.dumps(kept.attributes), kept.payload, _error(db, arrival),
+            arrival.malformed)
+
+
+def _error(db: Database, arrival: Arrival) -> str:
+    return db.storable(printable(arrival.error or ""))
 
 
 def message(gateway: str, topic: str, attributes: str,
             payload: bytes) -> Message:
+    """The message in the columns of MESSAGE."""
     return Message(gateway, topic, json.loads(attributes), payload)
 
 
 def add(db: Database, consumer: str, arrivals: Iterable[Arrival]) -> None:
+    """Stores failed arrivals as dead letters."""
     table, _, owner = place(consumer)
     db.insert(table, "consumer, " * len(owner) + COLUMNS,
-              [(*owner, *row(arrival)) for arrival in arrivals])
+              [(*owner, *row(db, arrival)) for arrival in arrivals])
 
 
 def to_retry(db: Database, consumer: str = DEFAULT_CONSUMER) -> list[Arrival]:
+    """The next dead letters for which a retry is requested."""
     table, own, values = place(consumer)
     with db.transaction(write=False):
         rows = db.run(
@@ -60,12 +70,29 @@ def to_retry(db: Database, consumer: str = DEFAULT_CONSUMER) -> list[Arrival]:
             for number, malformed, *parts in rows]
 
 
-def take(db: Database, consumer: str, arrival: Arrival) -> bool:
-    """Ends a retry. False if it stays dead, or another worker was faster."""
-    table = place(consumer)[0]
-    if arrival.error and not arrival.postpone:
-        db.run(f"UPDATE {table} SET retry = false, error = ? WHERE number = ?",
-               printable(arrival.error), arrival.dead_number)
-        return False
-    return bool(db.run(f"DELETE FROM {table} WHERE number = ? AND retry"
-                       " RETURNING 1", arrival.dead_number))
+def lock(db: Database, consumer: str, numbers: list[int | None]) -> set[int]:
+    """Begins a retry. Omits the rows for which another worker was faster."""
+    return {number for number, in db.run(
+        f"SELECT number FROM {place(consumer)[0]} WHERE retry AND {NUMBERS}"
+        " {skip_locked}", number_rows(numbers))}
+
+
+def keep(db: Database, consumer: str, arrivals: list[Arrival]) -> None:
+    """Ends the retry of dead letters that have failed again."""
+    if arrivals:
+        db.run(f"UPDATE {place(consumer)[0]} SET retry = false,"
+               " error = value->>1 FROM {rows}"
+               " WHERE number = CAST(value->>0 AS bigint)",
+               json_array((each.dead_number, _error(db, each))
+                          for each in arrivals))
+
+
+def remove(db: Database, consumer: str, numbers: list[int | None]) -> None:
+    """Ends the retry of dead letters that are applied or postponed."""
+    db.run(f"DELETE FROM {place(consumer)[0]} WHERE {NUMBERS}",
+           number_rows(numbers))
+
+
+def number_rows(numbers: list[int | None]) -> str:
+    """The parameter of NUMBERS."""
+    return json_array([number] for number in numbers)

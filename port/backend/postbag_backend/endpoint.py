@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: MIT
 """The broker's address and the credentials for it."""
 import codecs
+import os
 import re
 import ssl
+import stat
 from dataclasses import dataclass
-from pathlib import Path
 from urllib.parse import urlsplit
 
 from .model import Error
@@ -12,13 +13,25 @@ from .model import Error
 TLS_SCHEMES = ("mqtts", "ssl", "tls", "wss")
 PORTS = {"mqtt": 1883, "tcp": 1883, "mqtts": 8883, "ssl": 8883, "tls": 8883,
          "ws": 80, "wss": 443}
+MAX_PASSWORD_BYTES = 65535
+MAX_PEM_BYTES = 16 * 1024 * 1024
 # As in port/paho/text.h: ASCII white space, and the spaces of copied text.
 BLANK = (rb"(?:\s|\xc2\xa0|\xe2\x80[\x80-\x8b\xaf]|\xe3\x80\x80"
          rb"|\xef\xbb\xbf)")
 
 
 def is_padded(password: bytes) -> bool:
+    """Whether a password begins or ends with a blank."""
     return bool(re.search(rb"\A%s|%s\Z" % (BLANK, BLANK), password))
+
+
+def _check_pem_size(path: str | None) -> None:
+    """OpenSSL would read any file to its end. It reports a missing one."""
+    if path and os.path.exists(path) and (
+            os.path.getsize(path) > MAX_PEM_BYTES
+            or stat.S_ISCHR(os.stat(path).st_mode)):
+        raise Error(f"{path} is not a PEM file of at most {MAX_PEM_BYTES}"
+                    " bytes")
 
 
 @dataclass
@@ -39,7 +52,8 @@ class Endpoint:
             parts = urlsplit(self.url)
             self.has_tls = parts.scheme in TLS_SCHEMES
             self.host = parts.hostname or ""
-            self.port = parts.port or PORTS.get(parts.scheme, 0)
+            default_port: int = PORTS.get(parts.scheme, 0)
+            self.port = parts.port or default_port
             self.websocket_path = None
             if parts.scheme in ("ws", "wss"):
                 self.websocket_path = (parts.path or "/mqtt") + (
@@ -62,20 +76,28 @@ class Endpoint:
         """The file's one line, with its spaces, as the relay reads it."""
         if self.password_file is None:
             return None
-        text = Path(self.password_file).read_bytes()
+        too_long = Error(f"{self.password_file} has more than"
+                         f" {MAX_PASSWORD_BYTES} bytes")
+        with open(self.password_file, "rb") as file:
+            text = file.read(2 * MAX_PASSWORD_BYTES)  # with blank lines
+            if file.read(1):
+                raise too_long
         if text.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
             raise Error(f"{self.password_file} is UTF-16; save it as UTF-8")
         line = re.fullmatch(rb"[\r\n]*([^\r\n\0]+)(?:[\r\n]%s*)?" % BLANK,
                             text.removeprefix(codecs.BOM_UTF8))
         if not line:
             raise Error(f"{self.password_file} is not one line of text")
-        if len(line[1]) > 65535:
-            raise Error(f"{self.password_file} has more than 65535 bytes")
+        if len(line[1]) > MAX_PASSWORD_BYTES:
+            raise too_long
         return line[1]
 
     def tls(self) -> ssl.SSLContext | None:
+        """A context from the files as they are now, or None without TLS."""
         if not self.has_tls:
             return None
+        for path in self.ca_file, self.cert_file, self.key_file:
+            _check_pem_size(path)
         files = self.ca_file
         try:
             context = ssl.create_default_context(cafile=self.ca_file)

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from .database import Database
 from .model import Range
+from .schema import RELEASED_NAME
 
 AFTER_BREAK_S = 3600
 log = logging.getLogger(__name__)
@@ -21,12 +22,19 @@ log = logging.getLogger(__name__)
 class Break:
     """The worker has started, or has connected to the database again."""
     time: float
-    last_gateway: int  # those with higher numbers are new since then
+    judged: set[int]  # the gateways that had a floor before
 
     @classmethod
-    def now(cls, db: Database) -> "Break":
-        (last,), = db.run("SELECT max(number) FROM postbag_gateway")
-        return cls(time.monotonic(), last or 0)
+    def now(cls, db: Database, consumer: str) -> "Break":
+        """Release 0.4.0 has recorded no gaps, so after an upgrade from it,
+        each gateway first gets the time to show its usual ones."""
+        is_upgrade = db.run(
+            "SELECT 1 FROM postbag_name AS n, postbag_consumer AS c"
+            " WHERE n.name = ? AND c.name = ? AND started_ms > {now} - ?",
+            RELEASED_NAME, consumer, AFTER_BREAK_S * 1000)
+        rows = [] if is_upgrade else db.run(
+            "SELECT gateway FROM postbag_floor WHERE consumer = ?", consumer)
+        return cls(time.monotonic(), {gateway for gateway, in rows})
 
 
 def advance(db: Database, consumer: str,
@@ -63,11 +71,12 @@ def first_missing(stored: list[Range], before: int, floor: int) -> int | None:
 
 def note_gap(db: Database, last: Break, name: str, gateway: int,
              missing: int) -> None:
-    lost = (gateway <= last.last_gateway
+    """Records a gateway's first gap, and warns if it looks like a loss."""
+    lost = (gateway in last.judged
             and time.monotonic() < last.time + AFTER_BREAK_S)
     if db.run("INSERT INTO postbag_gap(gateway, first_missing, lost)"
               " VALUES (?, ?, ?) ON CONFLICT DO NOTHING RETURNING 1",
-              name, missing, lost) and lost:
+              db.storable(name), missing, lost) and lost:
         log.warning("the database lacks messages that %r no longer waits for,"
-                    " from number %d; after a restore or failover, replay"
-                    " them on the gateway", name, missing)
+                    " from number %d; if it was restored or has failed over,"
+                    " replay them on the gateway", name, missing)

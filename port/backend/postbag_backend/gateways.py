@@ -4,7 +4,7 @@ import json
 from collections import defaultdict
 from collections.abc import Iterable
 
-from .database import Database
+from .database import Database, json_array
 from .model import Arrival, Health, Question
 
 # Each gateway's number and day, by its name.
@@ -39,7 +39,7 @@ WHERE true ON CONFLICT (number) DO UPDATE SET
   mqtt5 = coalesce(excluded.mqtt5, g.mqtt5), shared = excluded.shared"""
 
 WILL = """
-UPDATE postbag_gateway SET offline_ms = {now} WHERE name = ? AND (? OR NOT
+UPDATE postbag_gateway SET offline_ms = {now} WHERE number = ? AND (? OR NOT
   EXISTS (SELECT 1 FROM postbag_report WHERE gateway = number AND worker <> ?
     AND reported_ms > {now} - ?))"""
 
@@ -52,17 +52,23 @@ SET worker = excluded.worker, reported_ms = excluded.reported_ms"""
 
 def register(db: Database, names: set[str]) -> Known:
     """Locks no existing row, so that the workers' handlers run in parallel."""
+    stored = {name: db.storable(name) for name in names}
+    known = _register(db, set(stored.values()))
+    return {name: known[stored[name]] for name in names}
+
+
+def _register(db: Database, names: set[str]) -> Known:
     find = "SELECT name, number, day FROM postbag_gateway WHERE name"
     rows = (db.run(find + " = ?", *names) if len(names) == 1  # a cheaper plan
-            else db.run(find + " {among}", json.dumps(list(names))))
+            else db.run(find + " {among}", json_array(names)))
     known = {name: (number, day) for name, number, day in rows}
     if new := names - known.keys():
         known |= {name: (number, day) for name, number, day in db.run(
             "INSERT INTO postbag_gateway(name) SELECT value->>0 FROM {rows}"
             " WHERE true ON CONFLICT DO NOTHING RETURNING name, number, day",
-            json.dumps([[name] for name in sorted(new)]))}
+            json_array([name] for name in sorted(new)))}
     if raced := names - known.keys():
-        known |= register(db, raced)
+        known |= _register(db, raced)
     return known
 
 
@@ -94,15 +100,19 @@ def note_health(db: Database, known: Known, arrivals: Iterable[Arrival],
         health, name = arrival.control, arrival.message.gateway
         if not isinstance(health, Health):
             continue
+        number = known[name][0]
         if not health.online:
-            db.run(WILL, name, name in reported, worker, int(lag_s * 1000))
+            db.run(WILL, number, name in reported, worker, int(lag_s * 1000))
             continue
+        report = arrival.message.payload.decode()
+        if db.storable(report) != report:  # use the escapes of JSON
+            report = json.dumps(json.loads(report))
         db.run("UPDATE postbag_gateway SET offline_ms = NULL, health = ?,"
                " away_after_ms = ?, backlog = ?, problems = ?, critical = ?"
-               " WHERE name = ?", arrival.message.payload.decode(),
+               " WHERE number = ?", report,
                MISSED_REPORTS * 1000 * health.interval_s or None,
-               health.backlog, " ".join(health.problems),
-               "CRITICAL" in health.problems.values(), name)
+               health.backlog, db.storable(" ".join(health.problems)),
+               "CRITICAL" in health.problems.values(), number)
         reported.add(name)
     if reported:
         db.run(REPORTED, worker,

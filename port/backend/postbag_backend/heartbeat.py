@@ -9,6 +9,7 @@ import threading
 import time
 
 from . import __version__, consumers
+from .crashes import Crashes
 from .database import Database
 from .model import Error, printable
 
@@ -45,7 +46,10 @@ class Heartbeat:
     def __init__(self, consumer: str, observe: bool = False) -> None:
         self.id = secrets.token_hex(4)
         self.consumer = consumer
+        self.crashes = Crashes(consumer, self.id)
+        self.is_only_worker = False  # of its consumer
         self._observe = observe
+        self._problem: str | None = None
         self.busy_since: float | None = None  # in a transaction
         self._waiting: tuple[float, str] | None = None
         self._started = time.monotonic()
@@ -56,14 +60,21 @@ class Heartbeat:
         self._next_warning = 0.0
 
     def stall(self, reason: str) -> None:
+        """Reports that the worker waits, and why."""
         if self._waiting is None:
             self._due = 0
         since = self._waiting[0] if self._waiting else time.monotonic()
         self._waiting = since, printable(reason)
 
     def resume(self) -> None:
+        """Reports that the worker no longer waits."""
         if self._waiting:
             self._waiting, self._due = None, 0
+
+    def report(self, problem: str | None) -> None:
+        """Sets or clears a problem that does not stall the worker."""
+        if problem != self._problem:
+            self._problem, self._due = problem, 0
 
     def stalled(self) -> tuple[float, str] | None:
         """Since when, on the monotonic clock, and why."""
@@ -95,18 +106,24 @@ class Heartbeat:
                     self._write(db)
 
     def end(self, db: Database) -> None:
+        """Deletes the worker's row, which marks its stop as orderly."""
         with self._lock, contextlib.suppress(Error):
             self._due = math.inf
             with db.transaction():
                 db.run("DELETE FROM postbag_worker WHERE id = ?", self.id)
+                self.crashes.withdraw(db)
+                if not self._observe:
+                    db.run(ANSWERING, self.consumer)
 
     def _write(self, db: Database) -> None:
-        since, reason = self.stalled() or (None, None)
+        since, reason = self.stalled() or (None, self._problem)
         with db.transaction():
             consumers.register(db, self.consumer)
-            db.run(BEAT, self.id, self.consumer, socket.gethostname(),
-                   __version__, _age_ms(self._started),
-                   since and _age_ms(since), reason, self._has_rival(db))
+            db.run(BEAT, self.id, self.consumer,
+                   db.storable(socket.gethostname()), __version__,
+                   _age_ms(self._started), since and _age_ms(since),
+                   reason and db.storable(reason), self._has_rival(db))
+            self.crashes.refresh(db, _age_ms(self._started))
             db.run(REMOVE_DEAD, self.consumer, _age_ms(self._started))
             if not self._observe:
                 db.run(ANSWERING, self.consumer)
@@ -114,8 +131,11 @@ class Heartbeat:
 
     def _has_rival(self, db: Database) -> bool:
         answerers, self._answerers = self._answerers, {}
-        self._colleagues.update(worker for worker, in db.run(
-            "SELECT id FROM postbag_worker_state WHERE state <> 'dead'"))
+        live = {worker: consumer for worker, consumer in db.run(
+            "SELECT id, consumer FROM postbag_worker_state"
+            " WHERE state <> 'dead'")}
+        self._colleagues.update(live)
+        self.is_only_worker = list(live.values()).count(self.consumer) == 1
         gateways = [gateway for worker, gateway in answerers.copy().items()
                     if worker not in self._colleagues]
         if gateways and time.monotonic() > self._next_warning:

@@ -32,12 +32,14 @@ FLEET = {
 COUNTERS = {
     "messages": "Messages applied.",
     "duplicates": "Messages ignored because their id was known.",
+    "ignored": "Messages that in_order ignored because of their version.",
     "dead_letters": "Messages set aside as dead letters.",
     "postponed": "Attempts that postponed a message.",
     "errors": "Failed transactions and connections."}
 
 
 def of_database(db: Database, limit: int, with_healthy: bool = True) -> str:
+    """The metrics of the fleet, and of its `limit` worst gateways."""
     totals, gateways = overview.read(db, limit)
     return "".join([
         *_gateways([each for each in gateways
@@ -48,6 +50,7 @@ def of_database(db: Database, limit: int, with_healthy: bool = True) -> str:
 
 
 def of_worker(counters: Counters, consumer: str, is_ready: bool) -> str:
+    """The metrics of one worker, which need no database."""
     buckets = list(itertools.accumulate(counters.delays))
     return "".join([
         _metric("worker_info", "The worker's version and consumer.",
@@ -68,6 +71,7 @@ def of_worker(counters: Counters, consumer: str, is_ready: bool) -> str:
 
 
 def gauge(name: str, meaning: str, value: float) -> str:
+    """A gauge without labels."""
     return _metric(name, meaning, [("", value)])
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The values that the modules exchange."""
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 Range = tuple[int, int]  # inclusive
@@ -16,6 +16,7 @@ class Error(Exception):
 class RetryLater(Exception):
     """A handler raises this to get its message again later. The message is a
     dead letter once it has had `attempts` attempts."""
+    attempts = 20  # for a subclass with its own constructor
 
     def __init__(self, reason: object = "", attempts: int = 20) -> None:
         super().__init__(reason)
@@ -24,8 +25,14 @@ class RetryLater(Exception):
 
 def printable(error: str) -> str:
     """One line, although an error may quote any payload."""
-    return "".join(char if char.isprintable() else " "
-                   for char in error[:MAX_ERROR_LENGTH])
+    return one_line(error[:MAX_ERROR_LENGTH])
+
+
+def one_line(text: str) -> str:
+    """Replaces each character that cannot be printed with a blank."""
+    if text.isprintable():
+        return text
+    return "".join(char if char.isprintable() else " " for char in text)
 
 
 @dataclass(slots=True)
@@ -55,6 +62,7 @@ class Message:
 
     @property
     def source(self) -> str:
+        """The sender within its gateway, or an empty text."""
         return self.attributes.get("source", "")
 
 
@@ -65,6 +73,7 @@ Handler = Callable[[Any, Message], object]
 
 @dataclass(slots=True)
 class Question:
+    """A gateway asks which of its sequence numbers are committed."""
     source: str
     stream: str
     nonce: str
@@ -74,6 +83,7 @@ class Question:
 
 @dataclass(slots=True)
 class Health:
+    """The essentials of a health report, or a last will."""
     online: bool
     interval_s: int = 0
     backlog: int | None = None
@@ -94,3 +104,28 @@ class Arrival:
     least_delay_ms: int = 0  # if `postpone`
     postponed_number: int | None = None  # the postponed row that this retries
     attempts: int = 0  # after which it was postponed
+    is_held: bool = False  # postponed without an attempt
+
+    @property
+    def stored_number(self) -> int | None:
+        """The number of the row that this retries, or None if it is new."""
+        return (self.postponed_number if self.dead_number is None
+                else self.dead_number)
+
+    @property
+    def needs_handler(self) -> bool:
+        """Whether it is for the application, and has not failed yet."""
+        return not self.error and self.control is None
+
+    def failed(self, error: BaseException) -> "Arrival":
+        """A copy that is postponed if the error asks for that, or dead."""
+        kind = "" if isinstance(error, Error) else f"{type(error).__name__}: "
+        try:
+            text = f"{kind}{error}"
+        except BaseException:  # from the __str__ of a handler's exception
+            text = kind
+        return replace(
+            self, error=text or type(error).__name__, control=None,
+            postpone=(isinstance(error, RetryLater)
+                      and self.attempts + 1 < error.attempts),
+            malformed=self.malformed or self.control is not None)

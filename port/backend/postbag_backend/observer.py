@@ -9,6 +9,7 @@ class InUse(BaseException):
 
 
 def check(db: Database) -> None:
+    """Raises InUse if a worker without --observe has used the database."""
     if db.peek("SELECT count(*) FROM postbag_answering")[0]:
         raise InUse("--observe needs its own database, but a worker without"
                     f" it has used {db.name}; check --db and"

@@ -1,20 +1,34 @@
 # SPDX-License-Identifier: MIT
 """The version guard for handlers."""
+import zlib
 from collections.abc import Callable
 from contextvars import ContextVar
+from dataclasses import dataclass
 from typing import Any
 
 from .database import Database
 from .model import Error, Handler, Message
 
-# The database and the consumer, while the worker calls a handler.
-current: ContextVar[tuple[Database, str]] = ContextVar("postbag_backend")
-
+# Shared workers take their gateways in one order, but not the keys of a
+# gateway. So they first lock the gateway.
 ADVANCE = """
 INSERT INTO postbag_key AS k(consumer, gateway, key, version)
-VALUES (?, ?, ?, ?) ON CONFLICT (gateway, consumer, key) DO UPDATE
+SELECT ?, ?, ?, ? WHERE CASE WHEN ? THEN {locked} ELSE true END
+ON CONFLICT (gateway, consumer, key) DO UPDATE
 SET previous = k.version, version = excluded.version
 WHERE excluded.version > k.version RETURNING previous"""
+
+
+@dataclass
+class Context:
+    """What the guard and the worker exchange during a handler's call."""
+    db: Database
+    consumer: str
+    shared: bool
+    has_ignored: bool = False
+
+
+current: ContextVar[Context] = ContextVar("postbag_backend")
 
 
 def _key_and_version(message: Message) -> tuple[str, int] | None:
@@ -42,8 +56,13 @@ def in_order(
             raise Error("in_order needs a text key and an integer version")
         if (context := current.get(None)) is None:
             raise Error("in_order works only in the worker's thread")
-        tables, consumer = context
+        tables, gateway = context.db, context.db.storable(message.gateway)
         tables.restore_settings()
-        rows = tables.run(ADVANCE, consumer, message.gateway, key, version)
-        return handler(db, message, rows[0][0]) if rows else None
+        lock = zlib.crc32(f"postbag {context.consumer} {gateway}".encode())
+        rows = tables.run(ADVANCE, context.consumer, gateway,
+                          tables.storable(key), version, context.shared, lock)
+        if not rows:
+            context.has_ignored = True
+            return None
+        return handler(db, message, rows[0][0])
     return guarded

@@ -18,6 +18,9 @@ TOTALS = {
     "waiting_commands": ("waiting_commands > 0", "waiting_commands"),
     "dead_letters": ("dead_letters > 0", "dead_letters")}
 MATCHES = "lower(gateway || ' ' || problems) LIKE lower(?) ESCAPE '!'"
+# When the last health report of a gateway in `matching` arrived.
+REPORTED = """(SELECT reported_ms FROM postbag_gateway AS g JOIN postbag_report
+  AS r ON r.gateway = g.number WHERE g.name = matching.gateway)"""
 WORST_FIRST = ("severity DESC, online, coalesce(backlog, 0) DESC,"
                " waiting_commands DESC, coalesce(contact_ms, 0), gateway")
 
@@ -33,16 +36,18 @@ def read(db: Database, limit: int, offset: int = 0, show: str = "gateways",
     with db.transaction(write=False):
         view = ("postbag_judged" if db.has_table("postbag_judged")
                 else "postbag_fleet")  # in a database of release 0.4.0
+        reported = REPORTED if view == "postbag_judged" else "NULL"
         rows = db.run(f"""
             WITH fleet AS MATERIALIZED (
               SELECT {", ".join(COLUMNS)} FROM {view}),
             matching AS (
               SELECT * FROM fleet WHERE {TOTALS[show][0]}
               AND (? OR {MATCHES}) ORDER BY {WORST_FIRST} LIMIT ? OFFSET ?)
-            SELECT * FROM (SELECT {sums} FROM fleet) AS totals
+            SELECT *, {reported} FROM (SELECT {sums} FROM fleet) AS totals
             LEFT JOIN matching ON true ORDER BY {WORST_FIRST}""",
                       not search, f"%{pattern}%", limit, offset)
-    found = (dict(zip(COLUMNS, row[len(TOTALS):])) for row in rows)
+    found = (dict(zip((*COLUMNS, "reported_ms"), row[len(TOTALS):]))
+             for row in rows)
     return ({name: int(total or 0) for name, total in zip(TOTALS, rows[0])},
             [each | {"gateway": str(each["gateway"]),  # bytes in SQLite
                      "online": bool(each["online"]),

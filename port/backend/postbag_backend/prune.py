@@ -12,8 +12,9 @@ STEP_GATEWAYS = 20
 SEQUENCE_DAYS = 1  # forgetting these can only cause a resend
 
 
-def step(db: Database, keep_days: int) -> None:
-    left = STEP_ROWS
+def step(db: Database, keep_days: int) -> int:
+    """Deletes some old rows, and returns how many of them were ids."""
+    left, ids = STEP_ROWS, 0
     with db.transaction():
         for gateway, day in db.run(
                 "SELECT number, day FROM postbag_gateway"
@@ -21,10 +22,11 @@ def step(db: Database, keep_days: int) -> None:
                 " {skip_locked}", STEP_GATEWAYS):
             # A day's first rows still carry the number of the day before.
             day -= 1
-            left -= len(db.run(
+            count = len(db.run(
                 "DELETE FROM postbag_id WHERE digest IN (SELECT digest"
                 " FROM postbag_id WHERE gateway = ? AND day < ? ORDER BY day"
                 " LIMIT ?) RETURNING 1", gateway, day - keep_days, left))
+            left, ids = left - count, ids + count
             left -= len(db.run(
                 "DELETE FROM postbag_sequence WHERE {row_id} IN ("
                 "SELECT {row_id} FROM postbag_sequence WHERE gateway = ?"
@@ -34,16 +36,20 @@ def step(db: Database, keep_days: int) -> None:
                 break
             db.run("UPDATE postbag_gateway SET pruned_day = day"
                    " WHERE number = ?", gateway)
+    return ids
 
 
 def tidy(db: Database) -> None:
-    """A foreign key would do this too, but would forbid TRUNCATE."""
+    """Deletes the rows that have lost their purpose."""
     with db.transaction():
+        db.run("DELETE FROM postbag_attempt WHERE began_ms < {now} - 86400000")
+        # A foreign key would do this too, but would forbid TRUNCATE.
         db.run("DELETE FROM postbag_command_extra WHERE NOT EXISTS"
                " (SELECT 1 FROM postbag_command WHERE number = command)")
 
 
 def forget(db: Database, name: str) -> None:
+    """Removes a gateway with its ids and versions. Its messages stay."""
     with db.transaction():
         found = db.run("DELETE FROM postbag_gateway WHERE name = ?"
                        " RETURNING number", name)

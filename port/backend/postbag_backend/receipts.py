@@ -23,18 +23,21 @@ Stream = tuple[int, int]  # the gateway's number, and a hash
 
 @dataclass
 class Asked:
+    """A question, and the part of its ranges that is committed."""
     message: Message
     gateway: int
     question: Question
     have: list[Range]
 
     def stream(self, consumer: str) -> Stream:
+        """The key of the question's stream for this consumer."""
         return self.gateway, _stream_key(
             self.question.source, self.question.stream, consumer)
 
 
 def note(db: Database, known: Known, messages: Iterable[Message],
          consumer: str) -> None:
+    """Stores the sequence numbers of these messages, as ranges."""
     streams = defaultdict(list)
     for message in messages:
         parts = SEQUENCE.fullmatch(message.attributes.get("sequence", ""))

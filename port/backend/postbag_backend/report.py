@@ -1,23 +1,34 @@
 # SPDX-License-Identifier: MIT
 """Shows the fleet and the dead letters as tables."""
+import base64
+import itertools
+import json
+import textwrap
+import unicodedata
 from datetime import UTC, datetime
 from typing import Any
 
 from . import dead, overview
 from .database import Database
-from .model import DEFAULT_CONSUMER
+from .model import DEFAULT_CONSUMER, Error
 from .overview import Record
 
+FLEET = (*overview.COLUMNS, "reported_ms")
 DEAD = ("number", "received_ms", "gateway", "topic", "error")
 SEVERITIES = ("OK", "WARNING", "CRITICAL")
+SPANS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
+MAX_PADDING = 60
+INDENT = "    "
 
 
 def fleet(db: Database, limit: int) -> list[Record]:
+    """The gateways, the worst first."""
     return overview.read(db, limit)[1]
 
 
 def dead_letters(db: Database, limit: int,
                  consumer: str = DEFAULT_CONSUMER) -> list[Record]:
+    """The oldest dead letters, without their attributes and payloads."""
     table, own, values = dead.place(consumer)
     with db.transaction(write=False):
         return [dict(zip(DEAD, row)) for row in db.run(
@@ -25,13 +36,93 @@ def dead_letters(db: Database, limit: int,
             " ORDER BY number LIMIT ?", *values, limit)]
 
 
-def table(columns: tuple[str, ...], records: list[Record]) -> str:
-    rows = [[name.partition("_")[0].upper() for name in columns]]
-    rows += [[_cell(name, record[name]) for name in columns]
-             for record in records]
-    widths = [min(max(map(len, column)), 60) for column in zip(*rows)]
-    return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip()
-                     for row in rows)
+def whole_dead_letters(db: Database, consumer: str, numbers: list[int],
+                       limit: int) -> list[Record]:
+    """These dead letters, or all, with their attributes and payloads. A
+    payload that is not UTF-8 is in `payload_base64`."""
+    table, own, values = dead.place(consumer)
+    select = (f"SELECT {', '.join(DEAD)}, retry, CAST(attributes AS text),"
+              f" CAST(payload AS {{bytes}}) FROM {table} WHERE {own}")
+    if numbers:
+        select += f" AND {dead.NUMBERS}"
+        values += (dead.number_rows(list(numbers)),)
+    with db.transaction(write=False):
+        rows = db.run(f"{select} ORDER BY number LIMIT ?", *values,
+                      len(numbers) or limit)
+    if missing := set(numbers) - {row[0] for row in rows}:
+        raise Error(f"there is no dead letter {min(missing)}")
+    letters = []
+    for *head, retry, attributes, payload in rows[:limit]:
+        try:
+            content = {"payload": payload.decode()}
+        except UnicodeDecodeError:
+            content = {"payload_base64": base64.b64encode(payload).decode()}
+        letters.append({**dict(zip(DEAD, head)), "retry": bool(retry),
+                        "attributes": json.loads(attributes), **content})
+    return letters
+
+
+def details(letter: Record) -> str:
+    """One line for each field of a dead letter, safe for a terminal."""
+    return "\n".join(
+        f"{name.removesuffix('_ms') + ':':11} "
+        + _cell(name, json.dumps(value) if name == "attributes" else value)
+        for name, value in letter.items())
+
+
+def span(seconds: int) -> str:
+    """A duration in its largest unit that occurs at least twice."""
+    return next((f"{seconds // size:,} {unit}" for size, unit in SPANS
+                 if seconds >= 2 * size), f"{seconds} s")
+
+
+def table(columns: tuple[str, ...], records: list[Record], now_ms: int,
+          width: int | None = None) -> str:
+    """For a terminal of this width, times are ages, and the columns that do
+    not fit follow below each row. A report's time is always an age."""
+    def cell(name: str, value: Any) -> str:
+        if value and name.endswith("_ms") and (width or name == "reported_ms"):
+            return span(max(now_ms - value, 0) // 1000).replace(" ", "")
+        return _cell(name, value)
+
+    head = [name.partition("_")[0].upper() for name in columns]
+    rows = [head, *([cell(name, record[name]) for name in columns]
+                    for record in records)]
+    sizes = [max(map(_width, column)) for column in zip(*rows)]
+    if width is None:
+        return "\n".join(_line(row, [min(size, MAX_PADDING) for size in sizes])
+                         for row in rows)
+    sizes[0] = min(sizes[0], width // 2)
+    shown = sum(end - 2 <= width for end in itertools.accumulate(
+        size + 2 for size in sizes))
+    lines = [_line(head, sizes[:shown])]
+    for row in rows[1:]:
+        if _width(row[0]) > sizes[0]:  # a long name gets its own lines
+            lines += _wrap(row[0], width, "")
+            row = ["", *row[1:]]
+        lines.append(_line(row, sizes[:shown]))
+        lines += _wrap("; ".join(
+            f"{name.lower()}: {text}" for name, text in zip(
+                head[shown:], row[shown:]) if text not in ("-", "0")),
+            width, INDENT)
+    return "\n".join(lines)
+
+
+def _width(text: str) -> int:
+    return len(text) if text.isascii() else sum(
+        1 + (unicodedata.east_asian_width(char) in "WF") for char in text)
+
+
+def _line(row: list[str], sizes: list[int]) -> str:
+    return "  ".join(text + " " * (size - _width(text))
+                     for text, size in zip(row, sizes)).rstrip()
+
+
+def _wrap(text: str, width: int, indent: str) -> list[str]:
+    if _width(text) > len(text):  # textwrap counts each character as one
+        width //= 2
+    return textwrap.wrap(text, max(width, len(indent) + 1),
+                         initial_indent=indent, subsequent_indent=indent)
 
 
 def _cell(name: str, value: Any) -> str:

@@ -19,6 +19,7 @@ LINGER_S = 0.2
 
 def take_first(endpoint: Endpoint, subscription: broker.Subscription,
                intake: Intake, cause: broker.Unreadable) -> None:
+    """Stores the session's first message as a dead letter."""
     def set_aside(publish: Publish) -> None:
         gateway, _ = intake.writer.topics.split(publish.topic)
         intake.commit([Arrival(

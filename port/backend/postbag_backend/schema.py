@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Creates the tables and checks their version."""
+import logging
 import re
 import secrets
 import time
@@ -10,14 +11,18 @@ from .model import Error
 
 VERSION = 1
 RELEASED_NAME = "postbag-backend"
+log = logging.getLogger(__name__)
 
 
 def create(db: Database) -> None:
+    """Creates the tables that are missing. Workers may call this
+    concurrently."""
     with db.transaction():
         while not db.try_lock("schema"):
             time.sleep(0.05)
-        name = RELEASED_NAME
-        if not db.has_table("postbag_version"):
+        name, is_new = RELEASED_NAME, not db.has_table("postbag_version")
+        _check_encoding(db, is_new)
+        if is_new:
             for statement in _statements("schema.sql"):
                 db.run(statement)
             db.run("INSERT INTO postbag_version VALUES (?)", VERSION)
@@ -38,6 +43,7 @@ def check(db: Database) -> None:
 
 
 def default_name(db: Database) -> str:
+    """The stored default of --name."""
     with db.transaction(write=False):
         return str(db.run("SELECT min(name) FROM postbag_name")[0][0])
 
@@ -55,6 +61,16 @@ def _add_missing(db: Database) -> None:
             is_missing = not db.has_table(created[1])
         if is_missing:
             db.run(statement)
+
+
+def _check_encoding(db: Database, is_new: bool) -> None:
+    if (encoding := db.encoding()) == "UTF8":
+        return
+    problem = f"the database has the encoding {encoding}, not UTF-8"
+    if is_new:
+        raise Error(f"{problem}; use one that was created with UTF-8")
+    log.warning("%s; a message that it cannot store becomes a dead letter,"
+                " with escapes in its topic", problem)
 
 
 def _check_version(db: Database) -> None:

@@ -5,11 +5,13 @@ import json
 import logging
 import math
 import os
+import stat
 import sys
+import tempfile
 import time
 import uuid
 from argparse import Namespace
-from pathlib import Path
+from typing import BinaryIO
 
 from . import commands
 from .database import Database, Unavailable
@@ -18,10 +20,14 @@ from .model import Error
 EXIT_CODES = {"answered": 0, "rejected": 3, "expired": 4, "unknown": 5,
               "waiting": 6}
 POLL_S = 0.1
+# MQTT's largest packet, less room for a short topic and the envelope.
+MAX_BYTES = 2**28 - 256
+CHUNK_BYTES = 1024 * 1024
 log = logging.getLogger(__name__)
 
 
 def send(db: Database, args: Namespace) -> int:
+    """Queues the command, and returns the exit code."""
     if set(args.gateway) & set("/+#") or set(args.name) & set("+#"):
         raise Error("a gateway is one topic level, and no name has + or #")
     command_id = str(uuid.uuid4()) if args.id is None else args.id
@@ -34,10 +40,38 @@ def send(db: Database, args: Namespace) -> int:
 
 def _payload(args: Namespace) -> bytes:
     if args.file is None:
-        return os.fsencode(args.message)
-    if args.file == "-":
-        return sys.stdin.buffer.read()
-    return Path(args.file).read_bytes()
+        payload = os.fsencode(args.message)
+    elif args.file == "-":
+        payload = _read(sys.stdin.buffer)
+    else:
+        with open(args.file, "rb") as file:
+            payload = _read(file)
+    if len(payload) > commands.DEFAULT_MAX_BYTES:
+        log.warning("the payload has %d bytes; above %d, it is rejected unless"
+                    " the gateway's max_payload and the worker's --max-command"
+                    " are raised", len(payload), commands.DEFAULT_MAX_BYTES)
+    return payload
+
+
+def _read(file: BinaryIO) -> bytes:
+    """Refuses a payload that is too large before it is in memory. A pipe has
+    no size, so it is first copied to a temporary file."""
+    status = os.fstat(file.fileno())
+    if stat.S_ISREG(status.st_mode):
+        _check_size(status.st_size - file.tell())
+        return file.read()
+    with tempfile.SpooledTemporaryFile(CHUNK_BYTES) as copy:
+        while chunk := file.read(CHUNK_BYTES):
+            _check_size(copy.tell() + len(chunk))
+            copy.write(chunk)
+        copy.seek(0)
+        return copy.read()
+
+
+def _check_size(size: int) -> None:
+    if size > MAX_BYTES:
+        raise Error(f"the payload is too large: MQTT cannot carry more than"
+                    f" {MAX_BYTES} bytes in a command")
 
 
 def _extra(args: Namespace) -> tuple[int | None, str | None]:
@@ -100,6 +134,8 @@ def _wait(db: Database, command_id: str, timeout_s: float) -> int:
                 raise Error(f"command {command_id} has been deleted")
             state, detail, reply = rows[0]
     if state == "answered":
+        if reply and sys.stdout.isatty() and not reply.endswith(b"\n"):
+            reply += b"\n"  # a pipe gets the exact payload
         sys.stdout.buffer.write(reply)
     else:
         log.error("command %s is %s (%s)", command_id, state,

@@ -6,16 +6,18 @@ import random
 import threading
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from . import (application, broker, commands, dead, observer, postponed, prune,
-               rescue, schema, wire)
-from .database import Unavailable
+from . import (application, broker, commands, consumers, dead, observer,
+               postponed, prune, rescue, schema, topics, wire)
+from .backlog import Backlog
+from .database import Database, Unavailable
 from .endpoint import Endpoint
 from .heartbeat import Heartbeat
-from .intake import Backlog, Intake
-from .model import Error, Publish
+from .intake import Intake
+from .model import Arrival, Error, Publish
+from .refusals import Refusals
 from .retention import Retention
 from .writer import Writer
 
@@ -28,6 +30,7 @@ GROUP_PAUSE_S = 0.01
 PERIOD_S = 0.25
 PERIODIC_SHARE = 0.2  # of the worker's time, at most
 TIDY_S = 3600
+MAX_OLD_FILTERS = 200  # that one connection tries to remove
 RETRY_S = 1
 LONGEST_RECONNECT_S = 30
 STABLE_S = 60  # a connection that lasts this long resets the delay
@@ -52,6 +55,7 @@ class Stopped(BaseException):
 
 @dataclass
 class Worker:
+    """Connects a Writer to the broker, and outlasts outages of both sides."""
     writer: Writer
     begin: application.Begin | None
     endpoints: list[Endpoint]
@@ -66,9 +70,15 @@ class Worker:
         self.db.limits_lock_waits = True
         self.heartbeat = Heartbeat(self.writer.consumer, self.writer.observe)
         self.writer.worker = self.heartbeat.id
-        self._intake = Intake(self.writer, self._wait, self.begin)
+        self._intake = Intake(
+            self.writer, self._wait, self.begin,
+            self.heartbeat.crashes if self.writer.handler else None)
         self.counters = self._intake.counters
         self._link = broker.Connection(self.subscription, self._receive)
+        self._refusals = Refusals()
+        # The possible filters of an earlier --topics, and if each is removed.
+        self._old_filters: dict[str, bool] = {}
+        self._has_pruned = False
         self._backlog = Backlog()
         self._backlog_bytes = 0
         # For each unacknowledged PUBLISH, `_arrived` after its last arrival.
@@ -111,6 +121,8 @@ class Worker:
                                           or schema.default_name(self.db))
                 if self.writer.observe:
                     observer.check(self.db)
+                else:
+                    consumers.check_start(self.db, self.writer.consumer)
                 self.heartbeat.beat(self.db)
                 return
             except Unavailable as error:
@@ -130,9 +142,10 @@ class Worker:
             if time.monotonic() > began + STABLE_S:
                 self._failures = 0
             elif (self._failures and self._link.subscribed
+                  and self._link.may_be_taken_over
                   and not self.subscription.shared):
-                reason += (" again; another worker may have the client id"
-                           f" {self.subscription.client_id}")
+                reason += (", repeatedly; another worker may have the client"
+                           f" id {self.subscription.client_id}")
             self.endpoints.append(self.endpoints.pop(0))
             while self._backlog.arrivals and not self._watchdog.stop_by:
                 self._step()
@@ -144,6 +157,8 @@ class Worker:
     def _connect(self, endpoint: Endpoint) -> None:
         was_blocked, self._blocked = self._blocked, False
         self._ends.clear()
+        self._old_filters.clear()
+        self._refusals.note_break()
         self._link = broker.Connection(self.subscription, self._receive)
         with contextlib.closing(self._link):
             self._link.open(endpoint)
@@ -164,16 +179,18 @@ class Worker:
             rescue.take_first(endpoint, self.subscription, self._intake, cause)
 
     def _serve(self) -> None:
-        due = time.monotonic() + PERIOD_S
+        due = due_if_idle = time.monotonic() + PERIOD_S
         while not self._watchdog.stop_by:
             has_progressed = self._take_turn()
             began = time.monotonic()
             # A session's backlog arrives before the SUBACK.
-            if (has_progressed and began >= due
+            if (has_progressed
+                    and (began >= due or self.writer.caught_up >= due_if_idle)
                     and (self._link.subscribed or self._link.received)):
                 self._do_periodic_work()
                 spent = min(time.monotonic() - began, 2)
                 due = began + max(PERIOD_S, spent / PERIODIC_SHARE)
+                due_if_idle = max(began + PERIOD_S, time.monotonic())
         if self.subscription.shared and self._link.subscribed:
             self._drain()
 
@@ -185,7 +202,7 @@ class Worker:
             while self._backlog.arrivals:
                 self._take_turn()
             before = self._link.received
-            self._link.unsubscribe()
+            self._link.unsubscribe(self.subscription.shared_filter)
             while self._link.is_unsubscribing:
                 self._take_turn()
         while self._backlog.arrivals:
@@ -217,13 +234,17 @@ class Worker:
             pass
 
     def _receive(self, publish: Publish) -> None:
-        arrivals = wire.decode(self.writer.topics, publish)
+        if self.writer.topics.matches(publish.topic):
+            arrivals = wire.decode(self.writer.topics, publish)
+            if not arrivals and not self.writer.observe:
+                self._note_answer(publish)
+        else:
+            arrivals = []
+            self._note_old_filter(publish.topic)
         for arrival in arrivals:
             message = arrival.message
             self._backlog_bytes += len(message.payload) + sum(
                 map(len, message.attributes.values()))
-        if not arrivals and not self.writer.observe:
-            self._note_answer(publish)
         self._backlog.arrivals += arrivals
         self._arrived += len(arrivals)
         if broker.CAN_DELAY_ACKS:
@@ -231,8 +252,26 @@ class Worker:
         else:
             self._commit_all()
 
+    def _note_old_filter(self, topic: str) -> None:
+        """The session has kept the filter of an earlier --topics. MQTT cannot
+        list a session's filters, so they are derived from the topic."""
+        if not self._old_filters:
+            log.warning("ignoring messages outside --topics, such as on"
+                        " %.200r, and removing the session's old filter; they"
+                        " get no receipt", topic)
+        if len(self._old_filters) < MAX_OLD_FILTERS:
+            for each in topics.possible_filters(topic):
+                self._old_filters.setdefault(each, False)
+
+    def _remove_old_filters(self) -> None:
+        for each, is_removed in list(self._old_filters.items()):
+            if not is_removed and not self.subscription.shared:
+                self._old_filters[each] = True
+                self._link.unsubscribe(each)
+
     def _note_answer(self, publish: Publish) -> None:
         if answer := wire.answer(publish):
+            self._refusals.note_outcome(publish.topic)
             worker = answer.get("by")
             self.heartbeat.note_answer(
                 worker if isinstance(worker, str) else None,
@@ -262,10 +301,14 @@ class Worker:
 
     def _publish(self, answers: list[Publish]) -> None:
         for answer in answers:
-            self._link.send_answer(answer)
+            is_probe = (self._link.has_room
+                        and self._refusals.wants_probe(answer.topic))
+            self._refusals.note_sent(answer.topic, is_probe)
+            self._link.send_answer(
+                answer, self._refusals.note_outcome if is_probe else None)
 
     def _acknowledge(self) -> None:
-        committed, count = self._arrived - len(self._backlog.arrivals), 0
+        committed, count = self._arrived - self._backlog.unsettled, 0
         while self._ends and self._ends[0] <= committed:
             self._ends.popleft()
             count += 1
@@ -273,6 +316,10 @@ class Worker:
 
     def _do_periodic_work(self) -> None:
         self.heartbeat.resume()
+        sees_all = self.heartbeat.is_only_worker or not self.writer.shared
+        self.heartbeat.report(self._refusals.problem(
+            self.writer.caught_up if sees_all else None))
+        self._remove_old_filters()
         try:
             if self.writer.observe:
                 observer.check(self.db)
@@ -282,9 +329,10 @@ class Worker:
             if has_commands:
                 self._send_commands()
             if has_retries:
-                self._retry()
+                self._retry(dead.to_retry)
+                self._retry(postponed.due)
             if has_old_ids:
-                prune.step(self.db, self.keep_days)
+                self._prune()
             for retention in self.retentions:
                 retention.step(self.db)
             if time.monotonic() > self._tidy_at:
@@ -305,11 +353,20 @@ class Worker:
                 self.db, self.writer.topics, self.resend_for_s,
                 self.subscription.mqtt5, self._check_size))
 
-    def _retry(self) -> None:
-        consumer = self.writer.consumer
+    def _retry(self, fetch: Callable[[Database, str], list[Arrival]]) -> None:
+        end = time.monotonic() + GROUP_S
         with self._busy():
-            self._intake.retry(dead.to_retry(self.db, consumer), GROUP_S)
-            self._intake.retry(postponed.due(self.db, consumer), GROUP_S)
+            while time.monotonic() < end and self._intake.retry(
+                    fetch(self.db, self.writer.consumer), end):
+                pass
+
+    def _prune(self) -> None:
+        if (count := prune.step(self.db, self.keep_days)) and (
+                not self._has_pruned):
+            self._has_pruned = True
+            log.info("the first purge of ids has begun with %d that are older"
+                     " than --keep-days %d; a replay of their messages is"
+                     " applied again", count, self.keep_days)
 
     def _check_size(self, command: Publish) -> None:
         if not self._link.fits(command):

@@ -21,6 +21,7 @@ SECRET_KEY = "test"
 INSTALLED_APPS = ["readings"]
 DEFAULT_AUTO_FIELD = "django.db.models.AutoField"
 DATABASES = {"default": %r}
+LOGGING = {"version": 1}  # this disables all existing loggers
 """
 DJANGO_MODEL = """
 from django.db import models
@@ -32,10 +33,11 @@ class Reading(models.Model):
     gateway = models.TextField()
     value = models.FloatField()
 """
-# A handler with two traps. For payload 2, Django rolls back without an
+# A handler with three traps. For payload 2, Django rolls back without an
 # exception. For payload 3, an on_commit hook fails after Django has committed.
+# For payload 5, such a hook never returns.
 DJANGO_PITFALLS = """
-import ingest
+import ingest, time
 from django.db import transaction
 def handle(db, message):
     ingest.handle(db, message)
@@ -43,6 +45,8 @@ def handle(db, message):
         transaction.set_rollback(True)
     if message.payload == b"3":
         transaction.on_commit(lambda: 1 / 0)
+    if message.payload == b"5":
+        transaction.on_commit(lambda: time.sleep(600))
 """
 SQLALCHEMY_MODEL = """
 from sqlalchemy import CheckConstraint, Column, Float, Integer, Text, orm
@@ -142,12 +146,16 @@ class Django(Project, workers.Case):
         self.create(self.pooler())
         self.migrate()
         Path("pitfalls.py").write_text(DJANGO_PITFALLS)
-        worker = self.worker(*RECIPE, "--handler=pitfalls:handle")
+        worker = self.worker(*RECIPE, "--handler=pitfalls:handle",
+                             "--handler-timeout=2")
         worker.pause()
         self.feed(*"1234")
         worker.resume()
         self.wait_count("reading", 3)
         self.assertEqual(self.value("SELECT payload FROM postbag_dead"), b"2")
+        for count, payload in enumerate("56", 4):
+            self.feed(payload)
+            self.wait_count("reading", count)
 
 
 class Sqlalchemy(Project, workers.Case):

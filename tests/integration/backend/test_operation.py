@@ -21,6 +21,7 @@ import backend
 import pages
 import rig
 import workers
+from postbag_backend.broker import CAN_DELAY_ACKS
 from test_command import PROGRAM
 
 GUIDE = pages.read("port/backend/operations.md")
@@ -131,7 +132,8 @@ class Short(Case):
             self.folder, "worker", [*PROGRAM, "run", "--name=won"], options))
         self.wait_probe(200)
         self.assertRegex(self.mosquitto.err(), "as won .*u'backend'")
-        self.assertEqual(worker.err(), "")
+        self.assertRegex(worker.err(), r"\A\Z" if CAN_DELAY_ACKS
+                         else r"\A.*WARNING: paho-mqtt 1\.6 .*\n\Z")
 
     def test_invalid_environment_variable_or_busy_port_gives_an_error(self):
         for name, value in (("ALONE", "maybe"), ("MQTT_VERSION", "4"),

@@ -81,6 +81,15 @@ class Contents:
                 ("q=refused", ["pump-0077"]), ("q=p_mp", []), ("q='", [])):
             self.assertEqual(self.names(f"/?{query}"), names)
 
+    def test_page_says_each_problem_in_words_and_shows_a_reports_age(self):
+        scene.ordinary(self.db)
+        self.sql("UPDATE postbag_report SET reported_ms = {now} - 610000")
+        for part in ("Its outbox or disk is nearly full.", "10 min ago",
+                     "It is disconnected or silent"):
+            self.assertIn(part, self.text("/"))
+        self.assertIn("Health report 10 min ago",
+                      self.text("/gateway?name=pump-0412"))
+
     def test_views_postbag_status_and_postbag_fleet_have_the_same_rows(self):
         crowd.add(self.db, 120)
         scene.ordinary(self.db)

@@ -18,7 +18,8 @@ PACKAGES = ("python>=3.12", "paho-mqtt>=2", "psycopg", "psycopg-c", "psycopg2",
             "django", "sqlalchemy>=2", "alembic")
 SCRIPTS = ("test_wire.py", "test_tables.py", "test_command.py",
            "test_worker.py", "test_frameworks.py", "test_fleet.py",
-           "test_operation.py", "test_mistakes.py",
+           "test_operation.py", "test_mistakes.py", "test_settings.py",
+           "test_isolation.py Postgresql",
            *["../../bench/backend.py"] * rig.PROVE)
 
 if __name__ == "__main__":
@@ -29,4 +30,6 @@ if __name__ == "__main__":
         subprocess.run(["micromamba", "create", "-y", "-p", prefix, "-c",
                         "conda-forge", *PACKAGES], check=True)
     for script in SCRIPTS:
-        subprocess.run([prefix / "bin/python", HERE / script], check=True)
+        name, *classes = script.split()
+        subprocess.run([prefix / "bin/python", HERE / name, *classes],
+                       check=True)

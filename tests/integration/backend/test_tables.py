@@ -7,15 +7,18 @@ import contextlib
 import json
 import logging
 import random
+import sqlite3
 import sys
 import tempfile
 import threading
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import backend
 import pages
+import psycopg
 import rig
 from postbag_backend import (RetryLater, commands, consumers, dead, in_order,
                              metrics, postponed, prune, report, schema, wire,
@@ -175,6 +178,146 @@ class Rules:
         self.assertEqual(self.count("dead"), 0)
         self.assertCountEqual(self.sql("SELECT n FROM effect"),
                               [*range(1, 9), *good])
+
+    def test_retrylater_is_never_taken_for_an_outage_of_the_database(self):
+        busy = sqlite3.OperationalError("database is locked")
+        busy.sqlite_errorcode = sqlite3.SQLITE_BUSY
+        causes = (busy, psycopg.OperationalError("connection refused"),
+                  psycopg.errors.AdminShutdown(), psycopg.errors.DiskFull())
+
+        def handler(db, given):
+            try:
+                raise causes[int(given.id[2:])]
+            except Exception:
+                raise RetryLater("the other database", attempts=2)
+
+        self.receive(*map(message, range(len(causes))), handler=handler)
+        self.assertEqual(self.count("postponed"), len(causes))
+        self.sql("UPDATE postbag_postponed SET due_ms = 0")
+        self.intake(handler).commit(postponed.due(self.db, "default"))
+        self.assertEqual(self.sql("SELECT error FROM postbag_dead"),
+                         ["RetryLater: the other database"] * len(causes))
+
+    def test_failing_and_retried_messages_share_their_transactions(self):
+        def fail(db, given):
+            effect(db, given)
+            db.execute("SELECT * FROM missing")
+
+        begun = self.enterContext(mock.patch.object(
+            self.db, "transaction", wraps=self.db.transaction))
+        self.enterContext(mock.patch.object(writer, "HANDLERS_S", 600))
+        self.receive(*map(message, range(100)), handler=fail)
+        for handler in fail, effect:
+            self.assertEqual(self.count("dead WHERE NOT retry"), 100)
+            self.assertIn("missing", *self.sql(
+                "SELECT DISTINCT error FROM postbag_dead"))
+            self.sql("UPDATE postbag_dead SET retry = true")
+            self.intake(handler).commit(dead.to_retry(self.db))
+        self.assertLess(begun.call_count, 25)
+        self.assertEqual(self.sql("SELECT n FROM effect"), [*range(100)])
+        self.assertEqual(self.count("dead"), 0)
+
+    def test_message_that_fails_only_beside_another_one_is_applied(self):
+        def handler(db, given):
+            if given.payload:
+                raise ValueError
+            effect(db, given)
+            if other.peek("SELECT count(*) FROM effect")[0] + 1 < (
+                    db.execute("SELECT count(*) FROM effect").fetchone()[0]):
+                raise ValueError("it has seen an uncommitted row")
+
+        other = self.connect()
+        self.receive(message(1, b"bad"), message(2), message(3), message(4),
+                     handler=handler)
+        self.assertEqual(self.sql("SELECT n FROM effect"), [2, 3, 4])
+
+    def test_paused_gateway_gets_its_messages_applied_later_and_in_order(self):
+        def handler(db, given):
+            effect(db, given)
+            if given.payload and now[0] < 20:
+                now[0] += 2
+                raise RetryLater
+
+        now, clock = [0], time.monotonic
+        self.enterContext(
+            mock.patch("time.monotonic", lambda: clock() + now[0]))
+        running = self.intake(handler)
+        running.commit([each for publish in (
+            message(1, b"slow"), message(3), message(2, b"slow"),
+            *map(message, range(4, 8)), message(8, gateway="b"))
+            for each in wire.decode(Topics(), publish)])
+        self.assertEqual(self.sql("SELECT n FROM effect"), [3, 8])
+        self.assertEqual(postponed.due(self.db, "default"), [])
+        now[0] += 60
+        self.sql("UPDATE postbag_postponed SET due_ms = due_ms - 60000")
+        running.commit(postponed.due(self.db, "default"))
+        self.assertEqual(self.sql("SELECT n FROM effect WHERE n > 2"),
+                         [3, 8, 4, 5, 6, 7])
+        self.assertEqual(self.count("postponed"), 0)
+
+    def test_text_with_any_character_stops_no_other_message(self):
+        self.assert_any_text_is_stored("\0")
+
+    def assert_any_text_is_stored(self, text):
+        """Puts the text into each place of a message. Each message must be
+        stored or dead, and confirmed."""
+        def fail(db, given):
+            raise (RetryLater if given.payload else ValueError)(text)
+
+        name = f"g{text}"
+        self.command("c")
+        self.assertEqual(self.receive(
+            message(1, subtopic=text), message(2, subject=text),
+            message(1, gateway=name), question([1, 9], gateway=name),
+            reply(text, sequence=""), reply("c", status=text, sequence=""),
+            health(gateway=name), health("offline", name),
+            bare(json.dumps({"state": "online", "stalled": text},
+                            ensure_ascii=False).encode(), subtopic="health"),
+            message(3), question([1, 9])), [[[1, 1]], [[1, 3]]])
+        self.assertEqual(self.count("message") + self.count("dead"), 6)
+        self.assertEqual(self.count("message WHERE id IN ('id2', 'id3')"), 2)
+        self.assertEqual(self.states(), ["answered"])
+        self.assertEqual(json.loads(self.sql(
+            "SELECT health FROM postbag_gateway WHERE name = 'a'")[0]
+        )["stalled"], text)
+        self.receive(message(4, gateway=name), message(5, b"later", name),
+                     handler=fail)
+        self.assertEqual(self.count("postponed"), 1)
+        self.sql("UPDATE postbag_dead SET retry = true")
+        self.intake(fail).commit(dead.to_retry(self.db))
+        self.assertEqual(self.count("dead WHERE retry"), 0)
+        beat = Heartbeat("default")
+        beat.stall(text)
+        beat.beat(self.db)
+
+    def test_messages_that_the_version_guard_ignores_are_counted(self):
+        running = self.intake(in_order(lambda *_: None))
+        logging.disable(logging.NOTSET)
+        self.addCleanup(logging.disable)
+        with self.assertLogs("postbag_backend", "WARNING") as logged:
+            for seq, version in enumerate("5123"):
+                running.commit(wire.decode(
+                    Topics(), message(seq, keyversion=version)))
+        self.assertRegex("".join(logged.output), "in_order.*gw/a/data")
+        self.assertEqual(len(logged.output), 1)
+        text = metrics.of_worker(running.counters, "default", True)
+        self.assertIn("worker_ignored_total 3\n", text)
+        self.assertIn("worker_messages_total 1\n", text)
+
+    def test_upgrade_from_0_4_0_reports_no_loss_for_a_gateway_that_skips(self):
+        self.receive(message(1), message(3), message(5))
+        running = self.intake()
+        for floor in 1, 5:
+            running.commit(wire.decode(Topics(), question(floor=floor)))
+        self.assertEqual(self.sql("SELECT lost FROM postbag_gap"), [False])
+
+        # In a rolling upgrade, a second worker starts after the first floor.
+        self.sql("UPDATE postbag_name SET name = 'postbag-backend'")
+        Heartbeat("default").beat(self.db)
+        self.receive(*(message(n, gateway="b") for n in (1, 2, 4)),
+                     question(gateway="b", floor=1))
+        self.receive(question(gateway="b", floor=4))
+        self.assertEqual(self.sql("SELECT lost FROM postbag_gap"), [False] * 2)
 
     def test_any_exception_of_a_handler_makes_a_dead_letter(self):
         faults = asyncio.CancelledError, GeneratorExit, BaseException
@@ -521,6 +664,13 @@ class Sqlite(Rules, unittest.TestCase):
     def new_database(self):
         return self.enterContext(tempfile.TemporaryDirectory()) + "/db"
 
+    def test_tables_are_not_created_in_a_utf16_database(self):
+        self.place = self.new_database()
+        with contextlib.closing(sqlite3.connect(self.place)) as db:
+            db.executescript("PRAGMA encoding = 'UTF-16le'; CREATE TABLE t(n)")
+        with self.assertRaisesRegex(Error, "UTF16le, not UTF-8"):
+            schema.create(self.connect())
+
     def test_message_is_retried_and_stored_after_the_database_was_full(self):
         # This size limit makes the first commit fail. The limit applies only
         # to this connection. The worker reconnects before it retries, so the
@@ -545,12 +695,71 @@ class Postgresql(Rules, unittest.TestCase):
     def new_database(self):
         return backend.empty_postgresql().url()
 
-    def test_euro_sign_in_a_reason_is_escaped_in_a_latin1_database(self):
-        backend.postgresql().sql("CREATE DATABASE latin ENCODING 'LATIN1'"
-                                 " LOCALE 'C' TEMPLATE template0")
-        self.place = backend.postgresql().url("latin")
+    def use_encoding(self, encoding):
+        """Switches to tables as an earlier release has created them."""
+        name = f"db{random.getrandbits(60)}"
+        backend.postgresql().sql(
+            f"CREATE DATABASE {name} ENCODING '{encoding}' LOCALE 'C'"
+            " TEMPLATE template0")
+        self.place = backend.postgresql().url(name)
         self.db = self.connect()
-        schema.create(self.db)
+        with mock.patch.object(self.db, "encoding", lambda: "UTF8",
+                               create=True):
+            schema.create(self.db)
+
+    def test_umlaut_stops_no_message_in_an_sql_ascii_database(self):
+        self.use_encoding("SQL_ASCII")
+        self.assert_any_text_is_stored("\xfc\u6c34")
+        self.assertEqual(self.count("message"), 6)
+
+    def test_any_character_stops_no_message_in_a_latin1_database(self):
+        self.use_encoding("LATIN1")
+        self.assert_any_text_is_stored("\xfc\u6c34")
+        self.assertIn("gw/a/\xfc\\u6c34",
+                      self.sql("SELECT topic FROM postbag_dead"))
+
+    def test_tables_are_not_created_in_another_encoding_than_utf8(self):
+        self.use_encoding("SQL_ASCII")
+        logging.disable(logging.NOTSET)
+        self.addCleanup(logging.disable)
+        with self.assertLogs("postbag_backend", "WARNING") as logged:
+            schema.create(self.db)
+        self.assertIn("SQL_ASCII, not UTF-8", *logged.output)
+        self.sql("DROP TABLE postbag_version")
+        with self.assertRaisesRegex(Error, "SQL_ASCII, not UTF-8"):
+            schema.create(self.db)
+
+    def test_shared_workers_with_the_version_guard_do_not_deadlock(self):
+        """Each worker waits in its first handler until the other has got
+        there too, or waits for a lock."""
+        def work(db, first_seq, places):
+            @in_order
+            def handler(_db, given, last):
+                inside.add(first_seq)
+                rig.wait_for(lambda: len(inside) == 2 or db_watch[
+                    first_seq].peek("SELECT count(*) FROM pg_locks"
+                                    " WHERE NOT granted")[0], "the other")
+
+            running = self.intake(handler, db)
+            running.commit([
+                each for seq, (gateway, key) in enumerate(places, first_seq)
+                for each in wire.decode(Topics(), message(
+                    seq, gateway=gateway, partitionkey=key,
+                    keyversion=str(seq)))])
+            inside.add(first_seq)
+            return running.counters.errors
+
+        self.receive(health(), health(gateway="b"))
+        for seq, places in (10, ["ak", "bk"]), (30, ["ak", "aj"]):
+            inside = set()
+            db_watch = {seq: self.connect(), seq + 5: self.connect()}
+            with ThreadPoolExecutor() as pool:
+                self.assertEqual(list(pool.map(
+                    work, [self.connect(), self.connect()], db_watch,
+                    [places, places[::-1]])), [0, 0])
+
+    def test_euro_sign_in_a_reason_is_escaped_in_a_latin1_database(self):
+        self.use_encoding("LATIN1")
         self.assertEqual(
             self.settle(reply("c0", status="rejected", reason="5 \u20ac")),
             [("rejected", r"the gateway reports: rejected: 5 \u20ac")])

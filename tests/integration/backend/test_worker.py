@@ -23,7 +23,7 @@ from postbag_backend.broker import CAN_DELAY_ACKS
 
 STORE = "--handler=app:store"
 RECEIPTS = "receipt_topic = gw/a/receipts\nreceipt_s = 1"
-RELEASE = "8f005116"  # the git commit of release 0.4.0
+RELEASES = {"0.4.0": "8f005116", "0.5.0": "ef543d8e"}  # git commits
 
 
 class Short(workers.Case):
@@ -292,24 +292,54 @@ class Long(workers.Case):
         rig.wait_for(is_reported, "the loss is reported")
 
     def test_rolling_upgrade_from_0_4_0_applies_each_message_once(self):
+        old = self.released_workers("0.4.0", 2)
+        self.assertEqual(self.workers(), [])
+        self.replace_during_traffic(old, lambda: self.worker(STORE))
+        self.assertEqual(self.value("SELECT name FROM postbag_name"),
+                         "postbag-backend")
+
+    def test_rolling_upgrade_from_0_5_0_and_its_rollback_apply_each_once(self):
+        def start_next():
+            if len(running) == 1:
+                running.append(self.worker(STORE))
+            else:
+                self.released_workers("0.5.0", 1)
+
+        running = self.released_workers("0.5.0", 1)
+        self.replace_during_traffic(running, start_next)
+        # Only the new version postpones a message without an attempt.
+        self.server.sql(
+            "INSERT INTO postbag_postponed(consumer, gateway, topic,"
+            " attributes, payload, error, malformed, attempts, due_ms)"
+            " VALUES ('default', 'a', 't', '{}', 'x', 'e', false, 0, 0)")
+        self.wait_count("effect", 601)
+
+    def released_workers(self, version, count):
         archive = subprocess.run(
-            ["git", "-C", backend.ROOT, "archive", f"{RELEASE}:port/backend"],
-            capture_output=True)
+            ["git", "-C", backend.ROOT, "archive",
+             f"{RELEASES[version]}:port/backend"], capture_output=True)
         if archive.returncode:
-            self.skipTest("release 0.4.0 is not in the git history")
-        os.mkdir("old")
+            self.skipTest(f"release {version} is not in the git history")
+        os.makedirs("old", exist_ok=True)
         subprocess.run(["tar", "-xC", "old"], input=archive.stdout, check=True)
         shutil.copy("app.py", "old")
-        old = [self.keep(rig.Process(self.folder, f"old{number}", [
-            sys.executable, "-m", "postbag_backend", "run", STORE, "--db",
-            self.url, self.mosquitto.uri()], cwd="old")) for number in (1, 2)]
-        for each in old:
+        started = []
+        for _ in range(count):
+            self.starts += 1
+            started.append(self.keep(rig.Process(
+                self.folder, f"old{self.starts}", [
+                    sys.executable, "-m", "postbag_backend", "run", STORE,
+                    "--db", self.url, self.mosquitto.uri()], cwd="old")))
+        for each in started:
             each.wait_err("subscribed")
-        self.assertEqual(self.workers(), [])
+        return started
+
+    def replace_during_traffic(self, running, start_next):
+        """Ends each running worker after it has worked beside the next."""
         self.relay("a", self.mosquitto.uri(), [b"sleep 0.01"] * 600,
                    RECEIPTS + "\nreceipt_window = 20")
-        for each in old:
-            self.worker(STORE)
+        for each in running:
+            start_next()
             before = self.count("effect")
             rig.wait_for(lambda: self.count("effect") >= min(before + 50, 600),
                          "both releases work")
@@ -318,8 +348,6 @@ class Long(workers.Case):
         self.assertEqual(self.value(
             "SELECT ARRAY[count(*), count(DISTINCT id)] FROM effect"),
             [600, 600])
-        self.assertEqual(self.value("SELECT name FROM postbag_name"),
-                         "postbag-backend")
         self.assertEqual(self.count("postbag_gap WHERE lost"), 0)
 
 

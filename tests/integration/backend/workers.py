@@ -89,14 +89,18 @@ class Case(test_command.Case):
     def feed(self, *payloads, subtopic="data/level"):
         """Publishes each payload as a message of the gateway named "a", with a
         new message id."""
+        first, self.seq = self.seq + 1, self.seq + len(payloads)
+        self.send(*(samples.message(seq, payload.encode(), subtopic=subtopic)
+                    for seq, payload in enumerate(payloads, first)))
+
+    def send(self, *publishes):
         packets = [packet(1, 0, text("MQTT") + b"\5\2\0\0\0" + text("feed"))]
-        for payload in payloads:
-            self.seq += 1
-            user = b"".join(b"\x26" + text(name) + text(value) for name, value
-                            in samples.attributes(self.seq).items())
+        for number, each in enumerate(publishes, 1):
+            user = b"".join(b"\x26" + text(name) + text(value)
+                            for name, value in each.properties.items())
             packets.append(packet(
-                3, 2, text(f"gw/a/{subtopic}") + self.seq.to_bytes(2, "big")
-                + varint(len(user)) + user + payload.encode()))
+                3, 2, text(each.topic) + number.to_bytes(2, "big")
+                + varint(len(user)) + user + each.payload))
         with socket.create_connection(("127.0.0.1", self.mosquitto.port)) \
                 as link, link.makefile("rb") as replies:
             for each in packets:

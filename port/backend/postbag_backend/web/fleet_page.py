@@ -5,8 +5,8 @@ import re
 from .. import consumers, overview
 from ..database import Database
 from ..overview import Record
-from .layout import (badge, document, error_text, foreign, notice, section,
-                     severity)
+from .layout import (badge, document, error_text, foreign, meaning, notice,
+                     section, severity)
 from .markup import Html, join, number, relative_time, tag, url
 from .queries import ROWS
 from .server import Query, Response
@@ -25,10 +25,12 @@ TILES = {
 WORKERS = ("Host", "State:state", "Consumer", "Version", "Started",
            "Heartbeat", "Reason:wide")
 GATEWAYS = ("Gateway", "State:state", "Problems:wide", "Last contact",
-            "Backlog:number", "Commands:number", "Dead letters:number")
+            "Report", "Backlog:number", "Commands:number",
+            "Dead letters:number")
 
 
 def render(db: Database, query: Query) -> Response:
+    """The page for the query's `show`, `q` and `page`."""
     show, search = query.get("show", ALL), query.get("q", "").strip()
     page = query.get("page", "1")
     if show not in TILES or not re.fullmatch("[1-9][0-9]{0,5}", page):
@@ -96,7 +98,9 @@ def _gateway(row: Record, now_ms: int) -> tuple[object, ...]:
         tag("a", foreign(row["gateway"] or "(no name)"),
             href=url("gateway", name=row["gateway"])),
         severity(row["severity"]),
-        join(*map(badge, dict.fromkeys(row["problems"]))),
+        join(*(tag("div", meaning(name), title=name)
+               for name in dict.fromkeys(row["problems"]))),
         relative_time(row["contact_ms"], now_ms) or "never",
+        relative_time(row["reported_ms"], now_ms),
         *(number(row[name] or None)
           for name in ("backlog", "waiting_commands", "dead_letters")))

@@ -5,31 +5,13 @@ from typing import Any
 from .. import control
 from ..database import Database
 from ..overview import Record
+from ..report import span
 from . import queries
-from .layout import (badge, document, error_text, foreign, notice, section,
-                     severity)
-from .markup import Html, number, relative_time, span, tag
+from .layout import (badge, document, error_text, foreign, meaning, notice,
+                     section, severity)
+from .markup import Html, number, relative_time, tag
 from .server import Query, Response
 
-MEANINGS = {
-    "away": "It is disconnected or silent, so its commands wait.",
-    "dead_letters": "The back end could not apply some of its messages.",
-    "unknown_commands": "Some commands were sent but not answered in time.",
-    "no_receipts": "It asks for no receipts, so shared workers can lose its"
-    " messages.",
-    "unprotected": "It sends messages without an id, which can be applied"
-    " twice.",
-    "postponed": "A handler has asked to try some of its messages later.",
-    "lost_confirmed": "The database may have lost messages that it confirmed.",
-    "age": "A message has waited too long on the gateway.",
-    "dead": "The gateway has given up on some messages.",
-    "inbox": "The gateway has given up on some commands.",
-    "paused": "An operator has paused its sending.",
-    "pressure": "Its outbox or disk is nearly full.",
-    "refused": "The broker refuses some of its messages.",
-    "stalled": "Its relay cannot continue.",
-    "unconfirmed": "A delivered message has waited too long for its receipt."}
-OTHER_MEANING = "The gateway reports this. Run postbag check there."
 REPORTED = {"pending": "Backlog", "oldest_age_s": "Oldest message",
             "unconfirmed": "Unconfirmed", "held": "Held", "dead": "Dead",
             "dropped": "Dropped", "delivered": "Delivered",
@@ -38,6 +20,7 @@ TONES = {"answered": "ok", "unknown": "warning", "rejected": "critical"}
 
 
 def render(db: Database, query: Query) -> Response:
+    """The page for the query's `name`."""
     name = query.get("name", "")
     with db.transaction(write=False):
         found = queries.gateway(db, name)
@@ -69,6 +52,8 @@ def _facts(row: Record, health: dict[str, Any], now_ms: int) -> Html:
     facts: dict[str, object] = {
         "Connection": "online" if row["online"] else "away",
         "Last contact": relative_time(row["contact_ms"], now_ms) or "never"}
+    if row["reported_ms"]:
+        facts["Health report"] = relative_time(row["reported_ms"], now_ms)
     for key, label in REPORTED.items():
         value = health.get(key)
         if type(value) is int and 0 <= value <= control.MAX_INTEGER:
@@ -83,8 +68,7 @@ def _problems(row: Record, health: dict[str, Any]) -> Html:
               for name in row["problems"].split()}
     return section(
         "Problems", None, ("Problem", "State:state", "Meaning:wide"),
-        [(foreign(name), severity(levels[name]),
-          MEANINGS.get(name, OTHER_MEANING))
+        [(foreign(name), severity(levels[name]), meaning(name))
          for name in sorted(levels, key=lambda name: -levels[name])],
         "It has no problems.")
 

@@ -8,10 +8,40 @@ from .markup import Html, join, table, tag, url, utc
 from .server import Response
 
 MAX_TEXT = 300
+MEANINGS = {
+    "away": "It is disconnected or silent, so its commands wait.",
+    "dead_letters": "The back end could not apply some of its messages.",
+    "unknown_commands": "Some commands were sent but not answered in time.",
+    "no_receipts": "It asks for no receipts, so shared workers can lose its"
+    " messages.",
+    "unprotected": "It sends messages without an id, which can be applied"
+    " twice.",
+    "postponed": "A handler has asked to try some of its messages later.",
+    "lost_confirmed": "The database may have lost messages that it confirmed.",
+    "age": "A message has waited too long on the gateway.",
+    "command_age": "A command has waited too long on the gateway.",
+    "connection": "Its relay has trouble with the connection to the broker.",
+    "database": "Its database cannot be read, or is damaged.",
+    "dead": "The gateway has given up on some messages.",
+    "error": "It cannot read its backlog.",
+    "inbound": "It is not subscribed, so no commands arrive.",
+    "inbox": "The gateway has given up on some commands.",
+    "lease": "Its relay has crashed, hung or lost power.",
+    "name": "Its name differs from its certificate's, or has changed.",
+    "paused": "An operator has paused its sending.",
+    "pressure": "Its outbox or disk is nearly full.",
+    "ram": "Its database is in RAM, so a power cut loses its messages.",
+    "refused": "The broker refuses some of its messages.",
+    "replies": "Some of its replies wait, because they cannot be queued.",
+    "room": "Its disk has too little free space.",
+    "stalled": "Its relay cannot continue.",
+    "unconfirmed": "A delivered message has waited too long for its receipt.",
+    "wal": "Its database's write-ahead log has grown large."}
 
 
 def document(title: str, now_ms: int | None, *content: object,
              search: str = "", status: int = 200) -> Response:
+    """A whole page, with the header and the search form."""
     head = tag(
         "head", tag("meta", charset="utf-8"),
         tag("meta", name="viewport",
@@ -34,12 +64,14 @@ def document(title: str, now_ms: int | None, *content: object,
 
 
 def notice(title: str, text: object, status: int) -> Response:
+    """A page with only a title and one sentence."""
     return document(title, None, tag("h1", title),
                     tag("p", text, class_="empty"), status=status)
 
 
 def section(title: str, note: object, columns: Sequence[str],
             rows: Sequence[Sequence[object]], empty: str) -> Html:
+    """A heading and a table, or the sentence `empty` if there are no rows."""
     return tag("section",
                tag("h2", title, note and join(" ", tag("small", note))),
                table(columns, rows) if rows
@@ -47,10 +79,18 @@ def section(title: str, note: object, columns: Sequence[str],
 
 
 def badge(text: object, tone: str = "") -> Html:
+    """A short label. `tone` is the CSS class of its colour."""
     return tag("span", text, class_=f"badge {tone}".strip())
 
 
+def meaning(problem: str) -> str:
+    """A gateway's problem as a sentence."""
+    return MEANINGS.get(problem, f"The gateway reports the problem {problem}."
+                        " Run postbag check there.")
+
+
 def severity(level: int) -> Html:
+    """The badge of a severity from 0 to 2."""
     return badge(SEVERITIES[level], SEVERITIES[level].lower())
 
 

@@ -5,8 +5,9 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from urllib.parse import urlencode
 
+from ..report import span
+
 VOID = ("input", "link", "meta")
-SPANS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
 MAX_MS = 253402300799000  # the end of the year 9999
 
 
@@ -26,6 +27,7 @@ def escape(value: object) -> str:
 
 
 def join(*parts: object) -> Html:
+    """Concatenates the parts, and escapes those that are not markup."""
     return Html("".join(map(escape, parts)))
 
 
@@ -61,6 +63,7 @@ def table(columns: Sequence[str], rows: Sequence[Sequence[object]]) -> Html:
 
 
 def number(value: object) -> object:
+    """An integer in a short form. Any other value is returned as it is."""
     if not isinstance(value, int):
         return value
     if value < 10**6:
@@ -68,16 +71,13 @@ def number(value: object) -> object:
     return f"{value / 10**6:.1f} M" if value < 10**10 else f"{value:.1e}"
 
 
-def span(seconds: int) -> str:
-    return next((f"{seconds // size:,} {unit}" for size, unit in SPANS
-                 if seconds >= 2 * size), f"{seconds} s")
-
-
 def utc(ms: int) -> str:
+    """A time in milliseconds since 1970, as a date and time."""
     return f"{datetime.fromtimestamp(ms // 1000, UTC):%F %T} UTC"
 
 
 def relative_time(ms: object, now_ms: int) -> Html | None:
+    """The distance from now, with the exact time as its tooltip."""
     if not isinstance(ms, int) or not 0 <= ms <= MAX_MS:
         return None
     seconds = int((now_ms - ms) / 1000)

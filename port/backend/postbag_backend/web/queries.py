@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Reads a gateway's rows, in bounded numbers and without payloads."""
 from ..database import Database
-from ..overview import COLUMNS, Record
+from ..overview import COLUMNS, REPORTED, Record
 
 ROWS = 50
 # No index finds a gateway's settled commands, so only the newest are searched.
@@ -18,8 +18,10 @@ def _select(db: Database, columns: tuple[str, ...], source: str,
 
 
 def gateway(db: Database, name: str) -> list[Record]:
-    return _select(db, (*COLUMNS, "health"),
-                   "postbag_judged WHERE gateway = ?", name)
+    """The gateway's record, in a list that is empty if it is unknown."""
+    return _select(db, (*COLUMNS, "health", "reported_ms"),
+                   f"(SELECT *, {REPORTED} AS reported_ms FROM postbag_judged"
+                   " AS matching WHERE gateway = ?) AS found", name)
 
 
 def commands(db: Database, name: str) -> list[Record]:
@@ -38,6 +40,7 @@ def commands(db: Database, name: str) -> list[Record]:
 
 
 def dead_letters(db: Database, name: str) -> list[Record]:
+    """The gateway's newest dead letters, of all consumers."""
     columns = ", ".join(DEAD[:-1])
     return _select(db, DEAD, f"""(
         SELECT {columns}, '' AS consumer FROM postbag_dead WHERE gateway = ?

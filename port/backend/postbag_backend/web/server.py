@@ -33,6 +33,7 @@ log = logging.getLogger(__name__)
 
 @dataclass
 class Response:
+    """The answer to a request."""
     text: str
     status: int = 200
     content_type: str = "text/plain"

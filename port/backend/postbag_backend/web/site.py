@@ -43,6 +43,8 @@ class Reader:
 
 
 class WorkerSite:
+    """For `run --listen`: the pages, the probe and all metrics."""
+
     def __init__(self, db: Database, limit: int, consumer: str,
                  counters: Counters, is_ready: Callable[[], bool]) -> None:
         self._reading, self._limit = Reader(db), limit
