@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Compare postbag-backend with a bare subscriber and with the PostgreSQL
-example of release 0.3.0, which is read from the git history.
+example of release 0.3.0, which is read from the git history. Then compare
+a worker with a handler with that of release 0.5.0, and measure how fast it
+sets messages aside when the handler always fails, and retries them.
 
 Run this with a Python that has paho-mqtt 2, psycopg and psycopg2. Each
 subscriber drains the same synthetic backlog from a real mosquitto. The figures
-are CPU time, and medians over the rounds. A missed target is only printed.
+are CPU time or ratios of rates, and medians over the rounds. A missed target
+is only printed.
 Exit code 1: a subscriber fails, or does not store its whole backlog.
 """
 import argparse
@@ -31,7 +34,7 @@ import rig  # noqa: E402
 import services  # noqa: E402
 from mqttwire import packet, text, varint  # noqa: E402
 
-RELEASE = "507d227c"
+RELEASE, RELEASE_050 = "507d227c", "ef543d8e"
 SOURCES = 50_000
 BARE = """
 import sys
@@ -44,6 +47,11 @@ client.on_connect = lambda *_: client.subscribe("gw/#", qos=1)
 client.on_message = on_message
 client.connect("127.0.0.1", int(sys.argv[1]))
 client.loop_forever()
+"""
+HANDLER = """
+def handle(db, message):
+    db.execute("INSERT INTO level VALUES (%s, %s)",
+               (message.gateway, message.payload))
 """
 
 
@@ -200,6 +208,57 @@ class Package(Subscriber):
                           f" / count(*) FROM {table}")
 
 
+class Handled(Package):
+    """A worker with a handler, which fails while its table is missing."""
+
+    def prepare(self):
+        (self.folder / "app.py").write_text(HANDLER)
+        self.db.execute("CREATE TABLE level(gateway text, payload bytea)")
+        return *super().prepare(), "--handler=app:handle", "--alone"
+
+    def is_done(self):
+        return self.messages == self.value("SELECT count(*) FROM postbag_id")
+
+    def rate(self, messages):
+        """Returns the messages per second at which a backlog drains."""
+        self.messages += len(messages)
+        self.process.pause()
+        publish(self.broker.port, messages)
+        self.process.resume()
+        return len(messages) / self.seconds_until(self.is_done)
+
+    def retry_rate(self):
+        """Returns the dead letters per second that the worker retries."""
+        marked = self.db.execute("UPDATE postbag_dead SET retry = true")
+        return marked.rowcount / self.seconds_until(lambda: not self.value(
+            "SELECT EXISTS (SELECT FROM postbag_dead WHERE retry)"))
+
+    def seconds_until(self, condition):
+        began = time.monotonic()
+        rig.wait_for(condition, "the worker is done", 600, interval=0.1)
+        return time.monotonic() - began
+
+    def bad_deployment(self, traffic, size):
+        """Returns three rates as percentages of the normal one."""
+        normal = self.rate(traffic.make(size))
+        self.db.execute("ALTER TABLE level RENAME TO hidden")
+        rates = [self.rate(traffic.make(size)), self.retry_rate()]
+        assert self.value("SELECT count(*) FROM postbag_dead") == size
+        self.db.execute("ALTER TABLE hidden RENAME TO level")
+        rates.append(self.retry_rate())
+        assert self.value("SELECT count(*) FROM level") == self.messages
+        return [100 * rate / normal for rate in rates]
+
+
+class Handled050(Handled):
+    def prepare(self):
+        subprocess.run(["tar", "-xC", self.folder], check=True,
+                       input=subprocess.check_output(
+                           ["git", "archive", f"{RELEASE_050}:port/backend"],
+                           cwd=ROOT))
+        return super().prepare()
+
+
 def show(name, *rounds):
     print(f"{name:36}", *(f"{statistics.median(column):10.0f}"
                           for column in zip(*rounds)), flush=True)
@@ -236,14 +295,43 @@ def measure(stack, rounds, size):
         ("bytes per id", package.bytes_each("postbag_id"), 130)]
 
 
+def measure_handler(stack, rounds, size):
+    """As `measure`, for a worker with a handler."""
+    traffic, new, old = Traffic(), Handled(stack), Handled050(stack)
+    costs = []
+    for _ in range(rounds):
+        messages = traffic.make(size)
+        costs.append([each.drain(messages) for each in (new, old)])
+    for name, column in zip(("with a handler", "the same in 0.5.0"),
+                            zip(*costs)):
+        show(name, *column)
+    shares = [new.bad_deployment(traffic, size) for _ in range(rounds)]
+    print(f"{'Percent of the normal rate':36}    failing  its retry"
+          " good retry")
+    show("after a bad deployment", *shares)
+    return [
+        ("worker / worker of 0.5.0", statistics.median(
+            ours[0] / theirs[0] for ours, theirs in costs), 1.1),
+        *((f"normal rate / {name}", 100 / statistics.median(column), 5)
+          for name, column in zip(
+              ("every message fails", "retry that fails again", "retry"),
+              zip(*shares)))]
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--messages", type=int, default=10_000,
-                        help="per round")
+                        help="per round; a fifth of it with a handler")
+    parser.add_argument("--only-handler", action="store_true",
+                        help="measure only the worker with a handler")
     args = parser.parse_args()
+    targets = []
+    if not args.only_handler:
+        with contextlib.ExitStack() as stack:
+            targets += measure(stack, args.rounds, args.messages)
     with contextlib.ExitStack() as stack:
-        targets = measure(stack, args.rounds, args.messages)
+        targets += measure_handler(stack, args.rounds, args.messages // 5)
     for name, value, most in targets:
         print(f"{name}: {value:.3g}, at most {most:.3g}:",
               "met" if value <= most else "MISSED")
