@@ -63,7 +63,8 @@ ROUNDS = (
              "|bench_growth|docs_follow)_",
              "the other tests, with forwarding, upgrade and rollback",
              share="unit_test_(lane|held_queue_requeue|poison_crash_counts"
-             "|puback|quarantine)|test_paho_.*(resets|attempts)|fuzz_"
+             "|puback|quarantine|refused_topics|refused_hang_ups)"
+             "|test_paho_.*(resets|attempts)|fuzz_"
              "|cli_(forward|in_ram|kept_replies|runs|small_disk)"
              "|clients_relay")),
     (Section("brokers", "brokers_",

@@ -19,7 +19,7 @@ execute_process(COMMAND stat -f -c %a /dev/shm
 # listed here.
 set(full_tier attempt_coalesce quarantine_mixed puback
   quarantine_silence puback_throttle poison_crash_counts refused_backlog refused_topics
-  refused_hang_ups
+  refused_hang_ups refused_recovery
   small_disk)
 set(prove_tier engine_outages no_statement no_statement_repair
   no_statement_salvage disk_budget held_limit_dead year)

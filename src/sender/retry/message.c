@@ -147,7 +147,7 @@ int postbag__retry_admit_held(
     *is_alone = against.is_suspect || against.crashes >= CRASHES_ISOLATE;
     result =
         postbag__flow_admit(r->flow, t, postbag__row_bytes(row), *is_alone);
-    if (result == ATTEMPT_PROCEED && !*is_alone)
+    if (result == ATTEMPT_PROCEED && (!*is_alone || against.is_parked))
         result = check_topic(r, t->lane, row);
     if (result != ATTEMPT_PROCEED)
         return result;

@@ -317,6 +317,11 @@ void postbag__probe_link_up(struct retry *r)
 
         if (round->due_ms == INT64_MAX)
             continue;
+        /* A sweep starts again, because the rows that it has passed may be unanswered. */
+        if (round->is_sweep) {
+            round->after = 0;
+            round->is_walking = 1;
+        }
         if (is_renewed) {
             *round = (struct probe_round){0};
         } else if (p->has_hung_up) {
@@ -448,6 +453,9 @@ enum admission postbag__probe_admit(
     if (known != NULL)
         known->probed |= (uint8_t)(1u << lane);
     round->probes++;
+    /* This probe may end the connection, so no other probe joins it. */
+    if (known != NULL && known->suspects > 0)
+        round->probes = 2 * ROUND_PROBES;
     return MAY_PROBE;
 }
 
@@ -459,17 +467,23 @@ int postbag__probe_take(struct retry *r, int lane)
 
 /* ---- rounds ---- */
 
-/* Allows the lane to probe each topic once more.
+/* Allows the lane to probe each topic once more.  Topics on which the broker hangs up take
+ * turns instead, one per round.  They start again when each has had its turn, or when
+ * the last round has found nothing to probe (was_empty).
  *
  * Also unblocks each topic that has had no refusal for many rounds.  The messages
  * of such a topic may be too deep in the backlog to be chosen as probes, so it
  * could otherwise stay blocked for ever. */
-static void renew_topics(struct probe *p, int lane)
+static void renew_topics(struct probe *p, int lane, int was_empty)
 {
     int forgets = p->rounds[lane].number % IDLE_ROUNDS == 0;
+    int has_turns_left = 0;
 
+    for (struct topic *t = p->topics; t < p->topics + p->known; t++)
+        has_turns_left |= t->is_blocked && (t->probed >> lane & 1) == 0;
     for (struct topic *t = p->topics; t < p->topics + p->known; t++) {
-        t->probed &= (uint8_t) ~(1u << lane);
+        if (t->suspects == 0 || was_empty || !has_turns_left)
+            t->probed &= (uint8_t) ~(1u << lane);
         if (forgets && t->is_idle)
             unblock(p, t);
         t->is_idle |= (uint8_t)forgets;
@@ -485,6 +499,7 @@ static int begin_round(struct retry *r, int lane)
     const struct postbag_port *port = r->ctx->port;
     struct probe_round *round = &r->probe.rounds[lane];
     struct lane *l = &r->cursor->lanes[lane];
+    int was_empty = round->probes == 0;
     uint32_t bits = 0;
     int64_t first = 0;
     int64_t last = 0;
@@ -510,7 +525,7 @@ static int begin_round(struct retry *r, int lane)
     round->after = round->from =
         first - 1 + bits % greater(last - first + 1, 1);
     schedule(r, round);
-    renew_topics(&r->probe, lane);
+    renew_topics(&r->probe, lane, was_empty);
     postbag__lane_reconsider(l);
     return POSTBAG_OK;
 }

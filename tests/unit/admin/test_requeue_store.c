@@ -10,10 +10,13 @@
 static int64_t requeue(
     struct world *w, const char *dest, int64_t seq, const struct postbag_id *id)
 {
-    int64_t count = -1;
+    int64_t after = 0;
+    int64_t count = 0;
 
     assert_ok(postbag__begin(&w->db, DB_FULL));
-    assert_ok(postbag__requeue(&w->db, dest, seq, id, &count));
+    assert_ok(seq == 0 && id == NULL
+                  ? postbag__requeue_dead(&w->db, dest, &after, &count)
+                  : postbag__requeue(&w->db, dest, seq, id, &count));
     assert_ok(postbag__commit(&w->db));
     return count;
 }

@@ -44,7 +44,7 @@ CASE(test_changes_of_health_cause_a_limited_number_of_extra_health_messages)
     struct relay *r = up(state, 1);
 
     r->out->refuse_topic = "bad1";
-    r->out->refuse_reason = 0x90;
+    r->out->refuse_reason = 0x99;
     for (int i = 0; i < 12; i++) {
         relay_put(r, "bad", 1);
         relay_run_ms(r, 1000);

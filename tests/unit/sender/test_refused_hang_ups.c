@@ -295,7 +295,7 @@ CASE(test_large_messages_that_end_connections_die_on_a_topic_of_their_own)
 
 /* ---- every topic is forbidden ---- */
 
-CASE(test_no_message_dies_if_the_broker_refuses_all_topics_in_any_manner)
+LONG_CASE(test_no_message_dies_if_the_broker_refuses_all_topics_in_any_manner)
 {
     relay_open(&b->r);
     for (broker.manner = REFUSES; broker.manner < MANNERS; broker.manner++) {

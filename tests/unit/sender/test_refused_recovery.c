@@ -42,6 +42,26 @@ CASE(test_relay_logs_in_again_once_an_hour_while_a_topic_is_refused)
     assert_int_equal(b->r.out->connects, 7);
 }
 
+/* The probe of a topic that is still forbidden can end the connection, before the
+ * corrected topic has its answer. */
+CASE(test_corrected_topic_recovers_although_another_stays_forbidden)
+{
+    relay_open(&b->r);
+    for (broker.manner = REFUSES; broker.manner < MANNERS; broker.manner++) {
+        int before = broker.accepted;
+
+        broker.denied = "no/*";
+        put(b, 300, "iif(i IN (2, 3), 'no/rare', 'no/busy'), NULL, 0");
+        put(b, 1, "'ok', NULL, 0");
+        run_seconds(b, 1800);
+        broker.denied = "no/busy";
+        run_seconds(b, 1800);
+        assert_int_equal(broker.accepted - before, 3);
+        assert_int_equal(total(b, "held_rows"), 298);
+        assert_all_arrive(b);
+    }
+}
+
 /* A reload of the command calls postbag_reconnect, which renews the link. */
 CASE(test_reconnect_on_request_probes_at_once_however_the_broker_refuses)
 {

@@ -30,7 +30,7 @@ static void refuse_for_a_day(struct bench *b, const char *values)
     assert_int_equal(broker.repeats, 0);
 }
 
-CASE(test_backlog_on_a_half_full_disk_survives_a_day_of_refusals)
+LONG_CASE(test_backlog_on_a_half_full_disk_survives_a_day_of_refusals)
 {
     fill_half(b, 16, "'no/' || (i % 5), NULL, 0");
     refuse_for_a_day(b, "'no/' || (i % 5), NULL, 0");
@@ -84,7 +84,7 @@ CASE(test_relay_logs_once_that_a_refused_topic_is_accepted_again)
  * There are more refused topics here than the relay can remember. Even so, the
  * relay must stop moving rows to outbox_held long before they would fill the disk.
  */
-CASE(test_nothing_is_lost_if_each_message_has_a_different_refused_topic)
+LONG_CASE(test_nothing_is_lost_if_each_message_has_a_different_refused_topic)
 {
     fill_half(b, 4, "'no/' || random(), NULL, 0");
     relay_open(&b->r);
