@@ -12,8 +12,8 @@
  * held row without its payload. */
 enum { STEP_BYTES = 128 * 1024, ROW_BYTES = 256 };
 
-/* SQL condition: the held row has the id ?3, or the seq ?2 if ?3 is NULL.  The range
- * lets SQLite find a seq without a scan. */
+/* SQL condition: the held row has the id ?3, or the seq ?2 if ?3 is NULL.  The
+ * range lets SQLite find a seq without a scan. */
 #define IS_CHOSEN \
     " (?3 IS NULL OR id = ?3) AND seq BETWEEN iif(?3 IS NULL, ?2, 0)" \
     " AND iif(?3 IS NULL, ?2, 0x7fffffffffffffff)"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Tracks the *blocked* topics: those that a local broker forbids, with a reason
- * code or by closing the connection.  The inbox rows of a blocked topic wait unsent.
- * The caller scans the inbox in order, and asks this module what to do with each
- * row.
+ * code or by closing the connection.  The inbox rows of a blocked topic wait
+ * unsent.  The caller scans the inbox in order, and asks this module what to do
+ * with each row.
  *
  * In each round of probes, the oldest row of each blocked topic is sent.  If the
  * broker refuses that row, a later row follows at once as a second probe.  The

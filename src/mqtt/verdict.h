@@ -29,8 +29,8 @@ enum link_verdict {
 /* Classifies a PUBACK code of 0x80 or more (MQTT 5, 2.4). */
 enum verdict postbag__verdict(int reason);
 /* Returns 1 if the code of a PUBACK or DISCONNECT says that the topic is forbidden.
- * Most brokers say so with 0x87 (not authorized), and ejabberd with 0x90 (topic name
- * invalid). */
+ * Most brokers say so with 0x87 (not authorized), and ejabberd with 0x90 (topic
+ * name invalid). */
 int postbag__is_denial(int reason);
 /* Classifies a CONNACK code: either an MQTT 5 code, or one of MQTT 3.1.1's codes 1
  * to 5. */

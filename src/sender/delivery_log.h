@@ -26,9 +26,9 @@ struct delivery_log {
  * deleted, because it may read the row. */
 void postbag__delivery_log_attempt(struct delivery_log *d,
     const struct slot *slot, const struct settled *result, int64_t now_us);
-/* Reports the topic of a refused row.  `reason` is 0 if the broker has only hung up.
- * At most one refusal per second is kept for the status, and at most one per minute is
- * logged. */
+/* Reports the topic of a refused row.  `reason` is 0 if the broker has only hung
+ * up.  At most one refusal per second is kept for the status, and at most one per
+ * minute is logged. */
 void postbag__delivery_log_refusal(
     struct delivery_log *d, int64_t seq, int reason, int64_t now_us);
 void postbag__delivery_log_dead(struct delivery_log *d, const char *error);

@@ -128,7 +128,8 @@ int postbag__receipts_lost_lanes(const struct receipts *r);
 POSTBAG_CHECK int postbag__receipts_resend(
     struct receipts *r, const struct turn *t);
 /* Call when a resend has ended, with any result.  After a success, the consumer is
- * asked about the row again.  After a failure, the row normally becomes a held row. */
+ * asked about the row again.  After a failure, the row normally becomes a held
+ * row. */
 void postbag__receipts_resent(
     struct receipts *r, const struct slot *slot, int is_accepted);
 

@@ -37,10 +37,10 @@ static struct receipt *next_lost(struct receipts *r, int lane)
 }
 
 /* Returns 1 if the row may move to the held queue, which it can only once the saved
- * cursor has passed it.  The reason is that a row's first delivery is counted when the
- * cursor is saved.  Suppose that the row moved earlier, and the relay crashed before
- * the save.  The next relay would find the row already in outbox_held, and would never
- * count that delivery. */
+ * cursor has passed it.  The reason is that a row's first delivery is counted when
+ * the cursor is saved.  Suppose that the row moved earlier, and the relay crashed
+ * before the save.  The next relay would find the row already in outbox_held, and
+ * would never count that delivery. */
 static int is_saved(const struct receipts *r, const struct receipt *row)
 {
     return row->seq <= r->cursor->lanes[row->lane].saved;
@@ -51,9 +51,9 @@ static int is_exhausted(const struct receipts *r, const struct receipt *row)
     return row->resends >= max_attempts_of(r->ctx->config->max_attempts);
 }
 
-/* Returns 1 if the row is to be sent as a held row, because a resend of its lane has
- * failed.  The broker may refuse the row or its topic, and the rules for that apply
- * only to rows of the log and held rows. */
+/* Returns 1 if the row is to be sent as a held row, because a resend of its lane
+ * has failed.  The broker may refuse the row or its topic, and the rules for that
+ * apply only to rows of the log and held rows. */
 static int needs_retry_rules(
     const struct receipts *r, const struct receipt *row)
 {
@@ -61,9 +61,9 @@ static int needs_retry_rules(
            !is_exhausted(r, row) && !r->held->limit.is_reached;
 }
 
-/* Moves the row to the held queue if it needs the retry rules, or as a dead letter if
- * it was resent too often.  Returns 1 if it did, 0 if the row may be resent, or an
- * error. */
+/* Moves the row to the held queue if it needs the retry rules, or as a dead letter
+ * if it was resent too often.  Returns 1 if it did, 0 if the row may be resent, or
+ * an error. */
 static int hold(struct receipts *r, struct receipt *lost)
 {
     struct sender_context *ctx = r->ctx;

@@ -175,8 +175,8 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
 {
     int is_turned = is_turned_down(result);
 
-    /* The answer to a resend for a missing receipt is not used to detect suspects.  A
-     * resend that fails is repeated as a held row. */
+    /* The answer to a resend for a missing receipt is not used to detect suspects.
+     * A resend that fails is repeated as a held row. */
     if (!is_answer(result)) {
         postbag__poison_note_lost(r, slot);
     } else if (!slot->is_resend) {

@@ -20,7 +20,7 @@ struct topic {
      * that message from being counted again. */
     int64_t refused;
     /* The seq of a suspect that died before another message could show whether the
-     * topic is allowed, or 0.  It may be requeued later (poison.c). */
+     * topic is allowed, or 0.  It may be requeued later (hang_up.c). */
     int64_t given_up;
     uint32_t hash;
     /* How many of the topic's messages have become suspects since the broker last
@@ -135,8 +135,8 @@ struct poison {
      * sets the delay before reconnecting.  An accepted message resets it, and so
      * does a connection that lasts. */
     uint32_t hang_ups;
-    /* Counts the disconnects that a message may have caused, since the connection was
-     * last stable or a refusal was found.  It also sets that delay. */
+    /* Counts the disconnects that a message may have caused, since the connection
+     * was last stable or a refusal was found.  It also sets that delay. */
     uint32_t searches;
     /* The bytes of the largest packet that the broker has accepted. */
     uint32_t largest;
@@ -191,16 +191,16 @@ struct topic postbag__probe_topic(struct retry *r, uint32_t hash);
  * refused send was an ordinary retry. */
 int postbag__probe_note_refusal(
     struct retry *r, const struct slot *slot, int reason, int is_new);
-/* Call when the broker has hung up, probably because it refuses this message's topic.
- * `reason` is the broker's reason code, or 0.  If must_block is set, the topic is
- * blocked.  Probes then become rare, because each refused probe would end the
- * connection again. */
+/* Call when the broker has hung up, probably because it refuses this message's
+ * topic.  `reason` is the broker's reason code, or 0.  If must_block is set, the
+ * topic is blocked.  Probes then become rare, because each refused probe would end
+ * the connection again. */
 void postbag__probe_note_hang_up(
     struct retry *r, const struct slot *slot, int reason, int must_block);
 /* Call when a message has become a suspect by ending connections. */
 void postbag__probe_note_suspect(struct retry *r, const struct slot *slot);
-/* Call when a suspect is to die although its topic may be the cause.  The topic's next
- * message then starts without suspicion. */
+/* Call when a suspect is to die although its topic may be the cause.  The topic's
+ * next message then starts without suspicion. */
 void postbag__probe_note_given_up(
     struct retry *r, const struct slot *slot, int may_return);
 void postbag__probe_link_up(struct retry *r);
@@ -240,6 +240,17 @@ int postbag__probe_take(struct retry *r, int lane);
  * must instead move the row at once, because moving a group has failed. */
 int postbag__pass_wait(struct retry *r, int lane, const struct entry *e);
 void postbag__pass_note_puback(struct retry *r, const struct slot *slot);
+
+/* ---- hang_up.c: these read struct poison, after a connection has ended ---- */
+
+/* Returns 1 if the broker was already thought to refuse this message's topic. */
+int postbag__hang_up_is_probe(struct retry *r, const struct slot *slot);
+/* Returns 1 if the broker refused a topic just before the connection ended. */
+int postbag__hang_up_follows_denial(const struct retry *r);
+/* Returns 1 if the broker hung up because it refuses a topic, 0 if not, or an
+ * error.  The topic's message then waits for a probe. */
+POSTBAG_CHECK int postbag__hang_up_is_refusal(
+    struct retry *r, enum suspicion_end end);
 
 /* ---- poison.c ---- */
 

@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Finds a message that causes disconnects or crashes.  suspicion.h has the
- * rules for disconnects, and crash_marks.h has the rules for crashes.
+ * Finds a message that causes disconnects or crashes.  suspicion.h has the rules
+ * for disconnects, and crash_marks.h has the rules for crashes.
  *
- * Such a *suspect* is moved to the held queue, with an error text that marks it
- * as a suspect.  It is then sent alone.  It can become dead only if it fails on
- * a connection on which the broker has accepted another message.
+ * Such a *suspect* is moved to the held queue, with an error text that marks it as
+ * a suspect.  It is then sent alone.  It can become dead only if it fails on a
+ * connection on which the broker has accepted another message.
  *
- * A broker may also hang up because it refuses a topic, and some give no reason.  So
- * a suspect casts doubt on its topic, and the next hang-up on that topic blocks it
- * (probe.c).  The suspect then waits with its topic, until the broker accepts a later
- * message there.  A large suspect casts no such doubt, since its size is the likely
- * cause and each probe with it would be costly.
+ * A broker may also hang up because it refuses a topic.  hang_up.c decides that
+ * first, and no message is blamed then.
  */
 #include "sender/retry/retry.h"
 
@@ -25,17 +22,9 @@
  * works.  Once the connection is this old, the suspect may stop waiting (see
  * may_try_suspect). */
 enum { YOUNG_US = 5 * 1000000 };
-/* A disconnect within this time after a refusal is taken to be caused by that
- * refusal. */
-enum { HANG_UP_US = 2 * 1000000 };
-/* A packet up to this size is small.  Sending it costs about as much as the TLS
- * handshake that each refused probe needs anyway. */
-enum { SMALL_BYTES = 8192 };
 /* Suspects that are blamed themselves block their topic only after this many in a
  * row. */
 enum { TOPIC_SUSPECTS = 12 };
-/* How many rows after a suspect are searched for another one of its topic. */
-enum { WITNESS_ROWS = 4096 };
 
 static const struct {
     const char *suspect, *dead;
@@ -79,31 +68,6 @@ void postbag__retry_link_up(struct retry *r)
     postbag__probe_link_up(r);
 }
 
-/* Returns 1 if a hang-up on this message is first blamed on its topic.  That needs a
- * message that is small, or no larger than one that the broker has accepted. */
-static int points_to_topic(const struct retry *r, const struct slot *slot)
-{
-    return postbag__probe_is_patient(r) &&
-           slot->packet <= greater(SMALL_BYTES, r->poison.largest);
-}
-
-/* Returns 1 if the broker was already thought to refuse this message's topic.  After a
- * restart, only a parked row shows that. */
-static int is_probe(struct retry *r, const struct slot *slot)
-{
-    const struct topic topic = postbag__probe_topic(r, slot->topic);
-    struct held_info row;
-
-    if (topic.is_blocked)
-        return postbag__probe_is_blocked(r, slot->topic);
-    if (topic.suspects > 0 && points_to_topic(r, slot))
-        return 1;
-    return topic.accepted == 0 && slot->is_held &&
-           postbag__probe_is_patient(r) &&
-           postbag__held_info(&r->ctx->dest, slot->seq, &row) == 1 &&
-           row.is_parked;
-}
-
 void postbag__poison_note_lost(struct retry *r, const struct slot *slot)
 {
     struct poison *p = &r->poison;
@@ -112,7 +76,8 @@ void postbag__poison_note_lost(struct retry *r, const struct slot *slot)
     if (p->suspicion.nth == slot->nth)
         p->oldest = *slot;
     p->lost_other |= slot->more != 0 || slot->is_resend;
-    if (p->lost_probe.seq == 0 && !r->flow->is_alone && is_probe(r, slot))
+    if (p->lost_probe.seq == 0 && !r->flow->is_alone &&
+        postbag__hang_up_is_probe(r, slot))
         p->lost_probe = *slot;
 }
 
@@ -162,7 +127,8 @@ static int blocks_others(struct retry *r, const struct slot *slot)
     return e != NULL && postbag__lane_has_follower(l, e);
 }
 
-/* Counts a new suspect against its topic, and blocks the topic if there are many. */
+/* Counts a new suspect against its topic, and blocks the topic if there are
+ * many. */
 static void note_suspect(struct retry *r)
 {
     const struct slot *slot = &r->poison.oldest;
@@ -222,143 +188,13 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
         r, postbag__held_queue_dead_letter(r->held, seq, errors[end].dead, 0));
 }
 
-/* Call when the broker has sent a DISCONNECT that forbids a topic.  If exactly one
- * message was in flight and its topic is to blame, this makes the message wait for
- * a probe and returns 1.  The message is then no longer a suspect.  Otherwise
- * returns 0 or an error. */
-static int park_lost(struct retry *r, int reason)
-{
-    const struct slot *slot = &r->poison.oldest;
-    struct entry *e =
-        postbag__lane_find(&r->cursor->lanes[slot->lane], slot->seq);
-    int is_suspect = slot->is_held && r->flow->is_alone;
-    char error[HELD_ERROR_MAX + 1];
-    int err = POSTBAG_OK;
-
-    if (r->poison.suspicion.lost != 1 || r->poison.lost_other ||
-        !postbag__probe_is_patient(r) ||
-        !postbag__probe_note_refusal(r, slot, reason, !is_suspect))
-        return 0;
-    postbag__probe_note_hang_up(r, slot, reason, 1);
-    postbag__describe_refusal(error, reason, "");
-    if (is_suspect) {
-        err = postbag__held_queue_reschedule(
-            r->held, slot->seq, &postbag__parked, error, ATTEMPTS_KEEP);
-    } else if (e != NULL && e->state == ENTRY_READY) {
-        e->was_refused = 1;
-        err =
-            postbag__held_queue_add(r->held, slot->lane, e, HOLD_PARKED, error);
-    }
-    return err == POSTBAG_OK ? 1 : err;
-}
-
-/* Looks at the messages that wait after a suspect in its lane.
- * - *has_witness is set if one has the suspect's topic and need not wait for its key.
- *   The broker's answer to it will show whether the topic is allowed.
- * - *keeps_order is set if the suspect has no key, or if the key's next message has the
- *   same topic.  Then no message of the key passes while that topic is refused. */
-static int look_behind(struct retry *r, const struct slot *slot,
-    int64_t *has_witness, int64_t *keeps_order)
-{
-    return SQL_GET(r->ctx->db,
-        "WITH later AS (SELECT * FROM (SELECT seq, topic, key FROM outbox_held"
-        "  WHERE dest = ?1 AND seq > ?2 AND priority = ?3 AND state <> 'dead'"
-        "  LIMIT ?5) UNION ALL SELECT seq, topic, key FROM outbox"
-        "  WHERE seq > ?4 AND seq <= ?4 + ?5 AND priority = ?3"
-        "  AND ifnull(dest, ?1) = ?1)"
-        " SELECT EXISTS (SELECT 1 FROM later WHERE topic = s.topic"
-        "  AND ifnull(key <> s.key, 1)), s.key ISNULL OR (SELECT topic IS "
-        "s.topic"
-        "  FROM later WHERE key = s.key ORDER BY seq) IS 1"
-        " FROM outbox_held s WHERE dest = ?1 AND seq = ?2",
-        SQL_TEXT(r->ctx->dest.name), SQL_INT(slot->seq), SQL_INT(slot->lane),
-        SQL_INT(greater(slot->seq, r->cursor->lanes[slot->lane].acked)),
-        SQL_INT(WITNESS_ROWS), SQL_TO(has_witness), SQL_TO(keeps_order));
-}
-
-/*
- * Call when the broker has hung up without a reason.  If a suspect was in flight and
- * its topic may be the cause, this parks the suspect and returns 1.  Otherwise it
- * returns 0 or an error.
- *
- * If no other message can show whether the topic is allowed, the topic's first suspect
- * is given up, and dies as a bad message.  If the topic then has another suspect, the
- * topic is at fault after all, and the first is requeued unless its key has moved on.
- */
-static int park_suspect(struct retry *r)
-{
-    const struct slot *slot = &r->poison.oldest;
-    const struct topic topic = postbag__probe_topic(r, slot->topic);
-    int is_second = topic.given_up != 0 && topic.given_up != slot->seq;
-    struct held_info row;
-    int err;
-
-    if (r->poison.suspicion.lost != 1 || !points_to_topic(r, slot) ||
-        topic.accepted > slot->seq)
-        return 0;
-    err = postbag__held_info(&r->ctx->dest, slot->seq, &row);
-    if (err < 0 || !row.is_suspect)
-        return err < 0 ? err : 0;
-    if (r->poison.suspicion.was_acked && !is_second && !topic.is_blocked) {
-        int64_t has_witness = 0;
-        int64_t keeps_order = 0;
-
-        err = look_behind(r, slot, &has_witness, &keeps_order);
-        if (err != POSTBAG_OK)
-            return err;
-        if (!has_witness) {
-            postbag__probe_note_given_up(r, slot, keeps_order != 0);
-            return 0;
-        }
-    }
-    postbag__probe_note_hang_up(r, slot, 0, is_second);
-    err = is_second && topic.may_return
-              ? postbag__held_queue_revive(r->held, topic.given_up)
-              : POSTBAG_OK;
-    if (err == POSTBAG_OK && !row.is_parked)
-        err = postbag__held_queue_reschedule(
-            r->held, slot->seq, &postbag__parked, NULL, ATTEMPTS_KEEP);
-    return err == POSTBAG_OK ? 1 : err;
-}
-
-/* Returns 1 if the broker refused a topic just before this connection ended. */
-static int has_just_denied(const struct retry *r)
-{
-    return r->poison.suspicion.is_up && r->poison.denied_us != 0 &&
-           sender_now_us(r->ctx) < r->poison.denied_us + HANG_UP_US;
-}
-
-/* Returns 1 if the broker hung up because it refuses a topic, 0 if not, or an
- * error. */
-static int is_refusal(struct retry *r, enum suspicion_end end)
-{
-    const struct link *l = r->ctx->link;
-    const struct poison *p = &r->poison;
-    int reason = end == SUSPICION_BLAME && postbag__is_denial(l->lost.reason)
-                     ? l->lost.reason
-                     : 0;
-    int follows_denial = has_just_denied(r) && p->denied.more == 0 &&
-                         postbag__probe_is_waiting(r, &p->denied);
-
-    if ((end != SUSPICION_HANG_UP && reason == 0) || l->is_outage ||
-        !p->suspicion.is_up)
-        return 0;
-    if (follows_denial)
-        postbag__probe_note_hang_up(r, &p->denied, r->probe.reason, 1);
-    else if (p->lost_probe.seq != 0)
-        postbag__probe_note_hang_up(r, &p->lost_probe, reason, 1);
-    else
-        return reason != 0 ? park_lost(r, reason) : park_suspect(r);
-    return 1;
-}
-
 /*
  * Shortens the reconnect backoff after a hang-up that a message may have caused.
  *
  * After a refusal, the next connection should work, because the topic now waits.
- * Otherwise the cause is still unknown, and finding it takes several connections.  The
- * backoff then starts again, also after a long outage, and grows more slowly.  It still
- * reaches its cap if the search leads nowhere.
+ * Otherwise the cause is still unknown, and finding it takes several connections.
+ * The backoff then starts again, also after a long outage, and grows more slowly.
+ * It still reaches its cap if the search leads nowhere.
  */
 static void reconnect_sooner(struct retry *r, int is_refused, int64_t age_us)
 {
@@ -384,14 +220,15 @@ int postbag__retry_link_ended(struct retry *r, enum suspicion_end end)
 {
     struct poison *p = &r->poison;
     int64_t age_us = sender_now_us(r->ctx) - r->ctx->link->up_us;
-    int may_be_message = (p->suspicion.lost > 0 || has_just_denied(r)) &&
-                         !r->ctx->link->is_outage &&
-                         (end == SUSPICION_HANG_UP || end == SUSPICION_BLAME);
+    int may_be_message =
+        (p->suspicion.lost > 0 || postbag__hang_up_follows_denial(r)) &&
+        !r->ctx->link->is_outage &&
+        (end == SUSPICION_HANG_UP || end == SUSPICION_BLAME);
     int refused;
     int err;
 
     postbag__marks_note_disconnect(&r->cursor->marks);
-    refused = is_refusal(r, end);
+    refused = postbag__hang_up_is_refusal(r, end);
     err = apply_verdict(r, refused || p->lost_other ? SUSPICION_NO_ROWS : end);
     if (refused == 1 || may_be_message)
         reconnect_sooner(r, refused == 1, age_us);

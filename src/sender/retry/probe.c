@@ -297,13 +297,13 @@ void postbag__probe_note_hang_up(
  * Call this on a new connection.  After a reconnect on request, as at a reload, all
  * probes are due at once.
  *
- * If the broker ended the last connection to refuse a topic, a refused probe would end
- * this one too.  So the round is over, and the probes wait for a long backoff while
- * other topics use the connection.  The backoff stays short in two cases:
+ * If the broker ended the last connection to refuse a topic, a refused probe would
+ * end this one too.  So the round is over, and the probes wait for a long backoff
+ * while other topics use the connection.  The backoff stays short in two cases:
  * - No message is getting through, so another disconnect interrupts nothing.  The
  *   cause may be an outage.
- * - This is the lane's first probe.  The broker may have disconnected only because an
- *   access token had expired.  But bulk does not interrupt a backlog for that.
+ * - This is the lane's first probe.  The broker may have disconnected only because
+ *   an access token had expired.  But bulk does not interrupt a backlog for that.
  */
 void postbag__probe_link_up(struct retry *r)
 {
@@ -317,7 +317,8 @@ void postbag__probe_link_up(struct retry *r)
 
         if (round->due_ms == INT64_MAX)
             continue;
-        /* A sweep starts again, because the rows that it has passed may be unanswered. */
+        /* A sweep starts again, because the rows that it has passed may be
+         * unanswered. */
         if (round->is_sweep) {
             round->after = 0;
             round->is_walking = 1;
@@ -467,9 +468,9 @@ int postbag__probe_take(struct retry *r, int lane)
 
 /* ---- rounds ---- */
 
-/* Allows the lane to probe each topic once more.  Topics on which the broker hangs up take
- * turns instead, one per round.  They start again when each has had its turn, or when
- * the last round has found nothing to probe (was_empty).
+/* Allows the lane to probe each topic once more.  Topics on which the broker hangs
+ * up take turns instead, one per round.  They start again when each has had its
+ * turn, or when the last round has found nothing to probe (was_empty).
  *
  * Also unblocks each topic that has had no refusal for many rounds.  The messages
  * of such a topic may be too deep in the backlog to be chosen as probes, so it

@@ -6,6 +6,7 @@
  *   message.c    a single message: its attempts, and its key's order
  *   probe.c      keeps a refused topic's messages back, and probes the topic
  *   pass.c       lets other messages pass those that wait in the log
+ *   hang_up.c    a broker that refuses a topic by ending the connection
  *   poison.c     a message that ends the connection or the process
  *   suspicion.c  distinguishes such a message from a bad link (pure)
  *

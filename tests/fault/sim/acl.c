@@ -59,8 +59,8 @@ int acl_may_be_probe(const struct world *w, const struct message *m)
 
 /* Schedules the broker's answer to a packet that the ACL denies. Depending on
  * denial_mode, the broker refuses it in a PUBACK, sends a DISCONNECT, sends the
- * PUBACK and hangs up, or only hangs up. Except in the mode ACL_CLOSES_AT_ONCE, the broker
- * answers all earlier packets before it ends the connection. */
+ * PUBACK and hangs up, or only hangs up. Except in the mode ACL_CLOSES_AT_ONCE, the
+ * broker answers all earlier packets before it ends the connection. */
 void acl_answer(struct wire *wire, struct flight *flight)
 {
     static const enum sim_event marks[] = {[ACL_REFUSES] = DENIED,

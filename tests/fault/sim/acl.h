@@ -22,8 +22,8 @@ enum acl_denial_mode {
     ACL_REFUSES,
     ACL_HANGS_UP,
     ACL_DISCONNECTS,
-    /* The next three modes are those of ejabberd, and of RabbitMQ and Aedes.  They need
-     * the episode's parameter has_all_denials. */
+    /* The next three modes are those of ejabberd, and of RabbitMQ and Aedes.  They
+     * need the episode's parameter has_all_denials. */
     ACL_CALLS_IT_INVALID,
     ACL_CLOSES,
     ACL_CLOSES_AT_ONCE, /* earlier packets get no PUBACK either */

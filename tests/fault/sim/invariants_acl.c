@@ -38,9 +38,10 @@ static int waits(const struct world *w, const struct message *m)
            (m->is_stored && m->seq > w->seen.lanes[m->lane].acked);
 }
 
-/* Returns 1 if m may be the one message of its topic that a relay gives up.  After silent
- * hang-ups, only another message of the topic can distinguish a forbidden topic from a bad
- * message.  So m may die if no such message waits in its lane without sharing its key. */
+/* Returns 1 if m may be the one message of its topic that a relay gives up.  After
+ * silent hang-ups, only another message of the topic can distinguish a forbidden
+ * topic from a bad message.  So m may die if no such message waits in its lane
+ * without sharing its key. */
 static int may_be_given_up(const struct world *w, const struct message *m)
 {
     for (int i = 0; i < w->model.message_count; i++) {

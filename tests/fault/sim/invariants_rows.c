@@ -204,9 +204,9 @@ void S9_attempts_and_delay(struct world *w, const struct message *m,
             due_ms - boot_ms(w));
 }
 
-/* Returns 1 if the relay may requeue m by itself.  It does so if m died of disconnects,
- * and the next message of its topic ends connections too.  No later message of m's key
- * may have been acknowledged by then. */
+/* Returns 1 if the relay may requeue m by itself.  It does so if m died of
+ * disconnects, and the next message of its topic ends connections too.  No later
+ * message of m's key may have been acknowledged by then. */
 static int may_return(const struct world *w, const struct message *m)
 {
     for (int i = 0; i < w->model.message_count; i++) {

@@ -89,7 +89,8 @@ struct message {
 
     /* Whether it was dead, and what an operator did with it: */
     int is_discarded, was_released, was_dead, is_requeued;
-    /* The number of the relay process that gave it up after silent hang-ups, or 0. */
+    /* The number of the relay process that gave it up after silent hang-ups, or
+     * 0. */
     unsigned given_up_by;
     unsigned attempts_base; /* refusals before it was requeued */
 

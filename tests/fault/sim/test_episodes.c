@@ -99,8 +99,8 @@ static void tune_tight_disk(struct params *p, struct rng *l)
     p->tight_bytes = 8192 << rng_below(l, 3);
 }
 
-/* Sets up a wrong ACL on a broker that denies in any of the known ways, on either MQTT
- * version, and sometimes with receipts. */
+/* Sets up a wrong ACL on a broker that denies in any of the known ways, on either
+ * MQTT version, and sometimes with receipts. */
 static void tune_all_denials(struct params *p, struct rng *l)
 {
     tune_acl(p, l);

@@ -461,8 +461,8 @@ CASE(test_offline_destination_causes_no_refusal_of_fast_puts_at_max_bytes)
     assert_in_range(status(p, "cloud").pending, 1421, 1531);
 }
 
-/* The limit holds 87 bulk messages.  "main" saves its cursor only after 26, which is
- * more than the eighth of the limit that a partial detach keeps free. */
+/* The limit holds 87 bulk messages.  "main" saves its cursor only after 26, which
+ * is more than the eighth of the limit that a partial detach keeps free. */
 CASE(test_offline_destination_causes_no_refusal_while_the_cursor_is_unsaved)
 {
     open_dropping(p, 0, 1000);

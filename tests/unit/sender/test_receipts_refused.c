@@ -5,8 +5,8 @@
 
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
 
-/* Runs the relay for `seconds`.  The broker refuses the topic "no" with `reason`, or
- * by ending the connection if `reason` is 0. */
+/* Runs the relay for `seconds`.  The broker refuses the topic "no" with `reason`,
+ * or by ending the connection if `reason` is 0. */
 static void forbid_s(struct relay *r, int seconds, int reason)
 {
     for (int i = 0; i < 4 * seconds; i++) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests a broker that refuses by ending the connection.  The relay must distinguish a
- * forbidden topic, whose messages wait, from one bad message, which dies. */
+/* Tests a broker that refuses by ending the connection.  The relay must distinguish
+ * a forbidden topic, whose messages wait, from one bad message, which dies. */
 #include "acl_broker.h"
 #include "sender/sender.h"
 
@@ -88,8 +88,9 @@ CASE(test_allowed_topics_drain_if_the_broker_hangs_up_silently)
     assert_int_equal(deaths(b), 0);
 }
 
-/* Drains 600 messages, of which `values` makes 60 forbidden, once for each manner of
- * refusing.  Each drain follows a long outage, and must take at most `seconds`. */
+/* Drains 600 messages, of which `values` makes 60 forbidden, once for each manner
+ * of refusing.  Each drain follows a long outage, and must take at most
+ * `seconds`. */
 static void drain_in_each_manner(
     struct bench *b, const char *values, int seconds)
 {
@@ -158,8 +159,8 @@ CASE(test_two_alarms_on_a_forbidden_topic_wait_also_across_restarts)
     assert_all_arrive(b);
 }
 
-/* The first message is alone on its topic, so it dies as a bad message.  The second shows
- * that the topic is at fault. */
+/* The first message is alone on its topic, so it dies as a bad message.  The second
+ * shows that the topic is at fault. */
 CASE(test_rare_messages_on_a_forbidden_topic_all_arrive_without_an_operator)
 {
     broker.manner = HANGS_UP_AT_ONCE;
@@ -186,8 +187,8 @@ CASE(test_restart_does_not_search_again_for_a_topic_that_is_known_as_refused)
     assert_all_arrive(b);
 }
 
-/* The first message holds up its key, so it dies to let the next one show whether the
- * topic is at fault.  It must come back, and keep its place. */
+/* The first message holds up its key, so it dies to let the next one show whether
+ * the topic is at fault.  It must come back, and keep its place. */
 CASE(test_forbidden_topic_with_one_key_arrives_whole_and_in_order)
 {
     broker.manner = HANGS_UP_AT_ONCE;
@@ -214,8 +215,8 @@ CASE(test_message_that_was_given_up_returns_although_nothing_else_is_sent)
     assert_int_equal(broker.misordered, 0);
 }
 
-/* Here allowed messages of the key pass the first one once it is dead, so it must not
- * come back. */
+/* Here allowed messages of the key pass the first one once it is dead, so it must
+ * not come back. */
 CASE(
     test_forbidden_topic_that_shares_a_key_costs_one_dead_letter_and_keeps_the_order)
 {
@@ -291,6 +292,22 @@ CASE(test_large_messages_that_end_connections_die_on_a_topic_of_their_own)
         }
     }
     assert_int_equal(total(b, "dead_rows"), 3);
+}
+
+/* RabbitMQ announces its limit on MQTT 5, so the size cannot be the cause. */
+CASE(test_large_messages_wait_with_their_topic_if_the_size_limit_is_known)
+{
+    broker.manner = HANGS_UP_AT_ONCE;
+    b->r.out->link.max_packet = 1000000;
+    for (int i = 0; i < 5; i++) {
+        sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload) VALUES "
+                            "('no/log', zeroblob(40000))");
+        put(b, 10, "'ok', NULL, 0");
+    }
+    relay_open(&b->r);
+    run_seconds(b, 600);
+    assert_int_equal(broker.accepted, 50);
+    assert_all_arrive(b);
 }
 
 /* ---- every topic is forbidden ---- */

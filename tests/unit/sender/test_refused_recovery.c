@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests that a refused topic holds up no other, and recovers without an operator. */
+/* Tests that a refused topic holds up no other, and recovers without an
+ * operator. */
 #include "acl_broker.h"
 #include "sender/sender.h"
 
-/* A row with a key is usually at the head of the lane, in flight or waiting, while a
- * refused row waits behind it. */
+/* A row with a key is usually at the head of the lane, in flight or waiting, while
+ * a refused row waits behind it. */
 CASE(test_drain_with_a_busy_key_never_pauses_for_a_refused_topic)
 {
     int pause_s = 0;

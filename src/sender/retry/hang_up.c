@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Decides whether the broker has ended a connection because it refuses a topic.  If
+ * so, the topic waits for a probe (probe.c).
+ *
+ * Some brokers give no reason, so at first a forbidden topic looks like one bad
+ * message (poison.c).  A suspect therefore casts doubt on its topic, and the next
+ * hang-up on that topic blocks it.  The suspect then waits with its topic, until
+ * the broker accepts a later message there.  A suspect that may be too large casts
+ * no such doubt, since its size is the likely cause and each probe with it would be
+ * costly.
+ */
+#include "sender/retry/retry.h"
+
+#include "base/lesser.h"
+#include "mqtt/verdict.h"
+
+/* A disconnect within this time after a refusal is taken to be caused by that
+ * refusal. */
+enum { HANG_UP_US = 2 * 1000000 };
+/* A packet up to this size is small.  Sending it costs about as much as the TLS
+ * handshake that each refused probe needs anyway. */
+enum { SMALL_BYTES = 8192 };
+/* How many rows after a suspect are searched for another one of its topic. */
+enum { WITNESS_ROWS = 4096 };
+
+/* Returns 1 if a hang-up on this message is first blamed on its topic.  Its size
+ * must be an unlikely cause: it is small, the broker has accepted a message as
+ * large, or the broker has announced its size limit, which every sent packet
+ * keeps. */
+static int points_to_topic(const struct retry *r, const struct slot *slot)
+{
+    return postbag__probe_is_patient(r) &&
+           (slot->packet <= greater(SMALL_BYTES, r->poison.largest) ||
+               r->ctx->link->info.max_packet != 0);
+}
+
+/* After a restart, only a parked row shows that its topic was refused. */
+int postbag__hang_up_is_probe(struct retry *r, const struct slot *slot)
+{
+    const struct topic topic = postbag__probe_topic(r, slot->topic);
+    struct held_info row;
+
+    if (topic.is_blocked)
+        return postbag__probe_is_blocked(r, slot->topic);
+    if (topic.suspects > 0 && points_to_topic(r, slot))
+        return 1;
+    return topic.accepted == 0 && slot->is_held &&
+           postbag__probe_is_patient(r) &&
+           postbag__held_info(&r->ctx->dest, slot->seq, &row) == 1 &&
+           row.is_parked;
+}
+
+/* Call when the broker has sent a DISCONNECT that forbids a topic.  If exactly one
+ * message was in flight and its topic is to blame, this makes the message wait for
+ * a probe and returns 1.  The message is then no longer a suspect.  Otherwise
+ * returns 0 or an error. */
+static int park_lost(struct retry *r, int reason)
+{
+    const struct slot *slot = &r->poison.oldest;
+    struct entry *e =
+        postbag__lane_find(&r->cursor->lanes[slot->lane], slot->seq);
+    int is_suspect = slot->is_held && r->flow->is_alone;
+    char error[HELD_ERROR_MAX + 1];
+    int err = POSTBAG_OK;
+
+    if (r->poison.suspicion.lost != 1 || r->poison.lost_other ||
+        !postbag__probe_is_patient(r) ||
+        !postbag__probe_note_refusal(r, slot, reason, !is_suspect))
+        return 0;
+    postbag__probe_note_hang_up(r, slot, reason, 1);
+    postbag__describe_refusal(error, reason, "");
+    if (is_suspect) {
+        err = postbag__held_queue_reschedule(
+            r->held, slot->seq, &postbag__parked, error, ATTEMPTS_KEEP);
+    } else if (e != NULL && e->state == ENTRY_READY) {
+        e->was_refused = 1;
+        err =
+            postbag__held_queue_add(r->held, slot->lane, e, HOLD_PARKED, error);
+    }
+    return err == POSTBAG_OK ? 1 : err;
+}
+
+/* Looks at the messages that wait after a suspect in its lane.
+ * - *has_witness is set if one has the suspect's topic and need not wait for its
+ *   key.  The broker's answer to it will show whether the topic is allowed.
+ * - *keeps_order is set if the suspect has no key, or if the key's next message has
+ *   the same topic.  Then no message of the key passes while that topic is
+ *   refused. */
+static int look_behind(struct retry *r, const struct slot *slot,
+    int64_t *has_witness, int64_t *keeps_order)
+{
+    return SQL_GET(r->ctx->db,
+        "WITH later AS (SELECT * FROM (SELECT seq, topic, key FROM outbox_held"
+        "  WHERE dest = ?1 AND seq > ?2 AND priority = ?3 AND state <> 'dead'"
+        "  LIMIT ?5) UNION ALL SELECT seq, topic, key FROM outbox"
+        "  WHERE seq > ?4 AND seq <= ?4 + ?5 AND priority = ?3"
+        "  AND ifnull(dest, ?1) = ?1)"
+        " SELECT EXISTS (SELECT 1 FROM later WHERE topic = s.topic"
+        "  AND ifnull(key <> s.key, 1)), s.key ISNULL OR"
+        " (SELECT topic IS s.topic FROM later"
+        "  WHERE key = s.key ORDER BY seq) IS 1"
+        " FROM outbox_held s WHERE dest = ?1 AND seq = ?2",
+        SQL_TEXT(r->ctx->dest.name), SQL_INT(slot->seq), SQL_INT(slot->lane),
+        SQL_INT(greater(slot->seq, r->cursor->lanes[slot->lane].acked)),
+        SQL_INT(WITNESS_ROWS), SQL_TO(has_witness), SQL_TO(keeps_order));
+}
+
+/*
+ * Call when the broker has hung up without a reason.  If a suspect was in flight
+ * and its topic may be the cause, this parks the suspect and returns 1.  Otherwise
+ * it returns 0 or an error.
+ *
+ * If no other message can show whether the topic is allowed, the topic's first
+ * suspect is given up, and dies as a bad message.  If the topic then has another
+ * suspect, the topic is at fault after all, and the first is requeued unless its
+ * key has moved on.
+ */
+static int park_suspect(struct retry *r)
+{
+    const struct slot *slot = &r->poison.oldest;
+    const struct topic topic = postbag__probe_topic(r, slot->topic);
+    int is_second = topic.given_up != 0 && topic.given_up != slot->seq;
+    struct held_info row;
+    int err;
+
+    if (r->poison.suspicion.lost != 1 || !points_to_topic(r, slot) ||
+        topic.accepted > slot->seq)
+        return 0;
+    err = postbag__held_info(&r->ctx->dest, slot->seq, &row);
+    if (err < 0 || !row.is_suspect)
+        return err < 0 ? err : 0;
+    if (r->poison.suspicion.was_acked && !is_second && !topic.is_blocked) {
+        int64_t has_witness = 0;
+        int64_t keeps_order = 0;
+
+        err = look_behind(r, slot, &has_witness, &keeps_order);
+        if (err != POSTBAG_OK)
+            return err;
+        if (!has_witness) {
+            postbag__probe_note_given_up(r, slot, keeps_order != 0);
+            return 0;
+        }
+    }
+    postbag__probe_note_hang_up(r, slot, 0, is_second);
+    err = is_second && topic.may_return
+              ? postbag__held_queue_revive(r->held, topic.given_up)
+              : POSTBAG_OK;
+    if (err == POSTBAG_OK && !row.is_parked)
+        err = postbag__held_queue_reschedule(
+            r->held, slot->seq, &postbag__parked, NULL, ATTEMPTS_KEEP);
+    return err == POSTBAG_OK ? 1 : err;
+}
+
+int postbag__hang_up_follows_denial(const struct retry *r)
+{
+    return r->poison.suspicion.is_up && r->poison.denied_us != 0 &&
+           sender_now_us(r->ctx) < r->poison.denied_us + HANG_UP_US;
+}
+
+int postbag__hang_up_is_refusal(struct retry *r, enum suspicion_end end)
+{
+    const struct link *l = r->ctx->link;
+    const struct poison *p = &r->poison;
+    int reason = end == SUSPICION_BLAME && postbag__is_denial(l->lost.reason)
+                     ? l->lost.reason
+                     : 0;
+    int follows_denial = postbag__hang_up_follows_denial(r) &&
+                         p->denied.more == 0 &&
+                         postbag__probe_is_waiting(r, &p->denied);
+
+    if ((end != SUSPICION_HANG_UP && reason == 0) || l->is_outage ||
+        !p->suspicion.is_up)
+        return 0;
+    if (follows_denial)
+        postbag__probe_note_hang_up(r, &p->denied, r->probe.reason, 1);
+    else if (p->lost_probe.seq != 0)
+        postbag__probe_note_hang_up(r, &p->lost_probe, reason, 1);
+    else
+        return reason != 0 ? park_lost(r, reason) : park_suspect(r);
+    return 1;
+}
