@@ -29,6 +29,12 @@ CREATE TABLE postbag_answering(
   consumer text PRIMARY KEY,
   heartbeat_ms bigint NOT NULL) {often_updated};
 
+-- Each consumer's latest --handler and subscription. A row outlasts `retire`.
+CREATE TABLE postbag_setup(
+  consumer text PRIMARY KEY,
+  handler text NOT NULL,
+  topic_filter text NOT NULL);
+
 CREATE VIEW postbag_worker_state AS
 SELECT id, consumer, host, version, started_ms, heartbeat_ms, stalled_ms,
   stalled_reason, foreign_answer_ms,

@@ -54,6 +54,7 @@ class Subscription:
     mqtt5: bool
     shared: bool
     max_packet: int | None = None
+    old_filter: str | None = None  # which the session may still have
     instance: str = field(default_factory=lambda: secrets.token_hex(4))
 
     @property
@@ -311,6 +312,8 @@ class Connection:
         if wanted.mqtt5:
             self._obey(granted)
         self._pinged = time.monotonic()
+        if wanted.old_filter and wanted.filter and not wanted.shared:
+            client.unsubscribe(wanted.old_filter)
         if wanted.shared:
             client.subscribe(wanted.shared_filter, qos=1)
         elif wanted.filter and wanted.mqtt5:

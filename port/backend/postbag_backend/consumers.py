@@ -9,6 +9,14 @@ from .model import Error
 WORKERS = ("consumer", "state", "id", "host", "version", "started_ms",
            "heartbeat_ms", "stalled_ms", "reason")
 FOREIGN_ANSWER_MS = 15 * 60 * 1000
+# The other consumers whose handler is the given one or is unknown, because
+# only an earlier release has run them. The last column is true if one runs.
+RELATED = """SELECT name, handler IS NOT NULL, name IN (
+  SELECT consumer FROM postbag_worker_state WHERE state <> 'dead')
+FROM (SELECT name FROM postbag_consumer
+  UNION SELECT consumer FROM postbag_setup) AS known
+LEFT JOIN postbag_setup ON consumer = name
+WHERE name <> ? AND (handler = ? OR handler IS NULL) ORDER BY name"""
 log = logging.getLogger(__name__)
 
 
@@ -23,27 +31,54 @@ def register(db: Database, name: str) -> None:
                     name, ", ".join(sorted(known)), name)
 
 
-def check_start(db: Database, name: str) -> None:
-    """Refuses a new consumer in the place of a stopped one. Ids are hashed
+def check_start(db: Database, name: str, handler: str) -> None:
+    """Refuses a new name for the handler of a stopped consumer. Ids are hashed
     with their consumer's name, so they cannot be moved to another name."""
     with db.transaction(write=False):
-        last = db.run("SELECT consumer FROM postbag_answering"
-                      " ORDER BY heartbeat_ms DESC LIMIT 1")
-        if (last and last[0][0] != name and not exists(db, name)
-                and _has_ids(db) and not db.run(
-                    "SELECT 1 FROM postbag_worker_state"
-                    " WHERE state <> 'dead'")):
-            raise Error(_doubling(last[0][0], name))
+        if exists(db, name) or not _has_ids(db):
+            return
+        related = db.run(RELATED, name, db.storable(handler))
+    for old, is_known, is_running in related:
+        if not is_running:
+            raise Error(_doubling(old, name) + (
+                "" if is_known else
+                f". For another handler, first run {old} with this release"))
+        if is_known:
+            log.warning("consumer %s has the handler of %s, so that handler"
+                        " gets each message twice", name, old)
+
+
+def last_filter(db: Database, name: str) -> str | None:
+    """The consumer's topic filter, as `note_setup` has last stored it."""
+    with db.transaction(write=False):
+        rows = db.run("SELECT topic_filter FROM postbag_setup"
+                      " WHERE consumer = ?", name)
+    return str(rows[0][0]) if rows else None
+
+
+def note_setup(db: Database, name: str, handler: str,
+               topic_filter: str) -> None:
+    """Stores what a later start is compared with."""
+    with db.transaction():
+        db.run("INSERT INTO postbag_setup VALUES (?, ?, ?)"
+               " ON CONFLICT (consumer) DO UPDATE SET"
+               " handler = excluded.handler,"
+               " topic_filter = excluded.topic_filter",
+               name, db.storable(handler), db.storable(topic_filter))
 
 
 def _check_retirement(db: Database, name: str) -> None:
-    """Refuses if none of the remaining consumers has run beside this one."""
+    """Release 0.5.0 has accepted a new name for a handler. So this refuses if
+    the handler is unknown, and no remaining consumer has run beside it."""
     for successor, is_later in db.run(
             "SELECT name, started_ms > heartbeat_ms FROM postbag_consumer,"
             " postbag_answering WHERE consumer = ?"
             " ORDER BY started_ms LIMIT 1", name):
-        if is_later and _has_ids(db):
-            raise Error(_doubling(name, successor))
+        if is_later and _has_ids(db) and not (
+                db.has_table("postbag_setup") and db.run(
+                    "SELECT 1 FROM postbag_setup WHERE consumer = ?", name)):
+            raise Error(_doubling(name, successor) + ". Otherwise first run"
+                        f" {name} with this release")
 
 
 def _has_ids(db: Database) -> bool:
@@ -53,9 +88,7 @@ def _has_ids(db: Database) -> bool:
 def _doubling(old: str, new: str) -> str:
     return (f"consumer {new} cannot replace {old}: it would apply the"
             f" unconfirmed messages of {old} again. For the same handler, keep"
-            f" --consumer {old}. Start a different handler while {old} runs,"
-            " or first run `DELETE FROM postbag_answering WHERE consumer ="
-            f" '{old}'`")
+            f" --consumer {old}")
 
 
 def exists(db: Database, name: str) -> bool:

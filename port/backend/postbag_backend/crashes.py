@@ -17,7 +17,7 @@ from .database import Database, Unavailable, json_array
 from .model import Arrival, Error, Message
 
 ERROR = "the worker's process has repeatedly ended in this message's handler"
-CRASHES = 2  # that make a dead letter; one may have had another cause
+CRASHES = 3  # that make a dead letter; fewer may have had other causes
 SILENT_MS = 12_000  # a live worker has a heartbeat sooner
 WARY_S = 600
 REPEAT_MS = 3600 * 1000

@@ -18,6 +18,7 @@ from .writer import Writer, Written
 # A message is postponed after this many faults of the database in its handler.
 SUSPECT_ATTEMPTS = 3
 OTHER_ATTEMPTS = 6  # such as a table that a migration has locked
+FAULT_S = 0.5  # the least time that such a fault is taken to cost
 OVERDUE_ATTEMPTS = 5  # then it is dead
 FAILING_GROUP = 16  # each attempt claims the ids of its whole group
 HELD = "it waits, because other messages of its gateway keep failing slowly"
@@ -137,6 +138,8 @@ class Intake:
             return
         if isinstance(error, Overdue):
             self.writer.db.close()  # it may be inside a statement
+            if self.writer.watchdog.stop_by:  # so this wait ends the worker
+                self.wait(Error("the stop has interrupted a handler"))
             error = RetryLater("the handler has exceeded --handler-timeout",
                                OVERDUE_ATTEMPTS)
         index = _culprit(backlog.group, written)
@@ -161,7 +164,7 @@ class Intake:
         """Waits for the database. A fault that recurs in a message's handler
         postpones that message, which succeeds only if the database works."""
         self.writer.note_break()
-        first, lost_s = backlog.arrivals[0], max(written.lost_s, SLOW_S)
+        first, lost_s = backlog.arrivals[0], max(written.lost_s, FAULT_S)
         if not written.called:
             self.wait(fault)
         elif backlog.groups[0] > 1:  # smaller groups also end a deadlock

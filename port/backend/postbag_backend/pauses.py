@@ -9,7 +9,7 @@ import logging
 import time
 from dataclasses import dataclass
 
-SLOW_S = 0.5  # a failure that takes this long is slow
+SLOW_S = 0.1  # a failure that takes this long is slow
 # Both are multiples of the time that a failure has taken.
 PAUSE_FACTOR = 10
 WATCH_FACTOR = 5

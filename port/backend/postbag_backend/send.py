@@ -13,7 +13,7 @@ import uuid
 from argparse import Namespace
 from typing import BinaryIO
 
-from . import commands
+from . import commands, structured
 from .database import Database, Unavailable
 from .model import Error
 
@@ -46,10 +46,15 @@ def _payload(args: Namespace) -> bytes:
     else:
         with open(args.file, "rb") as file:
             payload = _read(file)
-    if len(payload) > commands.DEFAULT_MAX_BYTES:
+    size = len(payload)
+    if args.structured and size <= commands.DEFAULT_MAX_BYTES:
+        size = len(structured.encode(
+            {"datacontenttype": args.content_type} if args.content_type
+            else {}, payload))
+    if size > commands.DEFAULT_MAX_BYTES:
         log.warning("the payload has %d bytes; above %d, it is rejected unless"
                     " the gateway's max_payload and the worker's --max-command"
-                    " are raised", len(payload), commands.DEFAULT_MAX_BYTES)
+                    " are raised", size, commands.DEFAULT_MAX_BYTES)
     return payload
 
 

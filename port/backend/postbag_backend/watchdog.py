@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable
 
 STOP_S = 8  # a container is killed after 10 s by default
+ORDERLY_S = 1  # of that time are left for a rollback
 GRACE_S = 5  # for an interrupted handler, before the process ends
 TICK_S = 0.2
 STDERR = 2
@@ -78,6 +79,11 @@ class Watchdog:
                 log.warning("stopping with unfinished work; the session or"
                             " the receipts must recover it")
                 os._exit(0)
+            # Interrupt a handler in time for an orderly stop. Otherwise the
+            # next worker would count a crash against its message.
+            if (self.stop_by and self._due != math.inf
+                    and time.monotonic() > self.stop_by - ORDERLY_S):
+                self._due = 0
             with self._timer_lock:
                 self._needs_timer = True
                 if self._due == math.inf:

@@ -64,6 +64,7 @@ class Worker:
     keep_days: int
     max_command: int
     retentions: list[Retention]
+    handler_name: str  # empty without a handler
 
     def __post_init__(self) -> None:
         self.db, self._watchdog = self.writer.db, self.writer.watchdog
@@ -78,6 +79,7 @@ class Worker:
         self._refusals = Refusals()
         # The possible filters of an earlier --topics, and if each is removed.
         self._old_filters: dict[str, bool] = {}
+        self._stored_filter: str | None = None  # in the database
         self._has_pruned = False
         self._backlog = Backlog()
         self._backlog_bytes = 0
@@ -122,11 +124,23 @@ class Worker:
                 if self.writer.observe:
                     observer.check(self.db)
                 else:
-                    consumers.check_start(self.db, self.writer.consumer)
+                    self._register()
                 self.heartbeat.beat(self.db)
                 return
             except Unavailable as error:
                 self._wait(error)
+
+    def _register(self) -> None:
+        """An earlier filter stays stored until the session has lost it."""
+        consumer = self.writer.consumer
+        consumers.check_start(self.db, consumer, self.handler_name)
+        self._note_setup(consumers.last_filter(self.db, consumer)
+                         or self.writer.topics.filter)
+
+    def _note_setup(self, topic_filter: str) -> None:
+        consumers.note_setup(self.db, self.writer.consumer, self.handler_name,
+                             topic_filter)
+        self._stored_filter = topic_filter
 
     def _try_broker(self) -> None:
         endpoint, began = self.endpoints[0], time.monotonic()
@@ -159,6 +173,8 @@ class Worker:
         self._ends.clear()
         self._old_filters.clear()
         self._refusals.note_break()
+        if self._stored_filter not in (None, self.writer.topics.filter):
+            self.subscription.old_filter = self._stored_filter
         self._link = broker.Connection(self.subscription, self._receive)
         with contextlib.closing(self._link):
             self._link.open(endpoint)
@@ -253,8 +269,8 @@ class Worker:
             self._commit_all()
 
     def _note_old_filter(self, topic: str) -> None:
-        """The session has kept the filter of an earlier --topics. MQTT cannot
-        list a session's filters, so they are derived from the topic."""
+        """The session has queued this under an earlier --topics. That filter
+        may not be stored, so it is derived from the topic."""
         if not self._old_filters:
             log.warning("ignoring messages outside --topics, such as on"
                         " %.200r, and removing the session's old filter; they"
@@ -324,6 +340,10 @@ class Worker:
             if self.writer.observe:
                 observer.check(self.db)
             self.heartbeat.beat(self.db)
+            if (self.subscription.old_filter and self._link.subscribed
+                    and not self.subscription.shared):
+                self._note_setup(self.writer.topics.filter)
+                self.subscription.old_filter = None
             has_commands, has_retries, has_old_ids = self.db.peek(HAS_WORK)
             self._ready_until = time.monotonic() + READY_S
             if has_commands:

@@ -154,3 +154,16 @@ def blocks_in_c(db, library=ctypes.CDLL):
 
 def blocks_in_c_with_the_interpreter_lock(db):
     blocks_in_c(db, ctypes.PyDLL)
+
+
+def retry_later_briefly(db):
+    time.sleep(0.2)
+    raise RetryLater("busy")
+
+
+def killed_three_times(db):
+    with open("calls", "ab") as calls:
+        calls.write(b".")
+        is_killed = calls.tell() <= 3
+    if is_killed:
+        killed(db)

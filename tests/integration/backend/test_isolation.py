@@ -26,7 +26,8 @@ LIMIT_S = 1  # --handler-timeout
 QUICK = ("exception", "exits", "keyboard_interrupt", "base_exception",
          "recursion", "memory_error", "commits", "closes",
          "deferred_constraint", "foreign_error", "retry_later")
-SLOW = ("retry_later_slowly", "foreign_sqlite_locked", "sleeps", "spins",
+SLOW = ("retry_later_slowly", "retry_later_briefly",
+        "foreign_sqlite_locked", "sleeps", "spins",
         "blocks_on_a_socket", "blocks_on_a_lock", "catches_the_interruption",
         "slow_statement")
 POSTGRESQL = ("slow_deferred_trigger", "locked_row", "locked_table",
@@ -63,12 +64,12 @@ class Run:
             f"--topics={self.kind}/{{gateway}}/#", *self.options,
             "--handler=bad_handler:handle", f"--handler-timeout={LIMIT_S}"]))
 
-    def feed(self, bad):
+    def feed(self, bad, good=5):
         """The good messages come last, in time and in the alphabet."""
         publishes = [samples.message(n, self.kind.encode(), "bad")
                      for n in range(bad)]
         publishes += [samples.message(n, gateway="good", id=f"good{n}")
-                      for n in range(5)]
+                      for n in range(good)]
         for each in publishes:
             each.topic = self.kind + each.topic.removeprefix("gw")
         self.case.send(*publishes)
@@ -141,12 +142,20 @@ class Kinds:
 
     def test_handlers_that_end_the_process_or_cannot_be_interrupted(self):
         for run in self.run_all(FATAL + STUCK, 150):
-            self.assertLessEqual(run.ends, 5, run.kind)
+            self.assertLessEqual(run.ends, 6, run.kind)
             self.assertRegex(
                 run.worker.err(), "ended in the handler of message 'id0' on"
                 f" '{run.kind}/bad/data'")
             self.assertIn("repeatedly ended", run.column(
                 "SELECT error FROM postbag_dead")[0])
+
+    def test_message_survives_three_kills_during_its_handler(self):
+        run = Run(self, "killed_three_times")
+        run.worker.wait_err("subscribed")
+        run.feed(1, good=0)
+        rig.wait_for(lambda: run.has_good_messages() or run.column(
+            "SELECT 1 FROM effect"), "it is applied")
+        self.assertEqual(run.ends, 3)
 
     def test_retry_of_a_message_that_ends_the_process_ends_too(self):
         run, = self.run_all(["os_exit"], 30, bad=1)
@@ -191,7 +200,7 @@ class Postgresql(Kinds, workers.Case):
                          "the good messages, or a crash")
             return run.ends == ends
         rig.wait_for(resend, "the good messages", 60)
-        self.assertLessEqual(run.ends, 5)
+        self.assertLessEqual(run.ends, 6)
 
 
 if __name__ == "__main__":

@@ -26,11 +26,16 @@ from postbag_backend.cli import open_database
 from test_command import PROGRAM
 
 HANDLERS = """
-import logging.config
+import logging.config, time
 def configure(settings):
     logging.config.dictConfig({"version": 1, **settings})
 def ignore(db, message):
     pass
+def other(db, message):
+    pass
+def slow(db, message):
+    open("called", "w").close()
+    time.sleep(25)
 def late(db, message):
     configure({"root": {"handlers": []}})
     raise ValueError("after the configuration")
@@ -170,17 +175,42 @@ class Long(Case):
                 self.assertIn("keep --consumer default", refusal.stderr)
                 self.result("retire", "default")
 
-            # Release 0.5.0 has accepted the new name.
-            self.sql("INSERT INTO postbag_consumer VALUES ('default', 0),"
-                     " ('levels', {now} + 1)")
+            # Another handler is welcome, but does not make the name safe.
+            audit = self.run_worker("--handler=app:other", "--consumer=audit")
+            self.assertIn("keep --consumer default",
+                          self.result(*rename).stderr)
+            self.assertEqual(audit.end(), 0)
+            self.assertEqual(self.result("retire", "audit").returncode, 0)
+
+            # Release 0.5.0 has not recorded the handler.
+            self.sql("DELETE FROM postbag_setup")
+            self.sql("INSERT INTO postbag_consumer VALUES ('default', 0)")
+            self.assertIn("keep --consumer default",
+                          self.result(*rename).stderr)
+            self.sql("INSERT INTO postbag_consumer"
+                     " VALUES ('levels', {now} + 1)")
             self.assertIn("keep --consumer default",
                           self.result("retire", "default").stderr)
             self.assertEqual(self.result("retire", "levels").returncode, 0)
 
-            both = [self.run_worker(IGNORE),
-                    self.run_worker(IGNORE, "--consumer=other")]
-            self.assertEqual([each.end() for each in both], [0, 0])
-            self.assertEqual(self.result("retire", "default").returncode, 0)
+    def test_stop_during_a_long_handler_is_no_crash(self):
+        worker = self.run_worker("--handler=app:slow")
+        self.feed("x")
+        rig.wait_for(Path("called").exists, "the handler runs")
+        self.assertEqual(worker.end(), 0)
+        for table in "worker", "attempt", "postponed", "dead", "id":
+            self.assertEqual(self.sql(f"SELECT 1 FROM postbag_{table}"), [])
+
+    def test_old_filter_that_overlaps_the_new_one_is_removed_too(self):
+        self.assertEqual(self.run_worker().end(), 0)
+        self.run_worker("--topics=gw/eu/{gateway}/#")
+        for gateway in "ab":
+            self.publish(self.mosquitto, f"gw/eu/{gateway}/data", "x")
+        rig.wait_for(lambda: self.sql(
+            "SELECT 1 FROM postbag_message WHERE gateway = 'b'"), "the last")
+        self.assertEqual(
+            self.sql("SELECT 1 FROM postbag_message WHERE gateway = 'a'"),
+            [(1,)])
 
     def test_files_that_are_too_large_are_refused_without_being_read(self):
         def limit():
@@ -203,6 +233,9 @@ class Long(Case):
             done = self.result("send", "a", "n", "-f-", input="x" * size)
             self.assertEqual((done.returncode, "max_payload" in done.stderr),
                              (0, size > 65536))
+        self.assertIn("max_payload", self.result(
+            "send", "a", "n", "--structured", "-f-",
+            input="\1" * 20000).stderr)
 
     def test_old_filter_makes_no_dead_letters_after_topics_has_changed(self):
         for place in "backend.db", self.url:
