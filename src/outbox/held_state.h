@@ -59,10 +59,11 @@
 #define HELD_WAS_REFUSED_THOUGH_VALID \
     "error GLOB '" HELD_REFUSED "*' AND error NOT GLOB '*(0x9[59])*'"
 /* SQL condition: a row in the state 'retry' waits because the broker refused it or
- * its topic.  A requeued dead letter does not match: it keeps its error text, but
- * its attempts are reset to 0. */
+ * its topic, or hung up on it.  A requeued dead letter does not match: it keeps its
+ * error text, but its attempts are reset to 0. */
 #define HELD_WAITS_AFTER_REFUSAL \
-    "(" HELD_IS_PARKED " OR attempts AND error GLOB 'refused*')"
+    "(" HELD_IS_PARKED " OR attempts AND error GLOB 'refused*'" \
+    " OR error = '" HELD_HANG_UP_SUSPECT "')"
 
 static inline int held_error_is_refusal(const char *error)
 {

@@ -57,7 +57,9 @@ static int add_row(void *ctx, const struct postbag_row *row)
     if (topic == NULL)
         return 0;
     ++*(is_dead ? &topic->dead : &topic->waiting);
-    if (is_refused && !topic->is_refused)
+    /* A refusal says more about the topic than a suspect's error does. */
+    if (is_refused &&
+        (!topic->is_refused || held_error_is_suspect(topic->reason)))
         (void)snprintf(topic->reason, sizeof(topic->reason), "%s",
             row->error +
                 (held_error_is_refusal(row->error) ? strlen(HELD_REFUSED) : 0));

@@ -58,6 +58,9 @@ struct probe_round {
     uint32_t probes, skips;
     int is_walking; /* the round has more parked rows to look at */
     int is_sweep;
+    int has_sent; /* the round has sent a waiting row */
+    /* How often the round has started again because it had nothing to send. */
+    int restarts;
 };
 
 struct probe {
@@ -136,7 +139,7 @@ struct poison {
      * does a connection that lasts. */
     uint32_t hang_ups;
     /* Counts the disconnects that a message may have caused, since the connection
-     * was last stable or a refusal was found.  It also sets that delay. */
+     * was last stable or a search succeeded.  It also sets that delay. */
     uint32_t searches;
     /* The bytes of the largest packet that the broker has accepted. */
     uint32_t largest;

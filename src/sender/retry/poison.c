@@ -39,10 +39,11 @@ int postbag__poison_set_aside(
     struct retry *r, int lane, int64_t seq, const char *error)
 {
     struct entry *e = postbag__lane_find(&r->cursor->lanes[lane], seq);
+    const struct due soon = postbag__held_queue_backoff(r->held, 1);
     int err = e != NULL && e->state == ENTRY_READY
                   ? postbag__held_queue_add(r->held, lane, e, HOLD_RETRY, error)
                   : postbag__held_queue_reschedule(
-                        r->held, seq, NULL, error, ATTEMPTS_KEEP);
+                        r->held, seq, &soon, error, ATTEMPTS_KEEP);
 
     if (err == POSTBAG_OK)
         postbag__log(r->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
@@ -86,6 +87,9 @@ void postbag__poison_note_answer(
 {
     struct poison *p = &r->poison;
 
+    /* A PUBACK after a suspect or a refusal shows that the search was right. */
+    if (result->err == POSTBAG_OK && p->suspicion.set_aside + p->hang_ups > 0)
+        p->searches = 0;
     postbag__suspicion_forget(&p->suspicion, slot->seq);
     postbag__suspicion_answered(
         &p->suspicion, slot->nth, result->err == POSTBAG_OK);
@@ -205,7 +209,7 @@ static void reconnect_sooner(struct retry *r, int is_refused, int64_t age_us)
 
     if (age_us >= YOUNG_US)
         p->hang_ups = 0;
-    if (was_stable || (is_refused && p->hang_ups == 0))
+    if (was_stable)
         p->searches = 0;
     if (is_refused)
         postbag__link_ease(r->ctx->link, now_us, ++p->hang_ups,
@@ -290,8 +294,15 @@ int postbag__poison_check_held(
         return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
     }
     if (out->is_suspect && !may_try_suspect(r, age_us)) {
+        /* A parked row gets only one chance per round, so it is made due
+         * instead. */
+        const struct due now = sender_due_in(r->ctx, 0);
+        int err = out->is_parked ? postbag__held_queue_reschedule(
+                                       r->held, seq, &now, NULL, ATTEMPTS_KEEP)
+                                 : POSTBAG_OK;
+
         r->poison.has_deferred = 1;
-        return ATTEMPT_SKIPPED;
+        return err == POSTBAG_OK ? ATTEMPT_SKIPPED : err;
     }
     /* A row that is suspected of crashes waits until the connection is stable_ms
      * old.  Crashes with other causes, such as a failing power supply, usually

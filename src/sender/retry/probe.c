@@ -446,6 +446,7 @@ enum admission postbag__probe_admit(
     enum admission admission =
         admission_of(r, lane, known, seq == round->offered);
 
+    round->has_sent |= admission == MAY_SEND && seq == round->offered;
     if (admission == MAY_SEND)
         return MAY_SEND;
     postbag__probe_note_waiting(r, lane);
@@ -454,6 +455,7 @@ enum admission postbag__probe_admit(
     if (known != NULL)
         known->probed |= (uint8_t)(1u << lane);
     round->probes++;
+    round->has_sent = 1;
     /* This probe may end the connection, so no other probe joins it. */
     if (known != NULL && known->suspects > 0)
         round->probes = 2 * ROUND_PROBES;
@@ -470,12 +472,12 @@ int postbag__probe_take(struct retry *r, int lane)
 
 /* Allows the lane to probe each topic once more.  Topics on which the broker hangs
  * up take turns instead, one per round.  They start again when each has had its
- * turn, or when the last round has found nothing to probe (was_empty).
+ * turn.
  *
  * Also unblocks each topic that has had no refusal for many rounds.  The messages
  * of such a topic may be too deep in the backlog to be chosen as probes, so it
  * could otherwise stay blocked for ever. */
-static void renew_topics(struct probe *p, int lane, int was_empty)
+static void renew_topics(struct probe *p, int lane)
 {
     int forgets = p->rounds[lane].number % IDLE_ROUNDS == 0;
     int has_turns_left = 0;
@@ -483,7 +485,7 @@ static void renew_topics(struct probe *p, int lane, int was_empty)
     for (struct topic *t = p->topics; t < p->topics + p->known; t++)
         has_turns_left |= t->is_blocked && (t->probed >> lane & 1) == 0;
     for (struct topic *t = p->topics; t < p->topics + p->known; t++) {
-        if (t->suspects == 0 || was_empty || !has_turns_left)
+        if (t->suspects == 0 || !has_turns_left)
             t->probed &= (uint8_t) ~(1u << lane);
         if (forgets && t->is_idle)
             unblock(p, t);
@@ -500,7 +502,6 @@ static int begin_round(struct retry *r, int lane)
     const struct postbag_port *port = r->ctx->port;
     struct probe_round *round = &r->probe.rounds[lane];
     struct lane *l = &r->cursor->lanes[lane];
-    int was_empty = round->probes == 0;
     uint32_t bits = 0;
     int64_t first = 0;
     int64_t last = 0;
@@ -526,9 +527,30 @@ static int begin_round(struct retry *r, int lane)
     round->after = round->from =
         first - 1 + bits % greater(last - first + 1, 1);
     schedule(r, round);
-    renew_topics(&r->probe, lane, was_empty);
+    renew_topics(&r->probe, lane);
     postbag__lane_reconsider(l);
+    postbag__flow_note_more(r->flow);
     return POSTBAG_OK;
+}
+
+/* Starts a round again if it has found nothing to send.  Its random start may have
+ * been after the only row that can be sent, such as the first of a key.  If that
+ * does not help, the topics that have had their turn get another. */
+static void restart_if_empty(struct retry *r, int lane)
+{
+    struct probe *p = &r->probe;
+    struct probe_round *round = &p->rounds[lane];
+
+    if (round->number == 0 || round->is_walking || round->has_sent ||
+        round->probes != 0 || round->restarts == 2)
+        return;
+    for (uint32_t i = 0; round->restarts == 1 && i < p->known; i++)
+        p->topics[i].probed &= (uint8_t) ~(1u << lane);
+    round->restarts++;
+    round->after = round->from = 0;
+    round->is_walking = 1;
+    postbag__lane_reconsider(&r->cursor->lanes[lane]);
+    postbag__flow_note_more(r->flow);
 }
 
 int postbag__retry_begin_sends(struct retry *r, int64_t now_us)
@@ -542,6 +564,8 @@ int postbag__retry_begin_sends(struct retry *r, int64_t now_us)
 
         if (err != POSTBAG_OK)
             return err;
+        if (!is_due)
+            restart_if_empty(r, i);
         lanes |= round->is_walking << i;
     }
     return lanes;

@@ -133,6 +133,13 @@ CASE(test_allowed_backlog_passes_although_four_topics_are_forbidden)
         b, "iif(i % 10, 'ok', 'no/' || (i / 10 % 4)), NULL, 0", 75);
 }
 
+/* Each topic needs its own search, but the backoff must not grow meanwhile. */
+LONG_CASE(test_allowed_backlog_passes_although_twenty_topics_are_forbidden)
+{
+    drain_in_each_manner(
+        b, "iif(i % 10, 'ok', 'no/' || (i / 10 % 20)), NULL, 0", 100);
+}
+
 CASE(test_allowed_batches_pass_within_a_minute_however_the_broker_refuses)
 {
     b->r.options.batch_max = 100;
@@ -192,13 +199,12 @@ CASE(test_restart_does_not_search_again_for_a_topic_that_is_known_as_refused)
 CASE(test_forbidden_topic_with_one_key_arrives_whole_and_in_order)
 {
     broker.manner = HANGS_UP_AT_ONCE;
+    b->r.options.ack_delay_ms = 10000;
+    b->r.options.bulk_rate = 100;
     put(b, 600, "iif(i % 10, 'ok', 'no/a'), iif(i % 10, NULL, 'k'), 0");
     relay_open(&b->r);
     assert_in_range(seconds_until(b, 540), 1, 60);
-    for (int i = 0; i < 30; i++) {
-        put(b, 1, "'ok', NULL, 0");
-        run_seconds(b, 60);
-    }
+    run_seconds(b, 30);
     assert_int_equal(total(b, "dead_rows"), 0);
     assert_in_range(deaths(b), 0, 1);
     assert_all_arrive(b);

@@ -63,6 +63,36 @@ CASE(test_corrected_topic_recovers_although_another_stays_forbidden)
     }
 }
 
+/* The corrected topic's first message has become a suspect, and needs another
+ * message's PUBACK before it is sent. */
+CASE(test_suspect_of_a_corrected_topic_arrives_although_others_stay_forbidden)
+{
+    broker.manner = HANGS_UP_AT_ONCE;
+    put(b, 100, "iif(i % 2, 'ok', 'no/' || (i / 2 % 5)), NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 600);
+    broker.denied = "no/[1-4]";
+    for (int i = 0; i < 3600 && broker.accepted == 50; i++)
+        run_seconds(b, 1);
+    run_seconds(b, 60);
+    assert_int_equal(broker.accepted, 60);
+}
+
+/* Only the key's first message can be a probe, but a round may start at a later
+ * one. */
+CASE(test_each_round_sends_a_probe_although_all_messages_share_a_key)
+{
+    put(b, 300, "'no/a', 'k', 0");
+    relay_open(&b->r);
+    run_seconds(b, 600);
+    for (int i = 0; i < 9; i++) {
+        int refusals = broker.refusals;
+
+        run_seconds(b, 301);
+        assert_true(broker.refusals > refusals);
+    }
+}
+
 /* A reload of the command calls postbag_reconnect, which renews the link. */
 CASE(test_reconnect_on_request_probes_at_once_however_the_broker_refuses)
 {
