@@ -1,12 +1,16 @@
 # SPDX-License-Identifier: MIT
 """The values that the modules exchange."""
+import re
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
 from typing import Any
 
 Range = tuple[int, int]  # inclusive
 DEFAULT_CONSUMER = "default"
 MAX_ERROR_LENGTH = 1000
+RFC_3339 = re.compile(r"\d{4}-\d\d-\d\dT([01]\d|2[0-3]):\d\d:\d\d(\.\d+)?"
+                      r"(Z|[+-]\d\d:[0-5]\d)", re.ASCII)
 
 
 class Error(Exception):
@@ -64,6 +68,22 @@ class Message:
     def source(self) -> str:
         """The sender within its gateway, or an empty text."""
         return self.attributes.get("source", "")
+
+    @property
+    def time(self) -> datetime | None:
+        """When the gateway put the message, in UTC. None if its clock was
+        unset, or if the message has no valid time."""
+        text = self.attributes.get("time", "").upper()
+        try:
+            return (datetime.fromisoformat(text).astimezone(UTC)
+                    if RFC_3339.fullmatch(text) else None)
+        except (ValueError, OverflowError):
+            return None
+
+    @property
+    def time_quality(self) -> str | None:
+        """`unset` or `unsynced` if the gateway doubted its clock."""
+        return self.attributes.get("timequality")
 
 
 # The first argument is a connection of sqlite3 or psycopg, in a transaction,

@@ -367,6 +367,9 @@ class Proof:
         self.sql("DELETE FROM seen")
         self.replay_all(own)
         consumer.wait_out("effect ", 12)
+        times = self.sql("SELECT time FROM reading ORDER BY rowid")
+        self.assertEqual((times[1], times[4], times[6:]),
+                         ("2099-01-01T00:00:00Z", None, times[:6]))
         shown = [re.fullmatch(r"effect [-0-9a-f]{36} (?:([0-9.]+) ms)?", line)
                  for line in consumer.out().splitlines()]
         self.assertEqual([bool(line[1]) for line in shown],

@@ -27,7 +27,7 @@ CREATE INDEX IF NOT EXISTS got_at ON got(at);
 CREATE TABLE IF NOT EXISTS key_version(
   source TEXT NOT NULL, key TEXT NOT NULL, version INTEGER NOT NULL,
   PRIMARY KEY (source, key)) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS reading(key TEXT, payload BLOB NOT NULL);
+CREATE TABLE IF NOT EXISTS reading(key TEXT, payload BLOB NOT NULL, time TEXT);
 """
 # Keep `seen` for longer than a gateway may be offline. Deleting from `got`
 # can only cause a re-send.
@@ -41,8 +41,8 @@ DELETE FROM got WHERE (source, stream, seq) IN (SELECT source, stream, seq
 
 def effect(db: sqlite3.Connection, event: Event) -> None:
     """Replace this. Whatever it writes to db happens once."""
-    db.execute("INSERT INTO reading(key, payload) VALUES (?, ?)",
-               (event.key, event.payload))
+    db.execute("INSERT INTO reading(key, payload, time) VALUES (?, ?, ?)",
+               (event.key, event.payload, event.time))
 
 
 def version_remark(event: Event, last: int) -> str | None:

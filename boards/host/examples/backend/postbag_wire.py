@@ -36,6 +36,7 @@ class Event:
     seq: int | None
     key: str | None
     version: int | None
+    time: str | None  # of the put, unless the gateway's clock was unset
     published_ms: float | None
     payload: bytes
 
@@ -156,7 +157,7 @@ def integer(value: object, name: str, least: int) -> int:
 
 
 def read_event(attributes: dict[str, Any], payload: bytes) -> Event:
-    key = attributes.get("partitionkey")
+    key, time = attributes.get("partitionkey"), attributes.get("time")
     version = attributes.get("keyversion")
     if version is not None:
         if not re.fullmatch(r"-?[0-9]{1,19}", text(version, "keyversion")):
@@ -172,6 +173,7 @@ def read_event(attributes: dict[str, Any], payload: bytes) -> Event:
         seq=integer(int(sequence[2]), "sequence", 1) if sequence else None,
         key=None if key is None else text(key, "partitionkey"),
         version=version,
+        time=time if isinstance(time, str) and time.isascii() else None,
         published_ms=read_time(attributes),
         payload=payload)
 

@@ -43,7 +43,8 @@ db.exec(`
   CREATE TABLE IF NOT EXISTS key_version(
     source TEXT NOT NULL, key TEXT NOT NULL, version INTEGER NOT NULL,
     PRIMARY KEY (source, key)) WITHOUT ROWID;
-  CREATE TABLE IF NOT EXISTS reading(key TEXT, payload BLOB NOT NULL);
+  CREATE TABLE IF NOT EXISTS reading(
+    key TEXT, payload BLOB NOT NULL, time TEXT);
   PRAGMA wal_checkpoint(PASSIVE);
 `);
 // Keep `seen` for longer than a gateway may be offline.  Deleting from `got`
@@ -70,12 +71,13 @@ const sql = {
     + " WHERE source = ? AND key = ?").pluck().safeIntegers(),
   note: db.prepare("INSERT INTO key_version VALUES (?, ?, ?) ON CONFLICT"
     + " DO UPDATE SET version = max(version, excluded.version)"),
-  effect: db.prepare("INSERT INTO reading(key, payload) VALUES (?, ?)"),
+  effect: db.prepare("INSERT INTO reading(key, payload, time)"
+    + " VALUES (?, ?, ?)"),
 };
 
 // Yours goes here: whatever it writes to db happens once.
 function effect(event) {
-  sql.effect.run(event.key, event.payload);
+  sql.effect.run(event.key, event.payload, event.time);
 }
 
 function text(value, name) {
@@ -111,6 +113,8 @@ function readEvent(attributes, payload) {
     key: partitionkey === null ? null : text(partitionkey, "partitionkey"),
     version: keyversion === null ? null
       : integer(keyversion, "keyversion", -MAX_INTEGER - 1n),
+    // The time of the put, unless the gateway's clock was unset.
+    time: typeof attributes.time === "string" ? attributes.time : null,
     // A replay keeps its first time, so it says nothing about latency.
     publishedMs: "replay" in attributes ? NaN : Date.parse(attributes.time),
     payload,
