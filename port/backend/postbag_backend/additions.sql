@@ -164,3 +164,31 @@ CREATE VIEW postbag_status AS
 SELECT * FROM postbag_judged
 ORDER BY severity DESC, online, coalesce(backlog, 0) DESC,
   waiting_commands DESC, coalesce(contact_ms, 0), gateway;
+
+-- The workers that have a handler, and so store nothing in postbag_message.
+CREATE TABLE postbag_handler(worker text PRIMARY KEY);
+
+-- Copies of the messages that wait to be pushed. A trigger adds them, from the
+-- first `push` until `retire push`.
+CREATE TABLE postbag_push(
+  number {serial},
+  received_ms bigint NOT NULL,
+  gateway text NOT NULL,
+  topic text NOT NULL,
+  attributes {json} NOT NULL,
+  payload {bytes} NOT NULL,
+  -- These are set once it has failed although a later one was accepted.
+  due_ms bigint,
+  failures integer NOT NULL DEFAULT 0,
+  error text);
+CREATE INDEX postbag_push_due ON postbag_push(due_ms) WHERE due_ms IS NOT NULL;
+
+-- One row while pushing is on: the lease of the active pusher.
+CREATE TABLE postbag_pusher(
+  id text,
+  host text,
+  version text,
+  started_ms bigint,
+  heartbeat_ms bigint,
+  stalled_ms bigint,
+  stalled_reason text) {often_updated};

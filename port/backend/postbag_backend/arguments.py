@@ -10,6 +10,7 @@ from .commands import DEFAULT_MAX_BYTES
 from .model import DEFAULT_CONSUMER
 
 UNITS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
+MAX_BATCH = 10_000
 DEFAULT = " (default: %(default)s)"
 
 
@@ -56,6 +57,13 @@ def consumer(text: str) -> str:
     return text
 
 
+def batch(text: str) -> int:
+    """The number of events in one request."""
+    if not 0 < int(text) <= MAX_BATCH:
+        raise ArgumentTypeError(f"it must be 1 to {MAX_BATCH}")
+    return int(text)
+
+
 def header(text: str) -> tuple[str, str]:
     """Splits NAME=VALUE."""
     name, value = text.split("=", 1)
@@ -94,6 +102,8 @@ def parse() -> Namespace:
     verb("init", "Create the tables; run does this too.")
     run = verb("run", "Run a worker until SIGTERM or SIGINT.")
     _run(run)
+    _push(verb("push", "Post each stored message to an HTTP endpoint, until"
+               " SIGTERM or SIGINT."))
     _send(verb("send", "Queue a command for a gateway."))
     status = verb("status", "List the gateways, the worst first.")
     status.add_argument("--workers", action="store_true",
@@ -108,9 +118,10 @@ def parse() -> Namespace:
                       default=[], help="as in the list").required = False
     dead.add_argument("--all", action="store_true", help="every dead letter")
     dead.add_argument("--consumer", type=consumer, default=DEFAULT_CONSUMER,
-                      metavar="NAME", help="whose dead letters")
-    verb("retire", "Let receipts no longer wait for a consumer."
-         ).add_argument("consumer")
+                      metavar="NAME", help="whose dead letters; push has"
+                      " its own")
+    verb("retire", "Let receipts no longer wait for a consumer, or end"
+         " pushing.").add_argument("consumer", help="its name, or push")
     verb("forget", "Remove a retired gateway. If it returns, its old messages"
          " can be applied again.").add_argument("gateway")
     for each in (status, metrics, dead):
@@ -191,6 +202,20 @@ def _run(parser: ArgumentParser) -> None:
         help="the gateways' health_topic" + DEFAULT)
     if sys.argv[1:2] == ["run"]:
         environment.set_defaults(parser)
+
+
+def _push(parser: ArgumentParser) -> None:
+    parser.epilog = ("The first start pushes only the messages that are stored"
+                     " from then on. They are queued until `retire push`.")
+    add = parser.add_argument
+    add("url", metavar="URL", help="http:// or https://HOST[:PORT]/PATH")
+    add("--headers-file", metavar="FILE",
+        help="lines such as `Authorization: Bearer TOKEN`")
+    add("--ca-file", metavar="FILE", help="instead of the system's CAs")
+    add("--timeout", type=duration, default="30s", metavar="TIME",
+        help="for one request" + DEFAULT)
+    add("--batch", type=batch, default=1, metavar="N", help="above 1, post"
+        " JSON arrays of up to N events" + DEFAULT)
 
 
 def _send(parser: ArgumentParser) -> None:

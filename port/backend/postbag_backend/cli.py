@@ -24,6 +24,9 @@ from .database import Database
 from .endpoint import Endpoint
 from .model import DEFAULT_CONSUMER, Error, Handler
 from .observer import InUse
+from .push import lease, queue, state
+from .push.client import Client
+from .push.pusher import Pusher
 from .retention import Retention
 from .send import send
 from .sqlite import Sqlite
@@ -48,6 +51,8 @@ def main() -> int:
     args = arguments.parse()
     if args.verb == "run":
         logs.for_worker(args.log_level)
+    elif args.verb == "push":
+        logs.for_worker("info")
     else:
         logs.for_command()
     for warning in args.warnings:
@@ -56,8 +61,8 @@ def main() -> int:
         signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     verbs = {"init": _init, "run": _run, "send": send, "status": _status,
              "metrics": _metrics, "dead": _dead, "forget": _forget,
-             "retire": _retire}
-    creates = args.verb in ("init", "run")
+             "retire": _retire, "push": _push}
+    creates = args.verb in ("init", "run", "push")
     try:
         with contextlib.closing(open_database(args.db, creates)) as db:
             if not creates:
@@ -67,7 +72,7 @@ def main() -> int:
         return 128 + signal.SIGPIPE
     except KeyboardInterrupt:
         return 128 + signal.SIGINT
-    except InUse as error:
+    except (InUse, lease.Retired) as error:
         log.error("%s", error)
         return 2  # as for wrong options, so that systemd does not restart it
     except (Error, OSError, UnicodeError) as error:
@@ -115,7 +120,18 @@ def _forget(db: Database, args: Namespace) -> int:
 
 
 def _retire(db: Database, args: Namespace) -> int:
-    consumers.retire(db, args.consumer)
+    with db.transaction(write=False):
+        is_push = args.consumer == queue.NAME and lease.is_on(db)
+    if is_push:
+        lease.retire(db)
+    else:
+        consumers.retire(db, args.consumer)
+    return 0
+
+
+def _push(db: Database, args: Namespace) -> int:
+    client = Client(args.url, args.headers_file, args.ca_file, args.timeout)
+    Pusher(db, client, args.batch).run()
     return 0
 
 
@@ -218,12 +234,17 @@ def _load_handler(name: str) -> Handler:
 
 
 def _status(db: Database, args: Namespace) -> int:
+    push = state.read(db)
     if args.workers:
-        _show(db, args, consumers.WORKERS, consumers.workers(db)[:args.limit])
+        workers = consumers.workers(db) + ([push] if push else [])
+        _show(db, args, consumers.WORKERS, workers[:args.limit])
     else:
         _show(db, args, report.FLEET, report.fleet(db, args.limit))
+    if push:
+        print(state.summary(push),
+              file=sys.stderr if args.output == "json" else sys.stdout)
     sys.stdout.flush()
-    for problem in consumers.problems(db):
+    for problem in consumers.problems(db) + state.problems(db, push):
         log.warning("WARNING: %s", problem)
     return 0
 
@@ -255,7 +276,8 @@ def _check_owner(db: Database, consumer: str) -> None:
     with db.transaction(write=False):
         owners = dead.owners(db)
         is_known = (consumer in (DEFAULT_CONSUMER, *owners)
-                    or consumers.exists(db, consumer))
+                    or consumers.exists(db, consumer)
+                    or consumer == queue.NAME and lease.is_on(db))
     if hints := [f"--consumer {name}" for name in owners if name != consumer]:
         log.warning("other consumers have dead letters; use %s",
                     " or ".join(hints))

@@ -34,6 +34,25 @@ def _check_pem_size(path: str | None) -> None:
                     " bytes")
 
 
+def tls_context(ca_file: str | None, cert_file: str | None = None,
+                key_file: str | None = None) -> ssl.SSLContext:
+    """A client's context, which verifies the server."""
+    for path in ca_file, cert_file, key_file:
+        _check_pem_size(path)
+    files = ca_file
+    try:
+        context = ssl.create_default_context(cafile=ca_file)
+        # Python 3.13 would refuse a CA without keyUsage, as `openssl req`
+        # makes it.  The gateways accept that CA.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        if cert_file:
+            files = f"{cert_file} with {key_file or 'its key'}"
+            context.load_cert_chain(cert_file, key_file, "")
+    except OSError as error:
+        raise Error(f"cannot load {files}: {error}") from error
+    return context
+
+
 @dataclass
 class Endpoint:
     """The files are read for each connection, so they can be renewed."""
@@ -96,17 +115,4 @@ class Endpoint:
         """A context from the files as they are now, or None without TLS."""
         if not self.has_tls:
             return None
-        for path in self.ca_file, self.cert_file, self.key_file:
-            _check_pem_size(path)
-        files = self.ca_file
-        try:
-            context = ssl.create_default_context(cafile=self.ca_file)
-            # Python 3.13 would refuse a CA without keyUsage, as `openssl req`
-            # makes it.  The gateways accept that CA.
-            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-            if self.cert_file:
-                files = f"{self.cert_file} with {self.key_file or 'its key'}"
-                context.load_cert_chain(self.cert_file, self.key_file, "")
-        except OSError as error:
-            raise Error(f"cannot load {files}: {error}") from error
-        return context
+        return tls_context(self.ca_file, self.cert_file, self.key_file)

@@ -43,12 +43,13 @@ def _age_ms(since: float) -> int:
 class Heartbeat:
     """The main loop beats. A thread does so while that loop is held up."""
 
-    def __init__(self, consumer: str, observe: bool = False) -> None:
+    def __init__(self, consumer: str, observe: bool = False,
+                 has_handler: bool = False) -> None:
         self.id = secrets.token_hex(4)
         self.consumer = consumer
         self.crashes = Crashes(consumer, self.id)
         self.is_only_worker = False  # of its consumer
-        self._observe = observe
+        self._observe, self._has_handler = observe, has_handler
         self._problem: str | None = None
         self.busy_since: float | None = None  # in a transaction
         self._waiting: tuple[float, str] | None = None
@@ -123,6 +124,9 @@ class Heartbeat:
                    db.storable(socket.gethostname()), __version__,
                    _age_ms(self._started), since and _age_ms(since),
                    reason and db.storable(reason), self._has_rival(db))
+            if self._has_handler:
+                db.run("INSERT INTO postbag_handler VALUES (?)"
+                       " ON CONFLICT DO NOTHING", self.id)
             self.crashes.refresh(db, _age_ms(self._started))
             db.run(REMOVE_DEAD, self.consumer, _age_ms(self._started))
             if not self._observe:

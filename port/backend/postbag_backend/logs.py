@@ -33,7 +33,7 @@ class _TerminalFormatter(logging.Formatter):
 
 
 def for_command() -> None:
-    """Sets up the log of every verb except `run`."""
+    """Sets up the log of every verb except `run` and `push`."""
     kind = _TerminalFormatter if sys.stderr.isatty() else logging.Formatter
     handler = logging.StreamHandler()
     handler.setFormatter(kind("postbag-backend: %(message)s"))

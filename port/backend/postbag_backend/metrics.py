@@ -8,6 +8,7 @@ from . import __version__, consumers, overview
 from .counters import DELAY_BOUNDS_S, Counters
 from .database import Database
 from .overview import Record
+from .push import state as push_state
 
 Sample = tuple[str, float]  # what follows the metric's name, and the value
 
@@ -29,6 +30,10 @@ FLEET = {
     "backlog": "Pending messages in all last health reports.",
     "waiting_commands": GATEWAY["waiting_commands"],
     "dead_letters": GATEWAY["dead_letters"]}
+PUSH = {
+    "waiting": "Messages that wait to be pushed.",
+    "oldest_age_seconds": "Since the oldest of those was stored, or 0.",
+    "up": "1 if a pusher has a heartbeat."}
 COUNTERS = {
     "messages": "Messages applied.",
     "duplicates": "Messages ignored because their id was known.",
@@ -46,7 +51,7 @@ def of_database(db: Database, limit: int, with_healthy: bool = True) -> str:
                     if with_healthy or each["severity"]]),
         *(gauge(f"fleet_{name}", meaning, totals[name])
           for name, meaning in FLEET.items()),
-        *_back_end(db)])
+        *_back_end(db), *_push(db)])
 
 
 def of_worker(counters: Counters, consumer: str, is_ready: bool) -> str:
@@ -110,6 +115,16 @@ def _back_end(db: Database) -> Iterable[str]:
             (_labels(consumer=name, state=state), states[name, state])
             for name in dict.fromkeys(name for name, _ in states)
             for state in ("running", "stalled", "dead"))))
+
+
+def _push(db: Database) -> Iterable[str]:
+    """They have a value only while pushing is on."""
+    if push := push_state.read(db):
+        push["oldest_age_seconds"] = push["oldest_age_s"]
+        push["up"] = push["state"] in ("running", "stalled")
+    return (_metric(f"push_{name}", meaning,
+                    [("", push[name])] if push else [])
+            for name, meaning in PUSH.items())
 
 
 def _metric(name: str, meaning: str, samples: Iterable[Sample],

@@ -43,6 +43,8 @@ def tidy(db: Database) -> None:
     """Deletes the rows that have lost their purpose."""
     with db.transaction():
         db.run("DELETE FROM postbag_attempt WHERE began_ms < {now} - 86400000")
+        db.run("DELETE FROM postbag_handler"
+               " WHERE worker NOT IN (SELECT id FROM postbag_worker)")
         # A foreign key would do this too, but would forbid TRUNCATE.
         db.run("DELETE FROM postbag_command_extra WHERE NOT EXISTS"
                " (SELECT 1 FROM postbag_command WHERE number = command)")

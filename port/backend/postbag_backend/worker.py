@@ -17,6 +17,7 @@ from .endpoint import Endpoint
 from .heartbeat import Heartbeat
 from .intake import Intake
 from .model import Arrival, Error, Publish
+from .push import state
 from .refusals import Refusals
 from .retention import Retention
 from .writer import Writer
@@ -69,7 +70,8 @@ class Worker:
     def __post_init__(self) -> None:
         self.db, self._watchdog = self.writer.db, self.writer.watchdog
         self.db.limits_lock_waits = True
-        self.heartbeat = Heartbeat(self.writer.consumer, self.writer.observe)
+        self.heartbeat = Heartbeat(self.writer.consumer, self.writer.observe,
+                                   self.writer.handler is not None)
         self.writer.worker = self.heartbeat.id
         self._intake = Intake(
             self.writer, self._wait, self.begin,
@@ -125,7 +127,10 @@ class Worker:
                     observer.check(self.db)
                 else:
                     self._register()
+                state.check_name(self.db, self.writer.consumer)
                 self.heartbeat.beat(self.db)
+                if self.writer.handler and state.is_bypassed(self.db):
+                    log.warning(state.NOTHING_STORED)
                 return
             except Unavailable as error:
                 self._wait(error)

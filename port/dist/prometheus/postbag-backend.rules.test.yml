@@ -210,3 +210,29 @@ tests:
           - exp_labels: {gateway: bad, severity: critical}
             exp_annotations:
               summary: The gateway reports a critical problem
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_backend_push_up{job="bad",instance="a"}'
+        values: 0x60
+      - series: 'postbag_backend_push_up{job="bad",instance="b"}'
+        values: 0x60
+      - series: 'postbag_backend_push_up{job="good"}'
+        values: 1x57 0 0 0
+      - series: 'postbag_backend_push_oldest_age_seconds{job="bad",instance="a"}'
+        values: 0+60x60
+      - series: 'postbag_backend_push_oldest_age_seconds{job="good"}'
+        values: 0x46 0+60x14
+    alert_rule_test:
+      - eval_time: 60m
+        alertname: PostbagBackendNoPusher
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: No pusher is running, so its queue grows
+      - eval_time: 60m
+        alertname: PostbagBackendPushLate
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations:
+              summary: A message has waited more than 15 minutes for the endpoint

@@ -60,6 +60,20 @@ groups:
         annotations:
           summary: Most messages are committed more than 15 minutes after their put
 
+      - alert: PostbagBackendNoPusher
+        expr: max without (instance) (postbag_backend_push_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: No pusher is running, so its queue grows
+
+      - alert: PostbagBackendPushLate
+        expr: max without (instance) (postbag_backend_push_oldest_age_seconds) > 900
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A message has waited more than 15 minutes for the endpoint
+
       # Without a running worker, every gateway seems to be away.
       - alert: PostbagGatewayDark
         expr: >-

@@ -13,11 +13,13 @@ from urllib.parse import urlsplit
 import backend  # noqa: F401
 import pages
 import rig
+import samples
 import workers
 
 RECIPE = "--alone", "--transaction=ingest:begin", "--handler=ingest:handle"
 SETTINGS = """
 SECRET_KEY = "test"
+USE_TZ = True
 INSTALLED_APPS = ["readings"]
 DEFAULT_AUTO_FIELD = "django.db.models.AutoField"
 DATABASES = {"default": %r}
@@ -31,6 +33,7 @@ class Reading(models.Model):
         constraints = [models.CheckConstraint(
             name="positive", condition=models.Q(value__gte=0))]
     gateway = models.TextField()
+    time = models.DateTimeField(null=True)
     value = models.FloatField()
 """
 # A handler with three traps. For payload 2, Django rolls back without an
@@ -49,13 +52,15 @@ def handle(db, message):
         transaction.on_commit(lambda: time.sleep(600))
 """
 SQLALCHEMY_MODEL = """
-from sqlalchemy import CheckConstraint, Column, Float, Integer, Text, orm
+from sqlalchemy import (CheckConstraint, Column, DateTime, Float, Integer,
+                        Text, orm)
 Base = orm.declarative_base()
 class Reading(Base):
     __tablename__ = "reading"
     __table_args__ = (CheckConstraint("value >= 0"),)
     id = Column(Integer, primary_key=True)
     gateway = Column(Text)
+    time = Column(DateTime(timezone=True))
     value = Column(Float)
 """
 
@@ -97,6 +102,9 @@ class Project:
         self.assertEqual(
             self.value("SELECT count(DISTINCT value) FROM reading"), 500)
         self.assertEqual(self.count("postbag_dead"), 2)
+        self.send(samples.message(9999, b"1", subtopic="data/level",
+                                  time="2026-11-29T21:46:30.125Z"))
+        self.wait_count("reading WHERE time = '2026-11-29 21:46:30.125Z'", 1)
         self.assertEqual(worker.end(), 0)
 
     def test_framework_handler_stores_the_valid_messages_in_sqlite(self):

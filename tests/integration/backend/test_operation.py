@@ -309,11 +309,13 @@ class Long(Case):
 
     def test_systemd_analyze_accepts_the_unit_file(self):
         self.need("systemd-analyze")
-        unit = Path("postbag-backend@main.service").absolute()
-        unit.write_text(re.sub("/opt/\\S+", "/bin/true", UNIT.read_text()))
-        done = subprocess.run(["systemd-analyze", "verify", unit],
-                              capture_output=True, text=True, check=True)
-        self.assertNotIn(unit.name, done.stderr)
+        for given in UNIT, UNIT.with_stem("postbag-backend-push@"):
+            unit = Path(f"{given.stem}main.service").absolute()
+            unit.write_text(
+                re.sub("/opt/\\S+", "/bin/true", given.read_text()))
+            done = subprocess.run(["systemd-analyze", "verify", unit],
+                                  capture_output=True, text=True, check=True)
+            self.assertNotIn(unit.name, done.stderr)
 
 
 if __name__ == "__main__":

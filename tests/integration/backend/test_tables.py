@@ -801,7 +801,7 @@ class Postgresql(Rules, unittest.TestCase):
 
     def test_ordering_example_in_the_readme_keeps_the_newest_value(self):
         self.sql("CREATE TABLE setting(gateway text, key text, value bytea,"
-                 " PRIMARY KEY (gateway, key))")
+                 " time timestamptz, PRIMARY KEY (gateway, key))")
         example = {}
         exec(pages.only_block("port/backend/README.md", "### Order", "py"),
              example)

@@ -5,6 +5,8 @@ import re
 from .. import consumers, overview
 from ..database import Database
 from ..overview import Record
+from ..push import state
+from ..report import span
 from .layout import (badge, document, error_text, foreign, meaning, notice,
                      section, severity)
 from .markup import Html, join, number, relative_time, tag, url
@@ -24,6 +26,7 @@ TILES = {
     "dead_letters": ("Dead letters", "warning", "Gateways with dead letters")}
 WORKERS = ("Host", "State:state", "Consumer", "Version", "Started",
            "Heartbeat", "Reason:wide")
+PUSH = ("Host", "State:state", "Waiting", "Oldest", "Heartbeat", "Reason:wide")
 GATEWAYS = ("Gateway", "State:state", "Problems:wide", "Last contact",
             "Report", "Backlog:number", "Commands:number",
             "Dead letters:number")
@@ -44,7 +47,8 @@ def render(db: Database, query: Query) -> Response:
         return document("Search", now_ms, tag("h1", "Search"), gateways,
                         search=search)
     workers = consumers.workers(db)[:ROWS]
-    problems = consumers.problems(db)[:MAX_ALARMS]
+    push = state.read(db)
+    problems = consumers.problems(db)[:MAX_ALARMS] + state.problems(db, push)
     return document(
         "Fleet", now_ms, tag("h1", "Fleet"),
         *(tag("p", error_text(text[0].upper() + text[1:]), class_="alarm")
@@ -53,7 +57,17 @@ def render(db: Database, query: Query) -> Response:
         section("Workers", None, WORKERS,
                 [_worker(each, now_ms) for each in workers],
                 "No worker has registered.")
-        if (show, page) == (ALL, "1") else None, gateways)
+        if (show, page) == (ALL, "1") else None,
+        _push(push, now_ms) if push and (show, page) == (ALL, "1") else None,
+        gateways)
+
+
+def _push(row: Record, now_ms: int) -> Html:
+    host, health, *_, heartbeat, reason = _worker(row, now_ms)
+    return section("Push", None, PUSH, [(
+        host, health, number(row["waiting"]),
+        span(row["oldest_age_s"]) if row["waiting"] else None, heartbeat,
+        reason)], "")
 
 
 def _worker(row: Record, now_ms: int) -> tuple[object, ...]:

@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: MIT
+"""Posts the stored messages to an HTTP endpoint."""

@@ -1,0 +1,193 @@
+# SPDX-License-Identifier: MIT
+"""Posts to the endpoint. No text from the URL's path, the headers or an answer
+leaves this module, because each can contain a secret."""
+import contextlib
+import http.client
+import re
+import socket
+import ssl
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import UTC
+from email.utils import parsedate_to_datetime
+from urllib.parse import urlsplit
+
+from .. import __version__
+from ..endpoint import tls_context
+from ..model import Error
+from . import headers
+
+TICK_S = 0.1
+IDLE_S = 4  # after this, a server or a firewall may have closed the connection
+# The body of a 2xx is read only so that the connection can be used again.
+BODY_BYTES, BODY_S = 65536, 0.5
+LONGEST_RETRY_AFTER_S = 3600
+BUSY = (429, 503)
+
+
+@dataclass
+class Failure:
+    """A request without a 2xx."""
+    reason: str
+    is_outage: bool = False  # the request's content is an unlikely cause
+    retry_after_s: float = 0
+
+
+class Client:
+    """Keeps one connection. It uses no proxy, and follows no redirect. The
+    files are read again after a failure, so they can be renewed."""
+
+    def __init__(self, url: str, headers_file: str | None, ca_file: str | None,
+                 timeout_s: float) -> None:
+        try:
+            parts = urlsplit(url)
+            self._host, self._port = parts.hostname or "", parts.port
+            if (parts.scheme not in ("http", "https") or self._port == 0
+                    or not self._host.encode("idna")
+                    or not re.fullmatch("[!-~]+", url)):
+                raise ValueError
+        except ValueError:
+            raise Error("the URL is not like http://HOST[:PORT]/PATH or"
+                        " https://HOST[:PORT]/PATH, in ASCII and without"
+                        " blanks") from None
+        if "@" in parts.netloc:
+            raise Error("the URL must not have credentials; put an"
+                        " Authorization header into --headers-file")
+        self._has_tls = parts.scheme == "https"
+        if ca_file and not self._has_tls:
+            raise Error("--ca-file needs a URL with https://")
+        self.name = f"{parts.scheme}://{parts.netloc}"  # for the log
+        self._target = (parts.path or "/") + (
+            parts.query and f"?{parts.query}")
+        self._headers_file, self._ca_file = headers_file, ca_file
+        self._timeout_s = timeout_s
+        self._link = self._new_link()
+        self._succeeded_at: float | None = time.monotonic()
+
+    def post(self, content_type: str, body: bytes,
+             tick: Callable[[], None]) -> Failure | None:
+        """Calls `tick` while it waits. Returns None for a 2xx."""
+        if self._succeeded_at is None:  # the last call closes its own link
+            try:
+                self._link = self._new_link()
+            except Error as error:
+                return Failure(str(error), is_outage=True)
+        elif time.monotonic() > self._succeeded_at + IDLE_S:
+            self._link.close()
+        is_reused = self._link.sock is not None
+        call = _Call(self._link, self._target, body, {
+            "Content-Type": content_type,
+            "User-Agent": f"postbag-backend/{__version__}", **self._headers})
+        self._succeeded_at = None
+        call.wait(self._timeout_s, tick)
+        if call.is_complete:
+            self._succeeded_at = time.monotonic()
+        elif is_reused and call.was_closed:
+            return self.post(content_type, body, tick)
+        return call.failure
+
+    def _new_link(self) -> http.client.HTTPConnection:
+        self._headers = ({} if self._headers_file is None
+                         else headers.read(self._headers_file))
+        # This only ends an abandoned call.
+        timeout_s = min(self._timeout_s + 1, 10**6)
+        if self._has_tls:
+            return http.client.HTTPSConnection(
+                self._host, self._port or 443, timeout=timeout_s,
+                context=tls_context(self._ca_file))
+        return http.client.HTTPConnection(self._host, self._port or 80,
+                                          timeout_s)
+
+
+class _Call(threading.Thread):
+    """One request. A socket's timeout would limit neither a name lookup nor an
+    answer that arrives byte by byte, so it runs in a thread."""
+
+    def __init__(self, link: http.client.HTTPConnection, target: str,
+                 body: bytes, fields: dict[str, str]) -> None:
+        super().__init__(daemon=True)
+        self._link, self._request = link, ("POST", target, body, fields)
+        self._socket: socket.socket | None = None
+        self._end = 0.0
+        self._is_abandoned = False
+        self.failure: Failure | None = Failure("no answer within --timeout",
+                                               is_outage=True)
+        self.is_complete = False  # a 2xx with its whole body
+        self.was_closed = False  # without an answer
+
+    def wait(self, timeout_s: float, tick: Callable[[], None]) -> None:
+        """Makes the request, and abandons it after this time."""
+        self._end = time.monotonic() + timeout_s
+        self.start()
+        try:
+            self.join(TICK_S)
+            while self.is_alive() and time.monotonic() < self._end:
+                tick()
+                self.join(TICK_S)
+        finally:
+            self._is_abandoned = True
+            if self.is_alive() and not self.is_complete and self._socket:
+                with contextlib.suppress(OSError):
+                    self._socket.shutdown(socket.SHUT_RDWR)
+
+    def run(self) -> None:
+        try:
+            self._exchange()
+        except (OSError, ValueError, http.client.HTTPException) as error:
+            if self.failure and not self._is_abandoned:
+                self.was_closed = isinstance(error, OSError)
+                self.failure = Failure(_describe(error), not self._socket)
+        if not self.is_complete:
+            self._link.close()
+
+    def _exchange(self) -> None:
+        if not self._link.sock:
+            self._link.connect()
+        self._socket = self._link.sock
+        if self._is_abandoned:
+            return
+        self._link.request(*self._request)
+        with self._link.getresponse() as answer:
+            if self._is_abandoned:
+                return
+            self.failure = _judge(answer)
+            if not self.failure:
+                self._end = time.monotonic() + BODY_S
+                answer.read(BODY_BYTES)
+                self.is_complete = answer.isclosed() and not self._is_abandoned
+
+
+def _judge(answer: http.client.HTTPResponse) -> Failure | None:
+    status = answer.status
+    if 200 <= status < 300:
+        return None
+    reason = f"HTTP {status} {http.client.responses.get(status, '')}".strip()
+    if 300 <= status < 400:
+        reason += ", and push follows no redirect"
+    wait_s = _retry_after_s(answer.getheader("Retry-After", "").strip())
+    return Failure(reason, status in BUSY or wait_s > 0, wait_s)
+
+
+def _retry_after_s(text: str) -> float:
+    """0 for a time in the past, or for a text that is no time."""
+    try:
+        if re.fullmatch(r"\d+(\.\d+)?", text):
+            seconds = float(text)
+        else:
+            date = parsedate_to_datetime(text)
+            seconds = (date.replace(tzinfo=date.tzinfo or UTC).timestamp()
+                       - time.time())
+    except (ValueError, OverflowError):
+        return 0
+    return min(max(seconds, 0), LONGEST_RETRY_AFTER_S)
+
+
+def _describe(error: Exception) -> str:
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return (f"its certificate is not trusted ({error.verify_message});"
+                " check the URL and --ca-file")
+    if isinstance(error, OSError):
+        return error.strerror or "the connection ended without an answer"
+    return "the answer is not valid HTTP"
