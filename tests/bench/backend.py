@@ -3,7 +3,8 @@
 """Compare postbag-backend with a bare subscriber and with the PostgreSQL
 example of release 0.3.0, which is read from the git history. Then compare
 a worker with a handler with that of release 0.5.0, and measure how fast it
-sets messages aside when the handler always fails, and retries them.
+sets messages aside when the handler always fails, and retries them. Last,
+compare `push` with the worker that feeds it.
 
 Run this with a Python that has paho-mqtt 2, psycopg and psycopg2. Each
 subscriber drains the same synthetic backlog from a real mosquitto. The figures
@@ -17,11 +18,14 @@ import json
 import os
 import random
 import socket
+import sqlite3
 import statistics
 import subprocess
 import sys
+import threading
 import time
 import uuid
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import psycopg
@@ -53,6 +57,17 @@ def handle(db, message):
     db.execute("INSERT INTO level VALUES (%s, %s)",
                (message.gateway, message.payload))
 """
+# Stores a number of messages like those of Traffic, in either database.
+FILL = """
+WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d)
+INSERT INTO postbag_message(gateway, topic, source, unprotected, attributes,
+  payload)
+SELECT 'a', 'gw/a/data/level', '', true, '%s', '%s' FROM n"""
+
+
+def peak_mib(pid):
+    status = Path(f"/proc/{pid}/status").read_text()
+    return int(status.partition("VmHWM:")[2].split()[0]) / 1024
 
 
 def cpu_s(pid):
@@ -199,10 +214,6 @@ class Package(Subscriber):
         return self.messages == self.value(
             "SELECT max(number) FROM postbag_message")
 
-    def peak_mib(self):
-        status = Path(f"/proc/{self.process.pid}/status").read_text()
-        return int(status.partition("VmHWM:")[2].split()[0]) / 1024
-
     def bytes_each(self, table):
         return self.value(f"SELECT pg_total_relation_size('{table}')"
                           f" / count(*) FROM {table}")
@@ -259,6 +270,57 @@ class Handled050(Handled):
         return super().prepare()
 
 
+class Counting(BaseHTTPRequestHandler):
+    """A mock endpoint. It holds a request back until events are wanted."""
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        pusher = self.server.pusher
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        pusher.is_open.wait()
+        pusher.wanted -= body.count(b'"specversion"')
+        if pusher.wanted <= 0:
+            pusher.is_open.clear()
+            pusher.is_done.set()
+        self.wfile.write(b"HTTP/1.1 204 No Content\r\n\r\n")
+
+
+class Pusher:
+    """A process of `push`, with its endpoint."""
+
+    def __init__(self, stack, place, batch=500):
+        self.is_open, self.is_done = threading.Event(), threading.Event()
+        server = stack.enter_context(
+            ThreadingHTTPServer(("127.0.0.1", 0), Counting))
+        server.pusher = self
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        stack.callback(server.shutdown)
+        self.process = rig.Process(
+            services.temporary_folder(stack), "pusher",
+            [sys.executable, "-B", "-m", "postbag_backend", "push",
+             f"http://127.0.0.1:{server.server_port}", "--db", place,
+             f"--batch={batch}", "--timeout=1h"],
+            env={"PYTHONPATH": str(ROOT / "port/backend")})
+        stack.callback(self.process.clean_up)
+        self.process.wait_err("is active")
+
+    def allow(self, count):
+        self.wanted = count
+        self.is_done.clear()
+        self.is_open.set()
+
+    def drain(self, count, *other_pids):
+        """Returns the microseconds per message: the CPU time of the pusher and
+        of the other processes, and then the elapsed time."""
+        pids = self.process.pid, *other_pids
+        before = [*map(cpu_s, pids), time.monotonic()]
+        self.allow(count)
+        assert self.is_done.wait(600), self.process.err()
+        ended = time.monotonic()
+        return [(new - old) * 1e6 / count
+                for new, old in zip([*map(cpu_s, pids), ended], before)]
+
+
 def show(name, *rounds):
     print(f"{name:36}", *(f"{statistics.median(column):10.0f}"
                           for column in zip(*rounds)), flush=True)
@@ -291,7 +353,7 @@ def measure(stack, rounds, size):
     return [
         ("worker / bare subscriber", statistics.median(
             new[0] / least[0] for least, new, _ in costs), 1.2),
-        ("worker's peak MiB", package.peak_mib(), 150),
+        ("worker's peak MiB", peak_mib(package.process.pid), 150),
         ("bytes per id", package.bytes_each("postbag_id"), 130)]
 
 
@@ -318,6 +380,89 @@ def measure_handler(stack, rounds, size):
               zip(*shares)))]
 
 
+def measure_push(stack, rounds, size):
+    """As `measure`. The worker and the pusher first drain the same messages in
+    turn, and then at the same time."""
+    traffic, worker = Traffic(), Package(stack)
+    pusher, pid = Pusher(stack, worker.server.url()), worker.server.process.pid
+
+    def store():
+        """Returns the worker's elapsed microseconds per message."""
+        worker.messages += size
+        worker.process.pause()
+        publish(worker.broker.port, traffic.make(size))
+        worker.process.resume()
+        began = time.monotonic()
+        rig.wait_for(worker.is_done, "the backlog drains", 600, interval=0.05)
+        return (time.monotonic() - began) * 1e6 / size
+
+    costs = []
+    for _ in range(rounds):
+        pids = worker.process.pid, pid
+        before = list(map(cpu_s, pids))
+        elapsed = store()
+        costs.append(([(cpu_s(each) - old) * 1e6 / size
+                       for each, old in zip(pids, before)] + [elapsed],
+                      pusher.drain(size, pid)))
+    print(f"{'Microseconds per message':36}    own CPU PostgreSQL    elapsed")
+    for name, column in zip(("worker, with a queue", "push --batch 500"),
+                            zip(*costs)):
+        show(name, *column)
+    pusher.allow(size)
+    store()
+    left = worker.value("SELECT count(*) FROM postbag_push")
+    assert pusher.is_done.wait(600), pusher.process.err()
+    return [("pusher / worker, elapsed", statistics.median(
+                ours[2] / theirs[2] for theirs, ours in costs), 1),
+            ("waiting when the worker has finished", left, 2000)]
+
+
+def cost_with_queue(is_sqlite, rows, size):
+    """With so many rows waiting, returns the CPU microseconds per message of
+    the pusher and the database, its peak MiB, and the CPU milliseconds of
+    `status`."""
+    with contextlib.ExitStack() as stack:
+        if is_sqlite:
+            place, pids = f"{services.temporary_folder(stack)}/backend.db", []
+            db = sqlite3.connect(place, timeout=60, isolation_level=None)
+        else:
+            server = services.Postgresql(stack, "--autovacuum=off")
+            place, pids = server.url(), [server.process.pid]
+            db = psycopg.connect(place, autocommit=True)
+        stack.callback(db.close)
+        pusher = Pusher(stack, place)
+        (_, attributes, payload), = Traffic().make(1)
+        for _ in range(rows // size):
+            db.execute(FILL % (size, json.dumps(attributes), payload))
+            db.execute("DELETE FROM postbag_message" if is_sqlite
+                       else "TRUNCATE postbag_message")
+        if not is_sqlite:
+            db.execute("CHECKPOINT")
+        before = sum(map(cpu_s, pids)) + sum(os.times()[2:4])
+        status = subprocess.check_output(
+            [sys.executable, "-B", "-m", "postbag_backend", "status", "--db",
+             place], cwd=ROOT / "port/backend", text=True)
+        status_s = sum(os.times()[2:4]) + sum(map(cpu_s, pids)) - before
+        assert f"{rows:,} waiting" in status, status
+        return (sum(pusher.drain(size, *pids)[:-1]),
+                peak_mib(pusher.process.pid), status_s * 1000)
+
+
+def measure_long_queue(size):
+    """As `measure`, for a pusher with a million rows waiting."""
+    print(f"{'Rows waiting':36}  µs/message   peak MiB  status ms")
+    targets = []
+    for name in "SQLite", "PostgreSQL":
+        costs = []
+        for rows in size, 1_000_000 // size * size:
+            costs.append(cost_with_queue(name == "SQLite", rows, size))
+            show(f"{rows:,} in {name}", costs[-1])
+        targets += [(f"{name}, long / short queue, {what}", long / short, 1.3)
+                    for what, short, long
+                    in zip(("CPU", "memory", "status"), *costs)]
+    return targets
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=5)
@@ -325,13 +470,23 @@ def main():
                         help="per round; a fifth of it with a handler")
     parser.add_argument("--only-handler", action="store_true",
                         help="measure only the worker with a handler")
+    parser.add_argument("--only-push", action="store_true",
+                        help="measure only the pusher")
+    parser.add_argument("--only-long-queue", action="store_true",
+                        help="measure a pusher with a million rows waiting,"
+                        " which needs 2 GB of disk and is otherwise left out")
     args = parser.parse_args()
-    targets = []
-    if not args.only_handler:
-        with contextlib.ExitStack() as stack:
-            targets += measure(stack, args.rounds, args.messages)
-    with contextlib.ExitStack() as stack:
-        targets += measure_handler(stack, args.rounds, args.messages // 5)
+    targets = measure_long_queue(args.messages) if args.only_long_queue else []
+    is_all = not (args.only_handler or args.only_push or args.only_long_queue)
+    for is_chosen, function, rounds, size in (
+            (False, measure, args.rounds, args.messages),
+            (args.only_handler, measure_handler, args.rounds,
+             args.messages // 5),
+            (args.only_push, measure_push, min(args.rounds, 3),
+             args.messages)):
+        if is_all or is_chosen:
+            with contextlib.ExitStack() as stack:
+                targets += function(stack, rounds, size)
     for name, value, most in targets:
         print(f"{name}: {value:.3g}, at most {most:.3g}:",
               "met" if value <= most else "MISSED")
