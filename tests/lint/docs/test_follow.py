@@ -88,6 +88,36 @@ class Long(Guide):
                            stdout=subprocess.DEVNULL)
         self.follow("c", {"/path/to/postbag": clone})
 
+    def test_commands_of_the_server_guide_work(self):
+        """Installing Node-RED takes minutes, so its section is followed only
+        if POSTBAG_NODE_RED names a node_modules folder with node-red and
+        pg."""
+        sys.path.append(f"{pages.ROOT}/boards/host/examples/backend")
+        import services
+        try:
+            services.find_python()
+            server = services.Postgresql(
+                self.enterContext(contextlib.ExitStack()), "--fsync=off")
+        except services.Failure as error:
+            self.skipTest(str(error))
+        text = pages.read("docs/guides/server.md")
+        if not (modules := os.environ.get("POSTBAG_NODE_RED")):
+            text = text.replace(pages.section(text, "## Node-RED"), "")
+        reader = Reader(self.folder, harness.POSTBAG, {
+            "-m venv": "-m venv --without-pip",
+            "pip install": "pip install --no-index",
+            "/var/run/postgresql": f"{server.log.parent} PGUSER=app",
+            "npm install --prefix red node-red@4 pg":
+                f"mkdir red; ln -s {modules} red/node_modules",
+            **{port: str(harness.free_port()) for port in ("18080", "18880")}})
+        self.addCleanup(reader.close)
+        reader.follow(text[:text.index("End the trial")])
+        for table in ["reading"] + ["flow_reading"] * bool(modules):
+            self.assertEqual(server.sql(
+                f"SELECT count(*) FROM {table} WHERE time <= received",
+                "trial"), "1\n")
+        reader.follow(text[text.index("End the trial"):])
+
     def test_commands_of_the_disk_guide_work(self):
         self.follow("disk")
 
