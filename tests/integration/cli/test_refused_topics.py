@@ -71,11 +71,13 @@ class RefusedTopics(RelayCase):
 
     def test_suspect_and_the_rest_of_its_topic_count(self):
         self.hold("door", SUSPECT)
+        self.assertIn(f"1, on door: {SUSPECT}", self.check())
         self.hold("door", HANGS_UP)
         self.queue("door", 3)
+        reason = HANGS_UP.removeprefix("refused: ")
         self.assertEqual(self.status()["refused_topics"],
-                         [{"topic": "door", "waiting": 5, "reason": SUSPECT}])
-        self.assertIn(f"5, on door: {SUSPECT}", self.check())
+                         [{"topic": "door", "waiting": 5, "reason": reason}])
+        self.assertIn(f"5, on door: {reason}", self.check())
 
     def test_the_largest_topics_are_named(self):
         sizes = {"a": 2, "b": 30, "c": 3, "d": 50, "e": 40}
