@@ -113,6 +113,8 @@ static void check_messages(struct check *c, const struct report *r)
     int64_t age_ms = is_all_delivered ? 0 : r->due_age_ms;
     int64_t unconfirmed_ms = problem_unconfirmed_ms(r);
     const char *last = report_refusal(r);
+    /* The relay ends its text with the likely cause: the ACL, or a wrong name. */
+    const char *advice = last == NULL ? NULL : strstr(last, "; check the ");
     const struct refused_topics *t = &r->refused;
 
     GRADE(c, age, age_ms / 1000, "the oldest message has waited for %s",
@@ -122,10 +124,10 @@ static void check_messages(struct check *c, const struct report *r)
         GRADE(c, paused, 1, "paused");
     if (t->count > 0)
         GRADE(c, refused, 1,
-            "refused messages that wait for a retry: %s%jd, %s %.128s: %s",
+            "refused messages that wait for a retry: %s%jd, %s %.128s: %s%s",
             t->is_partial ? "at least " : "", t->waiting,
             t->count > 1 ? "most on" : "on", t->largest->name,
-            t->largest->reason);
+            t->largest->reason, advice == NULL ? "" : advice);
     else if (report_has_refused(r))
         GRADE(c, refused, 1, "refused messages wait%s%s",
             last == NULL ? "" : ", the last on ", last == NULL ? "" : last);

@@ -14,7 +14,8 @@ void acl_step(struct world *w)
 
 void acl_correct(struct world *w)
 {
-    w->acl = (struct acl){0};
+    w->acl = (struct acl){
+        .was_disk_tight = w->acl.was_disk_tight || w->acl.is_disk_tight};
     trace_line(w, "broker: the ACL is right");
 }
 
@@ -53,7 +54,8 @@ int acl_ends_connections(const struct world *w)
 
 int acl_may_be_probe(const struct world *w, const struct message *m)
 {
-    return w->acl.is_disk_tight && m->acked == 0 && m->state == 0 &&
+    return (w->acl.is_disk_tight || w->acl.was_disk_tight) && m->acked == 0 &&
+           m->state == 0 &&
            m->seq > w->seen.lanes[m->lane].acked + w->p.config.window;
 }
 

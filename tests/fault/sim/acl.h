@@ -38,6 +38,8 @@ struct acl {
     /* If set, the simulated port reports little free disk space. Correcting the ACL
      * clears this flag. */
     int is_disk_tight;
+    /* The relay may act on its last measurement after that flag is cleared. */
+    int was_disk_tight;
 };
 
 /* Toggles the broker's ACL: corrects it if it denies topics, and otherwise makes
