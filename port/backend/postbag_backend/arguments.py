@@ -130,7 +130,13 @@ def parse() -> Namespace:
     for each in (status, dead):
         each.add_argument("-o", "--output", choices=("text", "json"))
     parser.set_defaults(warnings=list(environment.unknown(run)))
-    return parser.parse_args()
+    args, unknown = parser.parse_known_args()
+    if unknown and args.verb == "push":  # a header would be a secret
+        parser.error("push has got unknown arguments; headers belong in"
+                     " --headers-file")
+    if unknown:
+        parser.error("unrecognized arguments: " + " ".join(unknown))
+    return args
 
 
 def _run(parser: ArgumentParser) -> None:

@@ -101,6 +101,11 @@ class Requests(unittest.TestCase):
         self.assertIn("without an answer", self.post(b"").reason)
         self.assertEqual(len(self.receiver.requests), 9)
 
+    def test_status_of_a_proxy_or_a_wrong_token_is_an_outage(self):
+        for status in 400, 401, 500, 502, 503, 504:
+            self.receiver.answer = lambda _: status
+            self.assertEqual(self.post().is_outage, status not in (400, 500))
+
     def test_endless_answer_ends_the_request(self):
         self.assertIsNone(self.post(b"HTTP/1.1 200 \r\n\r\n", b"x" * 50000))
         self.assertIsNone(self.post(b"HTTP/1.1 200 \r\n\r\n", b"x"))
@@ -274,7 +279,23 @@ class Decisions(unittest.TestCase):
         self.store(range(5))
         self.refuse([0], BUSY)
         self.run_for(50)
-        self.assertEqual((self.accepted, self.dead()), ([1, 2, 3, 4], [0]))
+        self.assertEqual((self.accepted, self.dead()), ([1, 2, 3, 4], []))
+        self.run_for(600)
+        self.assertEqual(self.dead(), [0])
+
+    def test_one_success_during_an_outage_causes_no_dead_letter(self):
+        self.store(range(50))
+        self.judge = lambda numbers: (
+            BUSY if numbers == [0] or self.accepted else None)
+        self.run_for(3600)
+        self.assertEqual((len(self.accepted), self.dead()), (1, []))
+
+    def test_one_broken_replica_of_two_causes_no_dead_letter(self):
+        chance = random.Random(1)
+        self.judge = lambda _: chance.random() < 0.5 and BUSY
+        self.store(range(3000))
+        self.run_for(20000)
+        self.assertCountEqual(self.accepted, range(3000))
 
     def test_outage_does_not_count_against_a_postponed_message(self):
         self.store(range(3))

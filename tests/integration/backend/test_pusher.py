@@ -204,6 +204,11 @@ class Sqlite(Both, Case):
         self.wait_data(1)
         self.assertEqual(proxy.connections, 0)
 
+    def test_header_on_the_command_line_is_refused_without_its_secret(self):
+        text = self.call("push", self.receiver.url, "-H", "A: secret", code=2)
+        self.assertIn("--headers-file", text)
+        self.assertNotIn("secret", text)
+
     def test_stop_finishes_the_request_and_repeats_nothing(self):
         pusher = self.pusher()
         self.receiver.answer = lambda _: (

@@ -106,7 +106,7 @@ class Long(Guide):
         reader = Reader(self.folder, harness.POSTBAG, {
             "-m venv": "-m venv --without-pip",
             "pip install": "pip install --no-index",
-            "/var/run/postgresql": f"{server.log.parent} PGUSER=app",
+            "/var/run/postgresql": str(server.log.parent), "$(id -un)": "app",
             "npm install --prefix red node-red@4 pg":
                 f"mkdir red; ln -s {modules} red/node_modules",
             **{port: str(harness.free_port()) for port in ("18080", "18880")}})

@@ -24,7 +24,7 @@ IDLE_S = 4  # after this, a server or a firewall may have closed the connection
 # The body of a 2xx is read only so that the connection can be used again.
 BODY_BYTES, BODY_S = 65536, 0.5
 LONGEST_RETRY_AFTER_S = 3600
-BUSY = (429, 503)
+BUSY = (401, 408, 429, 502, 503, 504)  # these rarely concern one message
 
 
 @dataclass

@@ -28,6 +28,9 @@ def is_on(db: Database) -> bool:
 
 def turn_on(db: Database) -> None:
     """The first call logs what happens to the messages already stored."""
+    with db.transaction(write=False):
+        if not db.has_table("postbag_version"):
+            log.warning("no worker has used %s yet; check --db", db.name)
     schema.create(db)
     with db.transaction():
         if not db.try_lock(queue.NAME):
@@ -54,7 +57,8 @@ def turn_on(db: Database) -> None:
             "first start: each message that is stored from now on is pushed."
             " Earlier rows are NOT pushed, unless you run `INSERT INTO"
             " postbag_push(%s) SELECT %s FROM postbag_message WHERE number <="
-            " %d ORDER BY number`", queue.COPIED, queue.COPIED, last)
+            " %d ORDER BY number`; that includes any that were pushed before"
+            " pushing was retired", queue.COPIED, queue.COPIED, last)
 
 
 def retire(db: Database) -> None:

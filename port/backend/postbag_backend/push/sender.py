@@ -28,7 +28,9 @@ OUTAGE_PROBE_EVERY = 8
 PROBES = 4  # in a row, each up to REACH_FACTOR times farther than the last
 REACH_FACTOR = 4
 POSTPONED_PER_PROBE = 32  # limits the harm if the endpoint fails right then
-FAILURES = 4  # of a postponed message; the waits between them are 1, 2 and 4 s
+# A postponed message is dead after this many failures, with waits of 1, 2, 4 s
+# and so on. It gets more if its failure looks like an outage.
+FAILURES, OUTAGE_FAILURES = 4, 10
 P = ParamSpec("P")
 T = TypeVar("T")
 log = logging.getLogger(__name__)
@@ -154,11 +156,14 @@ class Sender:
             entry, was_working = due[0], self._was_accepted
             if not (failure := self._post(due)):
                 continue
-            if failure.reason != entry.error and not was_working:  # an outage
+            is_outage = (failure.reason != entry.error and not was_working
+                         or failure.is_outage and self._failures > 0)
+            if is_outage:
                 transact(True, queue.postpone, entry, LONGEST_WAIT_S)
                 return
             entry.failures += 1
-            if entry.failures < FAILURES:
+            if entry.failures < (OUTAGE_FAILURES if failure.is_outage
+                                 else FAILURES):
                 transact(True, queue.postpone, entry, 2**(entry.failures - 1))
             else:
                 transact(True, queue.dead_letter, entry, failure.reason)

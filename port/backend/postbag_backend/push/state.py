@@ -8,8 +8,8 @@ from ..report import span
 from . import lease, queue
 
 NOTHING_STORED = ("a worker with --handler stores nothing in postbag_message,"
-                  " so its messages are NOT pushed; run a worker without"
-                  " --handler, and give each handler its own --consumer")
+                  " so its messages are NOT pushed; keep it, and add a"
+                  " worker with a new --consumer and no --handler")
 
 
 def read(db: Database) -> Record | None:
