@@ -450,26 +450,30 @@ int postbag_admin_requeue(struct postbag_admin *a, const char *dest,
     int takes_all = seq == 0 && id == NULL;
     int64_t after = 0;
     int64_t count = 0;
-    int more = 1;
     int err = postbag__admin_writable(a);
 
-    while (err == POSTBAG_OK && more == 1) {
+    while (err == POSTBAG_OK) {
+        int more;
+
         err = postbag__begin(&a->db, DB_FULL);
         if (err != POSTBAG_OK)
             return err;
         more = postbag__schema_find_dest(&a->db, name);
-        if (more == POSTBAG_OK)
-            more = takes_all
-                       ? postbag__requeue_dead(&a->db, name, &after, &count)
-                       : postbag__requeue(&a->db, name, seq, id, &count);
+        if (more == POSTBAG_OK && takes_all)
+            more = postbag__requeue_dead(&a->db, name, &after, &count);
+        else if (more == POSTBAG_OK)
+            more = postbag__requeue(&a->db, name, seq, id, &count);
         if (more == POSTBAG_OK && count == 0 && !takes_all)
             more = postbag__fail(&a->db.fault, POSTBAG_ENOTFOUND,
                 "there is no such message that is dead or waiting for a retry");
         err = postbag__db_end(&a->db, more < 0 ? more : POSTBAG_OK);
-        if (err == POSTBAG_OK && count_out != NULL)
+        if (err != POSTBAG_OK)
+            return err;
+        if (count_out != NULL)
             *count_out = count;
-        if (err == POSTBAG_OK && more == 1)
-            err = end_batch(a);
+        if (more != 1)
+            break;
+        err = end_batch(a);
     }
     return err;
 }
