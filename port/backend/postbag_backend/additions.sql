@@ -192,3 +192,38 @@ CREATE TABLE postbag_pusher(
   heartbeat_ms bigint,
   stalled_ms bigint,
   stalled_reason text) {often_updated};
+
+-- The gateway '*' is the fleet. `value` is JSON.
+CREATE TABLE postbag_setting(
+  gateway text NOT NULL,
+  name text NOT NULL,
+  value text NOT NULL,
+  -- Marks a null from `unset`, which yields to a value for the fleet.
+  is_unset boolean NOT NULL DEFAULT false,
+  PRIMARY KEY (gateway, name));
+
+-- A change, a report, or the id of a settled command. See settings/events.py.
+CREATE TABLE postbag_setting_event(
+  number {serial},
+  gateway text,
+  report {bytes},
+  command text,
+  -- Without a gateway, it is a change for the fleet, and has got this far.
+  last_gateway text NOT NULL DEFAULT '');
+CREATE INDEX postbag_setting_event_fleet ON postbag_setting_event(last_gateway)
+  WHERE gateway IS NULL;
+
+-- One row for each gateway that has reported its settings.
+CREATE TABLE postbag_setting_state(
+  gateway text PRIMARY KEY,
+  -- Its last report or reply.
+  report {bytes} NOT NULL,
+  -- Identifies the last document that it was given, or already held.
+  digest text,
+  -- The id of its last command, and why that has failed.
+  command text,
+  failure text,
+  -- These are set while its settings differ.
+  differs_ms bigint,
+  cause text,
+  reason text);

@@ -105,6 +105,14 @@ def parse() -> Namespace:
     _push(verb("push", "Post each stored message to an HTTP endpoint, until"
                " SIGTERM or SIGINT."))
     _send(verb("send", "Queue a command for a gateway."))
+    _setting(verb("set", "Set a value for a gateway or the fleet.")
+             ).add_argument("value", help="JSON, such as 60, true or"
+                            " '\"text\"'")
+    _setting(verb("unset", "Go back to the fleet's value, or else to the"
+                  " firmware's default."))
+    settings = verb("settings", "List the settings.")
+    settings.add_argument("gateway", nargs="?", help="compare this gateway's"
+                          " settings with what it holds")
     status = verb("status", "List the gateways, the worst first.")
     status.add_argument("--workers", action="store_true",
                         help="list the consumers and their workers instead")
@@ -127,7 +135,7 @@ def parse() -> Namespace:
     for each in (status, metrics, dead):
         each.add_argument("--limit", type=count, default=2**62, metavar="N",
                           help="show only the first N")
-    for each in (status, dead):
+    for each in (status, dead, settings):
         each.add_argument("-o", "--output", choices=("text", "json"))
     parser.set_defaults(warnings=list(environment.unknown(run)))
     args, unknown = parser.parse_known_args()
@@ -222,6 +230,12 @@ def _push(parser: ArgumentParser) -> None:
         help="for one request" + DEFAULT)
     add("--batch", type=batch, default=1, metavar="N", help="above 1, post"
         " JSON arrays of up to N events" + DEFAULT)
+
+
+def _setting(parser: ArgumentParser) -> ArgumentParser:
+    parser.add_argument("gateway", help="its name, or '*' for the fleet")
+    parser.add_argument("name", help="the setting's name")
+    return parser
 
 
 def _send(parser: ArgumentParser) -> None:

@@ -29,6 +29,7 @@ from .push.client import Client
 from .push.pusher import Pusher
 from .retention import Retention
 from .send import send
+from .settings import verbs as settings
 from .sqlite import Sqlite
 from .topics import Topics
 from .watchdog import Watchdog
@@ -61,7 +62,8 @@ def main() -> int:
         signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     verbs = {"init": _init, "run": _run, "send": send, "status": _status,
              "metrics": _metrics, "dead": _dead, "forget": _forget,
-             "retire": _retire, "push": _push}
+             "retire": _retire, "push": _push, "set": settings.set_value,
+             "unset": settings.unset_value, "settings": _settings}
     creates = args.verb in ("init", "run", "push")
     try:
         with contextlib.closing(open_database(args.db, creates)) as db:
@@ -127,6 +129,14 @@ def _retire(db: Database, args: Namespace) -> int:
     else:
         consumers.retire(db, args.consumer)
     return 0
+
+
+def _settings(db: Database, args: Namespace) -> int:
+    records = settings.read(db, args.gateway)
+    if args.output != "json":
+        records = list(map(settings.as_text, records))
+    return _show(db, args, settings.ALL if args.gateway in (None, "*")
+                 else settings.ONE, records)
 
 
 def _push(db: Database, args: Namespace) -> int:
@@ -239,7 +249,10 @@ def _status(db: Database, args: Namespace) -> int:
         workers = consumers.workers(db) + ([push] if push else [])
         _show(db, args, consumers.WORKERS, workers[:args.limit])
     else:
-        _show(db, args, report.FLEET, report.fleet(db, args.limit))
+        fleet = report.fleet(db, args.limit)
+        _show(db, args, report.FLEET, fleet)
+        if args.output != "json":
+            sys.stdout.writelines(report.differing_settings(fleet))
     if push:
         print(state.summary(push),
               file=sys.stderr if args.output == "json" else sys.stdout)

@@ -9,6 +9,7 @@ from .counters import DELAY_BOUNDS_S, Counters
 from .database import Database
 from .overview import Record
 from .push import state as push_state
+from .settings.document import COMMAND_KEY
 
 Sample = tuple[str, float]  # what follows the metric's name, and the value
 
@@ -29,7 +30,8 @@ FLEET = {
     "away": "Gateways that are away.",
     "backlog": "Pending messages in all last health reports.",
     "waiting_commands": GATEWAY["waiting_commands"],
-    "dead_letters": GATEWAY["dead_letters"]}
+    "dead_letters": GATEWAY["dead_letters"],
+    "settings_differ": "Gateways whose settings differ from the server's."}
 PUSH = {
     "waiting": "Messages that wait to be pushed.",
     "oldest_age_seconds": "Since the oldest of those was stored, or 0.",
@@ -93,14 +95,23 @@ def _gateways(records: list[Record]) -> Iterable[str]:
         (_labels(gateway=record["gateway"], problem=problem), 1)
         for record in records
         for problem in dict.fromkeys(record["problems"])))
+    yield _metric(
+        "settings_differ_timestamp_seconds",
+        "Since when the gateway's settings differ from the server's.",
+        ((_labels(gateway=each["gateway"], cause=each["settings_cause"],
+                  reason=each["settings_reason"]),
+          each["settings_differ_ms"] // 1000)
+         for each in records if each["settings_cause"]))
 
 
 def _back_end(db: Database) -> Iterable[str]:
     workers = consumers.workers(db)
     states = Counter((each["consumer"], each["state"]) for each in workers)
     with db.transaction(write=False):
-        (age_ms,), = db.run("SELECT {now} - min(created_ms)"
-                            " FROM postbag_command WHERE state = 'waiting'")
+        # Settings wait for an absent gateway by design.
+        (age_ms,), = db.run(
+            "SELECT {now} - min(created_ms) FROM postbag_command"
+            " WHERE state = 'waiting' AND coalesce(key, '') <> ?", COMMAND_KEY)
         lost = db.has_table("postbag_gap") and db.run(
             "SELECT count(*) FROM postbag_gap WHERE lost")[0][0]
         has_rival = bool(workers) and consumers.has_rival(db)

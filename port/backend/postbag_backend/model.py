@@ -125,6 +125,7 @@ class Arrival:
     postponed_number: int | None = None  # the postponed row that this retries
     attempts: int = 0  # after which it was postponed
     is_held: bool = False  # postponed without an attempt
+    is_settings: bool = False  # a report or a reply, which the worker reads
 
     @property
     def stored_number(self) -> int | None:
@@ -135,7 +136,7 @@ class Arrival:
     @property
     def needs_handler(self) -> bool:
         """Whether it is for the application, and has not failed yet."""
-        return not self.error and self.control is None
+        return not (self.error or self.is_settings) and self.control is None
 
     def failed(self, error: BaseException) -> "Arrival":
         """A copy that is postponed if the error asks for that, or dead."""

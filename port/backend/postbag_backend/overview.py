@@ -8,6 +8,7 @@ Record = dict[str, Any]
 
 COLUMNS = ("gateway", "severity", "online", "contact_ms", "backlog",
            "waiting_commands", "unknown_commands", "dead_letters", "problems")
+SETTINGS = ("settings_differ_ms", "settings_cause", "settings_reason")
 # Each total has a condition that selects its gateways, and an amount to sum.
 TOTALS = {
     "gateways": ("true", "1"),
@@ -16,13 +17,34 @@ TOTALS = {
     "away": ("NOT online", "1"),
     "backlog": ("backlog > 0", "CAST(backlog AS double precision)"),
     "waiting_commands": ("waiting_commands > 0", "waiting_commands"),
-    "dead_letters": ("dead_letters > 0", "dead_letters")}
+    "dead_letters": ("dead_letters > 0", "dead_letters"),
+    "settings_differ": ("settings_differ_ms IS NOT NULL", "1")}
 MATCHES = "lower(gateway || ' ' || problems) LIKE lower(?) ESCAPE '!'"
 # When the last health report of a gateway in `matching` arrived.
 REPORTED = """(SELECT reported_ms FROM postbag_gateway AS g JOIN postbag_report
   AS r ON r.gateway = g.number WHERE g.name = matching.gateway)"""
 WORST_FIRST = ("severity DESC, online, coalesce(backlog, 0) DESC,"
                " waiting_commands DESC, coalesce(contact_ms, 0), gateway")
+
+
+def source(db: Database) -> str:
+    """A subquery for the gateways, with `health`, COLUMNS and SETTINGS. Older
+    workers share the views, so the settings are added here."""
+    if not db.has_table("postbag_setting"):
+        view = ("postbag_judged" if db.has_table("postbag_judged")
+                else "postbag_fleet")  # in a database of release 0.4.0
+        return f"""(SELECT *, CAST(NULL AS bigint) AS settings_differ_ms,
+          NULL AS settings_cause, NULL AS settings_reason FROM {view})"""
+    return """(SELECT j.gateway, online, contact_ms, backlog, waiting_commands,
+      unknown_commands, dead_letters, health,
+      CASE WHEN severity = 0 AND differs_ms IS NOT NULL THEN 1
+        ELSE severity END AS severity,
+      CASE WHEN differs_ms IS NULL THEN problems
+        ELSE problems || ' settings_differ' END AS problems,
+      differs_ms AS settings_differ_ms, cause AS settings_cause,
+      reason AS settings_reason
+    FROM postbag_judged AS j LEFT JOIN postbag_setting_state AS s
+      ON s.gateway = j.gateway AND differs_ms IS NOT NULL)"""
 
 
 def read(db: Database, limit: int, offset: int = 0, show: str = "gateways",
@@ -34,19 +56,17 @@ def read(db: Database, limit: int, offset: int = 0, show: str = "gateways",
                      for condition, amount in TOTALS.values())
     pattern = "".join(f"!{char}" if char in "!%_" else char for char in search)
     with db.transaction(write=False):
-        view = ("postbag_judged" if db.has_table("postbag_judged")
-                else "postbag_fleet")  # in a database of release 0.4.0
-        reported = REPORTED if view == "postbag_judged" else "NULL"
+        reported = REPORTED if db.has_table("postbag_judged") else "NULL"
         rows = db.run(f"""
             WITH fleet AS MATERIALIZED (
-              SELECT {", ".join(COLUMNS)} FROM {view}),
+              SELECT {", ".join(COLUMNS + SETTINGS)} FROM {source(db)} AS j),
             matching AS (
               SELECT * FROM fleet WHERE {TOTALS[show][0]}
               AND (? OR {MATCHES}) ORDER BY {WORST_FIRST} LIMIT ? OFFSET ?)
             SELECT *, {reported} FROM (SELECT {sums} FROM fleet) AS totals
             LEFT JOIN matching ON true ORDER BY {WORST_FIRST}""",
                       not search, f"%{pattern}%", limit, offset)
-    found = (dict(zip((*COLUMNS, "reported_ms"), row[len(TOTALS):]))
+    found = (dict(zip((*COLUMNS, *SETTINGS, "reported_ms"), row[len(TOTALS):]))
              for row in rows)
     return ({name: int(total or 0) for name, total in zip(TOTALS, rows[0])},
             [each | {"gateway": str(each["gateway"]),  # bytes in SQLite

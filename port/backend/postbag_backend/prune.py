@@ -6,6 +6,7 @@ gateway that was away, paused or stalled finds its ids as it left them.
 """
 from .database import Database
 from .model import Error
+from .settings import sync
 
 STEP_ROWS = 2000
 STEP_GATEWAYS = 20
@@ -64,3 +65,5 @@ def forget(db: Database, name: str) -> None:
                 ("postbag_floor", found[0][0]), ("postbag_gap", name)):
             if db.has_table(table):
                 db.run(f"DELETE FROM {table} WHERE gateway = ?", key)
+        if db.has_table("postbag_setting"):
+            sync.forget(db, name)

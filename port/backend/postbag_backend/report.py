@@ -26,6 +26,14 @@ def fleet(db: Database, limit: int) -> list[Record]:
     return overview.read(db, limit)[1]
 
 
+def differing_settings(records: list[Record]) -> list[str]:
+    """One line for each of these gateways whose settings differ."""
+    return [f"settings of {_cell('gateway', each['gateway'])} differ since"
+            f" {_cell('since_ms', each['settings_differ_ms'])}:"
+            f" {each['settings_cause']}: {each['settings_reason']}\n"
+            for each in records if each["settings_cause"]]
+
+
 def dead_letters(db: Database, limit: int,
                  consumer: str = DEFAULT_CONSUMER) -> list[Record]:
     """The oldest dead letters, without their attributes and payloads."""

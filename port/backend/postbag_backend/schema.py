@@ -8,6 +8,7 @@ from importlib import resources
 
 from .database import Database
 from .model import Error
+from .settings import events
 
 VERSION = 1
 RELEASED_NAME = "postbag-backend"
@@ -28,7 +29,10 @@ def create(db: Database) -> None:
             db.run("INSERT INTO postbag_version VALUES (?)", VERSION)
             name += "-" + secrets.token_hex(3)
         _check_version(db)
+        had_settings = db.has_table("postbag_setting")
         _add_missing(db)
+        if not had_settings:
+            events.create_triggers(db)
         if not db.run("SELECT 1 FROM postbag_name"):
             db.run("INSERT INTO postbag_name VALUES (?)", name)
 

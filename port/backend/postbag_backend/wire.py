@@ -5,6 +5,7 @@ from typing import Any
 
 from . import batches, control, structured
 from .model import Arrival, Message, Publish
+from .settings import document
 from .topics import Topics
 
 EVENT_TYPE = "application/cloudevents+json"
@@ -26,6 +27,8 @@ def decode(topics: Topics, publish: Publish) -> list[Arrival]:
         arrivals = [arrival for arrival in arrivals
                     if "sequence" in arrival.message.attributes]
     for arrival in arrivals:
+        if subtopic in (document.REPORT_SUBTOPIC, topics.replies):
+            _mark_settings(arrival, subtopic == document.REPORT_SUBTOPIC)
         if arrival.control is None:
             arrival.live = not publish.retained
         if arrival.live and "sequence" in arrival.message.attributes:
@@ -48,6 +51,18 @@ def answer(publish: Publish) -> dict[str, Any]:
         return {}
     given = control.members(publish.payload)
     return given if {"nonce", "have"} <= given.keys() else {}
+
+
+def _mark_settings(arrival: Arrival, is_report: bool) -> None:
+    message = arrival.message
+    if not is_report:
+        arrival.is_settings = document.is_reply(message)
+    elif arrival.needs_handler:
+        try:
+            document.parse_report(message.payload)
+            arrival.is_settings = True
+        except ValueError as error:
+            arrival.error, arrival.malformed = f"malformed: {error}", True
 
 
 def _unpack(whole: Message, on_health_topic: bool) -> list[Arrival]:

@@ -20,6 +20,7 @@ from .model import Arrival, Error, Publish
 from .push import state
 from .refusals import Refusals
 from .retention import Retention
+from .settings import sync
 from .writer import Writer
 
 # A group is committed at the first of these limits.
@@ -37,8 +38,8 @@ LONGEST_RECONNECT_S = 30
 STABLE_S = 60  # a connection that lasts this long resets the delay
 LOG_AGAIN_S = 60
 READY_S = 20  # after the last periodic work
-# Whether there may be commands to send, messages to retry, and ids to prune.
-# Each `min` uses a partial index, whatever the statistics say.
+# Whether there may be commands to send, messages to retry, ids to prune, and
+# settings to compare. Each `min` uses an index, whatever the statistics say.
 HAS_WORK = """SELECT
   (SELECT min(gateway) FROM postbag_command WHERE state = 'waiting')
     IS NOT NULL,
@@ -46,7 +47,8 @@ HAS_WORK = """SELECT
     (SELECT min(number) FROM postbag_consumer_dead WHERE retry),
     (SELECT min(number) FROM postbag_postponed)) IS NOT NULL,
   (SELECT min(number) FROM postbag_gateway WHERE pruned_day < day)
-    IS NOT NULL"""
+    IS NOT NULL,
+  (SELECT min(number) FROM postbag_setting_event) IS NOT NULL"""
 log = logging.getLogger(__name__)
 
 
@@ -349,7 +351,8 @@ class Worker:
                     and not self.subscription.shared):
                 self._note_setup(self.writer.topics.filter)
                 self.subscription.old_filter = None
-            has_commands, has_retries, has_old_ids = self.db.peek(HAS_WORK)
+            has_commands, has_retries, has_old_ids, has_settings = (
+                self.db.peek(HAS_WORK))
             self._ready_until = time.monotonic() + READY_S
             if has_commands:
                 self._send_commands()
@@ -360,6 +363,8 @@ class Worker:
                 self._prune()
             for retention in self.retentions:
                 retention.step(self.db)
+            if has_settings and not self.writer.observe:
+                sync.step(self.db)
             if time.monotonic() > self._tidy_at:
                 self._tidy_at = time.monotonic() + TIDY_S
                 prune.tidy(self.db)

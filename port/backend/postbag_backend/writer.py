@@ -12,6 +12,7 @@ from .database import Database, Unavailable
 from .model import (DEFAULT_CONSUMER, Arrival, Error, Handler, Message,
                     Publish, Question)
 from .pauses import SLOW_S, Pauses
+from .settings import events
 from .topics import Topics
 from .watchdog import Overdue, Watchdog
 
@@ -96,9 +97,13 @@ class Writer:
         known = gateways.register(db, {each.message.gateway for each in group})
         valid = _valid(group)
         new = ids.claim(db, known, valid, self.consumer)
+        before, after = events.claim_reports(db, known,
+                                             [] if self.observe else new)
+        events.add_reports(db, before)
         commands.note_replies(db, self.topics,
                               (each.message for each in valid))
-        good = [each for each in new if not each.error]
+        events.add_reports(db, after)
+        good = [each for each in new if each.needs_handler]
         done, failed = self._apply(good, written)
         if done < len(good):  # the rest is for the next transaction
             group, _ = _cut(group, good[done])

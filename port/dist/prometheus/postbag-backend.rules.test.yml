@@ -236,3 +236,21 @@ tests:
           - exp_labels: {job: bad, severity: critical}
             exp_annotations:
               summary: A message has waited more than 15 minutes for the endpoint
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_backend_problem{instance="a",gateway="bad",problem="settings_differ"}'
+        values: 1x60
+      - series: 'postbag_backend_online{instance="a",gateway="bad"}'
+        values: 1x60
+      - series: 'postbag_backend_problem{instance="a",gateway="good",problem="settings_differ"}'
+        values: 1x60
+      - series: 'postbag_backend_online{instance="a",gateway="good"}'
+        values: 0x55 1x5
+    alert_rule_test:
+      - eval_time: 60m
+        alertname: PostbagGatewaySettingsDiffer
+        exp_alerts:
+          - exp_labels: {gateway: bad, severity: warning}
+            exp_annotations:
+              summary: The gateway is online, but its settings differ from the server's

@@ -95,6 +95,16 @@ groups:
         annotations:
           summary: More gateways are away than --limit lets the metrics name
 
+      # PostbagGatewayDark covers a gateway that is away.
+      - alert: PostbagGatewaySettingsDiffer
+        expr: >-
+          max without (instance, problem) (postbag_backend_problem{problem="settings_differ"})
+          and max without (instance) (postbag_backend_online) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The gateway is online, but its settings differ from the server's
+
       - alert: PostbagGatewayCritical
         expr: max without (instance) (postbag_backend_severity) == 2
         for: 5m

@@ -7,8 +7,8 @@ from ..database import Database
 from ..overview import Record
 from ..push import state
 from ..report import span
-from .layout import (badge, document, error_text, foreign, meaning, notice,
-                     section, severity)
+from .layout import (badge, document, error_text, explanation, foreign,
+                     notice, section, severity)
 from .markup import Html, join, number, relative_time, tag, url
 from .queries import ROWS
 from .server import Query, Response
@@ -23,7 +23,9 @@ TILES = {
     "away": ("Away", "warning", "Gateways that are away"),
     "backlog": ("Backlog", "", "Gateways with a backlog"),
     "waiting_commands": ("Commands", "", "Gateways with waiting commands"),
-    "dead_letters": ("Dead letters", "warning", "Gateways with dead letters")}
+    "dead_letters": ("Dead letters", "warning", "Gateways with dead letters"),
+    "settings_differ": ("Settings", "warning",
+                        "Gateways whose settings differ")}
 WORKERS = ("Host", "State:state", "Consumer", "Version", "Started",
            "Heartbeat", "Reason:wide")
 PUSH = ("Host", "State:state", "Waiting", "Oldest", "Heartbeat", "Reason:wide")
@@ -86,7 +88,8 @@ def _tiles(totals: dict[str, int], show: str) -> Html:
             href=url("", show=name != ALL and name), title=title,
             class_=f"tile {tone}" if totals[name] else "tile",
             aria_current="page" if name == show else None)
-        for name, (label, tone, title) in TILES.items()),
+        for name, (label, tone, title) in TILES.items()
+        if totals[name] or name != "settings_differ"),
         class_="tiles", aria_label="Totals")
 
 
@@ -112,7 +115,7 @@ def _gateway(row: Record, now_ms: int) -> tuple[object, ...]:
         tag("a", foreign(row["gateway"] or "(no name)"),
             href=url("gateway", name=row["gateway"])),
         severity(row["severity"]),
-        join(*(tag("div", meaning(name), title=name)
+        join(*(tag("div", explanation(name, row, now_ms), title=name)
                for name in dict.fromkeys(row["problems"]))),
         relative_time(row["contact_ms"], now_ms) or "never",
         relative_time(row["reported_ms"], now_ms),

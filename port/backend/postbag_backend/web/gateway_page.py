@@ -7,8 +7,8 @@ from ..database import Database
 from ..overview import Record
 from ..report import span
 from . import queries
-from .layout import (badge, document, error_text, foreign, meaning, notice,
-                     section, severity)
+from .layout import (badge, document, error_text, explanation, foreign,
+                     notice, section, severity)
 from .markup import Html, number, relative_time, tag
 from .server import Query, Response
 
@@ -33,7 +33,7 @@ def render(db: Database, query: Query) -> Response:
     return document(
         name, now_ms,
         tag("h1", foreign(name or "(no name)"), severity(row["severity"])),
-        _facts(row, health, now_ms), _problems(row, health),
+        _facts(row, health, now_ms), _problems(row, health, now_ms),
         section("Commands", f"{row['waiting_commands']:,} waiting,"
                 f" {row['unknown_commands']:,} unknown",
                 ("Command", "State:state", "Id", "Created", "Expires",
@@ -62,13 +62,14 @@ def _facts(row: Record, health: dict[str, Any], now_ms: int) -> Html:
                        for label, value in facts.items()))
 
 
-def _problems(row: Record, health: dict[str, Any]) -> Html:
+def _problems(row: Record, health: dict[str, Any], now_ms: int) -> Html:
     grades = health.get("problems") or {}
     levels = {name: 2 if grades.get(name) == "CRITICAL" else 1
               for name in row["problems"].split()}
     return section(
         "Problems", None, ("Problem", "State:state", "Meaning:wide"),
-        [(foreign(name), severity(levels[name]), meaning(name))
+        [(foreign(name), severity(levels[name]),
+          explanation(name, row, now_ms))
          for name in sorted(levels, key=lambda name: -levels[name])],
         "It has no problems.")
 

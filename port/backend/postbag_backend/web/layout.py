@@ -3,8 +3,9 @@
 import re
 from collections.abc import Sequence
 
+from ..overview import Record
 from ..report import SEVERITIES
-from .markup import Html, join, table, tag, url, utc
+from .markup import Html, join, relative_time, table, tag, url, utc
 from .server import Response
 
 MAX_TEXT = 300
@@ -87,6 +88,16 @@ def meaning(problem: str) -> str:
     """A gateway's problem as a sentence."""
     return MEANINGS.get(problem, f"The gateway reports the problem {problem}."
                         " Run postbag check there.")
+
+
+def explanation(problem: str, row: Record, now_ms: int) -> object:
+    """As `meaning`, with the details of this gateway's settings."""
+    if problem != "settings_differ" or not row["settings_cause"]:
+        return meaning(problem)
+    return join("Its settings began to differ ",
+                relative_time(row["settings_differ_ms"], now_ms),
+                f" ({row['settings_cause']}): ",
+                foreign(row["settings_reason"]))
 
 
 def severity(level: int) -> Html:

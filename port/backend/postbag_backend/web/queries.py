@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Reads a gateway's rows, in bounded numbers and without payloads."""
+from .. import overview
 from ..database import Database
-from ..overview import COLUMNS, REPORTED, Record
+from ..overview import COLUMNS, REPORTED, SETTINGS, Record
 
 ROWS = 50
 # No index finds a gateway's settled commands, so only the newest are searched.
@@ -19,9 +20,10 @@ def _select(db: Database, columns: tuple[str, ...], source: str,
 
 def gateway(db: Database, name: str) -> list[Record]:
     """The gateway's record, in a list that is empty if it is unknown."""
-    return _select(db, (*COLUMNS, "health", "reported_ms"),
-                   f"(SELECT *, {REPORTED} AS reported_ms FROM postbag_judged"
-                   " AS matching WHERE gateway = ?) AS found", name)
+    return _select(db, (*COLUMNS, *SETTINGS, "health", "reported_ms"),
+                   f"(SELECT *, {REPORTED} AS reported_ms"
+                   f" FROM {overview.source(db)} AS matching"
+                   " WHERE gateway = ?) AS found", name)
 
 
 def commands(db: Database, name: str) -> list[Record]:

@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: MIT
+"""Keeps each gateway's settings equal to those in postbag_setting."""
