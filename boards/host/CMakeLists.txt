@@ -27,6 +27,10 @@ add_executable(postbag_example_valve examples/valve.c)
 target_link_libraries(postbag_example_valve PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build)
 
+add_executable(postbag_example_settings examples/settings.c)
+target_link_libraries(postbag_example_settings PRIVATE
+  postbag::paho postbag::linux postbag::postbag postbag_build)
+
 add_executable(postbag_example_mainloop examples/mainloop.c)
 target_link_libraries(postbag_example_mainloop PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build)

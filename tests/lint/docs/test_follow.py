@@ -118,6 +118,10 @@ class Long(Guide):
                 "trial"), "1\n")
         reader.follow(text[text.index("End the trial"):])
 
+    def test_commands_of_the_settings_guide_work(self):
+        self.follow("settings", {"-m venv": "-m venv --without-pip",
+                                 "pip install": "pip install --no-index"})
+
     def test_commands_of_the_disk_guide_work(self):
         self.follow("disk")
 

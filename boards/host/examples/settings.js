@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: MIT
+// Hold the server's settings:  node settings.js DATABASE DEVICE
+"use strict";
+
+const postbag = require("postbag");
+
+// Each setting has a check, which returns true or the reason for a refusal.
+const RULES = new Map([
+  ["interval_s", (v) => (Number.isInteger(v) && v >= 1 && v <= 86400)
+    || "must be an integer from 1 to 86400"],
+  ["label", (v) => (typeof v === "string" && [...v].length <= 64)
+    || "must be a text of up to 64 characters"]]);
+const check = (name, value) => RULES.get(name)?.(value) ?? "unknown setting";
+
+const [path, device] = process.argv.slice(2);
+if (!device) throw new Error("arguments: DATABASE DEVICE");
+const db = postbag.connect(path);
+db.exec("CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY, value)");
+
+// Read a setting with its default:  held().interval_s ?? 60
+const held = () => Object.fromEntries(
+  db.prepare("SELECT name, value FROM setting").all()
+    .map(({ name, value }) => [name, JSON.parse(value)])
+    .filter(([name, value]) => check(name, value) === true));
+
+function handle(command) { // the values and the reply commit together
+  if (!command.topic.endsWith("/cmd/settings"))
+    throw new postbag.Reject("unknown command");
+  const given = command.json(); // on MQTT 3.1.1, the document is in "data"
+  const values = (given?.data ?? given)?.values;
+  if (!values || typeof values !== "object")
+    throw new postbag.Reject("not a settings document");
+  const refused = {};
+  for (const [name, value] of Object.entries(values)) {
+    if (value === null) // back to the default
+      db.prepare("DELETE FROM setting WHERE name = ?").run(name);
+    else if (check(name, value) !== true)
+      refused[name] = check(name, value);
+    else
+      db.prepare("REPLACE INTO setting VALUES (?, ?)")
+        .run(name, JSON.stringify(value));
+  }
+  return { values: held(), refused };
+}
+
+function report() { // at the start, and then once a day
+  try {
+    postbag.transaction(db, () => postbag.put(db,
+      `gw/${device}/postbag/settings`, { values: held() },
+      { coalesce: "settings", priority: 1 }));
+    setTimeout(report, 86400 * 1000);
+  } catch (error) {
+    console.error(`cannot report the settings yet: ${error.message}`);
+    setTimeout(report, 60 * 1000);
+  }
+}
+
+report();
+new postbag.Inbox(db).on("commands", handle).run();
