@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: MIT
+"""Runs the settings examples against two shared workers on PostgreSQL, through
+a seeded mix of changes, absences, kills, resets and restores.
+
+The example for Node takes part if the clients' tests have installed its
+driver."""
+import contextlib
+import json
+import os
+import random
+import shutil
+import sqlite3
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import backend
+import fleet
+import rig
+import services
+import workers
+
+EXAMPLES = backend.ROOT / "boards/host/examples"
+MODULES = Path(os.environ["POSTBAG_BUILD"],
+               "../clients/node_tools/node_modules").resolve()
+CLIENTS = {"PYTHONPATH": str(backend.ROOT / "port/python"),
+           "NODE_PATH": f"{backend.ROOT}/port/node:{MODULES}"}
+KINDS = ("c", "py", "js" if (MODULES / "better-sqlite3").exists() else "py")
+CHANGES = 30
+
+
+class Gateway:
+    def __init__(self, case, name, kind, version):
+        self.case, self.name, self.kind, self.running = case, name, kind, []
+        self.db = f"{name}.db"
+        Path(f"{name}.ini").write_text(fleet.GATEWAY_CONFIG.format(
+            name=name, port=case.mosquitto.port, version=version, window=100,
+            options="\n".join(rig.LAST_LIFE)))
+        self.reset()
+
+    def start(self):
+        self.kill()
+        ini = f"{self.name}.ini"
+        programs = [[Path(rig.COMMAND).with_name("postbag_example_settings"),
+                     ini]] if self.kind == "c" else [
+            [rig.COMMAND, "relay", "--config", ini],
+            [sys.executable if self.kind == "py" else "node",
+             EXAMPLES / f"settings.{self.kind}", self.db, self.name]]
+        self.running = [self.case.keep(rig.Process(
+            self.case.folder, self.name, each, CLIENTS)) for each in programs]
+
+    def kill(self):
+        while self.running:
+            self.running.pop().kill()
+
+    def wipe(self):
+        self.kill()
+        for path in Path().glob(f"{self.db}*"):
+            path.unlink()
+
+    def reset(self):
+        self.wipe()
+        self.case.call("init", self.db, program=[rig.COMMAND])
+        self.start()
+
+    def back_up(self):
+        subprocess.run(["sqlite3", "-cmd", ".timeout 9000", self.db,
+                        f".backup {self.name}.copy"], check=True)
+
+    def restore(self):
+        self.wipe()
+        shutil.copy(f"{self.name}.copy", self.db)
+        self.start()
+
+    def held(self):
+        with contextlib.closing(sqlite3.connect(self.db, timeout=9)) as db:
+            if not db.execute("PRAGMA table_info(setting)").fetchall():
+                return None
+            return {name: json.loads(value) for name, value
+                    in db.execute("SELECT * FROM setting")}
+
+
+class Mix(workers.Case):
+    def change(self):
+        gateway = self.random.choice(["*", *(g.name for g in self.gateways)])
+        number = self.random.randrange(1, 86400)
+        name, value = self.random.choice((
+            ("interval_s", number), ("label", f"水 ''\\\" {number}")))
+        if self.random.random() < 0.2:
+            self.call("unset", gateway, name, "--db", self.url)
+        else:
+            self.set(gateway, name, value)
+
+    def set(self, gateway, name, value):
+        text = json.dumps(value).replace("'", "''")
+        self.server.sql(
+            f"INSERT INTO postbag_setting VALUES ('{gateway}', '{name}',"
+            f" '{text}') ON CONFLICT (gateway, name)"
+            " DO UPDATE SET value = excluded.value")
+
+    def kill_worker(self):
+        self.workers.pop(self.random.randrange(2)).kill()
+        self.workers.append(self.worker())
+
+    def kill_broker(self):
+        self.mosquitto.kill()
+        self.mosquitto.restart()
+
+    def restore_server(self):
+        for worker in self.workers:
+            worker.kill()
+        backend.empty_postgresql().sql(self.dump)
+        self.workers = [self.worker(), self.worker()]
+
+    def have_all_converged(self):
+        """The fleet has a row for each name, so the table decides all."""
+        rows = self.value("SELECT json_agg(s) FROM postbag_setting AS s")
+        for gateway in self.gateways:
+            wanted = {row["name"]: json.loads(row["value"])
+                      for owner in ("*", gateway.name) for row in rows
+                      if row["gateway"] == owner}
+            if gateway.held() != {name: value for name, value in wanted.items()
+                                  if value is not None and name != "future"}:
+                return False
+        return self.is_calm()
+
+    def is_calm(self):
+        return self.value(
+            "SELECT NOT EXISTS (SELECT FROM postbag_setting_event) AND NOT"
+            " EXISTS (SELECT FROM postbag_command WHERE state = 'waiting')")
+
+    def wait_converged(self):
+        rig.wait_for(self.have_all_converged, "all hold their document", 90,
+                     interval=0.2)
+
+    def mix(self, events):
+        self.random.shuffle(events)
+        for event in events:
+            event()
+            time.sleep(self.random.uniform(0, 0.3))  # part of the scenario
+
+    def test_every_gateway_ends_with_the_newest_document(self):
+        self.random = random.Random(rig.SEED)
+        self.workers = [self.worker(), self.worker()]
+        self.set("*", "interval_s", 60)
+        self.set("*", "label", "first")
+        self.gateways = [
+            Gateway(self, f"gw{number}", KINDS[number % 3],
+                    "3.1.1" if number % 2 else "5") for number in range(6)]
+        self.wait_converged()
+        self.dump = subprocess.check_output(
+            [services.find("pg_dump"), self.url], text=True)
+        events = [self.change] * CHANGES + [self.kill_worker] * 2
+        for each in self.gateways:
+            each.back_up()
+            events += [each.kill, each.reset, each.restore]
+        self.mix([*events, self.kill_broker, self.restore_server])
+        for each in self.gateways:  # in place of the daily report
+            each.start()
+        self.wait_converged()
+        # Changes need no report, and a refusal must not keep the fleet busy.
+        self.mix([self.change] * 6 + [self.kill_worker])
+        self.set("*", "future", [1.5, {"a": None}])
+        rig.wait_for(lambda: self.count(
+            "postbag_setting_state WHERE cause = 'refused'"
+            " AND reason = 'future: unknown setting'") == 6,
+            "all have refused", 90, interval=0.2)
+        self.wait_converged()
+        sends = ("SELECT json_agg(id || sends ORDER BY id)"
+                 " FROM postbag_command")
+        before = self.value(sends)
+        time.sleep(3)  # twelve periods of each worker
+        self.assertEqual((self.value(sends), len(before)), (before, 6))
+        self.assertEqual(self.count("postbag_dead"), 0)
+
+
+if __name__ == "__main__":
+    rig.need("sqlite3")
+    rig.main()
