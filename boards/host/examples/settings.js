@@ -2,15 +2,20 @@
 // Hold the server's settings:  node settings.js DATABASE DEVICE
 "use strict";
 
+const { setTimeout } = require("node:timers");
 const postbag = require("postbag");
 
 // Each setting has a check, which returns true or the reason for a refusal.
-const RULES = new Map([
-  ["interval_s", (v) => (Number.isInteger(v) && v >= 1 && v <= 86400)
-    || "must be an integer from 1 to 86400"],
-  ["label", (v) => (typeof v === "string" && [...v].length <= 64)
-    || "must be a text of up to 64 characters"]]);
-const check = (name, value) => RULES.get(name)?.(value) ?? "unknown setting";
+/** @type {Record<string, (v: any) => true | string>} */
+const RULES = {
+  interval_s: (v) => (Number.isInteger(v) && v >= 1 && v <= 86400)
+    || "must be an integer from 1 to 86400",
+  label: (v) => (typeof v === "string" && [...v].length <= 64)
+    || "must be a text of up to 64 characters",
+};
+/** @type {(name: string, value: unknown) => true | string} */
+const check = (name, value) =>
+  Object.hasOwn(RULES, name) ? RULES[name](value) : "unknown setting";
 
 const [path, device] = process.argv.slice(2);
 if (!device) throw new Error("arguments: DATABASE DEVICE");
@@ -20,9 +25,10 @@ db.exec("CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY, value)");
 // Read a setting with its default:  held().interval_s ?? 60
 const held = () => Object.fromEntries(
   db.prepare("SELECT name, value FROM setting").all()
-    .map(({ name, value }) => [name, JSON.parse(value)])
+    .map((/** @type {any} */ row) => [row.name, JSON.parse(row.value)])
     .filter(([name, value]) => check(name, value) === true));
 
+/** @param {postbag.Command} command */
 function handle(command) { // the values and the reply commit together
   if (!command.topic.endsWith("/cmd/settings"))
     throw new postbag.Reject("unknown command");
@@ -30,7 +36,7 @@ function handle(command) { // the values and the reply commit together
   const values = (given?.data ?? given)?.values;
   if (!values || typeof values !== "object")
     throw new postbag.Reject("not a settings document");
-  const refused = {};
+  const refused = Object.create(null);
   for (const [name, value] of Object.entries(values)) {
     if (value === null) // back to the default
       db.prepare("DELETE FROM setting WHERE name = ?").run(name);
@@ -50,7 +56,7 @@ function report() { // at the start, and then once a day
       { coalesce: "settings", priority: 1 }));
     setTimeout(report, 86400 * 1000);
   } catch (error) {
-    console.error(`cannot report the settings yet: ${error.message}`);
+    console.error(`cannot report the settings yet: ${error}`);
     setTimeout(report, 60 * 1000);
   }
 }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Runs the settings examples against two shared workers on PostgreSQL, through
-a seeded mix of changes, absences, kills, resets and restores.
+a seeded mix of changes, absences, kills, resets and restores. Also runs them
+with the worker and clients of release 0.5.0, from the git history.
 
 The example for Node takes part if the clients' tests have installed its
 driver."""
@@ -24,8 +25,7 @@ import workers
 EXAMPLES = backend.ROOT / "boards/host/examples"
 MODULES = Path(os.environ["POSTBAG_BUILD"],
                "../clients/node_tools/node_modules").resolve()
-CLIENTS = {"PYTHONPATH": str(backend.ROOT / "port/python"),
-           "NODE_PATH": f"{backend.ROOT}/port/node:{MODULES}"}
+RELEASE_050 = "ef543d8e"
 KINDS = ("c", "py", "js" if (MODULES / "better-sqlite3").exists() else "py")
 CHANGES = 30
 
@@ -47,8 +47,10 @@ class Gateway:
             [rig.COMMAND, "relay", "--config", ini],
             [sys.executable if self.kind == "py" else "node",
              EXAMPLES / f"settings.{self.kind}", self.db, self.name]]
+        clients = {"PYTHONPATH": f"{self.case.source}/port/python",
+                   "NODE_PATH": f"{self.case.source}/port/node:{MODULES}"}
         self.running = [self.case.keep(rig.Process(
-            self.case.folder, self.name, each, CLIENTS)) for each in programs]
+            self.case.folder, self.name, each, clients)) for each in programs]
 
     def kill(self):
         while self.running:
@@ -82,6 +84,8 @@ class Gateway:
 
 
 class Mix(workers.Case):
+    source = backend.ROOT  # of the clients
+
     def change(self):
         gateway = self.random.choice(["*", *(g.name for g in self.gateways)])
         number = self.random.randrange(1, 86400)
@@ -139,6 +143,33 @@ class Mix(workers.Case):
         for event in events:
             event()
             time.sleep(self.random.uniform(0, 0.3))  # part of the scenario
+
+    def test_worker_and_clients_of_release_050_still_work(self):
+        subprocess.run(["tar", "x", "--one-top-level=old"], check=True,
+                       input=subprocess.check_output(
+                           ["git", "archive", RELEASE_050, "port"],
+                           cwd=backend.ROOT))
+        self.source = Path("old").resolve()
+        worker = self.worker("--alone")
+        self.set("*", "interval_s", 60)
+        self.gateways = [Gateway(self, "gw1", KINDS[1], "3.1.1"),
+                         Gateway(self, "gw2", KINDS[2], "5")]
+        self.wait_converged()
+        self.gateways[0].kill()
+        self.set("gw1", "label", "queued before the rollback")
+        self.wait_count("postbag_command WHERE state = 'waiting'", 1)
+        worker.end()
+        with contextlib.chdir("old/port/backend"):
+            worker = self.worker("--alone")
+        self.gateways[0].start()
+        self.set("gw2", "label", "set during the rollback")
+        self.wait_count("postbag_command WHERE state = 'answered'", 2)
+        self.wait_count("postbag_message WHERE topic LIKE '%/res/backend'", 1)
+        self.assertEqual(worker.end(), 0)
+        self.worker("--alone")
+        self.wait_converged()
+        self.assertEqual(self.count("postbag_setting_state WHERE cause > ''"),
+                         0)
 
     def test_every_gateway_ends_with_the_newest_document(self):
         self.random = random.Random(rig.SEED)

@@ -110,6 +110,14 @@ class Rules:
         self.assertEqual(self.sent(), [])
         self.assertEqual(self.sent(self.reply({"n": 2})), [{"n": 1}])
 
+    def test_change_replaces_a_document_that_stays_unanswered(self):
+        self.call("set", "*", "n", "1")
+        self.sent(self.report())
+        self.sql("UPDATE postbag_command SET sends = 3")
+        self.call("set", "*", "n", "2")
+        self.assertEqual(self.sent(), [{"n": 2}])
+        self.assertEqual(self.sql("SELECT sends FROM postbag_command"), [1])
+
     def test_refusal_is_repeated_only_after_a_report(self):
         self.call("set", "*", "n", "1")
         self.sent(self.report())

@@ -9,6 +9,8 @@ from ..model import one_line
 from .document import ID_PREFIX, Document, parse_report
 
 MAX_REASON_LENGTH = 300
+# After more sends, an unanswered document no longer holds back a newer one.
+PATIENT_SENDS = 2
 
 
 class Command(NamedTuple):
@@ -67,7 +69,7 @@ class State:
             payload, errors = None, [str(error), *errors]
         if payload is None:
             self.digest, self.command = "", None
-        elif command and waits and command.sends:
+        elif command and waits and 0 < command.sends <= PATIENT_SENDS:
             payload = None  # its outcome comes first, which keeps the order
         elif self._needs(payload, bool(names), waits):
             self.command = ID_PREFIX + uuid.uuid4().hex

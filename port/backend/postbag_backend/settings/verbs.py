@@ -123,10 +123,11 @@ def _check_sizes(db: Database, gateway: str) -> None:
     """A value for the fleet must also fit beside each gateway's own."""
     fleet, name = Document().overlay(_rows(db, FLEET)), gateway
     try:
-        for name, in [(gateway,)] if gateway != FLEET else db.run(
-                "SELECT gateway FROM postbag_setting GROUP BY gateway"
-                " HAVING sum(length(name) + length(value) + 1) > ?",
-                (MAX_BYTES - len(fleet.encode())) // MOST_GROWTH):
+        large: list[Row] = [(gateway,)] if gateway != FLEET else db.run(
+            "SELECT gateway FROM postbag_setting GROUP BY gateway"
+            " HAVING sum(length(name) + length(value) + 1) > ?",
+            (MAX_BYTES - len(fleet.encode())) // MOST_GROWTH)
+        for name, in large:
             fleet.overlay(_rows(db, name)).encode()
     except ValueError as error:
         raise Error(f"for {name!r}, {error}") from error
