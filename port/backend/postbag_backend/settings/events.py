@@ -66,6 +66,8 @@ def claim_reports(db: Database, known: Known, arrivals: list[Arrival]
     that precede a reply of their gateway, which must not overtake them."""
     own = [each for each in arrivals if each.is_settings]
     reports = [each for each in own if not is_reply(each.message)]
+    if not reports:
+        return [], []
     new = set(map(id, ids.claim(db, known, reports, ID_SCOPE)))
     before: list[Row] = []
     after: list[Row] = []
