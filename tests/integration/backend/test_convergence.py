@@ -145,10 +145,12 @@ class Mix(workers.Case):
             time.sleep(self.random.uniform(0, 0.3))  # part of the scenario
 
     def test_worker_and_clients_of_release_050_still_work(self):
+        archive = subprocess.run(["git", "archive", RELEASE_050, "port"],
+                                 cwd=backend.ROOT, capture_output=True)
+        if archive.returncode:
+            self.skipTest(f"commit {RELEASE_050} is not in the git history")
         subprocess.run(["tar", "x", "--one-top-level=old"], check=True,
-                       input=subprocess.check_output(
-                           ["git", "archive", RELEASE_050, "port"],
-                           cwd=backend.ROOT))
+                       input=archive.stdout)
         self.source = Path("old").resolve()
         worker = self.worker("--alone")
         self.set("*", "interval_s", 60)
