@@ -24,7 +24,8 @@
     "WITH given(name, value) AS (SELECT key, iif(type = 'null', NULL," \
     " ifnull(?1->fullkey, 'null')) FROM json_each(?1, " VALUES ")) "
 #define HELD \
-    "'values', (SELECT json_group_object(name, json(value)) FROM setting)"
+    "'values', (SELECT json_group_object(name, json(value)) FROM setting" \
+    " WHERE " REFUSAL " IS NULL)"
 #define REMOVE \
     "DELETE FROM setting WHERE name IN (SELECT name FROM given" \
     " WHERE value IS NULL)"
@@ -109,12 +110,14 @@ static int report(struct postbag_app *app)
     return failed;
 }
 
-/* Other firmware may have stored values that this one refuses. */
+/* Other firmware may have stored values that this one refuses.  Other names
+ * stay, since they may be local. */
 static int setup(void *ctx, struct postbag_app *app)
 {
     if (sqlite3_exec(app->db,
-            "CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY, value);"
-            "DELETE FROM setting WHERE " REFUSAL " IS NOT NULL",
+            "CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY,"
+            " value TEXT NOT NULL CHECK (json_valid(value)));"
+            "DELETE FROM setting WHERE " REFUSAL " <> 'unknown setting'",
             NULL, NULL, NULL))
         return POSTBAG_EIO;
     return postbag_app_on(app, "commands", on_command, ctx);

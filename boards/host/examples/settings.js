@@ -20,7 +20,8 @@ const check = (name, value) =>
 const [path, device] = process.argv.slice(2);
 if (!device) throw new Error("arguments: DATABASE DEVICE");
 const db = postbag.connect(path);
-db.exec("CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY, value)");
+db.exec(`CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY,
+  value TEXT NOT NULL CHECK (json_valid(value)))`);
 
 // Read a setting with its default:  held().interval_s ?? 60
 const held = () => Object.fromEntries(

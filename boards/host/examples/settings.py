@@ -19,7 +19,8 @@ RULES: dict[str, tuple[Callable[[Any], bool], str]] = {
               "must be a text of up to 64 characters")}
 
 db, device = postbag.connect(sys.argv[1]), sys.argv[2]
-db.execute("CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY, value)")
+db.execute("CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY,"
+           " value TEXT NOT NULL CHECK (json_valid(value)))")
 
 
 def refusal(name: str, value: object) -> str | None:

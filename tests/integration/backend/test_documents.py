@@ -118,6 +118,17 @@ class Rules:
         self.assertEqual(self.sent(), [{"n": 2}])
         self.assertEqual(self.sql("SELECT sends FROM postbag_command"), [1])
 
+    def test_oversized_row_of_one_gateway_does_not_block_the_fleet(self):
+        self.converge()
+        self.sql(INSERT + "('b', 'big', ?)", json.dumps("x" * 40000))
+        self.call("set", "*", "n", "2")
+        self.assertEqual(self.sent(), [{"n": 2}])
+
+    def test_name_that_the_document_lacks_is_not_shown_as_null(self):
+        self.converge()
+        self.sql("DELETE FROM postbag_setting")
+        self.assertNotIn("null", self.call("settings", "a"))
+
     def test_refusal_is_repeated_only_after_a_report(self):
         self.call("set", "*", "n", "1")
         self.sent(self.report())

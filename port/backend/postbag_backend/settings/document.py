@@ -61,6 +61,10 @@ class Document:
                              f" limit is {MAX_BYTES}")
         return payload
 
+    def fits(self) -> bool:
+        """Whether it is small enough to be sent."""
+        return len(to_json({"values": self.values}).encode()) <= MAX_BYTES
+
     def differences(self, report: Report) -> list[str]:
         """A null matches an absent value. Other names do not count."""
         return sorted(name for name, value in self.values.items()

@@ -26,8 +26,9 @@ def set_value(db: Database, args: Namespace) -> int:
     text = _checked(args.gateway, args.name, args.value)
     with db.transaction():
         _check_tables(db)
+        before = Document().overlay(_rows(db, FLEET))
         db.run(UPSERT, args.gateway, args.name, text, False)
-        _check_sizes(db, args.gateway)
+        _check_sizes(db, args.gateway, before)
         if args.gateway != FLEET:
             _last_report(db, args.gateway)
     return 0
@@ -65,7 +66,8 @@ def read(db: Database, gateway: str | None) -> list[Record]:
 
 def as_text(record: Record) -> Record:
     """Spells the values as JSON, so that 1 and "1" can be distinguished."""
-    is_valid = record["value"] is not None or not record["problem"]
+    is_valid = record["value"] is not None or (
+        not record["problem"] and record.get("origin", True))
     return record | {
         "value": to_json(record["value"]) if is_valid else None,
         "held": None if record.get("held") is None else to_json(
@@ -119,8 +121,9 @@ def _check_tables(db: Database) -> None:
         raise Error("settings need today's tables; upgrade the workers first")
 
 
-def _check_sizes(db: Database, gateway: str) -> None:
-    """A value for the fleet must also fit beside each gateway's own."""
+def _check_sizes(db: Database, gateway: str, before: Document) -> None:
+    """A value for the fleet must also fit beside each gateway's own, unless
+    that gateway's document was too large with the fleet's values before."""
     fleet, name = Document().overlay(_rows(db, FLEET)), gateway
     try:
         large: list[Row] = [(gateway,)] if gateway != FLEET else db.run(
@@ -128,6 +131,8 @@ def _check_sizes(db: Database, gateway: str) -> None:
             " HAVING sum(length(name) + length(value) + 1) > ?",
             (MAX_BYTES - len(fleet.encode())) // MOST_GROWTH)
         for name, in large:
-            fleet.overlay(_rows(db, name)).encode()
+            own = _rows(db, name)
+            if gateway != FLEET or before.overlay(own).fits():
+                fleet.overlay(own).encode()
     except ValueError as error:
         raise Error(f"for {name!r}, {error}") from error
