@@ -394,7 +394,8 @@ static int64_t send_next(struct delivery *d)
 static int64_t backoff_ms(struct delivery *d, int has_hung_up)
 {
     const struct postbag_port *port = d->ctx->host.port;
-    uint32_t bits = UINT32_MAX, rounds = d->blocked.rounds;
+    uint32_t bits = UINT32_MAX;
+    uint32_t rounds = d->blocked.rounds;
 
     store_lock(&d->ctx->store);
     const struct postbag_put_off o = d->ctx->store.options.retries;
