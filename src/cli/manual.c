@@ -160,15 +160,26 @@ static void put_first_page(const struct command *commands)
 
 /* ---- the configuration of the relay ------------------------------------ */
 
+/* A text option with a length limit up to this takes one of a few words. */
+#define LONGEST_WORD 32
+
+/* Print an option with its range and its default.  Two of these are internal, and
+ * the help text has the real ones: the length of a word, and a 0 that stands for
+ * "unset". */
 static void put_option(const struct option_row *o)
 {
+    const int has_range = !o->is_text || o->max > LONGEST_WORD;
+    const int is_unset =
+        strcmp(o->standard, "0") == 0 && strstr(o->help, "unset") != NULL;
+
     (void)printf("*%s*\n\t", o->name);
     put_text(o->help);
     /* In scdoc, "++" breaks the line without ending the paragraph.  The next line
      * keeps the paragraph's indentation, so it needs no leading tab. */
-    (void)printf("++\n%lu to %lu %s", (unsigned long)o->min,
-        (unsigned long)o->max, o->is_text ? "bytes" : o->unit);
-    if (o->standard[0] != '\0') {
+    if (has_range)
+        (void)printf("++\n%lu to %lu %s", (unsigned long)o->min,
+            (unsigned long)o->max, o->is_text ? "bytes" : o->unit);
+    if (o->standard[0] != '\0' && !is_unset) {
         (void)printf("; default: ");
         put_text(o->standard);
     }

@@ -109,13 +109,29 @@ class Manual(CliTest):
                 for line in self.ok("relay", "--options").split("\n")
                 if line.startswith("| `")]
         self.assertGreater(len(rows), 50)
-        for key, standard, allowed, *_ in rows:
+        for key, standard, allowed, meaning in rows:
             key = key.strip("`")
             least, most = allowed.replace("`", "").split(" ")[0].split("..")
             default = standard.strip("` ")
+            # For these, the meaning names the values and the default.
+            is_choice = not allowed.startswith("`") and int(most) <= 32
+            if "unset" in meaning and default == "0":
+                default = ""
             self.assertRegex(
-                text, rf" {key} .* {least} to {most}\b"
-                + (f"[^;]*; default: {re.escape(default)}" if default else ""))
+                text, f" {key} {re.escape(meaning)}"
+                + ("" if is_choice else rf" {least} to {most}\b[^;]*")
+                + (f" ?; default: {re.escape(default)}" if default else ""))
+
+    def test_manual_page_of_the_configuration_shows_no_internal_value(self):
+        entries = dict(re.findall(
+            r"(?m)^\*(\w+)\*\n(.*(?:\n.+)?)",
+            self.source("postbag-relay.5").decode().split("[mqtt]\n")[0]))
+        for key in ("overflow", "envelope", "profile", "compress"):
+            self.assertNotRegex(entries[key], r"\d+ to \d+ bytes")
+        for key in ("min_free_bytes", "max_attempts", "ack_timeout_ms"):
+            self.assertNotIn("default: 0", entries[key])
+        self.assertIn("default: cloudevents", entries["envelope"])
+        self.assertIn("default: 0", entries["keep_s"])
 
     def test_manual_pages_that_are_wrong_are_noticed(self):
         source = self.source("postbag-relay.5")
