@@ -223,6 +223,12 @@ static void put_postbag_section(FILE *to, const struct plan *p)
     (void)fputs(off, to);
     put_topic(to, p, "receipt_topics", "#");
     (void)fprintf(to, "%sreceipt_s = %s\n", off, p->is_metered ? "10m" : "1m");
+    (void)fputs(
+        "\n# To replay messages after a restore of your server, keep them for "
+        "longer than\n"
+        "# the age of its backups.  This takes disk space.\n"
+        "# keep_s = 2d\n",
+        to);
 }
 
 static void put_mqtt_section(FILE *to, const struct plan *p)

@@ -154,6 +154,16 @@ class File(SetupCase):
         self.assertIn("Receipts are on", out)
         self.assertIn("\nreceipt_topics = gw/gw1/#\n", self.text())
 
+    def test_the_file_suggests_keep_s_in_a_line_that_works_uncommented(self):
+        self.setup("--name", "gw1", "--receipts")
+        self.assertNotIn("keep_s", options(self.text()))
+        text = self.text().replace("\n# keep_s = ", "\nkeep_s = ")
+        self.assertEqual(options(text)["keep_s"], "2d")
+        with open(self.ini, "w", encoding="utf-8") as file:
+            file.write(text)
+        result = self.run_cli("relay", "--check", "-c", self.ini)
+        self.assertEqual((result.returncode, result.stderr), (OK, b""))
+
     def test_setup_creates_no_database_if_the_device_name_is_a_variable(self):
         out = self.setup("--name", "${device}", "--owner", "firmware",
                          "--password-file", "/${device}/${x}")
