@@ -222,8 +222,8 @@
         "come back as a command this many times in a chain; a step that " \
         "repeats topic and payload counts as 8") \
     X(U32, single_connection, 0, 0, 1, "", \
-        "1: receive commands on the connection that sends messages; 0: only " \
-        "if the profile allows a device one connection") \
+        "1: use one connection for messages and commands, as the profiles " \
+        "iothub and thingsboard always do") \
     X(STR, raw_topics, "", 0, 1000, "", \
         "comma-separated topic filters of messages and replies to send as " \
         "with envelope raw") \

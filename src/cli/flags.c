@@ -78,8 +78,8 @@ static const struct flag flags[] = {
     {"state", 0, TEXT(state), {"STATE", ROW_STATES, "only rows in this state"}},
     {"topic", 0, TEXT(topic),
         {"PREFIX", NULL,
-            "only topics with this prefix; whole levels to requeue or "
-            "discard"}},
+            "only topics that begin with it; for requeue and discard, a/b "
+            "matches a/b/c but not a/bc"}},
     {"consumer", 0, TEXT(consumer),
         {"NAME", NULL, "only commands of this consumer"}},
     {"reason", 0, TEXT(reason),
@@ -170,7 +170,7 @@ static const struct flag flags[] = {
     {"metered", 0, SWITCH(metered),
         {"", NULL, "save bytes: readings wait up to 14 min in batches"}},
     {"receipts", 0, SWITCH(receipts),
-        {"", NULL, "fail without a back end; --offline: assume one"}},
+        {"", NULL, "turn receipts on; the test then needs a back end"}},
     {"offline", 0, SWITCH(offline), {"", NULL, "test nothing"}},
     {"help", 'h', SWITCH(help), {"", NULL, "show this help"}},
 };
