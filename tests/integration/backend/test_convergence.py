@@ -173,6 +173,26 @@ class Mix(workers.Case):
         self.assertEqual(self.count("postbag_setting_state WHERE cause > ''"),
                          0)
 
+    def test_server_wins_over_local_changes_and_local_names_stay(self):
+        self.worker("--alone")
+        self.set("*", "interval_s", 60)
+        self.set("*", "label", "first")
+        self.gateways = [Gateway(self, f"gw{number}", kind, "5")
+                         for number, kind in enumerate(KINDS)]
+        self.wait_converged()
+        for each in self.gateways:
+            each.kill()
+            with contextlib.closing(sqlite3.connect(each.db)) as db, db:
+                db.execute("REPLACE INTO setting VALUES ('interval_s', 9),"
+                           " ('mine', 1)")
+                with contextlib.suppress(sqlite3.IntegrityError):
+                    db.execute("REPLACE INTO setting VALUES ('label', 'x')")
+            each.start()
+        wanted = {"interval_s": 60, "label": "first", "mine": 1}
+        for each in self.gateways:
+            rig.wait_for(lambda each=each: each.held() == wanted,
+                         f"{each.kind} holds the server's values", 30)
+
     def test_every_gateway_ends_with_the_newest_document(self):
         self.random = random.Random(rig.SEED)
         self.workers = [self.worker(), self.worker()]
