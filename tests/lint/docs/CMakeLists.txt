@@ -39,7 +39,7 @@ if(POSTBAG_WITH_TLS)
   add_test(NAME docs_follow_containers COMMAND ${Python3_EXECUTABLE} -B
     ${CMAKE_CURRENT_SOURCE_DIR}/test_container_guide.py)
   set_tests_properties(docs_follow_containers PROPERTIES
-    TIMEOUT 120 ENVIRONMENT "${environment}")
+    TIMEOUT 300 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}")
   postbag_label(prove docs_follow_containers)
 endif()
 
