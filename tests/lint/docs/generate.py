@@ -9,12 +9,18 @@ A part runs from one of these lines to the next <!-- end -->:
     <!-- include PATH -->          a source file, as a code block
     <!-- options NAME GLOB ... --> a table of these options
     <!-- commands -->              all commands and their flags
+    <!-- metrics gateway -->       the metrics of `postbag metrics`
+    <!-- metrics backend -->       the metrics that a worker serves
+    <!-- errors -->                the library's error codes
+    <!-- send-codes -->            the exit codes of `postbag-backend send`
 """
 import collections
+import contextlib
 import fnmatch
 import os
 import re
 import sys
+import tempfile
 
 sys.dont_write_bytecode = True
 sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
@@ -22,8 +28,13 @@ import option_rows  # noqa: E402
 import pages  # noqa: E402
 from option_rows import output  # noqa: E402
 
+sys.path.append(os.path.join(pages.ROOT, "port/backend"))
+from postbag_backend import counters, schema, send, sqlite  # noqa: E402
+from postbag_backend.web import site  # noqa: E402
+
 PART = re.compile(
-    r"^(<!-- (include|options|commands) (.*?)-->\n).*?^(?=<!-- end -->)",
+    r"^(<!-- (include|options|commands|metrics|errors|send-codes) (.*?)-->\n)"
+    r".*?^(?=<!-- end -->)",
     re.DOTALL | re.MULTILINE)
 # If this many commands or more have the same flag, the page describes that
 # flag only once, under "Shared flags".
@@ -110,13 +121,53 @@ def commands(postbag):
     return text + "\n"
 
 
+def gateway_metrics(postbag, path):
+    output(postbag, "init", path)
+    return output(postbag, "metrics", path)
+
+
+def backend_metrics(path):
+    with contextlib.closing(sqlite.Sqlite(path)) as db:
+        schema.create(db)
+        serve = site.WorkerSite(db, 1, "default", counters.Counters(),
+                                lambda: True)
+        return serve("/metrics", {}).text
+
+
+def metrics(postbag, whose):
+    """Both programs describe each metric, even one that has no value yet."""
+    with tempfile.TemporaryDirectory() as folder:
+        path = os.path.join(folder, "new.db")
+        text = (gateway_metrics(postbag, path) if whose == "gateway"
+                else backend_metrics(path))
+    return table(("Metric", "Type", "Meaning"), *(
+        (f"`{name}`", kind, meaning) for name, meaning, kind in re.findall(
+            r"^# HELP (\w+) (.*)\n# TYPE \1 (\w+)$", text, re.MULTILINE)))
+
+
+def errors():
+    return table(("Code", "Value", "Text"), *(
+        (f"`POSTBAG_{name}`", value, text) for name, value, text in re.findall(
+            r'X\((E[A-Z]+), (-\d+),[\s\\]+"(.*)"\)',
+            pages.read("include/postbag/postbag.h"))))
+
+
+def send_codes():
+    return table(("Code", "State"), *(
+        (str(code), f"`{state}`") for state, code in send.EXIT_CODES.items()
+        if code != 0))
+
+
 def generated(postbag):
     """Maps the path of each Markdown page to its text with the generated parts
     renewed."""
     unplaced = option_rows.rows(postbag)
     makers = {"include": lambda words: include(*words),
               "options": lambda words: take_options(unplaced, words),
-              "commands": lambda words: commands(postbag)}
+              "commands": lambda words: commands(postbag),
+              "metrics": lambda words: metrics(postbag, *words),
+              "errors": lambda words: errors(),
+              "send-codes": lambda words: send_codes()}
     texts = {path: PART.sub(
         lambda part: part[1] + makers[part[2]](part[3].split()),
         pages.read(path)) for path in pages.files(".md")}
