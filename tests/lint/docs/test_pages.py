@@ -175,14 +175,6 @@ class Pages(harness.CliTest):
                         if f"`{name}`" not in section]
         self.assertEqual(missing, [])
 
-    def test_quoted_status_and_log_texts_exist_in_the_source_code(self):
-        source = pages.product_source()
-        text = PAGES["docs/operations.md"]
-        self.assertEqual(
-            [words for head in ("Status text", "Log text")
-             for row in pages.table(text, head)
-             for words in pages.quoted(row[0]) if words not in source], [])
-
     def test_each_test_that_a_page_names_exists(self):
         """Each name after "Tests:" on a page must be a CTest test."""
         # Run ctest in another folder, or it would overwrite the log of the

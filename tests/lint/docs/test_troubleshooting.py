@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: MIT
+"""Checks that the troubleshooting page has each problem that the programs can
+report, and that they still contain each text that it quotes."""
+import ast
+import re
+import unittest
+
+import pages
+
+PAGE = pages.read("docs/troubleshooting.md")
+BACKEND = "port/backend/postbag_backend/"
+VARIES = "…"
+C_TOKEN = re.compile(r'''/\*.*?\*/|'(?:\\.|[^'\\])'|'''
+                     r'''((?:"(?:\\.|[^"\\])*"[\s\\]*)+)''', re.DOTALL)
+
+
+def c_texts(path):
+    """The string literals of a C file, with adjacent ones joined."""
+    return ["".join(re.findall(r'"((?:\\.|[^"\\])*)"', literals))
+            for literals in C_TOKEN.findall(pages.read(path)) if literals]
+
+
+def python_texts(node):
+    """The strings below a node of a syntax tree, without the docstrings."""
+    if isinstance(node, ast.JoinedStr):
+        yield "".join(part.value if isinstance(part, ast.Constant) else VARIES
+                      for part in node.values)
+    elif isinstance(node, ast.Constant):
+        if isinstance(node.value, str):
+            yield node.value
+    elif not (isinstance(node, ast.Expr)
+              and isinstance(node.value, ast.Constant)):
+        for child in ast.iter_child_nodes(node):
+            yield from python_texts(child)
+
+
+def definition(path, name):
+    """The syntax tree of a function or a constant of the back end."""
+    found, = [node for node in ast.parse(pages.read(BACKEND + path)).body
+              if name == getattr(node, "name", None)
+              or name in [each.id for each in getattr(node, "targets", [])]]
+    return found
+
+
+def rows(head):
+    """The rows of all tables whose first column has this heading. Each row
+    maps the headings to its cells."""
+    for text in re.findall(rf"(?m)^\| (?:{head}) \|.*\n\|-.*\n(?:\|.*\n)+",
+                           PAGE):
+        headings, *body = pages.table(text, f"(?:{head})")
+        yield from (dict(zip(headings, row, strict=True)) for row in body)
+
+
+def quotes(head):
+    """What these tables quote in their column of texts."""
+    return [quote for row in rows(head) for heading, cell in row.items()
+            if heading.lower().endswith("text")
+            for quote in pages.quoted(cell)]
+
+
+def occurs(quote, text):
+    pattern = ".*".join(map(re.escape, quote.strip(VARIES).split(VARIES)))
+    return re.search(pattern, text) is not None
+
+
+def problems_of_check():
+    header = pages.read("include/postbag/stats.h")
+    return {*re.findall(r"X\((\w+), \w+, (?:WARNING|CRITICAL),", header),
+            *re.findall(r"X\((\w+), \d[^,]*, \d", header),
+            *re.findall(r'\bfind\(&?c,[^;"]*"(\w+)",',
+                        pages.read("src/cli/cmd/check.c"))}
+
+
+def meanings_on_the_fleet_page():
+    return ast.literal_eval(definition("web/layout.py", "MEANINGS").value)
+
+
+def problems_of_the_back_end():
+    return {*meanings_on_the_fleet_page(),
+            *re.findall(r"(?:THEN|ELSE) '(\w+) '",
+                        pages.read(BACKEND + "additions.sql")),
+            *re.findall(r"problems \|\| ' (\w+)'",
+                        pages.read(BACKEND + "overview.py"))}
+
+
+class Troubleshooting(unittest.TestCase):
+    maxDiff = None
+
+    def test_each_problem_has_one_row_and_no_row_is_obsolete(self):
+        self.assertCountEqual(
+            [row["Problem"].strip("`") for row in rows("Problem")],
+            problems_of_check() | problems_of_the_back_end())
+
+    def test_each_sentence_of_the_fleet_page_is_in_its_problems_row(self):
+        quoted = {row["Problem"].strip("`"): pages.quoted(row["Text"])
+                  for row in rows("Problem")}
+        self.assertEqual(
+            [name for name, text in meanings_on_the_fleet_page().items()
+             if text not in quoted.get(name, [])], [])
+
+    def test_each_cause_of_differing_settings_has_a_row(self):
+        self.assertCountEqual(
+            [row["Cause"].strip("`") for row in rows("Cause")],
+            re.findall(r'_differ\(now_ms, "(\w+)"',
+                       pages.read(BACKEND + "settings/state.py")))
+
+    def test_each_warning_about_workers_and_pushers_has_a_row(self):
+        """Strings of fewer than four words are keys or parts of a warning."""
+        warnings = [text for place in (
+            ("consumers.py", "problems"), ("push/state.py", "problems"),
+            ("push/state.py", "NOTHING_STORED"), ("refusals.py", "Refusals"))
+            for text in python_texts(definition(*place))
+            if len(re.findall(r"\w+", text)) >= 4]
+        quoted = quotes("Warning text")
+        self.assertTrue(warnings)
+        self.assertEqual([text for text in warnings if not any(
+            occurs(quote, text) for quote in quoted)], [])
+
+    def test_each_quoted_text_is_in_a_string_of_the_product(self):
+        source = "\n".join([
+            *(text for folder in ("src", "include", "port")
+              for path in pages.files(".c", ".h", folder=folder)
+              for text in c_texts(path)),
+            *(text for path in pages.files(".py", folder=BACKEND)
+              for text in python_texts(ast.parse(pages.read(path))))
+        ]).replace("%%", "%")
+        for head in ("Problem", "Status text", "Log text", "Warning text"):
+            with self.subTest(head):
+                self.assertTrue(quotes(head))
+                self.assertEqual([quote for quote in quotes(head)
+                                  if not occurs(quote, source)], [])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
