@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
-# Rules for what `postbag metrics` prints.  What each alert means and what to do:
-# docs/operations.md, "Alerts".  The thresholds suit a device that is always
-# online: adjust those for message age and connection to your needs.
+# Rules for what `postbag metrics` prints.  When an alert fires, run
+# `postbag check` on the device, and look up its text in docs/troubleshooting.md.
+# The thresholds suit a device that is always online: adjust those for message
+# age and connection to your needs.
 groups:
   - name: postbag
     rules:
