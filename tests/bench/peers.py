@@ -160,7 +160,8 @@ def plot(lines):
             bars(line, "#1f6feb" if line is lines[0] else colour)
             y += 24
         y += 6
-    text(8, y + 12, "* The textbook outbox sends nothing until 64 rows wait.")
+    text(8, y + 12, "Back to back, each with one state change and 256 bytes. "
+         "* The textbook outbox sends nothing until 64 rows wait.")
     return "\n".join([
         '<svg xmlns="http://www.w3.org/2000/svg" width="860" height='
         f'"{y + 24}" font-family="sans-serif" font-size="13">',

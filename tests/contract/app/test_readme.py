@@ -37,7 +37,7 @@ class Program(ForwardCase):
         self.assertEqual(client.until("open"), ["open"])
 
     def test_sql_example_stores_both_rows_or_neither(self):
-        block = pages.only_block("README.md", "## Example", "sh")
+        block = pages.blocks(pages.read("README.md"), "sh")[0]
         path = os.path.dirname(PROGRAM) + ":" + os.environ["PATH"]
         self.db = self.path("gateway.db")
         for text, code, rows in ((block, 0, 1), (block, 0, 2),
