@@ -62,5 +62,12 @@ function report() { // at the start, and then once a day
   }
 }
 
+// Other firmware may have stored values that this one refuses. Other names
+// stay, since they may be local.
+postbag.transaction(db, () => {
+  for (const name of Object.keys(RULES))
+    if (!Object.hasOwn(held(), name))
+      db.prepare("DELETE FROM setting WHERE name = ?").run(name);
+});
 report();
 new postbag.Inbox(db).on("commands", handle).run();

@@ -55,6 +55,11 @@ def handle(command: postbag.Command) -> object:
     return {"values": held(), "refused": refused}
 
 
+# Other firmware may have stored values that this one refuses. Other names
+# stay, since they may be local.
+with postbag.transaction(db):
+    db.executemany("DELETE FROM setting WHERE name = ?",
+                   [(name,) for name in RULES.keys() - held().keys()])
 inbox = postbag.Inbox(db).on("commands", handle)
 while True:  # report at the start, and then once a day
     pause_s = 86400

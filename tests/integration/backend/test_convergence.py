@@ -176,7 +176,6 @@ class Mix(workers.Case):
     def test_server_wins_over_local_changes_and_local_names_stay(self):
         self.worker("--alone")
         self.set("*", "interval_s", 60)
-        self.set("*", "label", "first")
         self.gateways = [Gateway(self, f"gw{number}", kind, "5")
                          for number, kind in enumerate(KINDS)]
         self.wait_converged()
@@ -184,11 +183,11 @@ class Mix(workers.Case):
             each.kill()
             with contextlib.closing(sqlite3.connect(each.db)) as db, db:
                 db.execute("REPLACE INTO setting VALUES ('interval_s', 9),"
-                           " ('mine', 1)")
+                           " ('label', 5), ('mine', 1)")
                 with contextlib.suppress(sqlite3.IntegrityError):
                     db.execute("REPLACE INTO setting VALUES ('label', 'x')")
             each.start()
-        wanted = {"interval_s": 60, "label": "first", "mine": 1}
+        wanted = {"interval_s": 60, "mine": 1}  # the label 5 is not valid
         for each in self.gateways:
             rig.wait_for(lambda each=each: each.held() == wanted,
                          f"{each.kind} holds the server's values", 30)

@@ -113,14 +113,36 @@ class Long(Guide):
             "/var/run/postgresql": str(server.log.parent), "$(id -un)": "app",
             "npm install --prefix red node-red@4 pg":
                 f"mkdir red; ln -s {modules} red/node_modules",
+            "kill $red": "true",
             **{port: str(harness.free_port()) for port in ("18080", "18880")}})
         self.addCleanup(reader.close)
-        reader.follow(text[:text.index("End the trial")])
-        for table in ["reading"] + ["flow_reading"] * bool(modules):
-            self.assertEqual(server.sql(
-                f"SELECT count(*) FROM {table} WHERE time <= received",
-                "trial"), "1\n")
-        reader.follow(text[text.index("End the trial"):])
+        typed, end = map(text.index, ("## A typed table", "End the trial"))
+        count = "SELECT count(*) FROM {} WHERE time <= received".format
+        reader.follow(text[:typed])
+        if modules:
+            self.assertEqual(server.sql(count("flow_reading"), "trial"), "1\n")
+            self.check_answers_of_the_flow(reader)
+        reader.follow(text[typed:end])
+        self.assertEqual(server.sql(count("reading"), "trial"), "1\n")
+        reader.follow(text[end:])
+
+    def check_answers_of_the_flow(self, reader):
+        """Only a bad event may get an answer that can make it dead."""
+        def post(status, **changes):
+            event = json.dumps({
+                "gateway": "a", "source": "a", "id": "1",
+                "topic": "gw/a/data/temperature", "receivedtime": "2026-01-01",
+                "data": {"celsius": 1}, **changes})
+            reader.until(
+                f"curl -s -w 'status %{{http_code}}' -H @headers -d '{event}'"
+                " -H 'Content-Type: application/cloudevents+json'"
+                " http://127.0.0.1:18880/postbag", f"status {status}")
+        post(204)
+        post(422, data={"celsius": "warm"})
+        post(422, time="never")
+        reader.run("psql -c 'DROP TABLE flow_reading'")
+        post(503)
+        reader.run("kill -TERM $red")
 
     def test_commands_of_the_settings_guide_work(self):
         self.follow("settings", {"-m venv": "-m venv --without-pip",
