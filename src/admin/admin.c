@@ -109,6 +109,7 @@ void postbag_admin_close(struct postbag_admin *a)
 {
     if (a == NULL)
         return;
+    postbag_writer_close(a->writer);
     postbag__db_close(&a->db);
     postbag__free(a);
 }
@@ -411,19 +412,14 @@ static int put_through(struct postbag_admin *a, struct postbag_writer *w,
 int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
-    struct postbag_writer *w;
     int err = postbag__admin_writable(a);
 
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__writer_open(&w, a->db.handle, a->port, NULL, &a->db.fault);
-    if (err != POSTBAG_OK)
-        return err;
-    err = bound_wal_for_write(a);
+    if (err == POSTBAG_OK && a->writer == NULL)
+        err = postbag__writer_open(
+            &a->writer, a->db.handle, a->port, NULL, &a->db.fault);
     if (err == POSTBAG_OK)
-        err = put_through(a, w, m, id_out);
-    postbag_writer_close(w);
-    return err;
+        err = bound_wal_for_write(a);
+    return err == POSTBAG_OK ? put_through(a, a->writer, m, id_out) : err;
 }
 
 /* Pauses, so that other writers can take the write lock, and bounds the WAL. */
