@@ -14,6 +14,7 @@
 
 #include "base/error.h"
 #include "db/db.h"
+#include "outbox/gauge.h"
 #include "schema/fragments.h"
 #include "schema/receipt_schema.h"
 
@@ -291,4 +292,14 @@ int postbag__purge(struct db *db, struct purge *p, const struct moment *now)
     for (int lane = LANES - 1; lane >= 0 && err == POSTBAG_OK; lane--)
         err = purge_lane(db, p, lane, limits[lane]);
     return err == POSTBAG_OK ? delete_sums(db, p) : err;
+}
+
+int postbag__purge_kept_bytes(struct db *db, int64_t *out)
+{
+    /* clang-format off */
+    return SQL_GET(db,
+        "SELECT max(0, " SETTLED("", "settled_bytes")
+        " - (SELECT bytes FROM outbox_sum ORDER BY seq LIMIT 1))",
+        SQL_TO(out));
+    /* clang-format on */
 }

@@ -48,4 +48,9 @@ struct purge {
 POSTBAG_CHECK int postbag__purge(
     struct db *db, struct purge *p, const struct moment *now);
 
+/* Estimates the topic and payload bytes of the rows that every destination has
+ * settled, but that are still in the log.  The result is too high while one lane
+ * has older rows than those purged from another. */
+POSTBAG_CHECK int postbag__purge_kept_bytes(struct db *db, int64_t *out);
+
 #endif

@@ -2,6 +2,7 @@
 #include "sender/held_limit.h"
 
 #include "base/lesser.h"
+#include "outbox/purge_store.h"
 
 enum { DEFAULT_PER_KEY = 1000, FEW_BYTES = 256 * 1024 };
 
@@ -105,6 +106,7 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
         .bytes = share_limit(ctx->config->max_bytes, HELD_DEFAULT_BYTES)};
     int64_t disk_bytes; /* what the queue takes on the disk */
     int64_t available;  /* disk_bytes plus the free space */
+    int64_t kept = 0;
     int64_t live_excess;
     int64_t dead_excess;
     int err = postbag__room_measure(&ctx->room);
@@ -113,11 +115,13 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
     if (err == POSTBAG_OK)
         err = postbag__held_row_overhead(
             &ctx->dest, room->page_size, &share.row_overhead);
+    if (err == POSTBAG_OK && (ctx->config->keep_s || ctx->config->keep_rows))
+        err = postbag__purge_kept_bytes(ctx->dest.db, &kept);
     if (err != POSTBAG_OK)
         return err;
     disk_bytes =
         held->live_bytes + held->dead_bytes + rows * share.row_overhead;
-    available = disk_bytes + free_bytes(room);
+    available = disk_bytes + free_bytes(room) + kept;
     share.disk_bytes = greater(available / 4 * 3,
         lesser(room->disk_size_bytes / 8, HELD_DEFAULT_BYTES));
     /* The rows that can still be delivered take their part of the share first. */

@@ -7,7 +7,8 @@
  *
  * Otherwise the queue may fill a *share* of the disk:
  * - The share is three quarters of the space that the queue could use, which is its
- *   own size plus the free space.
+ *   own size plus the free space.  Delivered messages that keep_s or keep_rows
+ *   keeps count as free, because a full disk deletes them first.
  * - On a nearly full disk it is still 16 MiB, or an eighth of the disk if that is
  *   less.
  * - The options max_rows and max_bytes also limit the queue, but never to less than
