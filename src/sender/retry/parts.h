@@ -141,6 +141,9 @@ struct poison {
     /* Counts the disconnects that a message may have caused, since the connection
      * was last stable or a search succeeded.  It also sets that delay. */
     uint32_t searches;
+    /* Counts the suspects that have ended a young connection, since the broker last
+     * accepted a message. */
+    uint32_t failed_suspects;
     /* The bytes of the largest packet that the broker has accepted. */
     uint32_t largest;
     /* A suspect normally waits for another message's PUBACK before it is sent.

@@ -25,6 +25,8 @@ enum { YOUNG_US = 5 * 1000000 };
 /* Suspects that are blamed themselves block their topic only after this many in a
  * row. */
 enum { TOPIC_SUSPECTS = 12 };
+/* After this many suspects have failed in a row, the normal backoff applies. */
+enum { QUICK_SUSPECTS = 8 };
 
 static const struct {
     const char *suspect, *dead;
@@ -95,7 +97,7 @@ void postbag__poison_note_answer(
         &p->suspicion, slot->nth, result->err == POSTBAG_OK);
     update_flow(r);
     if (result->err == POSTBAG_OK) {
-        p->hang_ups = 0;
+        p->hang_ups = p->failed_suspects = 0;
         p->largest = (uint32_t)greater(p->largest, slot->packet);
     } else if (postbag__is_denial(result->reason)) {
         p->denied = *slot;
@@ -207,6 +209,11 @@ static void reconnect_sooner(struct retry *r, int is_refused, int64_t age_us)
     int was_stable = p->suspicion.was_acked &&
                      age_us >= (int64_t)r->ctx->config->stable_ms * 1000;
 
+    /* A suspect waits for YOUNG_US, so its connection always seems to have lasted.
+     * Suspects of many topics could then take turns for ever, without a backoff. */
+    if (is_refused && r->flow->is_alone && age_us < 2 * YOUNG_US &&
+        ++p->failed_suspects > QUICK_SUSPECTS)
+        return;
     if (age_us >= YOUNG_US)
         p->hang_ups = 0;
     if (was_stable)

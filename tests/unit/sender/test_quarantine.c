@@ -83,9 +83,11 @@ LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
                                          " WHERE state = 'dead'"
                                          " OR attempts <> 0"),
         0);
-    /* The relay sends about one message per connection. At the longest backoff, it
-     * reconnects every 165 s on average. So expect about 524 sends in a day. */
-    assert_in_range(sent, 300, 600);
+    /* At the longest backoff, the relay reconnects every 165 s on average, which is
+     * 524 times in a day.  Its first two connections carry all 40 messages, and
+     * each later one carries a single message. */
+    assert_in_range(r->out->connects, 300, 570);
+    assert_in_range(sent, 300, r->out->connects + 2 * 39);
     serve(r, 4000, "-");
     assert_string_equal(held_now(b), "");
     assert_int_equal(sql_get(b->w.t.app,

@@ -330,6 +330,25 @@ LONG_CASE(test_no_message_dies_if_the_broker_refuses_all_topics_in_any_manner)
     }
 }
 
+/* Each topic has a single message, so none is ever blocked.  At the longest
+ * backoff, there are about 22 connections in an hour. */
+CASE(test_reconnects_back_off_if_many_topics_with_one_message_are_forbidden)
+{
+    relay_open(&b->r);
+    for (broker.manner = REFUSES_HANGS_UP; broker.manner < MANNERS;
+         broker.manner++) {
+        broker.denied = "*";
+        put(b, 12, "'a/' || i, NULL, 0");
+        run_seconds(b, 3600);
+        b->r.out->connects = 0;
+        run_seconds(b, 3600);
+        print_message("%u connections\n", b->r.out->connects);
+        assert_in_range(b->r.out->connects, 1, 45);
+        assert_int_equal(total(b, "dead_rows"), 0);
+        assert_all_arrive(b);
+    }
+}
+
 int main(int argc, char **argv)
 {
     if (argc > 1)
