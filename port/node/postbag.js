@@ -697,10 +697,9 @@ function deadReply(reason) {
   if (!reason)
     return "{}";
   const clean = reason.replace(CONTROL, " ").replace(NONCHARACTER, " ");
-  const { read } =
-    new TextEncoder().encodeInto(clean, new Uint8Array(MAX_REASON_BYTES));
-  return JSON.stringify(
-    { headers: JSON.stringify({ reason: clean.slice(0, read) }) });
+  const bytes = Buffer.alloc(MAX_REASON_BYTES); // takes only whole characters
+  const short = bytes.toString("utf8", 0, bytes.write(clean));
+  return JSON.stringify({ headers: JSON.stringify({ reason: short }) });
 }
 
 /** @param {Connection} db */
