@@ -176,7 +176,9 @@ class DiskFull(rig.Case):
         # No spare file, whose space would keep the disk from being full.
         os.mkdir(self.db_path + "-reserved-space")
         self.broker = rig.Case.broker(self)
-        self.sub = self.subscriber(self.broker, topic="gw/data")
+        # The subscriber must stay connected while the broker is paused.
+        self.sub = self.subscriber(self.broker, topic="gw/data",
+                                   login=("-k", "3600"))
         self.lives = []
 
     def firmware(self, *words, work=4000000000):
