@@ -9,7 +9,7 @@ const { randomInt, randomUUID } = require("node:crypto");
 const fs = require("node:fs");
 const { dirname } = require("node:path");
 const { setTimeout: sleep } = require("node:timers/promises");
-const { TextEncoder, types } = require("node:util");
+const { types } = require("node:util");
 
 /** @typedef {import("better-sqlite3").Database} Database */
 /**
