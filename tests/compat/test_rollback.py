@@ -686,8 +686,11 @@ class ManyDeadLetters(Case):
         strict = self.broker(name="strict", lines=[
             f"acl_file {acl}", "message_size_limit 50"]).uri()
         self.put_many(100)
-        self.put_many(20, "gw/no", 1)
-        self.run_until(self.old, strict, dead_rows=100, held_rows=20)
+        # Of several, the release would hold only those that it had sent before
+        # it blocked their topic.
+        self.put_many(1, "gw/no", 1)
+        self.run_until(self.old, strict, dead_rows=100, held_rows=1)
+        self.put_many(19, "gw/no", 1)
         self.put_many(11900)
         self.run_until(rig.COMMAND, strict, settled_rows=12020,
                        dead_rows=12000, held_rows=20)
