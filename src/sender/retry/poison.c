@@ -211,7 +211,7 @@ static void reconnect_sooner(struct retry *r, int is_refused, int64_t age_us)
 
     /* A suspect waits for YOUNG_US, so its connection always seems to have lasted.
      * Suspects of many topics could then take turns for ever, without a backoff. */
-    if (is_refused && r->flow->is_alone && age_us < 2 * YOUNG_US &&
+    if (is_refused && r->flow->is_alone && age_us < INT64_C(2) * YOUNG_US &&
         ++p->failed_suspects > QUICK_SUSPECTS)
         return;
     if (age_us >= YOUNG_US)
