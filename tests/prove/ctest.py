@@ -38,6 +38,23 @@ def build(preset):
         cwd=ROOT, check=True)
 
 
+@contextlib.contextmanager
+def in_idle_time(commands):
+    """Runs shell commands one after another at the lowest priority, and yields
+    their process.  Their output and their failures are ignored."""
+    # Linux shares the CPUs between sessions first, by their `autogroup`.
+    script = "\n".join(("echo 19 >/proc/self/autogroup",
+                        ". tests/support/presets.sh", *commands))
+    with subprocess.Popen(["nice", "-n", "19", "bash", "-c", script], cwd=ROOT,
+                          stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                          start_new_session=True) as process:
+        try:
+            yield process
+        finally:
+            if process.poll() is None:
+                os.killpg(process.pid, signal.SIGTERM)
+
+
 def parse_test(entry, graph):
     properties = {item["name"]: item["value"]
                   for item in entry.get("properties", ())}

@@ -142,14 +142,18 @@ def main(what="all"):
     RESULTS.mkdir(parents=True, exist_ok=True)
     tree = inputs.Tree(ctest.ROOT)
     jobs, ran = [], 0
-    for group in filter(None, rounds):
-        ctest.build(group[0].build.build)
-        tests = ctest.list_tests(group[0].build.preset)
-        planned = [job for section in group
-                   for job in plan(section, tests, tree)]
-        jobs += planned
-        if what != "table":
-            ran += run_round(planned)
+    builds = sections.BUILDS_AHEAD if what == "all" else ()
+    with ctest.in_idle_time(builds) as ahead:
+        for group in filter(None, rounds):
+            if group[0].build != sections.PLAIN:
+                ahead.wait()  # Two builds must not write to one folder.
+            ctest.build(group[0].build.build)
+            tests = ctest.list_tests(group[0].build.preset)
+            planned = [job for section in group
+                       for job in plan(section, tests, tree)]
+            jobs += planned
+            if what != "table":
+                ran += run_round(planned)
     if what == "table":
         proof.print_markdown(evidence(jobs))
     problems = summarize(jobs, is_whole)

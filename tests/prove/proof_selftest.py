@@ -61,6 +61,7 @@ add_subdirectory(two)
 SECTIONS = """
 ROUNDS = ((Section("a", "a", "first"),), (Section("b", "b", "second"),))
 SECTIONS = {section.name: section for group in ROUNDS for section in group}
+BUILDS_AHEAD = ()
 """
 GATE = ["a1", "a2", "a3", "b1"]
 
@@ -109,6 +110,18 @@ class Gate(Project):
         self.assertEqual(self.notes(), [f"{name} FULL=1" for name in GATE])
         self.assertRegex(self.call("gate.py", "table"),
                          r"F1 \| the first \| 150 .* 2.0e-02 \| lie 3/20")
+
+    def test_round_of_another_build_waits_for_the_builds_ahead(self):
+        self.append("tests/prove/sections.py", """
+ROUNDS = (ROUNDS[0], (ROUNDS[1][0]._replace(build=PLAIN._replace(label="")),))
+SECTIONS = {section.name: section for group in ROUNDS for section in group}
+BUILDS_AHEAD = ("false", "until [ -e build/proof/a-a3.json ] || ((++n > 600));"
+                " do sleep 0.1; done", "sleep 1", "nice >build/niceness")
+""")
+        self.append("tests/two/test_b1.py", f"""
+assert open("{self.root}/build/niceness").read() == "19\\n"
+""")
+        self.assertEqual(self.ran(), GATE)
 
     def test_gate_reruns_only_the_tests_that_depend_on_a_changed_file(self):
         self.ran()

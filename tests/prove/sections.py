@@ -107,6 +107,12 @@ ROUNDS = (
 )
 SECTIONS = {section.name: section for group in ROUNDS for section in group}
 
+# Later rounds need these builds. The whole gate starts them early, on the CPU
+# time that the first rounds leave idle. Each is a shell command that does
+# little when its own round or test repeats it.
+BUILDS_AHEAD = ("build asan", "build tsan", "boards/qemu/compile armhf",
+                "port/dist/static amd64", "port/dist/static mipsel")
+
 
 def members(section, tests):
     """Returns those of `tests` that belong to `section`.  A test belongs to
