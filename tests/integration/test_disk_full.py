@@ -25,7 +25,7 @@ PREPARED = 20000 if rig.FULL else 4000
 ALL = "min_free_bytes=1"
 # Beside other tests, a relay at its default priority falls behind the writer,
 # and each drain takes longer than the last.
-PRIORITY = [] if rig.FULL else ["niceness=1"]
+PRIORITY = [] if rig.PROVE else ["niceness=1"]
 
 
 def run(*command):

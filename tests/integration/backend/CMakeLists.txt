@@ -17,11 +17,10 @@ postbag_add_process_test(backend_page_large ${test}_page.py
 postbag_add_process_test(backend_browser ${test}_browser.py)
 postbag_add_process_test(backend_operation ${test}_operation.py Short)
 postbag_add_process_test(backend_operation_long ${test}_operation.py Long)
-postbag_label(prove backend_page_large backend_browser backend_operation_long)
+postbag_label(prove backend_page_large backend_browser)
 set_tests_properties(backend_page_large PROPERTIES RUN_SERIAL TRUE)
 postbag_add_process_test(backend_mistakes ${test}_mistakes.py Short)
 postbag_add_process_test(backend_mistakes_long ${test}_mistakes.py Long)
-postbag_label(prove backend_mistakes_long)
 postbag_add_process_test(backend_pusher_sqlite ${test}_pusher.py Sqlite)
 postbag_add_process_test(backend_pusher_postgresql ${test}_pusher.py Postgresql)
 postbag_label(prove backend_pusher_sqlite backend_pusher_postgresql)
@@ -29,10 +28,13 @@ postbag_add_process_test(backend_settings ${test}_settings.py Short)
 postbag_add_process_test(backend_settings_long ${test}_settings.py Long)
 # backend_recent runs the other class, on PostgreSQL.
 postbag_add_process_test(backend_isolation ${test}_isolation.py Sqlite)
-postbag_label(prove backend_settings_long backend_isolation)
+postbag_label(prove backend_isolation)
 postbag_add_process_test(backend_fleet ${test}_fleet.py Kills)
 postbag_add_process_test(backend_fleet_script ${test}_fleet.py Command)
-postbag_label(prove backend_recent backend_command_long backend_fleet_script)
+postbag_label(prove backend_recent backend_fleet_script)
+# In the gate, backend_recent runs these classes on paho-mqtt 2.
+postbag_label(search backend_command_long backend_operation_long
+  backend_mistakes_long backend_settings_long)
 set_tests_properties(backend_recent PROPERTIES TIMEOUT 3600 COST 500)
 postbag_add_process_test(backend_documents ${test}_documents.py Sqlite)
 postbag_add_process_test(backend_documents_postgresql ${test}_documents.py

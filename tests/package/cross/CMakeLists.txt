@@ -12,10 +12,10 @@ endforeach()
 # As in a firmware, Paho is linked and comes before libuuid.
 target_link_options(cross_ids PRIVATE LINKER:--undefined=postbag_paho_new)
 
-# The gate has a 32-bit CPU and a big-endian one, each with a share of the unit
+# CI has a 32-bit CPU.  The gate adds a big-endian one, with a share of the unit
 # tests on the shipped build.  The search has every target, with all of them.
 set(run ${CMAKE_CURRENT_SOURCE_DIR}/run)
-postbag_add_job(cross_share prove armhf ${run} --share 16 --no-traps armhf,s390x)
+postbag_add_job(cross_share prove s390x ${run} --share 16 --no-traps s390x)
 file(STRINGS ${PROJECT_SOURCE_DIR}/boards/cpus cpus REGEX "^[a-z]")
 list(TRANSFORM cpus REPLACE " .*" "")
 foreach(target ${cpus} boards static amalgamation)
