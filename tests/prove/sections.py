@@ -50,7 +50,7 @@ ROUNDS = (
      Section("processes", "integration_|consumers_",
              "firmware, brokers and consumers through network, disk and clock"
              " faults",
-             share="consumers_|integration_(backlog|basics|broker|claims"
+             share="integration_(basics|broker|claims"
              "|commands_(handlers|kill|pull|slow|storage)|damage$|disk_full"
              "|fleet|ids|limits|links|messages|promises|slow_link|takeover"
              "|tls|writers)"),
@@ -62,11 +62,10 @@ ROUNDS = (
      Section("long", "(unit|port|process|test|cli|clients|crash|compat|fuzz"
              "|bench_growth|docs_follow)_",
              "the other tests, with forwarding, upgrade and rollback",
-             share="unit_test_(lane|held_queue_requeue|poison_crash_counts"
-             "|puback|quarantine|refused_topics|refused_hang_ups)"
+             share="unit_test_(lane|poison_crash_counts|puback|quarantine"
+             "|refused_topics|refused_hang_ups)"
              "|test_paho_.*(resets|attempts)|fuzz_"
-             "|cli_(forward|in_ram|kept_replies|runs|small_disk)"
-             "|clients_relay")),
+             "|cli_(forward(_kill)?$|in_ram|runs)")),
     (Section("brokers", "brokers_",
              "one scenario on mosquitto, RabbitMQ, ejabberd and Aedes",
              is_searched=False),),
@@ -110,7 +109,8 @@ SECTIONS = {section.name: section for group in ROUNDS for section in group}
 # Later rounds need these builds. The whole gate starts them early, on the CPU
 # time that the first rounds leave idle. Each is a shell command that does
 # little when its own round or test repeats it.
-BUILDS_AHEAD = ("build asan", "build tsan", "boards/qemu/compile armhf",
+BUILDS_AHEAD = ("build asan", "build tsan",
+                "boards/qemu/compile amd64", "boards/qemu/compile armhf",
                 "port/dist/static amd64", "port/dist/static mipsel")
 
 
