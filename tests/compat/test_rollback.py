@@ -185,6 +185,11 @@ class SmallDisk(Case):
     def start_guarding(self):
         relay = self.start(rig.COMMAND, rig.nowhere())
         rig.wait_for(lambda: "room_small" in self.guard(), "the guard")
+        # At its start, the relay moves reserved space from the spare file to
+        # the database file. After a kill between these steps, plain SQL could
+        # take that space and stall any relay, as docs/caveats.md says.
+        rig.wait_for(lambda: os.path.getsize(self.db_path) > DISK_BYTES // 3,
+                     "the database file grows")
         return relay
 
     def test_downgrade_works_after_a_relay_is_killed_on_a_small_disk(self):
