@@ -159,21 +159,24 @@ class View:
     def may_lose_retain(self, one, side, send):
         """Whether `send` may lack the RETAIN flag, although it forwards the
         retained message `one`. Both of these must hold:
-        - The topic has a newer value, or the outbox has this value twice.
+        - The topic has a newer value, or the relay has this value twice. For
+          an incoming message, that shows as an earlier send with RETAIN.
         - The send may be a retry.
 
         After a disconnect, even the first send to the remote broker may count
         as a retry. That is because a relay that stops puts its overtaken rows
         in the state `retry`."""
-        if self.copies[side, send.topic, send.payload][0] is send and not (
+        first = self.copies[side, send.topic, send.payload][0]
+        if first is send and not (
                 side == REMOTE and self.had_break([side], one.at, send.at)):
             return False
         published = self.history.published
-        return side == REMOTE and self.rows[send.topic, send.payload][1:] \
-            or any(newer.retain and (
-                (newer.side, newer.topic) == (side, send.topic)
-                or (side, send.topic, True) in self.allowed(newer))
-                for newer in published[published.index(one) + 1:])
+        is_twice = (self.rows[send.topic, send.payload][1:] if side == REMOTE
+                    else first.retain)
+        return is_twice or any(newer.retain and (
+            (newer.side, newer.topic) == (side, send.topic)
+            or (side, send.topic, True) in self.allowed(newer))
+            for newer in published[published.index(one) + 1:])
 
     def has_arrived(self, side, topic, payload):
         """Whether the relay has delivered this message to the broker `side`.

@@ -132,6 +132,15 @@ class Forwarding(Case):
         send.retain = True
         self.expect("stray")
 
+    def test_only_a_repeat_of_an_incoming_value_may_lack_retain(self):
+        one = self.publish(REMOTE, "gw/down/a", retain=True)
+        first = self.send(one, LOCAL, "site/down/a")
+        self.history.breaks[REMOTE].append(self.tick())
+        self.send(one, LOCAL, "site/down/a", retain=False)
+        self.expect()
+        first.retain = False
+        self.expect("stray")
+
     def test_incoming_messages_keep_their_order(self):
         for topic in ("down/a", "down/b"):
             self.send(self.publish(REMOTE, "gw/" + topic), LOCAL,
