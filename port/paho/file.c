@@ -4,6 +4,7 @@
  * Each connect reads them again in full, so they can be replaced at any time.
  * The contents are wiped when they are freed.  Runs on the engine's thread.
  */
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -89,6 +90,7 @@ int postbag__paho_file_read(struct bytes *out, const char *option,
  * error text if the file is not one line of text. */
 static const char *keep_line(struct bytes *b)
 {
+    assert(b->data != NULL);
     char *text = (char *)b->data;
     const char *what = text_objection(text, b->len);
     if (what != NULL)
