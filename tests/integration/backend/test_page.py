@@ -207,9 +207,10 @@ class Size:
     def test_page_for_100000_gateways_loads_within_2_s_and_2_mb(self):
         crowd.add(self.db, 100_000)
         self.sql("ANALYZE")
-        paths = ("/", "/?q=1234", "/?page=1999", "/?show=away",
-                 "/gateway?name=gw-100500")
-        for path in paths:
+        tracemalloc.start()
+        self.addCleanup(tracemalloc.stop)
+        for path in ("/", "/?q=1234", "/?page=1999", "/?show=away",
+                     "/gateway?name=gw-100500"):
             times = []
             while len(times) < 5 and min(times, default=2) >= 2:
                 began = time.monotonic()
@@ -217,11 +218,6 @@ class Size:
                 times.append(time.monotonic() - began)
             print(f"{path}: {min(times):.2f} s")
             self.assertLess(min(times), 2, path)
-        # Tracing slows Python down, so it starts after the timing.
-        tracemalloc.start()
-        self.addCleanup(tracemalloc.stop)
-        for path in paths:
-            self.get(path)
         self.assertLess(tracemalloc.get_traced_memory()[1], 2_000_000)
 
 
