@@ -95,7 +95,8 @@ set_tests_properties(package_recipes PROPERTIES SKIP_RETURN_CODE 77)
 postbag_add_job(package_debian prove packages ${here}/debian)
 postbag_add_job(gateway_demo prove armhf boards/qemu/demo --no-install)
 postbag_add_job(gateway_booted prove armhf ${Python3_EXECUTABLE} ${here}/booted.py)
-# They cannot run side by side, so they start early.
+# These two run one after the other.  They start early, so that the gate does
+# not have to wait for them at its end.
 if(TEST gateway_booted)
   set_tests_properties(gateway_demo gateway_booted PROPERTIES COST 1000)
 endif()
