@@ -23,8 +23,13 @@ MATCHES = "lower(gateway || ' ' || problems) LIKE lower(?) ESCAPE '!'"
 # When the last health report of a gateway in `matching` arrived.
 REPORTED = """(SELECT reported_ms FROM postbag_gateway AS g JOIN postbag_report
   AS r ON r.gateway = g.number WHERE g.name = matching.gateway)"""
-WORST_FIRST = ("severity DESC, online, coalesce(backlog, 0) DESC,"
-               " waiting_commands DESC, coalesce(contact_ms, 0), gateway")
+# The sort keys are selected first, because PostgreSQL sorts several times
+# faster on those than on columns that follow a text or a NULL.
+SORT_KEYS = """severity AS by_severity, online AS by_online,
+  coalesce(backlog, 0) AS by_backlog, waiting_commands AS by_commands,
+  coalesce(contact_ms, 0) AS by_contact"""
+WORST_FIRST = ("by_severity DESC, by_online, by_backlog DESC,"
+               " by_commands DESC, by_contact, gateway")
 
 
 def source(db: Database) -> str:
@@ -61,13 +66,13 @@ def read(db: Database, limit: int, offset: int = 0, show: str = "gateways",
             WITH fleet AS MATERIALIZED (
               SELECT {", ".join(COLUMNS + SETTINGS)} FROM {source(db)} AS j),
             matching AS (
-              SELECT * FROM fleet WHERE {TOTALS[show][0]}
+              SELECT {SORT_KEYS}, * FROM fleet WHERE {TOTALS[show][0]}
               AND (? OR {MATCHES}) ORDER BY {WORST_FIRST} LIMIT ? OFFSET ?)
             SELECT *, {reported} FROM (SELECT {sums} FROM fleet) AS totals
             LEFT JOIN matching ON true ORDER BY {WORST_FIRST}""",
                       not search, f"%{pattern}%", limit, offset)
-    found = (dict(zip((*COLUMNS, *SETTINGS, "reported_ms"), row[len(TOTALS):]))
-             for row in rows)
+    names = (*COLUMNS, *SETTINGS, "reported_ms")
+    found = (dict(zip(names, row[-len(names):])) for row in rows)
     return ({name: int(total or 0) for name, total in zip(TOTALS, rows[0])},
             [each | {"gateway": str(each["gateway"]),  # bytes in SQLite
                      "online": bool(each["online"]),
