@@ -174,8 +174,13 @@ class Btrfs(Service):
         first.execute("SELECT count(*) FROM outbox").fetchall()
         self.addCleanup(os.unlink, self.disk + "/filler")
         relay = self.start(self.nowhere())
-        self.queue(1)
+        # The relay writes to the -shm file when it first reads a new commit,
+        # so it must be paused before this one. Take the write lock first, so
+        # that the paused relay cannot hold it.
+        first.execute("BEGIN IMMEDIATE")
         relay.pause()
+        first.execute(PUT)
+        first.commit()
         self.fill()
         relay.resume()
         self.assertEqual(relay.end(), 1)
