@@ -23,8 +23,8 @@ MATCHES = "lower(gateway || ' ' || problems) LIKE lower(?) ESCAPE '!'"
 # When the last health report of a gateway in `matching` arrived.
 REPORTED = """(SELECT reported_ms FROM postbag_gateway AS g JOIN postbag_report
   AS r ON r.gateway = g.number WHERE g.name = matching.gateway)"""
-# The sort keys are selected first, because PostgreSQL sorts several times
-# faster on those than on columns that follow a text or a NULL.
+# Select the sort keys before the other columns. PostgreSQL sorts several times
+# more slowly if a text or a NULL comes before the keys in a row.
 SORT_KEYS = """severity AS by_severity, online AS by_online,
   coalesce(backlog, 0) AS by_backlog, waiting_commands AS by_commands,
   coalesce(contact_ms, 0) AS by_contact"""
