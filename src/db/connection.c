@@ -279,9 +279,10 @@ static int join_wal(struct db *db, const struct postbag_port *port)
             " the two needs exclusive access (single_process or vacuum)");
     if (err != POSTBAG_OK)
         return err;
-    /* prepare_shm may empty the -shm file only if no other connection uses it.  To
-     * find that out, try to take the exclusive lock, which succeeds only if we are
-     * alone.  SQLite makes the same test when it closes a connection. */
+    /* port->prepare_shm may empty the -shm file only if no other connection
+     * uses that file.  To find that out, try to take the exclusive lock, which
+     * succeeds only if we are alone.  SQLite makes the same test when it closes
+     * a connection. */
     if (may_prepare_shm(db, port)) {
         rc = file->pMethods->xLock(file, SQLITE_LOCK_EXCLUSIVE);
         port->prepare_shm(port->ctx, postbag__db_path(db), rc == SQLITE_OK);
@@ -420,9 +421,10 @@ static int explain_open(
  * frees that file's blocks at the first open or the last close, and another program
  * may then take them.
  *
- * The caller may have to call this many times.  File systems reserve some blocks
- * for root.  If those are used up, the freed space first refills that reserve.  If
- * the reserve is larger than the spare file, only root can open the database. */
+ * Many calls may be needed before the open succeeds, because file systems
+ * reserve some blocks for root.  If those are used up, the freed space first
+ * refills root's reserve.  If that reserve is larger than the spare file, only
+ * root can open the database. */
 static int free_spare_space(struct db *db, const struct postbag_port *port)
 {
     const char *path;

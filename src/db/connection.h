@@ -50,9 +50,10 @@ POSTBAG_CHECK int postbag__db_open_damaged(
  * - postbag__db_open with DB_READ.  Pass 0 as is_damaged.
  * - postbag__db_open_damaged.  Pass 1 as is_damaged.
  *
- * It works only if the -shm or -wal file is missing.  Nobody can be using such a
- * database, so it is read without locks, including its WAL if there is one.  For
- * any other database, the result is EIO. */
+ * It works only for a WAL database whose -shm or -wal file is missing.  For any
+ * other database, the result is EIO.  Nobody can be using a database that lacks
+ * one of these files.  So it is read without locks, including its WAL if there
+ * is one. */
 POSTBAG_CHECK int postbag__db_open_copy(
     struct db *db, const char *path, int is_damaged);
 void postbag__db_close(struct db *db);

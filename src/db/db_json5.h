@@ -11,9 +11,10 @@
 #include "db/db.h"
 
 /*
- * Define postbag_json(text) on one of our own connections, unless it exists.
- * It rewrites JSON5 tokens as JSON and drops blanks and comments.  It does not
- * validate: malformed text stays malformed.  Other types are not changed.
+ * Define the SQL function postbag_json(text) on one of our own connections,
+ * unless it is already defined.  The function rewrites JSON5 tokens as JSON and
+ * drops blanks and comments.  It does not validate: malformed text stays
+ * malformed.  An argument that is not text is returned unchanged.
  */
 POSTBAG_CHECK int postbag__json5_register(struct db *db);
 

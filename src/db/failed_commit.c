@@ -34,10 +34,10 @@ static int is_zero(const unsigned char field[4])
  * With may_erase, this function erases the first commit frame in the tail.
  * Recovery then ignores the whole tail.
  *
- * Erasing a later commit frame instead would be unsafe.  After a failed restart of
- * the WAL, the tail can contain old commits that are already checkpointed.
- * Recovery would apply the commits before the erased frame, but skip the newer
- * ones.  That would bring back outdated pages.
+ * Erasing a later commit frame instead would be unsafe.  If SQLite has failed
+ * to restart the WAL from its beginning, the tail can contain old commits that
+ * are already checkpointed.  Recovery would apply only those before the erased
+ * frame, and so overwrite pages with outdated versions.
  */
 static int clear_tail(sqlite3_file *wal, int64_t frames, int may_erase)
 {

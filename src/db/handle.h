@@ -93,8 +93,9 @@ struct sqlite3_file *postbag__db_wal(struct db *db);
  * SQLite's private memory.
  */
 const volatile uint32_t *postbag__db_wal_index(struct db *db);
-/* Positions of 32-bit words in the WAL index's header: the frame number of the last
- * commit, and the database's size in pages after that commit. */
+/* Positions of 32-bit words in the WAL index's header.  INDEX_MAX_FRAME is the
+ * frame number of the last commit.  INDEX_PAGES is the database's size in pages
+ * after that commit. */
 enum { INDEX_MAX_FRAME = 4, INDEX_PAGES = 5 };
 enum { INDEX_CHECKSUM = 11 };
 /* Returns the absolute path of the database file, with symbolic links resolved.

@@ -3,11 +3,11 @@
  * Switches auto-vacuum off and empties the freelist within a transaction, for the
  * repair of a damaged database.
  *
- * In SQL, both changes would need a VACUUM.  But each needs only some fields of the
- * file's header, on page 1, to become zero.  So this module intercepts the
- * connection's reads of page 1, and shows SQLite zeros in those fields.  When the
- * transaction changes the schema, SQLite writes page 1 back, with the zeros.  This
- * module itself never writes to the file.
+ * In SQL, both changes would need a VACUUM.  In the file, each change only sets
+ * some fields of the header on page 1 to zero.  So this module intercepts the
+ * connection's reads of page 1, and shows SQLite zeros in those fields.  When
+ * the transaction changes the schema, SQLite writes page 1 back, with the
+ * zeros.  This module itself never writes to the file.
  *
  * The result is a valid database.  The formerly free pages, and the pointer-map
  * pages that auto-vacuum needed, remain in the file unused.

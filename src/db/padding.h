@@ -4,9 +4,9 @@
  *
  * SQLite pads the commits of a connection that was opened with the option
  * sector_padding.  The option is also stored in the database, so that other
- * connections can learn that padding is wanted.  They learn it too late to
- * switch SQLite's padding on, because SQLite decides that when it opens the
- * WAL.  So a writer on such a connection adds a filler commit instead.
+ * connections can learn that padding is wanted.  But reading the stored option
+ * opens the WAL, and SQLite's padding cannot be switched on after that.  So a
+ * writer that was opened without the option adds a filler commit instead.
  */
 #ifndef POSTBAG_SRC_DB_PADDING_H
 #define POSTBAG_SRC_DB_PADDING_H

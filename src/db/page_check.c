@@ -97,10 +97,10 @@ static void report(struct scan *s, const char *text, int is_about_freelist)
 /*
  * Returns 1 if the output of quick_check means that the freelist may be damaged.
  *
- * SQLite cuts the output off at MAX_FINDINGS lines.  The missing lines may be about
- * the freelist, so the function normally returns 1 for such output too.  But SQLite
- * prints its lines about "never used" pages last.  If the output has such a line,
- * all lines about the freelist are present.
+ * SQLite cuts the output off at MAX_FINDINGS lines.  The missing lines may be
+ * about the freelist, so the function also returns 1 for output that was cut
+ * off.  The exception is output with a line about a "never used" page.  SQLite
+ * prints those lines last, so no line about the freelist is missing then.
  */
 static int casts_doubt_on_freelist(const char *text)
 {

@@ -19,10 +19,10 @@ struct page_check {
     /* Called for each finding; may be NULL.  A nonzero result ends the check. */
     int (*finding)(void *ctx, const char *text);
     void *ctx;
-    /* If set, the check uses another method, which works even for an encrypted
-     * file.  It removes the views from the schema, so that PRAGMA quick_check does
-     * not skip the freelist.  This takes the write lock, and is rolled back
-     * afterwards. */
+    /* If set, the check does not watch which pages SQLite reads, and so works
+     * even for an encrypted file.  Instead it removes the views from the
+     * schema, so that PRAGMA quick_check does not skip the freelist.  The
+     * removal takes the write lock, and is rolled back afterwards. */
     int hides_views;
     /* The fields below are the results. */
     /* Set if the freelist is damaged or may be damaged.  For example, other damage

@@ -3,9 +3,9 @@
  * Runs SQL statements, and caches the compiled ones for each connection.  The
  * functions that start a statement are in query.h.
  *
- * The cache finds a statement by its SQL text, which must also be at the same
- * address as before.  When the cache is full, the least recently used statement is
- * freed.
+ * A cached statement is reused only if the SQL text has the same content and
+ * the same address as before.  When the cache is full, the least recently used
+ * statement is freed.
  *
  * The cache has only idle statements, which are reset and have no bindings.  A
  * statement is taken out while it runs, so two statements with the same text can

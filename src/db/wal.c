@@ -310,9 +310,9 @@ int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     return POSTBAG_OK;
 }
 
-/* Turns chunks off again after a checkpoint.  If `keep` is not 0, also truncates
- * the database file to `keep` bytes.  The checkpoint may not have done so, because
- * it truncates the file only if it has copied a WAL frame. */
+/* Resets SQLite's chunk size to 0 after a checkpoint.  If `keep` is not 0, also
+ * truncates the database file to `keep` bytes.  The checkpoint may not have
+ * done so, because it truncates the file only if it has copied a WAL frame. */
 void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep)
 {
     sqlite3_file *file = postbag__db_file(checkpoints);
@@ -520,8 +520,9 @@ static sqlite3_file *shm_owner(struct db *db)
                : NULL;
 }
 
-/* The text names root's reserved blocks, because deleting files does not help
- * another user until that reserve is full again. */
+/* Fails with ENOSPC for the -shm file.  The error text mentions the blocks that
+ * are reserved for root.  If those are used up, deleting files first refills
+ * that reserve, and gives other users no space until it is full. */
 static int no_space(struct db *db)
 {
     return postbag__fail_file(&db->fault, POSTBAG_ENOSPC,

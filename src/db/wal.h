@@ -102,8 +102,9 @@ void postbag__db_grow_to(struct db *db, int64_t bytes);
  * `keep` bytes, unless `keep` is 0.  Pass *keep_out if the checkpoint has copied
  * the whole WAL, and 0 otherwise.
  *
- * `db` must hold the write lock throughout.  Otherwise another writer could enlarge
- * the database, and the checkpoint could then double the file's size.
+ * `db` must hold the write lock throughout.  Otherwise another writer could
+ * enlarge the database beyond the size that is kept.  The checkpoint rounds the
+ * file's size up to a multiple of that size, and so could double it.
  */
 POSTBAG_CHECK int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out);
@@ -129,9 +130,10 @@ POSTBAG_CHECK int postbag__db_check_room_to_drain(
  * uncommitted ones.  It is 0 if there is no WAL.  The number is an estimate,
  * because other connections may be writing. */
 POSTBAG_CHECK int postbag__wal_frames(struct db *db, int64_t *out);
-/* Returns 1 if the WAL has no frames after the last visible commit.  No other
- * commit is then under way.  Returns 0 if more frames follow, or if that cannot
- * be checked.  The check needs db->guard.index, the pointer to the WAL's index. */
+/* Returns 1 if the WAL has no frames after the last visible commit, which means
+ * that no other commit is under way.  Returns 0 if more frames follow, or if
+ * that cannot be checked.  The check needs db->guard.index, the pointer to the
+ * WAL's index. */
 int postbag__wal_ends_with_commit(struct db *db);
 
 /* Allocates all disk blocks that the -shm file needs for a WAL of `frames`

@@ -21,9 +21,10 @@ void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms)
 /* Schedules the next poll of PRAGMA data_version.  After a write to the -wal file,
  * polls are frequent until the commit becomes visible.
  *
- * `moved` ends the frequent polls.  The caller sets it when data_version has
- * changed.  But if the same step also saw a new write to the -wal file, the caller
- * passes 0.  That write may belong to a later commit, which is not visible yet. */
+ * If `moved` is set, the frequent polls end.  The caller sets it when
+ * data_version has changed, unless the same step also saw a new write to the
+ * -wal file.  That write may belong to a later commit, which is not visible
+ * yet. */
 static void plan(struct watch *w, int64_t now_us, int moved)
 {
     if (moved)

@@ -23,9 +23,10 @@ POSTBAG_CHECK int postbag__test_access(
 uint32_t postbag__uncommitted_frame(struct db *db);
 
 /*
- * Makes a small durable commit, to test whether writes succeed.  If is_retry is
- * set, the commit is always made.  Otherwise it is made only if the WAL still ends
- * with an uncommitted frame once the write lock is taken.
+ * Makes a small durable commit, to test whether writes succeed.  Set is_retry
+ * if the previous test has failed; the commit is then always made.  Otherwise
+ * it is made only if the WAL still ends with an uncommitted frame once the
+ * write lock is taken.
  */
 POSTBAG_CHECK int postbag__test_commit(
     struct db *db, struct shared *shared, int is_retry);

@@ -2,10 +2,10 @@
 /*
  * Lets the threads of a process take turns at writing to the database.
  *
- * A thread starts its turn by entering the gate.  It then runs BEGIN IMMEDIATE,
- * which waits for SQLite's write lock.  The gate is a fair lock within the process.
- * It is needed because SQLite's own lock is unfair.  If a turn cannot start, as
- * with EBUSY, the thread holds neither the gate nor SQLite's lock.
+ * A thread starts its turn by entering the gate, a fair lock within the
+ * process.  The gate is needed because SQLite's own lock is unfair.  The thread
+ * then runs BEGIN IMMEDIATE, which waits for SQLite's write lock.  If a turn
+ * fails to start, for example with EBUSY, the thread holds neither lock.
  *
  * The parameter lock_ms limits each wait for another process during the turn.  With
  * 0, the connection's own timeout applies.

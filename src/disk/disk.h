@@ -17,10 +17,10 @@
  *     disk_space.h  reserves space for checkpoints while a relay runs
  *     spare.h       reserves space for checkpoints while no relay runs
  *
- * The two reserves are needed because the application's writes to its own tables
- * have no limit, and can fill the disk with the WAL.  If a relay has several
- * databases on one disk, they share both reserves equally.  docs/caveats.md lists
- * the cases that the disk budget does not cover.
+ * The last two parts reserve space because the application's writes to its own
+ * tables have no limit.  Those writes can make the WAL fill the disk.  If a
+ * relay has several databases on one disk, they share both reserves equally.
+ * docs/caveats.md lists the cases that the disk budget does not cover.
  *
  * Code in other folders includes only this header.  It may read the measurements in
  * the structs below, but must not change any field.  A program that only puts
@@ -63,8 +63,8 @@ struct room {
     /* Bulk puts are refused when `bytes` falls to this value.  It is
        min_free_bytes plus a reserve for urgent messages and commands. */
     int64_t bulk_floor;
-    /* The next five fields are not measured, and are 0, if the free space exceeds
-     * min_free_bytes by at least ROOM_VAST_BYTES. */
+    /* The next five fields are 0 on a vast disk, where they are not measured.
+     * A disk is vast if at least min_free_bytes + ROOM_VAST_BYTES is free. */
     int64_t page_bytes; /* size of all pages, including the free ones */
     /* The space that is preallocated in the database file: its size minus
      * page_bytes.  It is negative if a checkpoint must still grow the file. */
@@ -136,14 +136,14 @@ enum space_level {
 
 /* The state for resizing the spare file, a placeholder for disk space (spare.h). */
 struct spare {
-    /* Set while disk space is short.  The space for the next checkpoint is then
-     * preallocated in the database file.  Normally the spare file keeps that space,
-     * in the part that is called its "share".
+    /* Normally a part of the spare file, called its "share", keeps the space
+     * for the next checkpoint.  This flag is set while disk space is short.
+     * That space is then preallocated in the database file instead.
      *
-     * The limit on inserts by plain SQL assumes that this space is usable even
-     * without a relay.  Space in the spare file might not be usable: if the relay
-     * crashed and the user went back to an older release, nothing would shrink that
-     * file. */
+     * The reason is the limit on inserts by plain SQL, which assumes that the
+     * space is usable even without a relay.  Space in the spare file might not
+     * be usable: if the relay crashed and the user went back to an older
+     * release, nothing would shrink that file. */
     int has_no_share;
     /* Set while an operator's command runs.  If the database has filled the disk,
      * the spare file is then freed all at once.  Normally it is freed in parts. */
@@ -220,10 +220,11 @@ int64_t postbag__disk_space_deadline(const struct disk_space *s);
  * free space was measured at now_us. */
 POSTBAG_CHECK int postbag__disk_space_resize_spare(
     struct disk_space *s, int64_t now_us);
-/* Returns 1 if much of the space for checkpoints is preallocated in the database
- * file instead of in the spare file (see has_no_share).  At a clean stop, the
- * caller then moves that space to the spare file.  In the database file, another
- * program's checkpoint could release it. */
+/* Returns 1 if much of the space for checkpoints is preallocated in the
+ * database file instead of in the spare file (see has_no_share).  At a clean
+ * stop, the caller then moves that space to the spare file.  If the space
+ * stayed in the database file, another program's checkpoint could release
+ * it. */
 int postbag__disk_space_holds_spare_share(const struct disk_space *s);
 /* Call this after a checkpoint has truncated the database file.  It grows the spare
  * file to take up the space that was freed. */

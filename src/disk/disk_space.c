@@ -120,9 +120,9 @@ static void limit_wal(struct disk_space *s, int64_t capacity)
     const struct room *r = &s->room;
     int64_t bytes = least_wal_bytes(s);
 
-    /* Unless space is low, allow a larger WAL.  The WAL must leave bulk_floor bytes
-     * free, or bulk puts would be refused.  It may take half of the capacity that
-     * remains. */
+    /* Unless space is low, allow a larger WAL: up to half of the capacity above
+     * bulk_floor.  The WAL must leave bulk_floor bytes free, or bulk puts would
+     * be refused. */
     if (s->level < SPACE_LOW)
         bytes = greater(bytes, (capacity - r->bulk_floor) / 2 / r->databases);
     /* Checkpoint at half of the limit, which leaves space for further commits. */
@@ -159,20 +159,19 @@ static void divide_space(struct disk_space *s, int64_t now_us)
      * because the WAL cannot use them. */
     s->is_tight = r->disk_free_bytes < r->bulk_floor + few_puts;
     share = ahead;
-    /* Estimate how many more bytes are certain to fit into the database.  Without
-     * preallocation, a row needs new space twice: in the WAL and in the database
-     * file.  So at most half of the free space can become rows.  A third leaves a
-     * margin. */
+    /* Estimate how many more bytes are certain to fit into the database.
+     * Without preallocation, a row needs new space twice: in the WAL and in the
+     * database file.  So at most half of the free space can become rows.  Count
+     * only a third, to leave a margin. */
     s->sure_bytes = r->disk_free_bytes / 3;
     /* Preallocation is no use on a copy-on-write file system, where every write
        takes new blocks. */
     if (!r->is_copy_on_write) {
         share = file_share(s, ahead, r->wal_bytes);
-        /* The preallocated space (`share`) is split between the spare file and the
-         * database file.  The spare file's part is r->spare_share, which may leave
-         * too little for the database file.  So raise `share` until the database
-         * file gets SPARE_AHEAD_BYTES.  If file_share asked for less than that, the
-         * smaller amount is enough. */
+        /* `share` is split between two files.  The spare file has
+         * r->spare_share of it, and the database file gets the rest.  Raise
+         * `share` if that rest is too small.  The rest must be at least
+         * SPARE_AHEAD_BYTES, or the result of file_share if that is less. */
         share = greater(
             share, r->spare_share + lesser(share, SPARE_AHEAD_BYTES(r)));
         /* Preallocate the rest of `share` in the database file.  Do not grow the

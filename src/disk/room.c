@@ -129,11 +129,11 @@ static void leave_working_space(struct room *r)
 /* Returns the room: the free space that messages can use.  Normally that includes
  * the free pages inside the database.
  *
- * A copy-on-write file system needs new disk space even to reuse a free page, so
- * free pages cannot simply be added there.  But they must count for something, or a
- * purge would not increase the room, and puts would stay refused.  So the room
- * there is the free disk space minus a margin, and each free page reduces that
- * margin. */
+ * A copy-on-write file system needs new disk space even to reuse a free page,
+ * so free pages cannot simply be added there.  But if they were ignored, a
+ * purge would not increase the room, and puts would stay refused.  As a
+ * compromise, the room on such a file system is the free disk space minus a
+ * margin, and each free page reduces that margin. */
 static int64_t room_of(const struct room *r)
 {
     int64_t margin =
@@ -279,8 +279,9 @@ int postbag__room_shrink_spare(struct room *r)
                              r->spare_bytes - unused) < r->spare_bytes;
 }
 
-/* Returns the disk's fill level in thousandths.  The result is rounded down, so
- * that it reaches 1000 only when the free space has fallen to min_free. */
+/* Returns how close the disk is to its limit, as min_free / free_bytes in
+ * thousandths.  The result is rounded down, so that it reaches 1000 only when
+ * the free space has fallen to min_free. */
 static int64_t fill(int64_t min_free, int64_t free_bytes)
 {
     if (free_bytes < 0)

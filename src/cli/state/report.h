@@ -17,7 +17,7 @@ enum { REPORT_LANES = 4 };
  * unsent.  The relay's state file helps to tell them apart. */
 struct reserved {
     /* The numbers of reserved messages that the relay had seen when it wrote
-     * that file. */
+     * its state file. */
     int64_t bulk, urgent;
     /* The numbers of reserved messages that were put after the relay wrote its
      * state file, and within the last 3 s.  They are used to estimate how many more
@@ -46,7 +46,8 @@ struct report {
     struct postbag_stats losses;
     struct live live;
     struct reserved reserved;
-    struct refused_topics refused; /* not read by report_take, or for `top` */
+    /* Only survey_take fills this in, and it does not do so for `top`. */
+    struct refused_topics refused;
     /* The topic and the reason, if the local broker refused a forwarded message.
      * Otherwise "". */
     char local_refusal[200];
@@ -122,8 +123,7 @@ int report_bulk_waits(const struct report *r);
 /* Return the topic and reason of the latest message that the broker refused, or
  * NULL if none is known. */
 const char *report_refusal(const struct report *r);
-/* Whether any messages that the broker has refused still wait, in the state held
- * or pending. */
+/* Whether any message that the broker has refused is still held or pending. */
 int report_has_refused(const struct report *r);
 /* What the pending messages wait for, such as "receipts"; NULL if unknown. */
 const char *report_waiting_for(const struct report *r);
@@ -144,7 +144,8 @@ int64_t report_drain_rate(const struct report *r);
  * unknown or never. */
 int64_t report_empty_in_ms(const struct report *r);
 
-/* Print a certificate's expiry line; nothing if end_s is 0. */
+/* Print a line that says when a certificate expires.  `whose` names its owner,
+ * such as "the broker's".  Prints nothing if end_s is 0. */
 void certificate_print(FILE *to, const char *whose, int64_t end_s);
 /* Like certificate_print, to stdout. */
 void certificate_plain(const char *whose, int64_t end_s);

@@ -38,9 +38,10 @@ static struct topic_count *find(
     return &t->topics[t->count++];
 }
 
-/* Count one message for its topic.  A message counts as refused if its stored error
- * is a refusal.  A dead message keeps its old error when it is requeued.  So a
- * topic can be marked as refused even though the broker now accepts it. */
+/* Count one message for its topic.  A waiting message counts as refused if its
+ * stored error is a refusal or marks it as a suspect.  That error may be old,
+ * because a dead message keeps it when it is requeued.  So a topic can be
+ * marked as refused even though the broker now accepts it. */
 static int add_row(void *ctx, const struct postbag_row *row)
 {
     struct topic_counts *t = ctx;
@@ -57,7 +58,8 @@ static int add_row(void *ctx, const struct postbag_row *row)
     if (topic == NULL)
         return 0;
     ++*(is_dead ? &topic->dead : &topic->waiting);
-    /* A refusal says more about the topic than a suspect's error does. */
+    /* Keep the topic's first error as its reason.  But replace a suspect's
+     * error, which says less about the topic than a broker's refusal does. */
     if (is_refused &&
         (!topic->is_refused || held_error_is_suspect(topic->reason)))
         (void)snprintf(topic->reason, sizeof(topic->reason), "%s",
@@ -110,8 +112,9 @@ int refused_topics_read(struct refused_topics *out, struct postbag_admin *a,
     int64_t row_bytes =
         (s->pending_bytes + s->held_bytes) / greater(s->pending + s->held, 1);
     int64_t most = lesser(SCAN_ROWS, SCAN_BYTES / greater(row_bytes, 1) + 1);
-    /* Of a long log, read only the newest rows.  A limit on the rows found would
-     * not bound the rows of other lanes and destinations that are skipped. */
+    /* If the backlog is large, read only the newest `most` rows of the outbox.
+     * The filter's `limit` would not bound the work.  It counts only matching
+     * rows, not the skipped rows of other lanes and destinations. */
     int64_t after = s->pending > most ? s->put - most : 0;
     /* The state "retry" comes first, because its rows name the refused topics. */
     const struct postbag_row_filter filters[] = {

@@ -49,9 +49,9 @@ struct refused_topics {
     } largest[REFUSED_NAMED];
 };
 
-/* Fill `out`, which must be zeroed, for the destination `dest` with the status `s`.
- * Of a large backlog, only a part is read.  Returns POSTBAG_OK or a library
- * error. */
+/* Fill `out`, which must be zeroed, for the destination `dest`.  `s` is that
+ * destination's status.  If the backlog is large, only a part of it is read.
+ * Returns POSTBAG_OK or a library error. */
 int refused_topics_read(struct refused_topics *out, struct postbag_admin *a,
     const char *dest, const struct postbag_status *s);
 
