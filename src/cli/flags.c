@@ -244,9 +244,9 @@ static int has_word(const char *list, const char *word)
     return 0;
 }
 
-/* Two flags may have the same name if only one of them takes a value, as with
- * --offline.  The table `meanings` then decides which of the two flags a command
- * accepts. */
+/* Two flags may share a name, such as --offline, if one takes a value and the
+ * other does not.  The table `meanings` then decides which of the two flags a
+ * command accepts. */
 const struct flag *flag_next(
     const struct command *command, const struct flag *previous)
 {

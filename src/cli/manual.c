@@ -160,12 +160,14 @@ static void put_first_page(const struct command *commands)
 
 /* ---- the configuration of the relay ------------------------------------ */
 
-/* A text option with a length limit up to this takes one of a few words. */
+/* A text option whose maximum length is at most this is taken to be a choice
+ * among a few keywords. */
 #define LONGEST_WORD 32
 
-/* Print an option with its range and its default.  Two of these are internal, and
- * the help text has the real ones: the length of a word, and a 0 that stands for
- * "unset". */
+/* Print an option with its range and its default.  Two internal values are left
+ * out, because the help text has what the user needs instead:
+ * - the length limits of an option whose value is a keyword
+ * - a default of 0 that stands for "unset" */
 static void put_option(const struct option_row *o)
 {
     const int has_range = !o->is_text || o->max > LONGEST_WORD;

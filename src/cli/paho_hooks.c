@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* The postbag program overrides three library functions that Paho calls.  recv
- * and SSL_read pass the bytes that Paho reads to postbag_paho_note_read.  writev
- * calls postbag_paho_writev, which lets Paho survive a connection reset over
- * plain TCP. */
+/* The postbag program overrides three library functions that Paho calls:
+ * - recv and SSL_read pass the bytes that Paho reads to postbag_paho_note_read.
+ *   That lets the relay count PUBACKs with the reason "no matching
+ *   subscribers", which Paho reports as plain success.
+ * - writev calls postbag_paho_writev, which lets Paho survive a connection
+ *   reset over plain TCP. */
 /* With fortification, the headers define recv inline, which would clash with the
  * recv below. */
 #undef _FORTIFY_SOURCE

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Writes the relay's log to standard error.  Each line starts with its level.  The
- * level is <N> for journald and our init scripts, and a word on a terminal.
+ * Writes the relay's log to standard error.  On a terminal, errors and warnings
+ * start with "error: " and "warning: ".  Elsewhere, each line starts with its
+ * level as <N>, for journald and our init scripts.
  *
- * Warnings and notices are rate-limited, because the log may be on flash.  Errors
- * have no limit, because they are rare.  Debug lines have no limit, because the
- * user asked for them.
+ * Warnings and notices are rate-limited, because the log may be on flash.
+ * Errors have no limit, because they are rare.  Debug lines have no limit,
+ * because the user asked for them.
  *
- * All lines pass through the queue of stderr_queue.h.  If that queue drops lines,
- * their number is logged later.
+ * All lines pass through the queue of stderr_queue.h.  If that queue drops
+ * lines, their number is logged later.
  */
 #ifndef POSTBAG_CLI_JOURNAL_H
 #define POSTBAG_CLI_JOURNAL_H

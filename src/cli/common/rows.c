@@ -52,11 +52,13 @@ static void put_object(struct rows *r, const struct cell *cells)
 
 /* ---- CSV --------------------------------------------------------------- */
 
-/* Print a cell as in RFC 4180, except that lines end with LF.  Control characters
- * are escaped, so no cell contains a line break.  Text that a spreadsheet would
- * take for a formula gets a leading apostrophe.  Text with a semicolon is put in
- * quotes.  In many locales, an unquoted semicolon would begin a new cell, and
- * that cell could be a formula. */
+/* Print a cell as in RFC 4180, except that lines end with LF.  Control
+ * characters are escaped, so no cell contains a line break.
+ *
+ * Two rules keep a spreadsheet from running the text as a formula:
+ * - Text that looks like a formula gets a leading apostrophe.
+ * - Text with a semicolon is quoted.  In many locales, an unquoted semicolon
+ *   would begin a new cell, which could be a formula. */
 static void put_csv_text(const char *text)
 {
     int is_formula = strspn(text + strspn(text, " "), "=+-@") > 0;

@@ -30,8 +30,8 @@ static int fill_in(struct config *c, const struct option_row *o,
     if (text == NULL)
         return 1;
     *field = c->texts + c->used;
-    /* The option `exec` keeps its %n here.  command_line_split replaces it
-     * later, so that a name with spaces stays one argument. */
+    /* Do not replace %n in the option `exec`.  command_line_split replaces it
+     * later, so that a database name with spaces stays one argument. */
     while (name[0] != '\0' && !option_is_secret(o) &&
            strcmp(o->name, "exec") != 0 && (at = strstr(text, mark)) != NULL) {
         fits &= config_append(c, text, (size_t)(at - text));

@@ -52,9 +52,9 @@ static int has_outbox(const struct config *c, const char *path)
     return cli_error(0, "%s: skipped: %s", path, why.text);
 }
 
-/* Adds the database at `path` to the list `out`, under the part of its path that
- * the `*` of the option `db` matched.  Returns 1 if it was added, and 0 if it was
- * skipped. */
+/* Adds the database at `path` to the list `out`.  Its name in the list is the
+ * part of `path` that the * in option `db` matched.  Returns 1 if it was added,
+ * and 0 if it was skipped. */
 static int add(struct databases *out, const struct config *c, const char *path)
 {
     const char *pattern = c->engine.db_path;

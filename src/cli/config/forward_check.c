@@ -104,8 +104,9 @@ static int feeds(const struct config *c, struct placed a, struct placed b)
     return 0;
 }
 
-/* Whether the rule `out` forwards nothing to the remote topic filter `filter`,
- * because its option `exclude` covers all the corresponding local topics. */
+/* Whether the rule `out` forwards nothing to the remote topics that `filter`
+ * matches, because its section's option `exclude` covers all the corresponding
+ * local topics. */
 static int spares_remote(struct placed out, const char *filter)
 {
     char local[2 * FORWARD_TOPIC_MAX + 1];

@@ -122,11 +122,12 @@ static const char *parse(struct span line, struct parsed *out)
         return "has a QoS other than 0, 1 or 2";
     out->is_qos0 = !has_qos || *words[at].text == '0';
     at += has_qos;
-    /* The remaining words are the prefixes.  On a line without a QoS, a mistyped
-     * direction would be taken for a prefix.  Two rules catch that mistake:
-     * - Such a line must have either two prefixes or none.
-     * - If it has no direction either, its first prefix must be empty or end in a
-     *   slash. */
+    /* The remaining words are the prefixes.  On a line without a QoS, a
+     * mistyped direction would be taken for a prefix.  Two checks catch that
+     * mistake:
+     * - A line without a QoS must have either two prefixes or none.
+     * - On a line with neither a QoS nor a direction, the first prefix must be
+     *   empty or end in a slash. */
     if (count - at > 2 ||
         (!has_qos && at < count &&
             (count - at != 2 || (at == 1 && !looks_like_prefix(words[at])))))

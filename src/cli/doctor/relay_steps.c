@@ -13,8 +13,11 @@
  * relay thus reports its own error before we stop waiting. */
 enum { WAIT_MS = 15000, JITTER_MAX_MS = 60000, PAUSE_MS = 50 };
 
-/* Whether the relay still waits for its connection, its subscription, the PUBACK
- * of its health message, or the answer to a receipt request. */
+/* Whether the relay still waits for any of these:
+ * - its connection
+ * - its subscription
+ * - the PUBACK of its health message
+ * - the answer to a receipt request */
 static int is_undecided(const struct config *c, const struct live *l)
 {
     if (!l->stats.connected)
@@ -26,8 +29,8 @@ static int is_undecided(const struct config *c, const struct live *l)
            (strcmp(l->question, "open") == 0 && l->unanswered_ms == 0);
 }
 
-/* The result texts below avoid quoting the configuration file, since the running
- * relay may have read an older version of it. */
+/* The step results that this file writes avoid quoting the configuration file,
+ * since the running relay may have read an older version of it. */
 
 /* Whether the broker seems to have closed the connection because it refused a
  * message.  Some brokers do that after each refusal. */

@@ -91,9 +91,9 @@ static void feed_watchdog(struct relay *r, int interval_ms)
 /* ---- wait -------------------------------------------------------------- */
 
 /* The handler for SIGBUS.  SQLite maps the -shm file into memory, so a disk
- * error in that file raises SIGBUS instead of returning an error.  Explain that
- * and exit, which is as safe for the data as a crash.  Any other SIGBUS takes
- * its default action. */
+ * error in that file raises SIGBUS (BUS_ADRERR) instead of returning an error.
+ * The handler then prints the cause and exits.  The data survives that exit as
+ * it survives a crash.  Any other SIGBUS takes its default action. */
 static void explain_bus_error(int number, siginfo_t *info, void *context)
 {
     static const char text[] = "postbag relay: the -shm file cannot be used: "

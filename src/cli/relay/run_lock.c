@@ -201,8 +201,8 @@ static void signal_member(struct search *s, const struct process *p)
         (void)kill(p->pid, s->signal);
 }
 
-/* Calls `visit` for each other living process that started with s->run or later.
- * Returns 0 or an errno. */
+/* Calls `visit` for each living process, except this one, that started no
+ * earlier than the run s->run.  Returns 0 or an errno. */
 static int walk(
     struct search *s, void (*visit)(struct search *, const struct process *))
 {

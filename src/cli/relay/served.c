@@ -120,9 +120,10 @@ static int count_untried(void *ctx, const struct postbag_row *row)
 }
 
 /* Whether --once should wait for the messages that were already held when the
- * engine started.  The engine sends their due retries and probes just after it
- * connects.  So this returns 1 while a message is in flight, and for
- * PROBE_WAIT_MS after the first connection or the latest delivery. */
+ * engine started.  Just after it connects, the engine sends the retries and
+ * probes that are due.  So this returns 1 while a message is in flight.  It
+ * also returns 1 until PROBE_WAIT_MS after the first connection or the latest
+ * delivery. */
 static int is_retrying_held(struct served *d)
 {
     struct postbag_stats s = {.struct_size = sizeof(s)};
@@ -225,11 +226,13 @@ int served_outcome(struct served *d)
     if (is_finished)
         return CLI_OK;
 
-    /* With a paused destination, --once would wait for ever, so report an error.
-     * There is one exception.  With receipts, the database itself may have set
-     * the pause, to stop an older relay that does not support receipts.  This
-     * engine lifts such a pause before it first tries to connect.  So with
-     * receipts, report the error only after that first try. */
+    /* Report an error if the destination is paused, since --once would wait for
+     * ever.
+     *
+     * With receipts, report it only after the engine's first try to connect.
+     * The database itself may have set the pause, to stop an older relay that
+     * does not support receipts.  This engine lifts such a pause before that
+     * first try. */
     int has_tried_to_connect = stats.connects > 0 || stats.lost_network > 0 ||
                                stats.lost_refused > 0 || stats.lost_timeout > 0;
     int may_resume_itself = s->receipts && !has_tried_to_connect;

@@ -63,9 +63,10 @@ static enum init find_init(void)
     return exists("/etc/inittab") ? INIT_OTHER : INIT_SYSTEMD;
 }
 
-/* Whether this is an OpenWrt or BusyBox system.  Nobody builds system images on
- * those, so this machine is itself a device.  Setup can then assume that the
- * fleet's other devices are like it. */
+/* Whether this is an OpenWrt or BusyBox system.  Such a machine is itself a
+ * device, because nobody builds system images on those systems.  When setup
+ * configures a fleet, it can then assume that the other devices are like this
+ * one. */
 static int is_embedded(const struct plan *p)
 {
     return p->init == INIT_PROCD || p->init == INIT_BUSYBOX;

@@ -46,10 +46,10 @@ static void nearest_folder(const char *path, char out[PATH_MAX])
     } while (lstat(out, &info) != 0 && strcmp(out, "/") != 0);
 }
 
-/* Check that `path` can be created in its nearest existing folder.  If not, print
- * an error that suggests choosing another path with the option `flag`.  If the
- * cause is a missing permission, the error first gives the text `get_access` as
- * advice. */
+/* Check that `path` can be created in its nearest existing folder.  If not,
+ * print an error that suggests choosing another path with the command-line flag
+ * `flag`.  If a permission is missing, the error also includes `get_access`,
+ * which is advice on how to get that permission. */
 static int check_folder(
     const char *path, const char *flag, const char *get_access)
 {

@@ -119,15 +119,16 @@ static int waits_for_batch(const struct report *r)
         return 0;
     if (has_bulk_in_flight || has_unsent_urgent || !has_unsent_bulk)
         return 0;
-    /* Finally, check that no unsent bulk message is overdue.  due_age_ms says how
-     * long the oldest pending message has been due, so 0 passes the check.  A
-     * larger value passes too if that message is probably already sent:
-     * - The message may be part of the previous batch, whose delivery is not yet
-     *   saved.  We assume so if some unsaved deliveries are bulk and there is no
-     *   backlog.
-     * - The message may be urgent, and so was due as soon as it was put.  We assume
-     *   so if an urgent message is reserved, and no message has waited longer than
-     *   batch_wait_ms. */
+    /* Finally, check that no unsent bulk message is overdue.  due_age_ms says
+     * how long the oldest pending message has been due.  If it is 0, nothing is
+     * overdue.  Otherwise that message may already have been sent, and so does
+     * not count.  We assume so in two cases:
+     * - It seems to belong to the previous batch, whose delivery is not yet
+     *   saved.  The sign is that some unsaved deliveries are bulk, and every
+     *   pending message is reserved.
+     * - It seems to be urgent, and so was due as soon as it was put.  The sign
+     *   is that an urgent message is reserved, and no message has waited longer
+     *   than batch_wait_ms. */
     int is_age_of_last_batch = unsaved > urgent && is_all_reserved(r);
     int is_age_of_urgent =
         urgent + new_urgent > 0 && r->status.oldest_age_ms <= l->batch_wait_ms;
@@ -140,9 +141,10 @@ int64_t report_in_flight(const struct report *r)
     int keeps_up = can_send(r) && r->status.sending >= r->status.pending;
     int may_delay_bulk = r->live.batch_wait_ms != 0 || r->live.stats.bulk_waits;
 
-    /* The state file can be a second old, so its count lacks the newest messages.
-     * If the relay has reserved every pending message, count those newest
-     * messages as in flight too.  Leave out bulk if the relay may delay it. */
+    /* The state file can be a second old, so its in-flight count lacks the
+     * messages that were put since.  If the relay has reserved every pending
+     * message, count those new messages as in flight too.  Leave out new bulk
+     * messages if the relay may delay bulk. */
     if (!keeps_up)
         return reported;
     return reported + r->reserved.new_urgent +
@@ -192,8 +194,9 @@ const char *report_waiting_for(const struct report *r)
         return "the start jitter";
     if (strcmp(l->link, "up") != 0)
         return "a connection";
-    /* A full receipt window is not reported while receipts arrive and the
-     * backlog shrinks, because it then only slows the sending. */
+    /* needs_receipts means that a lane's receipt window is full.  Do not report
+     * that while receipts arrive and the backlog shrinks, because the full
+     * window then only slows the sending. */
     if (l->needs_receipts &&
         (l->unanswered_ms != 0 || report_empty_in_ms(r) < 0))
         return "receipts";
@@ -282,9 +285,9 @@ static int note_result(
 {
     if (err == POSTBAG_OK)
         return CLI_OK;
-    /* ESCHEMA from opening means that the file has no usable outbox.  After a
-     * successful open, it means that a table was altered or dropped, which is
-     * damage. */
+    /* The meaning of ESCHEMA depends on whether the database is open.  If the
+     * open itself returns it, the file has no usable outbox.  If a later call
+     * returns it, a table was altered or dropped, which is damage. */
     int is_damage = err == POSTBAG_ECORRUPT || cli_is_no_database(why) ||
                     (err == POSTBAG_ESCHEMA && s->admin != NULL);
     s->is_full = err == POSTBAG_ENOSPC;
@@ -306,9 +309,10 @@ int survey_note(struct survey *s, int err)
     return note_result(s, err, postbag_admin_fault(s->admin));
 }
 
-/* Fill r->due_age_ms and r->unconfirmed_due_ms.  They are the ages of the oldest
- * pending and the oldest unconfirmed message, minus the time for which the relay
- * may delay bulk.  Without the relay's state file, nothing is subtracted. */
+/* Fill r->due_age_ms for the oldest pending message, and r->unconfirmed_due_ms
+ * for the oldest unconfirmed one.  Each is the message's age, minus the time
+ * for which the relay may delay bulk.  Without the relay's state file, nothing
+ * is subtracted. */
 static int read_due_ages(struct survey *s, struct report *r)
 {
     const struct live *l = &r->live;
@@ -318,8 +322,9 @@ static int read_due_ages(struct survey *s, struct report *r)
     r->unconfirmed_due_ms = r->status.unconfirmed_age_ms;
     if (!report_link_is_known(r))
         return POSTBAG_OK;
-    /* An unconfirmed message has already been sent.  So pass 0 for bulk_waits:
-     * it does not matter whether bulk is held back now. */
+    /* The 0 below says that bulk is not being held back.  The real value
+     * (bulk_waits) does not matter for an unconfirmed message, because that has
+     * already been sent. */
     r->unconfirmed_due_ms = bulk_due_ms(r->status.unconfirmed_age_ms,
         when_boot_ms(), l->stats.bulk_began_s, 0, l->batch_wait_ms);
     int64_t bulk_ms = bulk_due_ms(r->status.oldest_age_ms, when_boot_ms(),
@@ -461,10 +466,11 @@ struct reserved_rows {
  * which stops the iteration, if the list is full or the lane is invalid. */
 static int add_reserved(void *ctx, const struct postbag_row *row)
 {
-    /* The state file does not cover messages that were put after it was written.
-     * Assume that such a message is sent if it is at most NEW_MS old.  NEW_MS is
-     * the second within which the relay rewrites the file, plus a margin.  If the
-     * message is older, the relay is lagging and may not have sent it. */
+    /* The state file does not cover messages that were put after it was
+     * written.  Assume that such a message is sent if it is at most NEW_MS old.
+     * The relay normally rewrites the file within a second, and NEW_MS adds a
+     * margin to that.  If the message is older, the relay is lagging and may
+     * not have sent it. */
     enum { NEW_MS = 3000 };
     struct reserved_rows *rows = ctx;
     struct reserved *out = &rows->report->reserved;
