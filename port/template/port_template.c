@@ -189,9 +189,9 @@ static int storage_check(void *ctx, const char *path)
 /* FILL: add the optional members that your platform can provide.  The table below
    leaves them NULL.  This is what happens without them:
 
-   wake_watch         The engine polls for commits (option poll_ms).  This member
-                      may also start the port's reports of network changes, such
-                      as POSTBAG_ROUTE_ADDED.
+   wake_watch         The engine polls for commits (option poll_ms).  If you add
+                      wake_watch, it may also start the port's reports of network
+                      changes, such as POSTBAG_ROUTE_ADDED.
    thread_start       If either is missing, postbag_start returns POSTBAG_ESTATE.
    thread_join        The firmware must call postbag_step and postbag_work itself.
    read_file          If one of these three is missing, Postbag may not notice
@@ -207,7 +207,8 @@ static int storage_check(void *ctx, const char *path)
    deflate            Option compress is refused.
    is_copy_on_write   The database's free pages always count as room.
    is_clock_unsynced  No message gets timequality=unsynced.
-   resize_spare       If the WAL fills the disk, it may take a larger disk to go on.
+   resize_spare       If the WAL fills the disk, Postbag may be stuck until the
+                      disk is enlarged.
    prepare_shm        A full btrfs can end the process (SIGBUS).
    file_size          Postbag asks SQLite for the WAL's size.
    process_id         Postbag does not refuse a handle that is used after a fork.

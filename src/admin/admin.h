@@ -17,8 +17,8 @@ struct postbag_admin {
     const struct postbag_port *port;
     uint8_t boot[16];
     int is_writable;
-    /* NULL before the first put.  It stays open, because compiling its INSERT costs
-     * far more than a put. */
+    /* The writer for puts, or NULL before the first put.  It stays open, because
+     * compiling its INSERT costs far more than a put. */
     struct postbag_writer *writer;
     /* The number of WAL frames when a put last checked the WAL against the free
      * space.  The next check waits until the WAL has grown by some more frames. */

@@ -48,8 +48,8 @@ static void unlock(struct postbag_admin *a, struct postbag_lock *locks[2])
             a->port->unlock_file(a->port->ctx, locks[i]);
 }
 
-/* Takes both lock files by which a relay can own the destination, so that no
- * relay can own it meanwhile. */
+/* Keeps every relay from owning the destination.  A destination has two lock files,
+ * and a relay can own it through either, so this locks both. */
 static int lock_dest(
     struct postbag_admin *a, const char *name, struct postbag_lock *locks[2])
 {

@@ -18,7 +18,8 @@ struct job {
     struct discard_plan plan;
     int64_t after; /* the seq of the last held row that was processed */
     int64_t count;
-    /* A dead row could not be dropped, because the cursor has not passed it yet. */
+    /* Set if a dead row could not be dropped, because the saved cursor has not
+     * passed it yet. */
     int is_blocked;
 };
 

@@ -39,8 +39,8 @@ static int emit(struct output *out, struct stmt *s, int err)
 /*
  * Emits a statement that stops the script if only some of Postbag's objects exist.
  * Without it, the script's IF NOT EXISTS clauses would accept an application's
- * table that has one of our names.  They could also create a new log beside old
- * cursors.
+ * table that has one of our names.  The script could also create an empty table
+ * `outbox` beside the cursors of an earlier one.
  *
  * RAISE works only in a trigger.  So the statement causes an error in another way:
  * it passes its error text to json_extract as an invalid path.

@@ -12,17 +12,19 @@
  * held row without its payload. */
 enum { STEP_BYTES = 128 * 1024, ROW_BYTES = 256 };
 
-/* SQL condition: the held row has the id ?3, or the seq ?2 if ?3 is NULL.  The
- * range lets SQLite find a seq without a scan. */
+/* SQL condition that selects a held row by the id ?3, or by the seq ?2 if ?3 is
+ * NULL.  The seq is tested with BETWEEN, so that SQLite can find it without a
+ * scan. */
 #define IS_CHOSEN \
     " (?3 IS NULL OR id = ?3) AND seq BETWEEN iif(?3 IS NULL, ?2, 0)" \
     " AND iif(?3 IS NULL, ?2, 0x7fffffffffffffff)"
 
 /* ---- requeue ---- */
 
-/* A requeued row keeps its id and seq, and so its place among the held rows of
- * its key.  The relay needs no signal: it notices the commit, and finds the row
- * due, because its due_boot is NULL.  Only a dead row has its attempts reset. */
+/* A requeued row keeps its id and seq, so it keeps its place among the held rows of
+ * its key.  Its due_boot becomes NULL, which means that it is due at once.  The
+ * relay needs no signal, because it notices the commit.  Only a dead row has its
+ * attempts reset. */
 #define REQUEUE \
     "UPDATE outbox_held SET state = 'retry'," \
     " attempts = iif(state = 'dead', 0, attempts)," \

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Returns the longest delay after this many failures.  The actual delay is
- * random between 0 and this ceiling ("full jitter").  That spreads the retries
- * evenly when all gateways of a site start at once, as after a power cut. */
+/* Computes retry delays.  A backoff delay is random, between a tenth of its ceiling
+ * and the ceiling.  That spreads the retries evenly when all gateways of a site
+ * start at once, as after a power cut. */
 #include "base/backoff.h"
 
 static uint32_t ceiling(uint32_t failures, uint32_t base_ms, uint32_t cap_ms)

@@ -20,10 +20,10 @@ int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
 /* Copy a fault to *why (may be NULL) and return its code. */
 int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from);
 
-/* These two tell whether a fault comes from the current transaction or is left from
- * an earlier one.  postbag__fault_set_old marks the fault as old, and keeps its
- * code and text.  postbag__fault_is_new returns 1 once a later failure has filled
- * the fault again. */
+/* These two distinguish a fault of the current transaction from one that is left
+ * from an earlier transaction.  postbag__fault_set_old marks the fault as old, and
+ * keeps its code and text.  postbag__fault_is_new returns 1 once a later failure
+ * has filled the fault again. */
 void postbag__fault_set_old(struct postbag_fault *fault);
 int postbag__fault_is_new(const struct postbag_fault *fault);
 

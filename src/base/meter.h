@@ -16,8 +16,9 @@ struct meter_histogram {
     atomic_uint buckets[POSTBAG_BUCKETS];
 };
 
-/* The value of one problem in POSTBAG_PROBLEM_MAP.  For a problem of kind STATE,
- * assign to `count` directly. */
+/* The metric for one problem in POSTBAG_PROBLEM_MAP.  If the problem's kind is
+ * STATE, assign to `count` directly.  If it is COUNTER, call
+ * postbag__meter_count. */
 struct meter_problem {
     atomic_uint count, last_s;
     atomic_uint quiet_s; /* no log line before this time */

@@ -35,17 +35,17 @@ int postbag__moment_is_in(
 int64_t postbag__moment_wall_ms(
     const struct moment *then, const struct moment *now);
 
-/* Returns a lower bound for the age of `then`.  If `then` is from the current
- * boot, the age is measured by CLOCK_BOOTTIME.  If it is from an earlier boot,
- * the age is at least the current uptime.  In that case the wall clock is used
- * too, if it was set at both times. */
+/* Returns a lower bound for the age of `then`.  If `then` is from the current boot,
+ * the age is measured by CLOCK_BOOTTIME.  If it is from an earlier boot, the age is
+ * at least the current uptime.  In that case the wall clock is used too, provided
+ * that it was set in both `then` and `now`. */
 int64_t postbag__moment_age_ms(
     const struct moment *then, const struct moment *now);
 
-/* Returns the latest plausible deadline.  Deadlines are set at most most_ms
- * ahead, so any later one must have been stored before CLOCK_BOOTTIME restarted.
- * Such a restart can happen in a container's time namespace.  Callers treat
- * those deadlines as expired. */
+/* Returns now_ms + most_ms, which is the latest plausible deadline.  No deadline is
+ * set more than most_ms ahead.  So a deadline beyond the result must have been
+ * stored before CLOCK_BOOTTIME restarted, and callers treat it as expired.  Such a
+ * restart can happen in a container's time namespace. */
 int64_t postbag__moment_furthest(int64_t now_ms, int64_t most_ms);
 
 #endif

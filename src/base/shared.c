@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* See shared.h.  s->durable has only the low 32 bits of the newest seq that is
- * known to be on disk.  So seqs are compared with it modulo 2^32.  It only moves
- * forward. */
+ * known to be on disk.  So seqs are compared with it modulo 2^32.  After
+ * postbag__start_durable, s->durable only moves forward. */
 #include "base/shared.h"
 
 static int is_ahead(uint32_t a, uint32_t b)

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The state that an engine shares with the writers in its process: a fair lock (the
- * gate) at which threads queue for SQLite's write lock, the signal that wakes the
- * engine, the newest seq that is known to be on disk, and the metrics. */
+/* The state that an engine shares with the writers in its process:
+ * - the gate, a fair lock at which threads queue for SQLite's write lock;
+ * - the signal that wakes the engine;
+ * - the newest seq that is known to be on disk;
+ * - the metrics. */
 #ifndef POSTBAG_SRC_SHARED_H
 #define POSTBAG_SRC_SHARED_H
 
@@ -30,10 +32,10 @@ struct shared {
     unsigned traits; /* enum db_trait bits that each connection needs */
 };
 
-/* Call this when the lease is acquired.  It sets s->durable to `seq`.  All rows up
- * to `seq` are on disk, because the lease was acquired by a later, synced commit.
- * s->durable needs this starting value because the comparison modulo 2^32 works
- * only for seqs that are close to it. */
+/* Sets s->durable to `seq`.  Call this when the lease is acquired.  The commit that
+ * acquired the lease was synced, so the rows up to `seq`, which were committed
+ * before it, are on disk.  s->durable needs this starting value because the
+ * comparison modulo 2^32 works only for seqs that are close to it. */
 void postbag__start_durable(struct shared *s, int64_t seq);
 /* Records that all rows up to `seq` are on disk.  Call it after a commit with
  * synchronous=FULL has returned. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Paces a job that reads through a table again and again.  The more rows a pass has
- * to read again, the longer the pause before it.  So the work per second stays the
- * same, whatever the table's size.  This module does no I/O. */
+/* Paces a job that makes repeated passes through a table.  Each pass must read
+ * again the rows that the previous pass left in the table.  The more such rows
+ * there are, the longer the pause between the passes.  So the work per second stays
+ * the same, whatever the table's size.  This module does no I/O. */
 #ifndef POSTBAG_SRC_BASE_SWEEP_H
 #define POSTBAG_SRC_BASE_SWEEP_H
 

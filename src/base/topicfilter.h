@@ -13,8 +13,8 @@ int postbag__filter_is_valid(const char *filter);
  * in the first level does not match a topic that begins with $.  An invalid topic
  * (empty, or with + or #) never matches. */
 int postbag__filter_matches(const char *filter, const char *topic);
-/* Returns the filter without "$share/<group>/".  The next two functions need
- * valid filters in that form. */
+/* Returns the filter without "$share/<group>/".  postbag__filter_covers and
+ * postbag__filters_overlap need valid filters without that prefix. */
 const char *postbag__filter_topics(const char *filter);
 /* Does `filter` match every topic that `other` matches? */
 int postbag__filter_covers(const char *filter, const char *other);

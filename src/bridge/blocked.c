@@ -153,9 +153,9 @@ void blocked_end_scan(struct blocked *b)
     for (size_t i = 0; i < b->count; i++) {
         struct blocked_topic *t = &b->topics[i];
 
-        /* If a second probe is still planned, this scan found no later row to
-         * use for it.  Cancel it, so that the next round starts again with the
-         * topic's oldest rows. */
+        /* If a second probe is still planned, this scan found no later row to use
+         * for it.  Cancel that probe, and reset `tried`, so that the next round
+         * starts again with the topic's oldest rows. */
         if (t->second_until_ms != 0)
             t->second_until_ms = t->tried = 0;
         if (t->is_blocked && !(t->needs_probe && b->is_probing))

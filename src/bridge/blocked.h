@@ -27,20 +27,21 @@ struct blocked_topic {
     int needs_probe;
     /* Arrival number of the oldest refused inbox row. */
     int64_t oldest;
-    /* The highest arrival number among the topic's refused rows.  It selects the
-     * second probe, which follows a refused probe: that is the topic's first row
-     * after this number. */
+    /* The highest arrival number among the topic's refused rows.  After a refused
+     * probe, the topic's first row above this number is sent as the second
+     * probe. */
     int64_t tried;
     int64_t second_until_ms; /* the second probe may be sent until this time */
     /* The arrival number of the accepted row that unblocked the topic. */
     int64_t accepted;
-    /* Shows whether the broker has accepted other topics since this one became
-     * blocked.  It is a copy of the counter blocked.accepts from that moment.  Only
-     * if the counter has risen may this topic's rows be made dead to free space in
-     * a full inbox. */
+    /* The value that `accepts` in struct blocked had when this topic became
+     * blocked.  If that counter has risen since, the broker accepts other topics.
+     * Only then may this topic's rows be made dead to free space in a full
+     * inbox. */
     uint64_t accepts;
-    /* The last refusal was only a lost connection, and the counter had not risen by
-     * then.  An outage looks the same, so no row may be made dead to free space. */
+    /* Set if the last refusal was only a lost connection, and the broker had
+     * accepted no row since this topic became blocked.  An outage looks the same,
+     * so no row of this topic may be made dead to free space. */
     int may_be_outage;
 };
 

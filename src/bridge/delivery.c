@@ -23,8 +23,8 @@ enum {
     /* A broker may refuse a message by closing the connection.  So a message
      * counts as refused if it was alone in flight at this many disconnects. */
     BREAKS_MAX = 3,
-    /* If such a message is no larger than this, the likely cause is its topic, not
-     * its size. */
+    /* If a message that causes disconnects is no larger than this, the broker
+     * probably refuses its topic, not its size. */
     SMALL_BYTES = 8 * 1024,
     /* If the broker disconnects within this time after a PUBACK that refused a
      * message, that refusal is taken as the cause. */
@@ -64,7 +64,8 @@ static size_t count_settled(struct delivery *d)
     return n;
 }
 
-/* Returns 1 if the row's failure is put down to its topic. */
+/* Returns 1 if the row seems to have failed because the broker forbids its
+ * topic. */
 static int is_forbidden(
     const struct delivery *d, const struct delivery_slot *slot)
 {
@@ -389,8 +390,10 @@ static int64_t send_next(struct delivery *d)
     return wait_ms;
 }
 
-/* Returns the pause between two rounds of probes.  If a probe costs a connection,
- * the pause has no jitter, starts at 16 times retry_base_ms and grows eightfold. */
+/* Returns the pause between two rounds of probes.  has_hung_up means that the
+ * broker refused a message by disconnecting, so each probe costs a reconnect.  The
+ * pause then has no jitter, starts at 16 times retry_base_ms, and grows eightfold
+ * with each round. */
 static int64_t backoff_ms(struct delivery *d, int has_hung_up)
 {
     const struct postbag_port *port = d->ctx->host.port;
@@ -492,11 +495,12 @@ void delivery_connected(struct delivery *d, struct postbag_transport *t,
 /* Returns 1 if the broker disconnected because it refused a message.
  *
  * A disconnect does not say which message was refused, so the unanswered rows are
- * resent one at a time.  Only a row that was alone in flight is blamed:
- * - at once, if it is a probe;
- * - when it has been resent, if the broker gave a reason.  The first DISCONNECT may
- *   only mean that the login has expired;
- * - after BREAKS_MAX disconnects otherwise. */
+ * resent one at a time.  Only a row that was alone in flight can be blamed:
+ * - A probe is blamed at once.
+ * - If the broker's DISCONNECT gave a reason, the row is blamed only if it had
+ *   already been resent.  The first DISCONNECT may only mean that the login has
+ *   expired.
+ * - Otherwise the row is blamed after BREAKS_MAX disconnects. */
 static int note_hang_up(struct delivery *d, int reason)
 {
     int has_puback = host_ms(&d->ctx->host) < d->hang_up_until_ms;

@@ -71,10 +71,12 @@ struct delivery {
     /* When the next round of probes for refused topics begins; 0 if not yet
      * chosen. */
     int64_t probe_ms;
-    /* When the last round began, or when no topic was blocked. */
+    /* When the last round of probes began.  While no topic is blocked, this is kept
+     * at the current time. */
     int64_t round_ms;
-    /* Some brokers disconnect after they refuse a message.  Each refusal sets this
-     * time, and a disconnect before it is blamed on that refusal. */
+    /* A disconnect before this time is blamed on the last refusal, because some
+     * brokers disconnect after they refuse a message.  Each refusal sets it to
+     * HANG_UP_MS ahead. */
     int64_t hang_up_until_ms;
     int is_inbox_full;
 };

@@ -89,7 +89,7 @@ int direct_send(struct direct *d, struct postbag_transport *t, unsigned window)
         lock_take(&d->lock);
         if (err != POSTBAG_OK)
             direct_settled(d, DIRECT_TOKEN + i);
-        /* Returning EINVAL tells the caller that a forwarded message was lost.  A
+        /* To the caller, EINVAL means that a forwarded message was lost.  A
          * retained message in this queue is not a forwarded one: it only reports
          * the link's state.  So drop it without an error. */
         if (err == POSTBAG_EINVAL && f->retain)

@@ -20,8 +20,8 @@ int endpoint_open(struct endpoint *e, struct bridge_context *ctx,
         .log_name = log_name,
         .filters.is_bridge = POSTBAG_TWO_WAY};
     /* The last argument of reader_open says whether to stay connected while
-     * incoming messages cannot be stored.  A connection that may also publish stays
-     * connected.  Only a local connection that never publishes does not. */
+     * incoming messages cannot be stored.  It is true for the remote broker, and
+     * for a local broker to which we may also publish. */
     return reader_open(&e->reader, &e->subscriptions,
         broker == NULL || broker->options.state_topic[LOCAL] != NULL ||
             broker->options.drop_qos0 ||
@@ -194,8 +194,9 @@ static void subscribe(struct endpoint *e, struct peer *peer, int64_t now_us)
  * marks them as replays, we would mistake them for new changes.  While we wait, new
  * messages still arrive through the session's existing subscriptions.
  *
- * With drop_qos0 we never wait.  That option needs the SUBSCRIBE to tell new
- * messages from those that the broker queued while we were disconnected. */
+ * With the option drop_qos0 we never wait.  That option drops messages that the
+ * broker queued while we were disconnected, and it needs the SUBSCRIBE to
+ * distinguish them from new ones. */
 static int sends_first(struct endpoint *e, const struct peer *peer)
 {
     const struct subscriptions *s = &e->subscriptions;

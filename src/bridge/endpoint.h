@@ -17,15 +17,16 @@ struct endpoint {
     struct subscriptions subscriptions;
     struct reader reader;
     /* The name under which the database stores this session's topic filters.  The
-     * remote broker can be a list of servers.  For that broker, the number of the
-     * connected server is appended when the name is used. */
+     * remote broker can be a list of servers, each with its own session.  So for
+     * the remote broker, prepare_session appends the number of the connected
+     * server. */
     char session[256];
     /* How many of the messages that bypass the database (direct.h) may be in flight
      * at once.  The code that owns the endpoint sets this. */
     unsigned window;
-    /* Ensures that the MQTT session is recorded in the database only once per
-     * connection.  It is the link's `generation` when the session was last
-     * recorded. */
+    /* The link's `generation` when the MQTT session was last recorded in the
+     * database.  This ensures that the session is recorded only once per
+     * connection. */
     uint32_t prepared;
     int64_t opened_us;
     int64_t subscribe_us; /* earliest time for the next SUBSCRIBE */

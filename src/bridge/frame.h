@@ -7,10 +7,10 @@
 #include "base/jsonobject.h"
 #include "postbag/transport.h"
 
-/* The name of a user property by which we recognise a forwarded message as our own.
- * Its value is the start of our stream id.  Normally the attribute `sequence`
- * serves that purpose.  But some messages have no `sequence`, such as those that
- * bring their own id. */
+/* We normally recognise a forwarded message as our own by its attribute `sequence`.
+ * But some messages have no `sequence`, such as those that bring their own id.  VIA
+ * is the name of a user property that serves this purpose instead.  Its value is
+ * the start of our stream id. */
 #define VIA "postbagvia"
 enum { VIA_DIGITS = 12 };
 

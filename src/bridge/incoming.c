@@ -37,7 +37,8 @@ static char *make_headers(
  *
  * We may have forwarded that value to the remote broker ourselves.  It then has a
  * user property that marks it as our own message.  The inbox row omits this
- * property, because we could not forward a marked value to the remote broker again.
+ * property.  Otherwise echo_has_looped would take the local copy for a loop, and we
+ * could never forward it to the remote broker again.
  */
 static int add_row(
     struct store *s, const struct crossing *c, int is_replay, int retain)
@@ -63,10 +64,9 @@ static int add_row(
     return err;
 }
 
-/* Handles a message from the remote broker for one [forward] section.  It
- * chooses an enum retained_action, and adds an inbox row if the message must be
- * forwarded.  To tell the caller its choice, it sets the bit 1 << action in
- * *actions. */
+/* Handles a message from the remote broker for one [forward] section.  It chooses
+ * an action (enum retained_action), and adds an inbox row if the message must be
+ * forwarded.  It reports the action by setting the bit 1 << action in *actions. */
 static int cross(struct bridge_context *ctx, const struct crossing *c,
     const struct arrival *a, unsigned *actions)
 {

@@ -14,8 +14,8 @@ enum {
     GAP_US = 3000,
     /* After a large group, both waits are longer.  If that group had n messages,
      * they last n * GROUP_US_EACH and n * GAP_US_EACH, up to the LONGEST_* limits.
-     * GAP_US_EACH is small, because the broker may have stopped sending only to
-     * wait for our PUBACKs. */
+     * GAP_US_EACH is small, because a gap may mean that the broker is waiting for
+     * our PUBACKs, which we send only after the group is stored. */
     GROUP_US_EACH = 2000,
     GAP_US_EACH = 250,
     LONGEST_GROUP_US = 100000,
@@ -511,8 +511,9 @@ struct postbag_fault intake_refusal(struct intake *in)
     return refusal;
 }
 
-/* Tests whether the refused message fits now, by storing it and rolling back.  Such
- * a trial takes every limit and the option `overflow` into account. */
+/* Tests whether there is room for in->refused, the message that could not be stored
+ * earlier.  It stores the message and rolls back, so the test takes every limit and
+ * the option `overflow` into account. */
 int intake_has_room(struct intake *in)
 {
     struct store *store = &in->setup.ctx->store;

@@ -16,7 +16,8 @@
  * - Over plain TCP, Paho calls writev directly, so writev must be replaced.  A
  *   library must not replace it unasked, so the program has to do that: see
  *   postbag_paho_writev in paho.h.
- * - A write to a tunnel cannot fail, because the tunnel never closes first.
+ * - If Paho connects through our loopback tunnel (tunnel.c), a write cannot fail,
+ *   because the tunnel never closes first.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -29,10 +30,10 @@
 #include "workarounds.h"
 
 /* The replacement for writev sees all writes of the program, and must recognise our
- * sockets.  We mark them by setting their I/O signal (F_SETSIG) to one of these
- * two, which no other code would choose.  The signals are never raised, because the
- * sockets do not use O_ASYNC.  Unlike a table of descriptors, such a mark needs no
- * lock and disappears when the socket is closed. */
+ * sockets.  We mark a socket by setting its I/O signal (F_SETSIG) to MARK or
+ * DIVERTED_MARK.  No other code would choose these signals.  They are never raised,
+ * because the sockets do not use O_ASYNC.  Unlike a table of descriptors, such a
+ * mark needs no lock and disappears when the socket is closed. */
 #define MARK SIGPIPE
 #define DIVERTED_MARK SIGTTOU
 
