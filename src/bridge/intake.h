@@ -31,8 +31,8 @@ struct arrival {
     unsigned qos, hints;
     enum origin origin;
     int needs_storage;
-    /* Set if this may be the previous message again, sent because a second filter
-     * matches it. */
+    /* Set if this message may be a copy of the previous one.  A broker may send
+     * one copy for each filter that matches. */
     unsigned may_be_copy;
     /* Set if the message may already be stored.  That is possible if it has the DUP
      * flag, and no new message has been stored on this connection yet. */

@@ -213,9 +213,10 @@ static int may_restore(struct bridge_context *ctx, const struct crossing *c,
            mapping_equals(&back, c->topic[LOCAL]);
 }
 
-/* Has all retained values fetched again from the remote broker, to compare them
- * with the local ones.  Call this when the local broker has gone back to an older
- * value on one topic, because its other values may then be old too. */
+/* Asks the remote broker to resend all its retained values, so that they can be
+ * compared with the local ones.  Call this when the local broker has gone back
+ * to an older value on one topic, because its other values may then be old
+ * too. */
 static int resend(struct bridge_context *ctx, const struct crossing *c)
 {
     int result = records_forget_crossings(ctx, NULL);
@@ -242,12 +243,12 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
 
     if (action < 0)
         return action;
-    /* We published this message at the local broker ourselves, so do not send it
-     * back to the remote broker.
+    /* We published this message at the local broker ourselves, so do not send
+     * it back to the remote broker.
      *
-     * A retained value may have been published by another [forward] section.  This
-     * section then has no record of the value yet.  So record that the local broker
-     * has it. */
+     * If the message is retained, another [forward] section may have published
+     * it.  In that case the current section has no record of the value, so
+     * record that the local broker has it. */
     if (facts.is_own && !may_restore(ctx, c, &facts))
         return f->retain && routes_count(&ctx->routes, c->route, REMOTE,
                                 RULE_REACHES, f->topic) == 0

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * A peer is the bridge's state for one broker, local or remote.  Other parts of
- * the bridge read it, and set its flags to make requests of the code that connects
- * to that broker.
+ * the bridge read this state.  They also set flags in it, as requests to the
+ * code that connects to that broker.
  *
- * After a SUBSCRIBE, a broker sends its retained values.  We call this a *replay*.
+ * After a SUBSCRIBE, a broker sends its retained values.  We call this a
+ * *replay*.
  */
 #ifndef POSTBAG_SRC_BRIDGE_PEER_H
 #define POSTBAG_SRC_BRIDGE_PEER_H
@@ -37,8 +38,9 @@ struct peer {
      * replay.  A local broker's peer does not use this field. */
     int64_t delivered[LANES];
     /* The seq of the oldest held message at the time of our last SUBSCRIBE.  A
-     * cursor also moves past held messages.  So a message with this seq or a higher
-     * one may be undelivered even if it is below the cursor in `delivered`. */
+     * cursor moves past held messages although they are undelivered.  So from
+     * this seq on, the cursors in `delivered` do not prove that a message was
+     * delivered. */
     int64_t first_held;
     /* Set once we know which retained values this broker has.  That is when its
      * replay has ended, and we have stored both the replay and the messages that

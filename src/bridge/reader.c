@@ -103,9 +103,9 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
  * Records that we have stored the backlog and the retained values of `broker`.
  * `broker` is NULL for the remote broker.
  *
- * Until now, retained values from the other side could not be compared with those
- * of `broker`, so some may have been skipped.  Each broker whose values were
- * skipped is asked to resend them.
+ * While the values of `broker` were unknown, we could not compare the retained
+ * values of other brokers with them, and may have skipped some.  Each broker
+ * whose values were skipped is asked to resend them.
  *
  * If `broker` is the remote one, all local brokers are asked to resend their
  * retained values in two more cases: after a reconnect, and if the outbox has
@@ -173,9 +173,9 @@ static int64_t step_replay(struct reader *r, int64_t now_us)
     }
     if (!peer->is_read)
         mark_read(s->ctx, s->broker);
-    /* Our records of the retained values that the broker did not send are to be
-     * deleted.  Wait SWEEP_US first, because the broker may only have paused, and
-     * may still send those values. */
+    /* sweep() deletes our records of the retained values that the broker did
+     * not send.  Wait SWEEP_US first, because the broker may only have paused,
+     * and may still send those values. */
     if (peer->sweep_us < end_us + SWEEP_US)
         peer->sweep_us = end_us + SWEEP_US;
     if (stored_us >= peer->sweep_us)

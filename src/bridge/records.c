@@ -245,10 +245,10 @@ static struct route *broker_at(const struct crossing *c, enum side side)
     return side == LOCAL ? c->route : NULL;
 }
 
-/* The message `c` came from a broker for which we have no record on that topic, for
- * example because the forwarding rule is new.  Returns 1 if a retained value on the
- * same topic is still on its way from us to that broker.  Otherwise returns 0 or an
- * error. */
+/* Returns 1 if a retained value on the topic of `c` is still on its way from us
+ * to the broker that sent `c`.  Otherwise returns 0 or an error.  Call this if
+ * we have no record of that broker's value on the topic, for example because
+ * the forwarding rule is new. */
 static int has_unrecorded_row(
     struct bridge_context *ctx, const struct crossing *c, int target_state)
 {
@@ -314,10 +314,11 @@ static void compare_earlier(struct bridge_context *ctx,
 {
     struct route *broker = broker_at(c, c->from);
     const struct replay *replay = &peer_of(ctx, broker)->replay;
-    /* The message may be the old retained value that the broker had before we sent
-     * ours.  Normally a hash of that old value would show this, or the broker would
-     * mark the replayed value with a Subscription Identifier.  If we have neither
-     * clue, we must assume that it is the old value. */
+    /* The message may be the old retained value that the broker had before we
+     * sent ours.  We normally recognize such a value by its hash in
+     * r->replaced, or by the Subscription Identifier with which the broker
+     * marks replayed values.  Without either clue, we must assume that the
+     * message is the old value. */
     int may_be_replaced = r->replaced[0] == 0 && !replay->has_ids &&
                           !replay->was_marked && !c->frame->dup;
     /* Our value may not have reached the remote broker when we subscribed, even
@@ -333,9 +334,10 @@ static void compare_earlier(struct bridge_context *ctx,
     if (may_be_held && facts->value == VALUE_CHANGED &&
         (facts->is_own || facts->is_replaced))
         facts->is_awaited = 1;
-    /* If a local broker has no earlier session for us, we subscribe before we
-     * publish anything.  So this message cannot be our own value, which is still
-     * waiting to be sent.  Leave may_be_ours unset. */
+    /* Leave may_be_ours unset if a local broker had no earlier session for us.
+     * In a new session we subscribe before we publish anything.  Our own value
+     * was still waiting to be sent at that time, so this message cannot be that
+     * value. */
     if (broker != NULL && facts->is_awaited && !replay->has_session)
         return;
 
@@ -364,12 +366,12 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
 
     if (state < 0)
         return state;
-    /* The record is void if both of these are true:
-     * - The outbox dropped the row, so the remote broker never got the value.
+    /* The record `r` is void if both of these are true:
+     * - The outbox dropped the value's row, so the remote broker never got it.
      * - The value is marked to be forwarded again (`way` is 0).
      *
-     * If the record is void, the incoming message counts as VALUE_SAME, whatever
-     * its payload. */
+     * If the record is void, the incoming message counts as VALUE_SAME,
+     * whatever its payload. */
     int is_void = broker == NULL && state == LOST && r.way == 0;
     int is_same = r.payload == now.payload || r.payload == 0 || is_void;
     if (r.exists)
@@ -445,12 +447,12 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker)
 
 /* ---- recording forwarded values ---- */
 
-/* Returns the enum carrier_state of the row `carrier`, or an error.  Normally this
- * is the current state.
+/* Returns the enum carrier_state of the row `carrier`, or an error.  Normally
+ * this is the current state.
  *
- * During a replay, the broker sends the retained values that it had at our
- * SUBSCRIBE.  So the state from that time is returned instead.  For a local broker,
- * the row is then assumed to be UNDER_WAY. */
+ * During a replay, the result is the row's state at our SUBSCRIBE, because the
+ * broker replays the values that it had at that time.  During a local broker's
+ * replay, that state is assumed to be UNDER_WAY. */
 static int state_for_replay(
     struct bridge_context *ctx, struct route *broker, int64_t carrier)
 {
@@ -484,9 +486,9 @@ static int note_sent(
         return err;
     if (old_state < 0)
         return old_state;
-    /* replaced[0] must be the last payload that reached the broker.  If the
-     * previous value that we sent has not arrived, that is still the old
-     * replaced[0]. */
+    /* replaced[0] must be the last payload that reached the broker.  So if the
+     * previous value that we sent has not arrived, replaced[0] is copied from
+     * the old record. */
     int has_older_value = old_state != ARRIVED && old.replaced[0] != 0;
     r.carrier = carrier;
     r.replaced[0] = has_older_value ? old.replaced[0] : old.payload;
@@ -520,9 +522,10 @@ static int note_sent(
  * The next two functions record which row is a topic's newest one with RETAIN.
  * note_newest_out records an outbox row, and note_newest_in an inbox row.
  *
- * An older value of the same topic may be travelling in the opposite direction,
- * and waiting for a retry.  It must not replace the new retained value.  So
- * both functions also arrange that such a row is sent without RETAIN.
+ * A row with an older value of the same topic may be travelling in the opposite
+ * direction, and waiting for a retry.  That row must not replace the new
+ * retained value.  So both functions also arrange that it is sent without
+ * RETAIN.
  *
  * An inbox row waits for a retry if its column `attempts` is above 0.  But that
  * column stays 0 if the local broker refuses the row's topic.  So while that
@@ -630,7 +633,8 @@ int records_is_overtaken(struct store *s, const struct route *r,
 
 enum { IN_CALLERS_TRANSACTION = 1, IN_OWN_TRANSACTION };
 
-/* Opens a write transaction if `found` is 1 and none is open yet.  Returns:
+/* Opens a write transaction if `found` is 1 and none is open yet.  `found` is
+ * the result of a search for rows to change.  Returns:
  * - `found`, if it is not 1;
  * - IN_CALLERS_TRANSACTION, if a transaction was open already;
  * - IN_OWN_TRANSACTION or an error, if this call had to open one. */

@@ -88,10 +88,11 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker);
 int records_note_stored(struct bridge_context *ctx, const struct crossing *c);
 /* Records that the broker has the retained value `f`.
  *
- * Set keeps_row if `f` only needs to be recorded (RETAINED_RECORD).  If the payload
- * is unchanged, the value record then keeps its carrier.  Later comparisons need
- * the carrier to tell which broker the value came from, and whether it has reached
- * the other broker.  In all other cases, the new value record has no carrier. */
+ * Set keeps_row if `f` is recorded but not forwarded (RETAINED_RECORD).  The
+ * new value record then keeps the old record's carrier, provided that the
+ * payload is unchanged.  In all other cases, the new record has no carrier.
+ * Later comparisons use the carrier to find out which broker the value came
+ * from, and whether it has reached the other broker. */
 int records_note_seen(struct bridge_context *ctx, struct route *broker,
     const struct postbag_frame *f, int keeps_row);
 /* Returns 1 if the inbox row `arrival` must lose RETAIN, because a newer value of

@@ -224,15 +224,15 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     return guess_unmarked(r, f, hints, is_open && !is_old);
 }
 
-/* A replay ends after a silence, and some messages restart the wait for that
- * silence.  Returns until how long after the SUBSCRIBE this message may do so, or 0
- * if it never may.
+/* Returns a time limit, counted from the SUBSCRIBE.  A replay ends after a
+ * silence, and this message restarts the wait for that silence if it arrives
+ * within the limit.  The limit is 0 for a message that never restarts the wait.
  *
  * - A replayed value restarts the wait.
- * - So does a message that was queued in the broker's session, because the replayed
- *   values come only after the queued messages.
- * - A new message does not.  Otherwise steady traffic could prolong the replay for
- *   ever. */
+ * - A message that was queued in the broker's session restarts it too, because
+ *   the replayed values come only after the queued messages.
+ * - A new message does not.  Otherwise steady traffic could prolong the replay
+ *   for ever. */
 static int64_t prolongs_us(
     const struct replay *r, unsigned hints, enum origin origin)
 {

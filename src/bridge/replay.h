@@ -82,7 +82,7 @@ enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int64_t at_us);
 
 /*
- * In both functions, `topic` is the result of hash_text for a topic.
+ * In the next two functions, `topic` is the result of hash_text for a topic.
  *
  * replay_rule_out notes that the broker should have no retained value on the
  * topic, so the replay should not include one.

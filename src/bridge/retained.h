@@ -58,8 +58,8 @@ struct retained_facts {
     /* Set if a value that we forward on this topic was still on its way to this
      * broker when we subscribed. */
     int is_awaited;
-    /* Set if this message may carry an outdated value.  That is so if a value that
-     * we forward is about to replace it at this broker. */
+    /* Set if this message may carry an earlier value, which a value that we
+     * forward to this broker has replaced or will replace. */
     int is_replaced;
     /* Set if we may have sent this message ourselves, but cannot tell, because our
      * messages to this broker have no envelope or user property that marks them. */

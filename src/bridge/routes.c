@@ -54,8 +54,8 @@ static int passes(const struct route *r, const struct rule *rule,
     return 1;
 }
 
-/* Returns 1 if no earlier rule has the filter of `rule`.  The search begins at the
- * route `r`, which is the rule's route or an earlier one. */
+/* Returns 1 if `rule` is the first rule with its filter.  The search begins at
+ * the route `r`, which must be the rule's own route or an earlier one. */
 static int is_first(
     const struct route *r, const struct rule *rule, enum side from)
 {

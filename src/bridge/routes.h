@@ -67,8 +67,9 @@ enum rule_test {
      * share a subscription, and count as one. */
     RULE_MATCHES,
     RULE_EQUALS, /* the rule's filter is `text` */
-    /* The rule's filter overlaps the filter `text`, and the rule stores its
-     * messages.  Every rule stores them, except those that RULE_DROPS selects. */
+    /* The rule's filter overlaps the filter `text`, and the rule's messages are
+     * stored.  They are stored unless the rule meets the condition
+     * RULE_DROPS. */
     RULE_STORES,
     RULE_REACHES /* the rule's filter at the other broker overlaps `text` */
 };

@@ -127,7 +127,8 @@ static void observe(void *arg, enum link_phase phase)
     if (phase == LINK_CLOSED)
         s->has_hung_up = delivery_disconnected(&s->delivery, s->is_broken,
             l->error_code == POSTBAG_EREFUSED ? l->lost.reason : 0);
-    /* The next login may have other rights. */
+    /* We are reconnecting to log in again.  The new login may have other
+     * rights, so probe the refused topics without delay. */
     if (phase == LINK_CLOSED && l->is_renewing)
         delivery_probe_now(&s->delivery);
 }
@@ -201,8 +202,8 @@ static int64_t serve(struct site *s, int64_t now_us)
     int64_t at_us = endpoint_step(
         &s->endpoint, now_us, s->is_down || s->route->local.has_blocked_topics);
     /* Publish only after the SUBACK.  A broker may disconnect to refuse a
-     * subscription or a message.  With both unanswered, we could not tell which
-     * one it refused. */
+     * subscription or a message.  If a SUBSCRIBE and a PUBLISH were both
+     * unanswered, we would not know which one it had refused. */
     if (postbag__link_may_send(&s->link))
         at_ms = delivery_step(
             &s->delivery, atomic_exchange(&s->route->local.has_new_rows, 0));

@@ -110,9 +110,10 @@ int transient_pass(
 
 /* Returns 1 if the option drop_qos0 says that this message is not to be stored.
  *
- * A retained value is normally stored.  It is skipped only while the broker that
- * should get it is down, because a later SUBSCRIBE will fetch it again.  Two kinds
- * of value cannot be fetched again, and so are always stored:
+ * A retained value is normally stored.  It is skipped only while the receiving
+ * broker is down, and only if a later SUBSCRIBE can fetch it again from the
+ * sending broker.  Two kinds of value cannot be fetched again, and so are
+ * always stored:
  * - An empty value, which deletes the topic's retained value.
  * - A value from a broker that does not replay its retained values. */
 int transient_skips(struct bridge_context *ctx, struct route *r, enum side from,

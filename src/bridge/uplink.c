@@ -79,10 +79,10 @@ static void observe(void *arg, enum link_phase phase)
 
     if (phase == LINK_OPENING)
         set_options(u, &c->link.options);
-    /* Here a reload has changed the rules since this connection was opened.  The
-     * new rules need a broker session, but the connection may have none.  So the
-     * endpoint must not record a session in the database.  Setting `prepared` makes
-     * it skip that step. */
+    /* In this branch, a reload has changed the rules since the connection was
+     * opened.  The new rules need a broker session, but the connection may have
+     * none.  So u->endpoint must not record a session in the database.  Setting
+     * `prepared` makes it skip that step. */
     else if (!u->current.has_session && read_needs(u, NULL).has_session)
         u->endpoint.prepared = c->link.generation;
     /* Defer PUBACKs only if the connection receives no commands, because a command

@@ -31,10 +31,10 @@ struct uplink {
     atomic_int may_differ;
 
     struct uplink_needs current;
-    /* Used to tell a deliberate reconnect from an outage.  We reconnect
-     * deliberately to make the broker resend messages that we could not store.  The
-     * link's counter `ends` is then copied to this field.  If that counter changes
-     * afterwards, a connection has failed, which is an ordinary outage. */
+    /* The value of the link's counter `ends` at our last deliberate reconnect,
+     * which makes the broker resend messages that we could not store.  If the
+     * counter changes afterwards, a connection has failed, so the deliberate
+     * reconnect has become an ordinary outage. */
     uint32_t refetch_ends;
     char state_topic[4096];
 };

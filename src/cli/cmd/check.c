@@ -113,7 +113,8 @@ static void check_messages(struct check *c, const struct report *r)
     int64_t age_ms = is_all_delivered ? 0 : r->due_age_ms;
     int64_t unconfirmed_ms = problem_unconfirmed_ms(r);
     const char *last = report_refusal(r);
-    /* The relay ends its text with the likely cause: the ACL, or a wrong name. */
+    /* The relay's description of a refusal ends with advice: to check either
+     * the broker's ACL or the device's name. */
     const char *advice = last == NULL ? NULL : strstr(last, "; check the ");
     const struct refused_topics *t = &r->refused;
 
@@ -310,8 +311,8 @@ static void put_finding(const struct finding *f)
 static void put_figure(
     const char *name, int64_t value, const char *unit, const struct bounds *b)
 {
-    /* We report a value that reaches a threshold, but Nagios reports only a
-     * value above it.  So print each threshold minus 1. */
+    /* Print each threshold minus 1.  We raise an alert when a value reaches its
+     * threshold, but Nagios does so only when the value is above it. */
     (void)printf(
         " %s=%jd%s;%jd;%jd", name, value, unit, b->warn - 1, b->crit - 1);
 }
@@ -364,8 +365,8 @@ static void print_json(const struct check *c, struct json *j, const char *name)
 /* ---- the command ------------------------------------------------------- */
 
 /* Returns the thresholds `warn` and `crit`.  A threshold that is 0 gets its
- * default from `usual`.  If `warn` is at least the default for `crit`, that
- * default is raised to twice `warn`, so that it stays the higher threshold. */
+ * default from `usual`.  If `warn` is at least usual.crit, the default for
+ * `crit` is twice `warn` instead, so that `crit` stays the higher threshold. */
 static struct bounds bounds_of(int64_t warn, int64_t crit, struct bounds usual)
 {
     if (warn >= usual.crit)

@@ -10,7 +10,9 @@ enum { BENCH_MAX_PAYLOAD = 65536 };
 
 /* What `postbag doctor` has found out about the delivery of messages. */
 enum delivery {
-    DELIVERY_FINE, /* no findings, or no relay is running */
+    /* `postbag check` has no findings, or no relay is running and no finding is
+     * about a stall. */
+    DELIVERY_FINE,
     /* `postbag check` has findings, so the relay may be stalled. */
     DELIVERY_DOUBTFUL,
     DELIVERY_STALLED,

@@ -168,9 +168,9 @@ static int check_seq(struct postbag_admin *a, const struct args *args,
         .dest = args->dest,
         .after_seq = (seq - SLACK) / 2};
 
-    /* Accept a number up to about twice the count of puts.  The seqs may have gaps,
-     * and so may exceed that count.  Therefore also accept a number up to about
-     * twice the seq of any stored row. */
+    /* Accept a number up to about twice the count of puts.  A valid seq can
+     * exceed that count, because the numbering may have gaps.  So also accept a
+     * number up to about twice the highest stored seq. */
     if (seq <= SLACK || postbag_admin_status(a, args->dest, &s) != POSTBAG_OK ||
         later.after_seq <= s.put ||
         postbag_admin_list(a, &later, stop_at_row, NULL) != POSTBAG_OK)

@@ -90,7 +90,7 @@ static void expose(const struct exposition *x, const char *labels, double value)
 /* ---- the collected values ----------------------------------------------- */
 
 /* The most consumers that get their own time series.  A limit is needed because
- * a client that claims commands can use any consumer name. */
+ * a client can use any consumer name when it claims a request. */
 enum { CONSUMERS = 64 };
 
 struct metrics {

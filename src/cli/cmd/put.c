@@ -11,8 +11,9 @@
 #include "ini/text_file.h"
 #include "postbag/transport.h"
 
-/* MOST_BYTES is the highest possible max_payload, plus one byte to detect longer
- * input.  The buffer is large, but its untouched pages use no memory. */
+/* MOST_BYTES is the highest possible max_payload, plus one byte to detect
+ * longer input.  payload_buffer is large, but its untouched pages use no
+ * memory. */
 enum { MOST_BYTES = 16777216 + 1, BOM_BYTES = 3 };
 static char payload_buffer[MOST_BYTES + BOM_BYTES];
 

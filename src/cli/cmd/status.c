@@ -114,9 +114,10 @@ static void database_plain(const struct survey *s)
             AS_BYTES(d->min_free_bytes),
             d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
     inbox_plain(s);
-    /* A put is checked against the backlog of the slowest destination.  So show
-     * that backlog as each limit's usage.  With a faster destination's backlog, the
-     * line could say "0 %" while puts are refused. */
+    /* Show the slowest destination's backlog as the usage of each limit,
+     * because a put is checked against that backlog.  With a faster
+     * destination's backlog, the line could say "0 %" while puts are
+     * refused. */
     if (d->max_rows != 0)
         line("limit", "%jd %% of max_rows, %jd messages, used by %s%s",
             d->waiting_rows * 100 / d->max_rows, d->max_rows, d->rows_dest,
@@ -212,8 +213,9 @@ static void held_plain(const struct report *r)
     if (report_link_is_known(r) && r->live.wrong_name[0] != '\0')
         line("NAME", "%s", r->live.wrong_name);
     refused_plain(r);
-    /* The last refusal may be on a topic that has been discarded since.  So it is
-     * only a note, unless refused messages wait and no held row names a topic. */
+    /* The last refusal is normally labelled "note", because the messages on its
+     * topic may have been discarded since.  It is labelled "REFUSED" only if
+     * refused messages wait and refused_plain had no topic to list. */
     if (refusal != NULL && (has_refused_or_dead || is_recent))
         line(
             report_has_refused(r) && r->refused.count == 0 ? "REFUSED" : "note",

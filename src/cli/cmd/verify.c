@@ -141,10 +141,10 @@ static void print_verdict(struct check *c, int is_json, enum delivery delivery)
         json_close(c->json, '}');
     } else if (c->findings == 0) {
         mark_line(MARK_OK);
-        /* On a terminal, `postbag doctor` prints this line among others that
-         * may report a failure, and the word "sound" would seem to contradict
-         * them.  So print "sound" only to a pipe or file, and only if messages
-         * are being delivered normally. */
+        /* Print the word "sound" only to a pipe or file, and only if messages
+         * are being delivered normally.  On a terminal, `postbag doctor` prints
+         * this line among others that may report a failure, and "sound" would
+         * seem to contradict them. */
         if (mark_is_shown() || delivery == DELIVERY_REFUSED)
             (void)puts("the database is consistent");
         else if (delivery == DELIVERY_FINE)
