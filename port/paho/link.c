@@ -135,11 +135,11 @@ static void connected(
     postbag__paho_tls_forget(t);
     postbag__paho_tls_report(t, link);
     postbag__paho_target_worked(t);
-    /* If the broker had no session for us, it has now created an empty one, and the
-     * engine must learn that the old session is lost.  But the checks below may
-     * drop this connection before we report it.  The next CONNACK would then say
-     * "session present", and hide the loss.  So sessionless_server remembers the
-     * loss until it has been reported to the engine. */
+    /* If the broker had no session for us, the engine must learn that the old
+     * session is lost.  But the checks below may drop this connection before we
+     * report that.  The broker has just created an empty session, so the next
+     * CONNACK would say "session present" and hide the loss.  sessionless_server
+     * therefore remembers the loss until it has been reported. */
     if (t->sessionless_server == link->server + 1)
         link->session_present = 0;
     if (!link->session_present)
@@ -242,8 +242,8 @@ static int is_login_refused(int code)
     return code == 0x86 || code == 0x87 || code == 4 || code == 5;
 }
 
-/* Returns advice to append to the error message for a CONNACK code of MQTT 5 or
- * 3.1.1, or "".  The advice names the options to check. */
+/* Returns advice for a CONNACK code of MQTT 5 or 3.1.1, or "" if there is none.
+ * The advice names the options to check, and is appended to the error message. */
 static const char *advice_for(int code, unsigned is_v5)
 {
     if (is_v5 && (code == 0x84 || code == 1))
@@ -257,9 +257,9 @@ static void refused_by(struct paho *t, int code, const char *where)
     unsigned is_v5 = postbag__paho_is_v5(t);
     if (code == CLIENT_ID_NOT_VALID || code == CLIENT_ID_REJECTED)
         keep_id(t, NULL);
-    /* We may have lengthened the keep alive beyond what this broker allows.  An
-     * MQTT 3.1.1 broker cannot tell us so, because it has no CONNACK code for that.
-     * So after any refusal, go back to the original keep alive. */
+    /* We may have lengthened the keep alive beyond what this broker allows.  MQTT
+     * 3.1.1 has no CONNACK code for that.  So after any refusal, go back to the
+     * original keep alive, and do not lengthen it again. */
     if (!is_v5)
         (void)postbag__paho_adopt_keepalive(
             t, t->servers.list[t->server].keepalive_s);
@@ -455,10 +455,11 @@ static void fill_v5(
     o->onFailure5 = on_failed5;
 }
 
-/* Sets the connect options that all MQTT versions share.  The engine itself
- * limits the messages in flight, retries and reconnects.  Paho's features for
- * those tasks stay off, because they have bugs:
- * - At its in-flight limit, Paho sends only one window a second (issue 1457).
+/* Sets the connect options that all MQTT versions share.  Paho's in-flight limit,
+ * retries and reconnects stay off, because they have bugs.  The engine does those
+ * tasks itself.  The bugs are:
+ * - At its in-flight limit, Paho sends only that many messages a second (issue
+ *   1457).
  * - Its automatic reconnect has a race (issue 496).
  * - With a list of servers, Paho gets stuck on the last URI (issue 1661).  Newer
  *   versions also print messages while they use the list. */

@@ -44,7 +44,8 @@ static void set_state(struct paho *t, enum link_state state)
 
 /* Creates the Paho client for this attempt, with two Paho features turned off:
  * - Persistence.  It crashes, leaks memory, and restores messages out of order
- *   (Paho issues 998, 1373, 1374, 1388).  It also does not delay a PUBACK.
+ *   (Paho issues 998, 1373, 1374, 1388).  It also would not make Paho hold back an
+ *   incoming message's PUBACK.
  * - The offline queue.  It drops messages without a callback (Paho issue 1542). */
 static int create_handle(struct paho *t)
 {
@@ -205,10 +206,10 @@ static void end_connection(struct paho *t)
     t->up = NULL;
 }
 
-/* Runs at process exit, and ends the connection so that it cannot use OpenSSL after
- * OpenSSL's cleanup.  An attempt to connect is ended at once.  An established
- * connection is ended only when the cleanup begins.  The engine sees an ordinary
- * loss of the connection. */
+/* Ends the connection at process exit, so that it cannot use OpenSSL after
+ * OpenSSL's cleanup.  This runs once in each phase of the exit (tls_exit.c).  An
+ * attempt to connect is ended at once.  An established connection is ended only
+ * when the cleanup begins.  The engine sees an ordinary loss of the connection. */
 static void *leave_openssl(void *transport)
 {
     struct paho *t = transport;

@@ -79,9 +79,9 @@ struct server {
     /* The number of steps by which stalls have reduced the TCP segment size
      * (segments.c).  0 means full size. */
     unsigned segment_step;
-    /* Set if the last connection stalled and so raised segment_step.  That stall
-     * may have been just an outage.  So the raise is undone if the next attempt
-     * cannot reach the server. */
+    /* Set if segment_step was raised because the last connection stalled.  If the
+     * next attempt cannot reach the server at all, the stall was probably an
+     * outage, so segment_step is lowered again. */
     unsigned may_be_outage;
 };
 
@@ -230,9 +230,9 @@ struct paho {
     /* TCP's round-trip time at the start of the connection, which reveals a slow
      * link.  It is measured when CONNECT is sent, and again at the CONNACK. */
     _Atomic uint32_t first_trip_ms;
-    /* The time from which the peer's silence is counted while the socket's
-     * statistics are unavailable.  It is set when the DNS lookup begins, when the
-     * TCP connect begins, and whenever first_trip_ms is measured. */
+    /* While TCP's statistics are unavailable, we assume that the peer has been
+     * silent since this time.  It is set when the DNS lookup begins, when the TCP
+     * connect begins, and whenever first_trip_ms is measured. */
     _Atomic uint32_t answered_ms;
     /* Our duplicate of Paho's socket, for reading TCP's statistics during the TLS
      * handshake; otherwise -1. */
@@ -244,11 +244,11 @@ struct paho {
     struct paho *next_traced;
     uint32_t max_packet; /* the broker's Maximum Packet Size, or 0 */
     unsigned is_retain_refused;
-    /* A round is one call that subscribes to two-way filters, whose topics are
-     * forwarded in both directions.  Its number goes into the Subscription
-     * Identifiers, so that we can recognize messages from earlier rounds.  `round`
-     * is the latest round's number, and round_state says whether the broker has
-     * answered that round.  `lock` guards both fields. */
+    /* `round` numbers the calls that subscribe to two-way filters, whose topics are
+     * forwarded in both directions.  The number goes into the Subscription
+     * Identifiers, so that we can recognize messages from an earlier call's
+     * subscriptions.  round_state says whether the broker has answered the latest
+     * call.  `lock` guards both fields. */
     unsigned round;
     enum { ROUND_NONE, ROUND_SENT, ROUND_ANSWERED } round_state;
     /* Remembers that a broker has lost our session, until we report that to the
@@ -274,9 +274,10 @@ struct paho {
      * login. */
     unsigned has_padded_password;
     struct tls *tls; /* this attempt's TLS state, or NULL */
-    /* The broker's IP address, in a spelling that encodes the number of this
-     * attempt.  Paho uses it as the TLS server name (SNI).  By that name,
-     * tls_hook.c tells our handshake from others in the process. */
+    /* The broker's IP address, with this attempt's number encoded in it, for
+     * example as leading zeros.  Paho uses it as the TLS server name (SNI).  By
+     * that name, tls_hook.c recognizes our handshake among the others in the
+     * process. */
     char tls_alias[ALIAS_BYTES];
     /* The next transport in tls_hook.c's list of those that await a TLS
      * handshake. */
@@ -431,8 +432,8 @@ int postbag__paho_secret_read(struct bytes *out, const char *option,
     const char *path, struct postbag_fault *why);
 void postbag__paho_bytes_free(struct bytes *b);
 
-/* credentials.c.  `take` sets t->username and t->password for the next CONNECT.
- * Call `wipe` afterwards, even after an error. */
+/* credentials.c.  credentials_take sets t->username and t->password for the next
+ * CONNECT.  Call credentials_wipe afterwards, even after an error. */
 int postbag__paho_credentials_take(struct paho *t, struct postbag_fault *why);
 void postbag__paho_credentials_wipe(struct paho *t);
 
@@ -514,7 +515,7 @@ const char *postbag__paho_segments_warning(const struct paho *t);
 /* tcp.c */
 void postbag__paho_socket_no_delay(int fd);
 /* Call this when poll() reports POLLERR.  Returns 1 if the connection is healthy
- * all the same. */
+ * despite that report. */
 int postbag__paho_socket_is_alive(int fd);
 
 /* send.c */

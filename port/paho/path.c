@@ -25,14 +25,14 @@ enum {
     /* After this many doublings of TCP's retransmission timeout, a new connection
      * is likely to be faster than waiting. */
     LONG_BACKOFF = 4,
-    /* More than this many bytes in transit are taken as a sign of messages.
-     * Control packets alone, such as a few PUBACKs and a DISCONNECT, would be
+    /* If more than this many bytes are in transit, we assume that they include a
+     * PUBLISH.  Other packets, such as a few PUBACKs and a DISCONNECT, would be
      * smaller. */
     BACKLOG_BYTES = 1024,
     SLOW_TRIP_US = 1000000,
     STALL_MS = 1000, /* shortest silence that counts as a stall */
-    /* Every network can carry a TCP segment of this size.  So a connection that
-     * fails to send this little is not failing because of the packet size. */
+    /* Every network can carry a TCP segment of this size.  So if no more than this
+     * is stuck in the send buffer, the packet size is not the cause. */
     SMALL_BYTES = 536
 };
 
@@ -296,9 +296,9 @@ int postbag__paho_is_stranded(struct postbag_transport *base)
 }
 
 /* Returns 1 if a transfer is under way, and sets *taken to a counter that grows
- * with its progress.  The counter includes segments that the peer has received
- * out of order.  It also includes the bytes of an incoming message, because the
- * broker's PUBACKs are queued behind that message. */
+ * with its progress.  The counter includes segments that the peer has received out
+ * of order.  It also includes the bytes of an incoming message, because the PUBACKs
+ * that we wait for can arrive only after that message. */
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
 {
     struct paho *t = postbag__paho_of(base);
@@ -317,10 +317,12 @@ int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
 
 /* Adds the connection's traffic to the totals, and chooses the next keep alive.
  *
- * If the link is stalled, or is slow and has much unsent data, this also makes
- * close() reset the TCP connection.  After an ordinary close, the kernel would go
- * on sending the unsent data.  That would waste the link, since the next
- * connection sends the same messages again. */
+ * It also makes close() reset the TCP connection in two cases:
+ * - The link is stalled.
+ * - Much data is unsent, and the link is slow or we have shut the socket down.
+ *
+ * After an ordinary close, the kernel would go on sending the unsent data.  That
+ * would waste the link, since the next connection sends the same messages again. */
 void postbag__paho_path_end(struct paho *t)
 {
     static const struct linger reset = {.l_onoff = 1};

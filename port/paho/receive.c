@@ -98,8 +98,8 @@ static void take_user(
 static void take_property(
     struct postbag_frame *f, struct texts *x, const MQTTProperty *p)
 {
-    /* The cast avoids a warning about the many codes that do not concern a
-       message. */
+    /* The cast avoids a compiler warning about missing cases.  Most property codes
+     * do not apply to a PUBLISH. */
     switch ((unsigned)p->identifier) {
     case MQTTPROPERTY_CODE_PAYLOAD_FORMAT_INDICATOR:
         f->is_text = p->value.byte != 0;

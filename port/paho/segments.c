@@ -24,10 +24,10 @@ static unsigned is_loopback(const char *address)
     return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
 }
 
-/* Chooses the next connection's TCP segment size, depending on how this
- * connection ended.  A smaller size may be chosen needlessly, because an outage
- * or a hung broker can look like a network that drops large packets.  So the
- * cost of each size decides how it is used:
+/* Chooses the next connection's TCP segment size, depending on how this connection
+ * ended.  A smaller size may be chosen needlessly, because an outage or a hung
+ * broker can look like a network that drops large packets.  So the more a size
+ * costs, the less it is used:
  * - STEP_SMALL adds less than 1 % of traffic, so later connections keep it.
  * - STEP_SMALLEST adds 6 %, so it is used only after a clear stall, and only
  *   for one connection. */

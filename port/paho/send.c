@@ -339,9 +339,9 @@ static void drop_first(struct cork *c)
     free(p);
 }
 
-/* Passes the queued messages to Paho, unless the peer has gone.  The engine was
- * already told that these sends succeeded, so an error can only be reported by
- * dropping the connection. */
+/* Passes the queued messages to Paho, unless the peer has gone.  postbag__paho_send
+ * has already returned OK for them, so an error can only be reported by dropping
+ * the connection. */
 static void flush(struct paho *t)
 {
     struct cork *c = &t->cork;
@@ -427,10 +427,10 @@ static int check_size(const struct paho *t, const struct postbag_frame *f,
  * a burst, messages wait in our own queue (struct cork).  The socket is then polled
  * only for the first of them, and again in flush().
  *
- * Paho has a queue too.  Before version 1.3.15, destroying the Paho handle leaks
- * the topic and payload of each message in that queue.  The leak is at most
- * window_bytes.  In a test at full speed on loopback, the average number of
- * messages in Paho's queue was:
+ * Before version 1.3.15, destroying the Paho handle leaks the topic and payload of
+ * each message that is still in Paho's own queue.  The leak is at most
+ * window_bytes.  In a test at full speed on loopback, Paho's queue held this many
+ * messages on average:
  * - 17 with our own queue;
  * - 0.5 without our own queue, on two CPUs;
  * - 17 without our own queue, on one CPU.

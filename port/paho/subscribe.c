@@ -11,7 +11,8 @@
  * two apart, such a filter is subscribed twice:
  * - The first SUBSCRIBE asks for the replay, and has an odd Subscription
  *   Identifier.
- * - The second asks for no replay, and has the next even identifier.
+ * - The second replaces the first subscription.  It asks for no replay, and has the
+ *   next even identifier, which new messages then carry.
  *
  * Each call that subscribes to two-way filters starts a new *round*.  The round's
  * number is in the upper bits of the identifiers.  So a message's identifier also
@@ -89,8 +90,8 @@ static void on_granted5(void *ctx, MQTTAsync_successData5 *d)
     answered(ctx, (int)d->reasonCode);
 }
 
-/* Handles a failed request only if the broker refused it.  A code below
- * SUBACK_REFUSED means that the connection died, which another callback reports. */
+/* Handles the broker's refusal of a request.  A code below SUBACK_REFUSED is
+ * ignored.  It means that the connection died, which another callback reports. */
 static void on_refused(void *ctx, MQTTAsync_failureData *d)
 {
     if (d->code >= SUBACK_REFUSED)
@@ -181,10 +182,11 @@ static void on_first_granted(void *ctx, MQTTAsync_successData5 *d)
     note_answer(ctx);
 }
 
-/* Subscribes to the filter twice.  The first SUBSCRIBE asks for the stored
- * retained messages, and has an odd Subscription Identifier.  The second asks for
- * none, and has the next even identifier.  So a message with an odd identifier is
- * a replay of a stored one.  The engine gets only the second SUBACK. */
+/* Subscribes to the filter twice.  The first SUBSCRIBE asks for the stored retained
+ * messages, and has an odd Subscription Identifier.  The second replaces that
+ * subscription at once.  It asks for no stored messages, and has the next even
+ * identifier.  So a retained message with an odd identifier is taken for a replay.
+ * The engine gets only the second SUBACK. */
 static int subscribe_twice(struct paho *t, const char *filter, int qos,
     MQTTAsync_responseOptions *second)
 {

@@ -4,8 +4,8 @@
  *
  * The first attempt takes the address that worked last, or else the first address
  * that the resolver returned (RFC 6724).  Further attempts alternate between IPv6
- * and IPv4, because a whole family is often broken.  (Paho would try one address
- * per name.)
+ * and IPv4, because often one of the two does not work at all.  (Paho would try one
+ * address per name.)
  *
  * Call these with the resolver's lock held.  target_worked and target_text may
  * also be called from the connection's callbacks.
@@ -43,8 +43,9 @@ static unsigned is_usable(const struct addrinfo *a)
     return in6->sin6_scope_id == 0;
 }
 
-/* Writes usable address number `n` (from 0) to `out` as text, counting only IPv6 or
- * only IPv4 addresses.  Returns 0 if there is no such address. */
+/* Writes the usable address with index `n` (from 0) to `out` as text.  Only IPv6
+ * addresses are counted if is_v6 is set, and otherwise only IPv4 addresses.
+ * Returns 0 if there is no such address. */
 static unsigned find(
     const struct addrinfo *list, unsigned is_v6, uint32_t n, char *out)
 {

@@ -7,10 +7,11 @@
  * they also serve the application's own Paho clients.  So a helper thread, the
  * launcher, calls MQTTAsync_connect for the engine.
  *
- * The engine's thread must not create the launcher.  The launcher would inherit its
- * low priority, and could not raise it without privileges.  So the thread that
- * calls postbag_start creates the launcher, which then lives as long as any engine
- * runs.  If no engine runs, each connect starts a launcher of its own.
+ * The engine's thread must not create the launcher, because that thread may have a
+ * low priority.  The launcher would inherit it, and could not raise it without
+ * privileges.  So the thread that calls postbag_start creates the launcher, which
+ * then lives as long as any engine runs.  If no engine runs, each connect starts a
+ * launcher of its own.
  */
 #include <errno.h>
 #include <semaphore.h>

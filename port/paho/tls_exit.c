@@ -52,8 +52,8 @@ void postbag__paho_exit_note_attempt(struct paho *t)
 static void enter(enum exit_phase next)
 {
     struct timespec deadline;
-    /* This phase, or a later one, may have been reached before the exit.  That
-     * happens if the application itself has called OPENSSL_cleanup. */
+    /* If the application itself has called OPENSSL_cleanup, the phase `next` or a
+     * later one was already reached before the exit. */
     if (phase >= next)
         return;
     phase = next;

@@ -30,7 +30,7 @@ static unsigned digest_of(const struct key_attempt *a, unsigned char *out)
 {
     const char *pin = a->pin != NULL ? a->pin : "";
     /* OpenSSL's configuration may prefer a TPM for hashing.  Use the default
-       provider, so that the PIN does not go there. */
+     * provider, so that the PIN is not sent to the TPM. */
     EVP_MD *sha256 = EVP_MD_fetch(NULL, "SHA256", "?provider=default");
     EVP_MD_CTX *md = EVP_MD_CTX_new();
     unsigned is_done = sha256 != NULL && md != NULL &&

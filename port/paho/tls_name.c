@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Reads the common name from a client certificate.  Brokers use it as the user
+/* Reads the common name from a client certificate.  A broker can use it as the user
  * name. */
 #include <openssl/err.h>
 #include <openssl/pem.h>

@@ -21,8 +21,8 @@ struct request {
     size_t size;       /* the size of `uri`, and of `attributes` */
     struct bytes file; /* contents of the pin-source file */
     const char *pin;   /* the PIN, or NULL if there is none */
-    /* Set if the URI comes from a PEM file.  Its module-* attributes are then
-     * ignored instead of refused, because pkcs11-provider ignores them too. */
+    /* Set if the URI comes from a PEM file.  We refuse module-* attributes in other
+     * URIs.  In a PEM file we ignore them, because pkcs11-provider does so too. */
     unsigned is_from_pem;
 };
 

@@ -83,10 +83,11 @@ static EVP_PKEY *first_key(struct key_attempt *a)
     return key;
 }
 
-/* Returns 1 if the token accepted the PIN in an earlier attempt to load the
- * key.  This tells a wrong PIN from a missing key, because pkcs11-provider
- * reports no error for either.  The function loads the key again, without a
- * PIN.  The provider asks for a PIN only if the earlier login failed. */
+/* Returns 1 if the token accepted the PIN in an earlier attempt to load the key.
+ * The caller needs this to distinguish a wrong PIN from a missing key, because
+ * pkcs11-provider reports no error for either.  To find out, this function loads
+ * the key again without a PIN.  The provider then asks for a PIN only if the
+ * earlier login failed. */
 static unsigned is_logged_in(const char *uri)
 {
     struct key_attempt without_pin = {.source = uri};

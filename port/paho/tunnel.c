@@ -4,7 +4,7 @@
  * speaks plain MQTT to a loopback socket, and one thread per connection copies the
  * bytes to and from the broker:
  *
- *     Paho --TCP--> tunnel --[CONNECT] [TLS] [WebSocket]--> broker
+ *     Paho --TCP--> tunnel --[HTTP CONNECT] [TLS] [WebSocket]--> broker
  *
  * Paho's own WebSocket and proxy code (1.3.12 to 1.3.16) is not usable:
  * - It keeps partly read frames in global buffers, so two connections get each

@@ -162,9 +162,9 @@ static int read_response(struct tunnel *n, struct headers *out)
     return status;
 }
 
-/* Paho treats our tunnel as its HTTP proxy, and sends it a CONNECT request.  This
- * function answers that request.  If no_proxy lists the loopback address, Paho
- * sends MQTT at once instead, and needs no answer. */
+/* Answers the HTTP CONNECT request that Paho sends when it treats our tunnel as its
+ * proxy.  If no_proxy lists the loopback address, Paho sends MQTT at once instead,
+ * and needs no answer. */
 unsigned postbag__paho_http_answer_paho(struct tunnel *n)
 {
     struct headers ignored;

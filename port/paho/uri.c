@@ -190,8 +190,9 @@ static int add_server(
     if (what != NULL)
         return bad_uri(entry, what, why);
     /* If the option `proxy` is set, every connection goes through Postbag's tunnel,
-     * even to a broker that no_proxy exempts from the proxy.  If Paho connected to
-     * that broker itself, it would use the proxy in http_proxy. */
+     * even to a broker that no_proxy exempts from the proxy.  Without the tunnel,
+     * Paho could send that connection to the proxy in the environment variable
+     * http_proxy. */
     s->is_tunneled = s->path != NULL || out->proxy.port != 0;
     s->is_proxied =
         out->proxy.port != 0 && !no_proxy_is_listed(s->host, no_proxy_list());

@@ -99,8 +99,9 @@ static int keep(struct deferred_pubacks *d, const unsigned char *puback)
     return POSTBAG_OK;
 }
 
-/* Sends a PINGREQ if PUBACKs are held back and nothing was sent for a while.  Paho
- * believes that those PUBACKs were sent, so it would not ping by itself. */
+/* Sends a PINGREQ if several PUBACKs are held back and nothing was sent for a
+ * while.  Paho believes that those PUBACKs were sent, so it would not ping by
+ * itself. */
 static void keep_alive(struct paho *t)
 {
     static const unsigned char ping[] = {0xc0, 0};

@@ -3,14 +3,16 @@
  * Workarounds for faults in how Paho creates and destroys client handles.  The
  * faults were seen in 1.3.12, and the workarounds are used with every version.
  *
- * Each connection attempt gets a new handle.  A handle that has lost its connection
- * leaks memory.  It also keeps old acknowledgements, queued commands and packet
- * IDs, which would get mixed into the next session (Paho issues 1383, 1406, 1615).
+ * Each connection attempt gets a new handle, because a handle that has lost its
+ * connection leaks memory.  Such a handle also keeps old acknowledgements, queued
+ * commands and packet IDs, which would get mixed into the next session (Paho issues
+ * 1383, 1406, 1615).
  *
  * Handles are created and destroyed under one lock, and never within a callback.
- * When a process destroys its last handle, Paho stops its threads, and unlocks its
- * own mutex while it does.  A connect at that moment would rely on threads that are
- * ending.  Paho's receive thread can also crash (Paho issues 1219, 1669).
+ * The lock is needed when a process destroys its last handle.  Paho then stops its
+ * threads, and unlocks its own mutex while it does.  A connect at that moment would
+ * rely on threads that are ending.  Paho's receive thread could also crash (Paho
+ * issues 1219, 1669).
  *
  * Some small leaks remain.  For example, each time Paho's TLS build starts up, it
  * allocates an OpenSSL ex_data index of 56 bytes, even for tcp://.  The engine's

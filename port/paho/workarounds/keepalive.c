@@ -17,10 +17,11 @@
 enum {
     SHIFT_STEP = 2,
     /* The keep alive doubles at most four times, from 60 s to 960 s.  Every broker
-     * profile allows that. */
+     * profile allows 960 s. */
     SHIFT_MAX = 4,
     SLOW_TRIP_MS = 3000,
-    /* Other bytes, queued or resent, that may be ahead of a message on the link. */
+    /* How many queued or resent bytes we assume to be ahead of a message on the
+     * link. */
     AHEAD_BYTES = 12000,
     /* How many bytes can be transferred for each second of keep alive.  This
      * assumes a 2 kbit/s link (250 bytes per second), and that a transfer may
@@ -34,9 +35,10 @@ unsigned postbag__paho_keepalive_can_grow(const struct paho *t)
     return !s->is_keepalive_fixed && s->keepalive_shift < SHIFT_MAX;
 }
 
-/* Chooses the next connection's keep alive.  It is made longer if it was too short
- * for a transfer.  On a slow link it is also made longer once as a precaution,
- * because a ping can be stuck behind the traffic of another connection. */
+/* Chooses the next connection's keep alive.  It is lengthened if it was too short
+ * for a transfer.  On a slow link, a keep alive that still has its original value
+ * is lengthened as a precaution, because a ping can be stuck behind the traffic of
+ * another connection. */
 void postbag__paho_keepalive_plan(
     struct paho *t, unsigned has_backlog, unsigned was_short)
 {
@@ -56,10 +58,10 @@ unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes)
            postbag__paho_keepalive_can_grow(t);
 }
 
-/* If the broker's keep alive is shorter than ours, adopts it for later
- * connections and returns 1.  Paho up to 1.3.13 ignores the property Server Keep
- * Alive (Paho issue 1421).  Without this function, it would ping too rarely, and
- * the broker would drop an idle connection. */
+/* If the broker's keep alive is shorter than ours, adopts it for later connections
+ * and returns 1.  Paho up to 1.3.13 ignores the property Server Keep Alive (Paho
+ * issue 1421).  Without this function, Paho would ping too rarely, and the broker
+ * would drop an idle connection. */
 unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds)
 {
     struct server *s = &t->servers.list[t->server];

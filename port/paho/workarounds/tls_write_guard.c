@@ -56,7 +56,7 @@ static long on_write_block(BIO *bio, int what, const char *data, size_t len,
  * write must also be `len` bytes long.  Returns 1 on success.
  *
  * We pass `bytes` to OpenSSL, and pretend that the socket would block.  OpenSSL
- * then keeps them as an encrypted record, and expects a retry.  It takes Paho's
+ * then keeps them as an encrypted record, and expects a retry.  It mistakes Paho's
  * next write for that retry: it sends the kept record, and never reads Paho's data.
  *
  * The function returns 0 in two cases:

@@ -11,7 +11,7 @@
  * So the PUBACK is replaced by two PINGREQs, which together have the same length.
  * The broker thus still receives a packet when Paho believes that it has sent one.
  * There are two ways to make the replacement:
- * - With TLS and no tunnel, tls_write_guard.c makes it.
+ * - With TLS and no tunnel, tls_write_guard.c replaces the bytes inside OpenSSL.
  * - Otherwise this file points Paho's descriptor at a local socket, which swallows
  *   the PUBACK.  Paho calls its trace callback right after that write.  If the
  *   local socket then holds exactly the PUBACK, the callback sends the PINGREQs and

@@ -10,22 +10,24 @@
  * - MQTTAsync_isConnected, _waitForCompletion and similar calls: within a
  *   callback they run without Paho's lock.
  * - MQTTAsync_reconnect (see handles.c) and _subscribeMany (see subscribe.c).
- * - ws://, wss:// and real proxies (see tunnel.c).
- * - packet_type of a failure: in 1.3.12 it is read from freed memory.
+ * - ws://, wss://, and any proxy other than our own tunnel (see tunnel.c).
+ * - The field packet_type in a failure callback: in 1.3.12 it is read from freed
+ *   memory.
  *
  * The engine copes with these faults, all seen in 1.3.12:
- * - The send thread can miss a signal and sleep for a second (issue 1039).  The
+ * - Paho's send thread can miss a signal and sleep for a second (issue 1039).  The
  *   engine's send window is at least 16 messages, so a further send can wake that
  *   thread.
- * - A missing PUBACK or SUBACK goes unnoticed while pings are answered.  Timers
- *   are up to 3 s late and keep alive can fail silently (issues 1027, 1276,
- *   1505).  They also stall when the wall clock steps back (issues 284, 647,
- *   920).  The engine has its own timeouts, on CLOCK_BOOTTIME.
+ * - A missing PUBACK or SUBACK goes unnoticed while pings are answered.  Paho's
+ *   timers are up to 3 s late, and its keep alive can fail silently (issues 1027,
+ *   1276, 1505).  The timers also stall when the wall clock steps back (issues 284,
+ *   647, 920).  The engine has its own timeouts, on CLOCK_BOOTTIME.
  * - Paho looks up a closed connection by its descriptor number, which the next
  *   connection may already have reused.  About 1 in 240 immediate reconnects fails
  *   that way on a busy machine.  The engine tries again.
- * - Concurrent sends can crash (issues 880, 1070, 1494).  Only one thread of
- *   the engine sends, and never in a transaction that a callback may wait for.
+ * - Concurrent sends can crash (issues 880, 1070, 1494).  Only one thread of the
+ *   engine sends.  It never does so inside a database transaction for which a
+ *   callback of Paho may be waiting.
  */
 #ifndef POSTBAG_PAHO_WORKAROUNDS_H
 #define POSTBAG_PAHO_WORKAROUNDS_H
@@ -165,8 +167,9 @@ static inline uint32_t postbag__paho_clamp_u32(uint32_t value)
 }
 
 /* Returns the value to give Paho so that it sends 0xFFFFFFFF.  Paho up to 1.3.12
- * splits a value into bytes by signed division.  For -0x01010101, that gives -1
- * (0xFF) for each of the four bytes. */
+ * splits a value into bytes by signed division, and so encodes 0xFFFFFFFF wrongly.
+ * Those versions get -0x01010101, for which the division gives -1 (0xFF) for each
+ * of the four bytes. */
 static inline uint32_t postbag__paho_all_ones(void)
 {
     return strverscmp(postbag_paho_version(NULL), "1.3.13") < 0
