@@ -118,20 +118,24 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_init_sql(uint32_t max_payload,
  *
  * The call first checks the free space with the port's `room` function.  If the
  * disk fills all the same, the call gives the free pages back to the file
- * system, as postbag_admin_vacuum() does.  It skips that cleanup if the relay has
- * repaired damage since the last vacuum.  A table outbox_filler may then remain,
+ * system, as postbag_admin_vacuum() does.  It skips that cleanup if the relay
+ * has repaired damage since the last vacuum, because a vacuum could destroy
+ * rows that the repair did not recover.  A table outbox_filler may then remain,
  * which the next call removes.
  *
  * Puts stay within db_bytes if that is enough for your own tables and for a
- * backlog of max_bytes.  db_bytes is not a limit: other rows, such as commands and
- * held or kept messages, need space too and can make the file grow.
+ * backlog of max_bytes.  db_bytes is not a limit: other rows, such as commands,
+ * held messages, and delivered messages that are still stored, need space too
+ * and can make the file grow.
  *
  * If one of your own connections is the last to close, SQLite deletes the
  * preallocated WAL and the -shm file.  So close your connections before
  * postbag_close(), or set SQLITE_FCNTL_PERSIST_WAL on them.
- * @param db_bytes   file size including free pages; at least the contents plus
- *                   wal_bytes, since the WAL is grown by writing these pages
- * @param wal_bytes  WAL size; 0: 4 MiB (4 x checkpoint_frames x 4 KiB)
+ * @param db_bytes   file size including free pages.  The file grows to at least
+ *                   its contents plus wal_bytes, because the call grows the WAL
+ *                   by writing that much filler to the database.
+ * @param wal_bytes  WAL size; 0 means 4 MiB, about four times the default
+ *                   checkpoint_frames with pages of 4 KiB
  * @return as postbag_admin_init(); EINVAL (negative size), EBUSY (the database
  *         is open), ENOSPC (the fault says how much is needed)
  * @note Writes db_bytes three times, with fsyncs.
@@ -269,8 +273,8 @@ struct postbag_status {
     int64_t held_suspect;
     /** The time when the oldest pending or held message was put.  This field
         and oldest_age_ms are 0 if there is no such message.  They are also 0 if
-        the search gives up, after 10,000 rows that are all for other
-        destinations. */
+        the search for that message gives up.  It does so after 10,000 rows that
+        are all for other destinations. */
     int64_t oldest_ms;
     /** The age of the oldest pending or held message.  It is measured by the
         monotonic clock if postbag_put() wrote the message in this boot, and
@@ -374,8 +378,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_dest_add(
  * messages and outbox_lost rows, with an fsync.  Messages that waited only for
  * this destination are purged without being sent, so check
  * postbag_admin_status() first.
- * @return POSTBAG_OK, EINVAL (name is NULL), ENOTFOUND, ESTATE (a relay owns it
- *         and must be stopped, it is the last destination, or read-only)
+ * @return POSTBAG_OK, EINVAL (name is NULL), ENOTFOUND, ESTATE (a relay owns
+ *         the destination and must be stopped first, it is the last
+ *         destination, or the admin is read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_dest_remove(
     struct postbag_admin *a, const char *name);
@@ -393,8 +398,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_set_profile(
 /**
  * Pause or resume sending to a destination, with an fsync.  It takes effect
  * when the relay sees the commit, and survives restarts.  Messages in flight
- * still settle.  Connections, commands, health messages, puts, limits, ttl_ms
- * and other destinations' detach_after_s are not affected.
+ * still settle.  The pause does not affect connections, commands, health
+ * messages, puts, limits or ttl_ms.  Another destination's relay can still drop
+ * the paused backlog (option detach_after_s).
  * @return POSTBAG_OK, ENOTFOUND (unknown destination), ESTATE (read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_pause(
@@ -529,7 +535,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_lost_list(struct postbag_admin *a,
  * Queue a message in its own transaction, with an fsync.  Firmware should use
  * postbag_put(), which commits the message together with the change that caused
  * it.
- * @param m       copied; nothing is queued if postbag_find() finds its ID
+ * @param m       copied.  Nothing is queued if a message with the same ID is
+ *                already stored, as postbag_find() would report.
  * @param id_out  optional; the stored ID.  It is set before the COMMIT, so you
  *                can look it up or retry with it after EIO.  If the call leaves
  *                it unchanged, nothing was queued.
@@ -547,11 +554,12 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_put(struct postbag_admin *a,
  * seq or ID.  It keeps its attempts, and a suspect is still sent alone.
  *
  * Many dead messages take several transactions, oldest first.  After an error,
- * the earlier ones stay requeued; call again for the rest.
+ * the messages of the earlier transactions stay requeued; call again for the
+ * rest.
  * @param id         NULL: select by seq, or all dead messages if seq is 0
  * @param count_out  optional; number requeued
- * @return POSTBAG_OK, ENOTFOUND (unknown destination or message, or neither
- *         dead nor waiting for a retry), ESTATE (read-only)
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination or message, or the message
+ *         is neither dead nor waiting for a retry), ESTATE (read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_requeue(struct postbag_admin *a,
     const char *dest, int64_t seq, const struct postbag_id *id,
@@ -559,8 +567,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_requeue(struct postbag_admin *a,
 
 /**
  * Drop a held or dead message for good, with an fsync.  You can also drop a
- * suspect.  That can be necessary, because a suspect dies by itself only if
- * other messages get through.
+ * suspect.  That can be necessary, because the relay dead-letters a message
+ * that seems to cause disconnects only after other messages have got through.
  *
  * outbox_lost records the reason "discarded".  Later messages with the same key
  * continue in order.  If the dropped message is in flight, it may still arrive.
@@ -575,19 +583,19 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_discard(struct postbag_admin *a,
 /**
  * Drop messages by topic for good, with the reason "discarded".
  *
- * This selects `topic` and the topics below it; a trailing slash is ignored.  A
- * selected topic that the broker refuses loses all its held, dead and pending
- * messages.  A topic counts as refused if one of its held messages was refused
- * at its last try or is a suspect.  The other topics lose only their dead
- * messages.  Later puts and other destinations are unaffected.
+ * This selects `topic` and the topics below it; a trailing slash is ignored.
+ * Every selected topic loses its dead messages.  If the broker refuses a
+ * selected topic, that topic also loses its held and pending messages.  A topic
+ * counts as refused if one of its held messages was refused at its last try or
+ * is a suspect.  Later puts and other destinations are unaffected.
  *
  * The relay drops the pending messages when it reaches them, and until then
  * they count as pending.  A message that is in flight may still arrive.
  * @param count_out  optional; number dropped, including those left to the
  *                   relay; also set after an error
  * @return POSTBAG_OK, EINVAL (the topic is empty or has a wildcard), ENOTFOUND
- *         (unknown destination), EAGAIN (a dead message stays, as with
- *         postbag_admin_discard()), ESTATE (read-only)
+ *         (unknown destination), EAGAIN (a dead message cannot be dropped yet;
+ *         see postbag_admin_discard()), ESTATE (read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_discard_topic(
     struct postbag_admin *a, const char *dest, const char *topic,
@@ -642,8 +650,8 @@ struct postbag_archive {
  * at the oldest and stops before the first unsettled message.  Its position is
  * recorded after every 256 rows.  Dropped messages are skipped; held and dead
  * ones appear once, in that state.  After a crash the last rows may be exported
- * again.  The purge also deletes messages that are not archived yet.  So set
- * keep_s or keep_rows high enough to keep them until the next export.
+ * again.  The relay may purge messages before they are archived.  So set keep_s
+ * or keep_rows high enough to keep them until the next export.
  * @param count_out  optional; rows exported and recorded
  * @param gone_out   optional; rows purged before they could be exported
  * @return POSTBAG_OK, ENOTFOUND (unknown destination), ESTATE (read-only),
@@ -762,24 +770,26 @@ struct postbag_inbox_choice {
  *   So the versions that follow it are no longer refused as a gap.
  * @param which      NULL: all dead commands
  * @param count_out  optional; number requeued
- * @return POSTBAG_OK, ENOTFOUND (selected by arrival or ID, but missing, done,
- *         not waiting or without payload), ESTATE (read-only), EVERSION
+ * @return POSTBAG_OK, ENOTFOUND (the command selected by arrival or ID is
+ *         missing, is done, is neither dead nor waiting for a retry, or has no
+ *         stored payload), ESTATE (read-only), EVERSION
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_requeue(
     struct postbag_admin *a, const struct postbag_inbox_choice *which,
     int64_t *count_out);
 
 /**
- * Discard dead commands, or a due one selected by arrival or ID, with an fsync.
- * The payload is deleted.  The command stays in the inbox as done, with the
- * error "discarded", so a redelivery is recognized as a duplicate.  Later
- * commands of its key continue.  If the command was refused or deferred because
- * of its version, that version no longer counts as missing.  If the command's
- * handler is running, the call waits and then finds the command done.
+ * Discard dead commands, or a due or deferred one selected by arrival or ID,
+ * with an fsync.  The payload is deleted.  The command stays in the inbox as
+ * done, with the error "discarded", so a redelivery is recognized as a
+ * duplicate.  Later commands of its key continue.  If the command was refused
+ * or deferred because of its version, that version no longer counts as missing.
+ * If the command's handler is running, the call waits and then finds the
+ * command done.
  * @param which      NULL: all dead commands
  * @param count_out  optional; number discarded
- * @return POSTBAG_OK, ENOTFOUND (selected by arrival or ID, but missing or
- *         done), ESTATE (read-only), EVERSION
+ * @return POSTBAG_OK, ENOTFOUND (the command selected by arrival or ID is
+ *         missing or done), ESTATE (read-only), EVERSION
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_discard(
     struct postbag_admin *a, const struct postbag_inbox_choice *which,
@@ -815,7 +825,8 @@ struct postbag_verify {
  * It reads one snapshot and changes nothing, so it works beside a relay or on a
  * copy.  Unreadable data is a finding, and the check continues.  If
  * the file is so damaged that postbag_admin_open() returns ECORRUPT, treat that
- * as the finding.  `postbag verify` reports it under the name `file`.
+ * as the finding.  `postbag verify` reports that error as a violation of the
+ * rule `file`.
  * @return POSTBAG_OK (the check ran, with or without findings), EVERSION
  * @note Reads everything, and prevents a WAL reset meanwhile.  100,000 messages
  *       of 100 bytes take 0.35 s of CPU (x86-64, SQLite 3.40).  Indexes take
@@ -891,17 +902,18 @@ struct postbag_salvage {
  * Copy what is readable from a damaged database into a new one, row by row, so
  * that a bad page loses only its own rows.  It copies:
  * - unsettled, held and dead messages, with their IDs, seqs and key order;
- * - destinations and cursors; if a cursor is lost, the stored messages that it
- *   had passed are resent;
+ * - destinations and cursors; if a cursor is lost, the delivered messages that
+ *   are still stored are resent;
  * - the inbox, so that duplicates still have no second effect;
  * - the application's tables, indexes, triggers and views.  A virtual table
  *   (FTS5, R*Tree) comes with its shadow tables; if those have lost rows, the
  *   virtual table is left out and they become plain tables.
  *
  * Lost messages are recorded in outbox_lost as "damaged".  The ledger is
- * counted anew, and only its `delivered` count is carried over.  Earlier drops
- * count as passed.  SQLite has no page checksums, so a text or blob that was
- * altered in place goes unnoticed.
+ * recomputed from the copied rows, and only its `delivered` count is carried
+ * over.  So messages that were dropped before the salvage may count as
+ * `passed`.  SQLite has no page checksums, so a text or blob that was altered
+ * in place goes unnoticed.
  *
  * The new database is marked as unfinished until it is complete and on disk.
  * That mark survives a power cut or the loss of the WAL.  While it is marked,
@@ -921,9 +933,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_salvage(
 /* ---- Schema upgrades --------------------------------------------------- */
 
 /**
- * The schema versions of a database and of the library.  They are all equal,
- * unless receipts are on (version 2) or an upgrade is under way.  An upgrade
- * has three steps:
+ * The schema versions of a database and of the library.  The four numbers are
+ * equal, unless an upgrade is under way or receipts are on, which raises the
+ * database's version to 2.  An upgrade has three steps:
  * 1. Expand: postbag_open() or postbag_admin_init() adds what is new.  Until
  *    then, writers and admins of the new version get ESCHEMA.
  * 2. Backfill: new engines update old rows, a few at a time.

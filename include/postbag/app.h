@@ -34,7 +34,8 @@ struct postbag_app {
 struct postbag_app_config {
     size_t struct_size;
     /** The engine's options and callbacks.  Leave db_path and the transports
-        unset.  Without a log callback, all but debug lines go to stderr. */
+        unset.  Without a log callback, log lines go to stderr, except those of
+        the debug level. */
     const struct postbag_config *options;
     /** TLS, credentials and the other MQTT options.  Leave uri unset. */
     const struct postbag_paho_config *mqtt;
@@ -70,11 +71,12 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_open(struct postbag_app **out,
  * section, the key `exec`, or a `*` in the key `db`.
  *
  * Your setup function decides what happens to each `[consumer NAME]` section:
- * - If it calls postbag_app_on() for the section, the given handler gets the
- *   commands.
- * - The other sections collect their commands until you pull them.
- * - But if it calls postbag_on() or postbag_on_slow(), those other sections are
- *   ignored.  They would otherwise collect copies of commands that nobody handles.
+ * - If the setup function calls postbag_app_on() for a section, the given
+ *   handler gets the commands.
+ * - A section without such a call collects its commands until you pull them.
+ * - But if the setup function calls postbag_on() or postbag_on_slow(), all
+ *   sections without a postbag_app_on() call are ignored.  They would otherwise
+ *   collect copies of commands that nobody handles.
  *
  * @param out     release it with postbag_app_close(); NULL on failure
  * @param config  optional; copied.  Its structs may set only callbacks and the

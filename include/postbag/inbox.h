@@ -35,8 +35,8 @@ extern "C" {
  * - the process exits before the handler starts;
  * - the write lock stays busy for about 10 s or storage fails, in which case
  *   the command is retried without counting an attempt;
- * - the command was meanwhile discarded, handled by another process, or put
- *   behind a requeued older command of its key.
+ * - meanwhile the command was discarded, another process handled it, or an
+ *   older command of its key was requeued and must go first.
  * @param cmd  valid until you return
  * @return POSTBAG_DONE to call the handler.  POSTBAG_RETRY and POSTBAG_REJECT
  *         skip the handler and count as the handler's result; see also
@@ -84,7 +84,7 @@ POSTBAG_API size_t postbag_consumer_count(const struct postbag *p);
  * room.  The reply's ttl_ms counts from this call.  Kept replies count against
  * inbox_max_rows and inbox_max_bytes.
  * @return as postbag_reply(), but never EFULL.  After EREFUSED, the reply is
- *         still stored for a repeat of the command.
+ *         not queued, but it is stored to answer a duplicate of the command.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_reply_or_keep(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m);
@@ -123,8 +123,8 @@ struct postbag_version_rules {
  * Deferring and refusing happen on arrival, without the handler.  Options
  * version_defer_ms and version_defer_rows apply to all consumers.  Commands
  * that are already deferred stay deferred, whatever the new rules say.  A new
- * command that is accepted despite a gap waits behind them until they are
- * released.
+ * command that is accepted despite a gap waits until those deferred commands
+ * are released.
  * @param rules  copied
  * @return POSTBAG_OK, or with the rules unchanged: EINVAL (NULL, or an unknown
  *         word, which is logged), ENOTFOUND (unknown consumer), ESTATE
@@ -201,9 +201,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
 /* ---- Pulling commands -------------------------------------------------- */
 
 /**
- * Get a consumer's next command: the oldest that is due and is also the oldest
- * unfinished one of its key.  The same command is returned again until it is
- * done or postponed.
+ * Get a consumer's next command: the oldest due command that has no older
+ * unfinished command with the same key.  The same command is returned again
+ * until it is done or postponed.
  *
  * Subscribe with postbag_on() and a NULL handler in the engine's process, then
  * pull in any process (for plain SQL see docs/commands.md).  Commands that
@@ -286,9 +286,10 @@ struct postbag_put_off {
  *
  * You can also call this before you start on a command.  Do so if the command
  * might crash the process, or if several processes pull for one consumer:
- * - The attempt is then counted even after a crash, which otherwise does not
- *   count for a pulled command.  A command that keeps crashing becomes dead at
- *   the call that reaches max_attempts, so that last attempt does not run.
+ * - The attempt then counts even if the process crashes.  Without this call, a
+ *   crash does not count as an attempt of a pulled command.  The call that
+ *   reaches max_attempts makes the command dead, so the last attempt is counted
+ *   but does not run.
  * - Until the retry time, nobody gets the command or later ones of its key.
  *   You can still finish it with postbag_inbox_done().
  * @param how          copied; NULL: defaults
@@ -367,9 +368,9 @@ struct postbag_claim {
 /**
  * Claim a request in the open transaction, so that it takes effect once and
  * repeats get the first result.  This is meant for HTTP with an
- * Idempotency-Key, BLE, serial lines and the like.  A table constraint decides
- * between concurrent claims; with postbag_begin() and a busy timeout the later
- * claims wait instead of failing.
+ * Idempotency-Key, BLE, serial lines and the like.  A table constraint lets
+ * only one of several concurrent claims of an ID be NEW.  With postbag_begin()
+ * and a busy timeout, the later claims wait instead of failing.
  *
  * If the effect is in this database, use one transaction.  After a crash or a
  * failed commit, start over: the claim shows whether the effect happened.
@@ -399,11 +400,11 @@ struct postbag_claim {
  * was not synced.  Below FULL, a power cut may undo the effect, the claim and
  * the result together, even after you have answered.
  *
- * Unfinished claims and commands count against inbox_max_rows (100000 until an
- * engine sets it).  At that limit, new claims are refused but repeats are not.
- * A running relay deletes a finished claim after inbox_keep_s.  If there are
- * more than inbox_done_max_rows, it deletes the oldest sooner.  A repeat of a
- * deleted claim is NEW.
+ * Unfinished claims and unfinished commands count against inbox_max_rows, which
+ * is 100000 until an engine stores its own value.  At that limit, new claims
+ * are refused but repeats are not.  A running relay deletes a finished claim
+ * after inbox_keep_s.  If there are more than inbox_done_max_rows, it deletes
+ * the oldest sooner.  A repeat of a deleted claim is NEW.
  * @param r  copied
  * @return POSTBAG_OK, or with nothing claimed: ENOTXN, EINVAL (the fault names
  *         the field), EFULL (the transaction stays open), EVERSION, EBUSY, EIO,

@@ -36,8 +36,10 @@
  *
  * A connection uses two descriptors: Paho's socket and a duplicate of it.  With
  * WebSocket or the option `proxy`, it also needs three more descriptors, a thread,
- * and a loopback connection without TLS.  So does any other connection after a
- * stall, because Postbag then suspects that the network path drops large packets.
+ * and a loopback connection without TLS.  Any other connection needs these too
+ * if an earlier one stalled.  Postbag then suspects that the network path drops
+ * large packets, and reduces the TCP segment size, which it cannot do on Paho's
+ * own socket.
  *
  * Host names:
  * - Each connection attempt resolves the name on a temporary thread, so a hung
@@ -200,8 +202,8 @@ POSTBAG_API const char *postbag_paho_version(unsigned *is_high_performance);
  * PAHO_HIGH_PERFORMANCE, that aborts the process, and postbag_open() warns of it.
  *
  * This function hides the failure from Paho.  If a write to a Postbag connection
- * fails, it shuts the socket down and reports success.  Otherwise it behaves like
- * writev.
+ * fails, this function shuts the socket down and reports success.  Otherwise it
+ * behaves like writev.
  *
  * Postbag does not replace writev by itself.  To opt in, define writev in your
  * executable, with default visibility, and have it return this function's result.

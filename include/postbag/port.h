@@ -193,7 +193,7 @@ struct postbag_port {
         locks.  Return POSTBAG_ESTORAGE if they are lost for good.
 
         In a write transaction, `version` is not NULL, and points to a number that
-        changes with each commit.  Use it if the write lock was lost:
+        changes with each commit.  Use that number if the write lock was lost:
         - If `*version` equals `expected`, nobody has committed meanwhile, so take
           the lock again.
         - Otherwise return POSTBAG_EBUSY. */
@@ -201,8 +201,8 @@ struct postbag_port {
         const volatile uint32_t *version, uint32_t expected);
     void (*guard_free)(void *ctx, struct postbag_guard *g);
     /** OPTIONAL.  Lets the port adjust the signal mask while the application's code
-        handles a command.  Called with 1 before the handler or its `slow` function
-        runs, and with 0 afterwards, on the same thread.
+        handles a command.  Called with 1 before the handler or its slow part
+        (inbox.h) runs, and with 0 afterwards, on the same thread.
 
         Between the two calls, a POSTBAG_WORKER_THREAD should block only the signals
         that the application blocks.  On a thread that the application created, do
@@ -214,9 +214,10 @@ struct postbag_port {
         them.  Return the file's size afterwards, also after a failure. */
     int64_t (*resize_spare)(void *ctx, const char *path, int64_t bytes);
     /** OPTIONAL.  Get a file's size, without opening the file or reading its
-        timestamps.  Provide this function on systems where stat(), which SQLite
-        would otherwise use, has a cost.  Since Linux 6.13, a stat() makes the next
-        write to the file also update the inode's timestamps. */
+        timestamps.  Without this function, SQLite gets the size with stat().
+        Provide it on systems where that has a cost.  For example, since Linux
+        6.13, a stat() makes the next write to the file also update the inode's
+        timestamps. */
     int (*file_size)(void *ctx, const char *path, int64_t *out);
     /** OPTIONAL.  Called only if is_copy_on_write returns 1 for `path`.  Create the
         database's -shm file with copy-on-write turned off, if the file system

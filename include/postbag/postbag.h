@@ -61,16 +61,17 @@
  * - *Copied*: no pointer is kept after the call.  *Borrowed*: the memory must
  *   stay valid until the named event.  *Taken*: the library owns the object,
  *   even if the call fails.
- * - Errors are named without `POSTBAG_`.  `why` is filled on failure; it and
- *   other outputs marked *optional* may be NULL.
+ * - These comments name errors without the prefix `POSTBAG_`.  A parameter
+ *   `why` is filled on failure, and may be NULL.  An output that is marked
+ *   *optional* may be NULL too.
  * - A call that fails changes nothing in the database, unless it says so or
  *   returns EIO.  After EIO the COMMIT may have succeeded, even if its changes
  *   are not visible: a crash before the next COMMIT can still make them appear.
  *   Look up the result, or repeat the call if that is idempotent.
  * - Use a writer only on the thread that uses its connection.  Its calls block
  *   on SQLite only, unless noted.
- * - Open handles after fork() or daemon().  In a child, inherited ones return
- *   ESTATE, and closing them does nothing.
+ * - Open handles after fork() or daemon().  In a child, calls on an inherited
+ *   handle return ESTATE, and closing it does nothing.
  * - A call that writes returns ESTORAGE once the database's files are gone from
  *   their paths, or SQLite's locks are lost (docs/connection.md).
  * - The *gate* is a first-come, first-served lock in front of SQLite's write
@@ -152,9 +153,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_writer_open(struct postbag_writer **out,
  * Enter the gate and run BEGIN IMMEDIATE.  The gate is a first-come,
  * first-served lock that an engine shares with its writers.  End the
  * transaction with postbag_end(), postbag_commit() or postbag_rollback(), which
- * leave the gate.  You may run your own BEGIN IMMEDIATE and COMMIT instead.  A
- * plain BEGIN that reads first can fail with SQLITE_BUSY_SNAPSHOT despite any
- * busy timeout.
+ * leave the gate.  You may run your own BEGIN IMMEDIATE and COMMIT instead.
+ * After a plain BEGIN, a write that follows a read can fail with
+ * SQLITE_BUSY_SNAPSHOT despite any busy timeout.
  * @return POSTBAG_OK, ESTATE (a transaction is open), EBUSY (nothing was
  *         begun), EIO, ENOSPC, ENOMEM, ECORRUPT
  * @note Blocks for at most begin_timeout_ms plus the connection's busy timeout.
@@ -190,9 +191,10 @@ POSTBAG_API POSTBAG_CHECK int postbag_put_text(
 
 /**
  * End the transaction of postbag_begin(): commit it if `failed` is 0, or else
- * roll it back.  Call it even if the begin failed.  Transactions do not nest: if
- * the begin failed because one was open, pass that failure here.  The call then
- * returns ESTATE, and leaves that transaction open and unchanged.
+ * roll it back.  Call it even if the begin failed.  Transactions do not nest:
+ * if the begin failed because a transaction was already open, pass that failure
+ * as `failed`.  This call then returns ESTATE, and leaves that transaction open
+ * and unchanged.
  * @code
  * int store(struct postbag_writer *w, const char *sql, const char *text)
  * {
@@ -237,12 +239,12 @@ POSTBAG_API void postbag_rollback(struct postbag_writer *w);
  * Unacknowledged messages are resent with the same ID after the next start;
  * acknowledged ones normally are not.
  *
- * The exception is an acknowledged message that has overtaken older messages,
- * such as those that wait for their key.  To save the cursor beyond it, this call
- * must set the older messages aside as held.  That fails if they exceed the
- * `held_max_*` limits, or if one key has more than 4 x `window` of them.  Up to
- * 4 x `window` acknowledged messages per lane are then resent.  If batch_max is
- * above 1, both numbers are higher by 8 x batch_max.
+ * An acknowledged message can be resent if it has overtaken older messages,
+ * such as those that wait for their key.  To save the cursor beyond it, this
+ * call must set the older messages aside as held.  That fails if they exceed
+ * the `held_max_*` limits, or if one key has more than N of them.  Up to N
+ * acknowledged messages per lane are then resent.  N is 4 x `window`, plus
+ * 8 x batch_max if batch_max is above 1.
  * @param grace_ms  longest wait for PUBACKs
  * @return POSTBAG_OK, EAGAIN (messages were still in flight)
  * @note The thread that opened the engine.  Blocks for a little over grace_ms,
@@ -550,9 +552,9 @@ typedef enum postbag_outcome (*postbag_handler)(
  * Subscribe a consumer, before postbag_start() or the first postbag_step().
  * Each consumer that matches a message gets its own inbox row.
  *
- * Storing a command waits at most inbox_accept_ms for the write lock.  No
- * command is received while you run longer transactions back to back
- * (docs/caveats.md).
+ * Storing a command waits at most inbox_accept_ms for the write lock.  So no
+ * command is received while you run transactions back to back that each take
+ * longer than that (docs/caveats.md).
  * @param consumer  1..64 bytes, part of a command's identity; copied
  * @param filter    MQTT topic filter, wildcards allowed; copied
  * @param handler   NULL: commands are stored and acknowledged, and you pull
@@ -570,8 +572,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_on(struct postbag *p,
  * topic, with the correlation data and with the command's ID as causationid.
  *
  * The last reply is stored with the command if its payload is at most 65536
- * bytes.  A duplicate of the done command gets that reply again, with the same
- * ID, on its own response topic.  For dead commands see option reply_dead.
+ * bytes.  If the command is delivered again after it is done, that reply is
+ * sent again with the same ID, to the duplicate's response topic.  For dead
+ * commands see option reply_dead.
  * @param m  as for postbag_put(), but the topic must be NULL
  * @return as postbag_put(); ENOTFOUND (the command has no response topic),
  *         EREFUSED (option reply_topics does not allow it)
@@ -642,8 +645,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_id_parse(
     struct postbag_id *out, const char *text);
 
 /**
- * Check whether a message is stored: queued or held, not purged or dropped.
- * Searches the newest 10,000 rows and all held ones.
+ * Check whether a message is stored.  A queued or held message is stored; a
+ * purged or dropped one is not.  Searches the newest 10,000 rows and all held
+ * ones.
  *
  * Use this to find out whether a commit that returned EIO has taken effect.  Pass
  * the ID of the transaction's last message, since coalescing or drop_oldest may
@@ -688,7 +692,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_step(
     struct postbag *p, int64_t *next_us_out);
 
 /**
- * Run at most one command handler, instead of a worker thread.
+ * Run at most one command handler on your thread.  Use it in place of the
+ * worker threads of postbag_start().
  * @param did_out  1 if a handler ran or a command was dead-lettered, else 0
  * @return POSTBAG_OK, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
  * @note Always the same thread.  Blocks for as long as the handler does.
@@ -703,10 +708,10 @@ POSTBAG_API POSTBAG_CHECK int postbag_work(struct postbag *p, int *did_out);
  * limits and backoffs still apply, but not batch_wait_ms.  Without
  * postbag_start(), it calls postbag_step() meanwhile.
  * @param timeout_ms  0: only check
- * @return POSTBAG_OK, EAGAIN (time is up; the rest stays queued), EREFUSED
- *         (nothing waits, but messages became dead letters or were dropped since
- *         postbag_open() or the last such result), ESTATE (stopped), EINVAL,
- *         EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
+ * @return POSTBAG_OK, EAGAIN (time is up; the rest stays queued), EREFUSED (no
+ *         message is left to wait for, but some became dead letters or were
+ *         dropped since postbag_open() or the last EREFUSED), ESTATE (stopped),
+ *         EINVAL, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
  * @note One thread at a time, outside a transaction.  Blocks.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_drain(
@@ -755,7 +760,8 @@ POSTBAG_API void postbag_reconnect(struct postbag *p);
  * messages, commands and health messages flow at any time, so the connections
  * stay open.
  * @param p           NULL does nothing
- * @param is_allowed  0: hold back bulk (priority 0); else send it unless paused
+ * @param is_allowed  0: hold back bulk (priority 0); nonzero: send bulk, unless
+ *                    the destination is paused
  * @param for_s       seconds (by the time since boot, capped at a year) until
  *                    bulk_hours applies again, so that a forgotten override
  *                    cannot hold messages back forever; 0 ends the override
