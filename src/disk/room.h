@@ -18,18 +18,18 @@
  *
  * On a nearly full disk, two more rules apply:
  * - The message must fit into both the WAL and the database file.
- * - The message must be no larger than put_bytes.  That limit leaves the relay
- *   enough space to copy the largest message to outbox_held.  On a tiny disk it
- *   leaves a fixed fraction of the disk instead.  A copy-on-write file system has
- *   no such limit.
+ * - The message must be no larger than the field put_bytes.  That limit leaves the
+ *   relay enough space to hold the largest message for a retry, which copies it to
+ *   outbox_held.  On a tiny disk, the limit leaves a fixed fraction of the disk
+ *   instead.  A copy-on-write file system has no such limit.
  *
  * Exceptions:
  * - The room is checked before the put, so the last put may take it below the
  *   limit.  Other writers can also use up the room at any time.
  * - If the free space is unknown, every put is accepted.
  * - A min_free_bytes of 0 turns off the two inequalities above.
- * - A kept reply that moves to an empty outbox may use all free disk space (see
- *   is_draining in outbox/writer.h).
+ * - A command's reply that has waited in the inbox for room may use all free disk
+ *   space, if the outbox is empty (see is_draining in outbox/writer.h).
  *
  * SQLite's PRAGMA max_page_count could not replace this module.  It applies to one
  * connection only, ignores the WAL, and rolls back the whole transaction.

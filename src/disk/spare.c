@@ -41,10 +41,10 @@ static int64_t usual_size(const struct spare *s, const struct room *r)
      * free space.  On a RAM disk, it is always the first amount. */
     int64_t most =
         greater(share_bytes(r), r->is_in_ram ? 0 : left / 16) / r->databases;
-    /* A checkpoint can need as much space as the WAL has taken.  So the WAL may
-     * have only half of the available space, and the other half is reserved for the
-     * checkpoint.  Part of that half is already preallocated in the database file,
-     * and need not be in the spare file. */
+    /* A checkpoint can enlarge the database file by as much as the WAL's size.  So
+     * the WAL may have only half of the available space, and the other half is
+     * reserved for the checkpoint.  Part of that half is already preallocated in
+     * the database file, and need not be in the spare file. */
     int64_t half = (left + r->wal_bytes + r->ahead_bytes) / 2 / r->databases -
                    greater(r->ahead_bytes, SPARE_AHEAD_BYTES(r));
     /* The most bytes that the spare file may have in addition to `last`.  A larger
@@ -110,8 +110,9 @@ static int64_t size_when_exhausted(
 static int64_t wanted_size(
     struct spare *s, const struct room *r, int64_t now_us)
 {
-    /* The disk space that is missing for the next checkpoint.  That checkpoint must
-     * enlarge the database file by -ahead_bytes, if ahead_bytes is negative. */
+    /* A negative ahead_bytes means that the next checkpoint must enlarge the
+     * database file by that amount.  `lack` is the disk space that is missing for
+     * this growth. */
     int64_t lack = -r->ahead_bytes - r->disk_free_bytes;
 
     if (is_exhausted(r))
@@ -137,8 +138,8 @@ static int64_t wanted_size(
 }
 
 /* Shrinks the spare file to `size`.  Then grows the database file into the freed
- * space, to make room for the committed pages.  The write lock is held meanwhile,
- * so that the WAL cannot take that space first. */
+ * space, to make room for the committed pages that are still only in the WAL.  The
+ * write lock is held meanwhile, so that the WAL cannot take that space first. */
 static int lend(const struct room *r, struct shared *shared, int64_t size)
 {
     /* `lack` is the space that is still missing for the committed pages, even after
@@ -188,9 +189,9 @@ int postbag__spare_step(struct spare *s, const struct room *r,
  * WAL has reached SQLite's default length.
  *
  * `open` is all the space that the WAL could take.  That includes the space that is
- * preallocated in the database file (ahead_bytes), because another program's
- * checkpoint would free it.  `wal` is the part of `open` that a WAL of default
- * length takes.
+ * preallocated in the database file (ahead_bytes), because a checkpoint by another
+ * program releases preallocated space.  `wal` is the part of `open` that a WAL of
+ * default length takes.
  *
  * The checkpoint needs up to `wal` bytes.  If the spare file is at least that
  * large, no limit is needed.  Otherwise the limit is the spare file's size plus the

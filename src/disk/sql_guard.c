@@ -35,9 +35,9 @@ enum { SLACK_BYTES = 16 * 1024 };
     " WHERE key IN ('" META_ROOM_SMALL "', '" META_ROOM_LARGE "'))"
 
 /* SQL: the size of a new row's text columns, other than topic and payload.
- * PAGE_BOUNDS allows only 64 bytes per row for these columns.  So if they are
- * larger, the trigger subtracts their size from the allowance.  For smaller sizes
- * it skips the subtraction, which would cost a write. */
+ * PAGE_BOUNDS assumes that these columns take at most 64 bytes per row.  If they
+ * take more, the trigger subtracts their size from the allowance.  It does not do
+ * so for every row, because the subtraction costs a write. */
 #define EXTRA_BYTES \
     "length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key, '')" \
     " || ifnull(NEW.type, '') || ifnull(NEW.content_type, '')" \
@@ -121,9 +121,10 @@ static int64_t allowance(const struct disk_space *space)
  * allowance is used, or until a large message would be refused.
  *
  * The allowance is stored twice, once for each of the PAGE_BOUNDS, `small` and
- * `large`.  The allowance for `small` is also checked separately, because large
- * rows use it up much sooner.  Without that check, it could stay too low without
- * causing a renewal, and a batch of small rows would be refused again and again. */
+ * `large`.  The rule above looks at whichever has more left.  But large rows use up
+ * the `small` allowance much sooner than the `large` one.  So a low `small`
+ * allowance also causes a renewal.  Otherwise a batch of small rows could be
+ * refused again and again. */
 static int needs_renewal(const struct disk_space *space)
 {
     int64_t wanted = allowance(space);
@@ -162,10 +163,12 @@ static int write_state(
         err = postbag__exec(db, triggers[state]);
     if (err != POSTBAG_OK || !is_metered(state))
         return err;
-    /* Store the highest value that each of the PAGE_BOUNDS may reach.  The bound
-     * `large` assumes pages of the usual size.  With larger pages, rows can take up
-     * to twice as much space as `large` says.  So `large` may then grow by only
-     * half of allowed_bytes. */
+    /* Store the highest value that each of the PAGE_BOUNDS may reach.  That is its
+     * current value plus allowed_bytes.
+     *
+     * The bound `large` gets only half of allowed_bytes if the pages are larger
+     * than usual.  Rows can then take up to twice as much space as that bound
+     * says. */
     return SQL_RUN(db,
         "REPLACE INTO outbox_meta SELECT column1,"
         " iif(column1 = '" META_ROOM_SMALL "', ?1 + small, ?2 + large)"

@@ -134,8 +134,8 @@ static int on_arrived(
  * needed because the transport buffers a whole packet before we can check its size.
  *
  * The broker silently drops any packet above the limit.  So the limit is well above
- * max_payload.  A command that is somewhat too large then still arrives, and is
- * recorded as a dead letter. */
+ * max_payload.  A command that is somewhat larger than max_payload then still
+ * arrives, and is recorded as a dead letter. */
 static uint32_t max_packet(uint32_t max_payload)
 {
     uint64_t bytes = 2 * (uint64_t)max_payload + PACKET_HEADROOM;
@@ -195,8 +195,9 @@ void postbag__connection_attach_inbound(
 void postbag__connection_listen(struct connection *c, const char *filter,
     connection_listener *deliver, void *arg)
 {
-    /* Subscribe with QoS 0.  With QoS 1 the listener's messages would pile up in a
-     * persistent session, and would wait behind a command that cannot be stored. */
+    /* Subscribe with QoS 0.  With QoS 1, the listener's messages would pile up in a
+     * persistent session.  They would also have to wait whenever an earlier command
+     * cannot be stored. */
     c->listener = (struct listener){.deliver = deliver,
         .arg = arg,
         .request = {.filter = filter, .qos0 = 1}};

@@ -79,14 +79,14 @@ struct connection {
     int64_t subscriber_us; /* when subscriber->step is next due */
     /* Whether the link came up or went down in this step. */
     enum link_change change;
-    /* We close a connection ourselves in order to refuse a command.  This is the
-     * number of the last connection closed that way.  It is recorded so that
-     * neither the broker nor an outgoing message is blamed for the disconnect. */
+    /* The number of the last connection that we closed ourselves, in order to
+     * refuse a command.  It is recorded so that neither the broker nor an outgoing
+     * message is blamed for the disconnect. */
     atomic_uint refused_generation;
 };
 
-/* `transport` may be NULL.  `max_payload` is the payload limit that is stored in
- * the database. */
+/* Initializes *c.  `transport` may be NULL.  `max_payload` is the payload limit
+ * that is stored in the database. */
 void postbag__connection_init(struct connection *c,
     const struct engine_context *ctx, const char *name,
     struct postbag_transport *transport, uint32_t max_payload);

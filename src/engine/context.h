@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What every part of the engine borrows.  Fixed once the engine is open. */
+/* Pointers to the objects that all parts of the engine share.  The pointers are
+ * borrowed, and do not change once the engine is open. */
 #ifndef POSTBAG_SRC_CONTEXT_H
 #define POSTBAG_SRC_CONTEXT_H
 

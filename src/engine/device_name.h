@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Explains a refusal by the broker, if its cause may be a wrong device name.  The
- * usual ACL allows a device only the topics that contain its login name.
+/* Detects a device name that may be wrong, in order to explain a refusal by the
+ * broker.  A wrong name causes refusals because the usual ACL allows a device only
+ * the topics that contain its login name.
  *
  * The device's name may be wrong if it differs from:
  * - the name in the device's certificate, or

@@ -58,8 +58,8 @@ static int make_room(struct engine *e)
 }
 
 /* Frees space if the disk is full when the engine starts, because the later stages
- * of the start may need to write.  The disk must be checked explicitly: setting up
- * the tables may write nothing, and so can succeed on a full disk. */
+ * of the start may need to write.  We cannot rely on the setup of the tables to
+ * detect a full disk, because that setup may write nothing. */
 static void make_room_if_full(struct engine *e)
 {
     if (postbag__db_check_room(&e->db, e->ctx.port, 0) != POSTBAG_ENOSPC)
@@ -452,7 +452,7 @@ static int serve(struct engine *e, int64_t now_us)
     postbag__worst_note(
         &worst, err == POSTBAG_OK ? poll_links(e, now_us) : err);
     /* The transport may be holding back packets in order to send them together.
-     * Tell it whether to keep holding them or to send them now.  Do so even after
+     * Decide whether it must keep holding them or send them now.  Do so even after
      * an error, so that the packets are not delayed for too long. */
     postbag__flow_cork(&e->sender.flow, now_us);
     if (err != POSTBAG_OK || worst.err == POSTBAG_EFENCED)

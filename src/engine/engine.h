@@ -66,9 +66,9 @@ struct engine {
         is_awaited; /* set by postbag_drain: send and save without delay */
 };
 
-/* Borrows `config` and `consumers`.  Takes ownership of the transports in `config`,
- * even on failure.  Every option is checked before storage is touched, which
- * `postbag relay --check` relies on. */
+/* Opens the engine.  Borrows `config` and `consumers`.  Takes ownership of the
+ * transports in `config`, even on failure.  Every option is checked before storage
+ * is touched, which `postbag relay --check` relies on. */
 POSTBAG_CHECK int postbag__engine_open(struct engine *e,
     const struct postbag_config *config, const struct consumers *consumers,
     struct postbag_fault *why);

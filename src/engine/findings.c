@@ -39,10 +39,10 @@ void postbag__findings_take_stats(
 
 /* Grades the age of the backlog and the number of refused messages.
  *
- * Bulk messages may be made to wait on purpose, and that wait is subtracted from
- * the backlog's age.  The subtraction could hide an old urgent message, which never
- * waits on purpose.  So if bulk may have waited, the age of the oldest urgent
- * message is read too, and the higher age is graded. */
+ * Options such as batch_wait_ms delay bulk messages on purpose, so that delay is
+ * subtracted from the backlog's age.  Urgent messages are never delayed on purpose,
+ * and the subtraction could hide an old one.  So if bulk may have been delayed, the
+ * age of the oldest urgent message is read too, and the higher age is graded. */
 static int read_outbox(struct findings *f, const struct engine_context *ctx,
     const struct moment *now, struct postbag_status *s)
 {

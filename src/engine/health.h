@@ -8,9 +8,10 @@
  * not wait behind a backlog.
  *
  * A broker may refuse the health message by disconnecting.  Outbox messages must
- * not be blamed for that.  So if a connection ends while its first health message
- * is in flight, no outbox message becomes a suspect.  The health message is retried
- * only after a backoff, so that outbox messages can be sent meanwhile.
+ * not be blamed for that.  So no outbox message becomes a suspect if a connection
+ * ends while the first health message on that connection is in flight.  The health
+ * message is retried only after a backoff, so that outbox messages can be sent
+ * meanwhile.
  *
  * All functions run on the engine's thread.
  */
@@ -54,10 +55,10 @@ struct health {
     int64_t rest_us;
     /* PUBACK deadline; 0 if no health message is in flight */
     int64_t answer_us;
-    /* Keeps the health message from timing out while it is queued behind outbox
-     * messages.  Sends are numbered, and this is the number of the last send before
-     * the health message.  Once all sends up to it are acknowledged, this field
-     * becomes 0 and the PUBACK timeout starts. */
+    /* The serial number of the last send before the health message.  Once all sends
+     * up to that one are acknowledged, this field becomes 0 and the PUBACK timeout
+     * starts.  So the health message cannot time out while it is queued behind
+     * outbox messages. */
     uint64_t behind;
     uint32_t failures; /* consecutive failures */
     /* Identifies the last connection whose loss a health message may have caused,

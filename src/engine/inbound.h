@@ -57,14 +57,15 @@ struct inbound {
     int64_t log_us; /* when the receiver's next log line is due */
 };
 
-/* *in must be all zeros.  `consumers` is borrowed, and may grow until ops->prepare
- * is called. */
+/* Initializes *in, which must be all zeros.  `consumers` is borrowed, and may grow
+ * until ops->prepare is called. */
 void postbag__inbound_init(struct inbound *in, const struct engine_context *ctx,
     struct connection *connection, const struct consumers *consumers);
 /* Call after the link and the workers have stopped.  *in may be all zeros. */
 void postbag__inbound_close(struct inbound *in);
 
-/* The lease was acquired: connect, if there are consumers. */
+/* Starts to connect, if there are consumers.  Call it after the lease was
+ * acquired. */
 void postbag__inbound_start(struct inbound *in, int64_t now_us);
 /* Steps the link and the MQTT session.  Call it only while the lease is held. */
 void postbag__inbound_poll(struct inbound *in, int64_t now_us);

@@ -14,8 +14,8 @@
  * the relay still holds its lock.
  *
  * live_values.h and stats.h list the values.  A histogram is written as its sum in
- * milliseconds, followed by its buckets.  A problem is written as its count,
- * followed by the time when it last occurred (last_s).
+ * milliseconds, followed by its buckets.  A problem counter is written as its
+ * count, followed by the time when it last occurred (last_s).
  */
 #ifndef POSTBAG_SRC_LIVE_H
 #define POSTBAG_SRC_LIVE_H

@@ -42,8 +42,8 @@ void postbag__losses_stats(const struct losses *l, struct postbag_stats *out)
  * its last loss.
  *
  * If a count is unchanged since the previous read, the time that is already in
- * memory is kept.  The newly read time is less reliable, because the wall clock may
- * have jumped. */
+ * memory is kept.  The newly read time is less reliable: it can depend on the wall
+ * clock, which may have jumped. */
 static int load(struct losses *l, const struct moment *now, uint32_t now_s)
 {
     struct meter_problem *meter = &l->ctx->shared->meter.limit_drops;
@@ -107,9 +107,10 @@ static void save(struct losses *l, const struct moment *now, uint32_t now_s)
 /* Returns 1 if a save is due.  A save is needed after a new loss, and from time to
  * time to update the stored age of a recent loss.
  *
- * A loss raises an alarm until it is POSTBAG_LOSS_RECENT_S old.  The stored age is
- * lower than the real age, so a reboot could bring back an alarm that has ended.
- * To prevent that, the updates continue for a while after the alarm's end. */
+ * A loss raises an alarm until it is POSTBAG_LOSS_RECENT_S old.  The stored age
+ * lags behind the real age.  So after a reboot, an old loss could look recent and
+ * raise its alarm again.  To prevent that, the updates continue for a while after
+ * the alarm has ended. */
 static int must_save(const struct losses *l, uint32_t now_s, int is_last)
 {
     int is_age_due = l->ctx->lease->is_owner &&

@@ -33,8 +33,8 @@ void postbag__outbound_close(struct outbound *o)
  *
  * If the database cannot record a result now, that result and all later ones wait
  * for the next step.  If the result were dropped instead, the relay would send its
- * message again and again.  Once the connection has ended (has_ended is set),
- * results no longer wait. */
+ * message again and again.  But if the connection has ended (has_ended is set), a
+ * result that cannot be recorded is dropped. */
 static int record_results(struct outbound *o, int64_t now_us, int has_ended)
 {
     int first = POSTBAG_OK;
@@ -217,12 +217,13 @@ int64_t postbag__outbound_deadline(
     return earlier(at, postbag__sender_deadline(o->sender, now_us));
 }
 
-/* Returns 1 if the broker seems to forbid one of our topics.  The direct signs are
- * a refused message, health message or topic filter.  There are two indirect signs:
+/* Returns 1 if the broker seems to forbid one of our topics.  That is so if it has
+ * refused an outbox message, the health message or a topic filter.  There are also
+ * two indirect signs:
  * - The login was refused.  Some brokers refuse it if the will's topic is
  *   forbidden.
- * - A receipt is missing, and we use MQTT 3.1.1.  With that version, a broker
- *   cannot report that it has refused a message. */
+ * - A receipt is missing, and we use MQTT 3.1.1.  The broker may have refused the
+ *   message, because with that version it cannot report a refusal. */
 static int is_refused(const struct outbound *o,
     const struct sender_status *sender, const struct live_facts *facts)
 {

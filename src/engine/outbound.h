@@ -34,7 +34,7 @@ POSTBAG_CHECK int postbag__outbound_open(struct outbound *o,
     struct sender *sender);
 void postbag__outbound_close(struct outbound *o);
 
-/* The lease was acquired: connect. */
+/* Starts to connect.  Call it after the lease was acquired. */
 void postbag__outbound_start(struct outbound *o, int64_t now_us);
 /* Disconnects, and records the remaining send results.  Pass 0 for allows_will if
  * this or another relay will go on serving the destination.  The broker then does

@@ -39,8 +39,8 @@ static int check_limits(struct reclaim *r, int64_t now_us)
 }
 
 /* Returns 1 if dropping messages would relieve the shortage of disk space.
- * Dropping is useless if other files have filled the disk.  We assume that other
- * files are the cause if either of these is true:
+ * Dropping is useless if files other than the database have filled the disk.  We
+ * assume that other files are the cause if either of these is true:
  * - The free space is far below min_free_bytes.
  * - The database already has many free pages. */
 static int would_help(const struct room *room)
@@ -60,8 +60,8 @@ static int free_some(struct reclaim *r)
     int most = r->has_failed ? 1 : EVICTION_ROWS;
     int result = postbag__evict_expired(&r->outbox, r->sender, most);
 
-    /* Unexpired data is deleted only if disk space is short and deleting would
-     * help.  It is also kept if the WAL has grown large, because shrinking the WAL
+    /* Delete unexpired data only if disk space is short and deleting would help.
+     * Even then, delete none if the WAL has grown large, because shrinking the WAL
      * will free space without losing any data. */
     if (result != 0 || !h->space.must_yield || !would_help(room) ||
         room->wal_bytes / 2 > h->space.wal_bytes)

@@ -83,8 +83,9 @@ static int reaches(int64_t amount, int64_t limit)
 /* Returns 1 if it is time to reconnect, so that the broker redelivers the commands
  * that could not be stored.  The reconnect is put off in these cases:
  * - The inbox is still full.
- * - The inbox was full, and is still more than half full.  It might have room for
- *   only a few of the commands.  This delays the reconnect by at most stable_ms.
+ * - The inbox was full, and is still more than half full, so it might have room for
+ *   only a few of the commands.  This case delays the reconnect by at most
+ *   stable_ms.
  * - The disk seems full, or the database seems locked.  Both checks can be wrong,
  *   so they delay the reconnect by at most reconnect_cap_ms. */
 static int is_worth_trying(const struct redelivery *r, int64_t waited_ms)

@@ -7,8 +7,8 @@
  *   storing is likely to work, because cloud services limit how many times they
  *   deliver a command.
  * - The connection only receives.  We close it, and reconnect after a backoff.  The
- *   backoff is short if the connection stored some commands before it found the
- *   database locked. */
+ *   backoff is short if some commands were stored, and a later one failed only
+ *   because the database was locked. */
 #ifndef POSTBAG_SRC_REDELIVERY_H
 #define POSTBAG_SRC_REDELIVERY_H
 
@@ -27,9 +27,9 @@ struct redelivery {
     /* Identifies the last connection that withheld a PUBACK.  Each connection has a
      * number, called its generation. */
     atomic_uint generation;
-    /* 0 while we wait for a redelivered command after a full disk.  During that
-     * wait, the WAL is kept empty to leave space for the command.  The wait ends
-     * when a command arrives, or at expected_us. */
+    /* Set when a command arrives.  It is cleared when we reconnect to get a command
+     * that did not fit on the disk.  The WAL is then kept empty to leave space for
+     * that command, until this field is set again or expected_us is reached. */
     atomic_int has_arrived;
     /* The generation of the last connection on which a command was stored.  It is
      * used to set was_interrupted. */

@@ -62,8 +62,8 @@ int postbag_queue_kept_replies(struct postbag *p)
     return POSTBAG_OK;
 }
 
-/* Returns the consumer's own rule if it has one, and otherwise the engine's
- * option. */
+/* Chooses the text of a version rule: the consumer's own if it has one, and
+ * otherwise the value of the engine's option. */
 static const char *word(const char *own, const char *option)
 {
     return own != NULL ? own : option;

@@ -87,9 +87,9 @@ static int adopt_database(struct repair *r)
     if (err != POSTBAG_OK)
         return err;
     /* The database now has a new stream id if it needed one.  If a step below
-     * fails, this function runs again, and must not replace the stream id a
-     * second time.  So from now on, record only that the cursors have
-     * changed. */
+     * fails, this function runs again, and must not replace the stream id a second
+     * time.  So set the recorded change to ANCHOR_CURSORS, which needs no new
+     * stream id. */
     postbag__anchor_set_change(anchor, ANCHOR_CURSORS);
     err = postbag__settings_restore(r->settings);
     return err == POSTBAG_OK ? fix_tables(r) : err;
@@ -153,7 +153,8 @@ static int is_unbalanced(const struct lease *lease)
  *
  * A gap can be a false alarm.  When another connection drops rows, our copy of the
  * ledger misses those drops until we next save the cursors.  So the function
- * returns 1 only if the gap remains after a cursor has passed it and been saved.
+ * returns 1 only if the gap is still there after the cursors have moved past it,
+ * and one of them has been saved.
  */
 static int check_for_gap(struct repair *r)
 {

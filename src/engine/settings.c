@@ -20,9 +20,9 @@
 
 enum { WEEK_S = 7 * 86400 };
 
-/* Returns inbox_keep_s or its default.  The default may be a very long time.  That
- * is safe, because inbox_done_max_rows still limits the space that done commands
- * take. */
+/* Returns inbox_keep_s or its default.  The default grows with session_expiry_s,
+ * and so may be a very long time.  That is safe, because inbox_done_max_rows still
+ * limits the space that done commands take. */
 uint32_t postbag__settings_inbox_keep_s(const struct postbag_config *c)
 {
     if (c->inbox_keep_s != 0)

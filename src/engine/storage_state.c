@@ -162,9 +162,9 @@ void postbag__storage_note_rebuild(struct storage_state *s)
     s->damage_us = 0;
 }
 
-/* Returns 1 if corruption was seen in the last LOG_DAMAGE_US.  Older corruption
- * counts as gone: failed reads are retried, so it would have been seen again if it
- * were still there. */
+/* Returns 1 if corruption was seen in the last LOG_DAMAGE_US.  Corruption that was
+ * last seen before that counts as gone.  Failed reads are retried, so lasting
+ * corruption is seen again and again. */
 int postbag__storage_is_damaged(const struct storage_state *s, int64_t now_us)
 {
     return s->damage_us != 0 && now_us - s->damage_us < LOG_DAMAGE_US;

@@ -25,7 +25,7 @@ struct storage_state {
     int access_error, commit_error;
     int64_t write_test_us; /* when to test next whether writes work */
     int64_t commit_test_us, commit_pause_us;
-    /* The fingerprint of a WAL frame that is known to be no sign of trouble.  An
+    /* The fingerprint of an uncommitted WAL frame that is known to be harmless.  An
      * uncommitted frame usually means that a commit has failed, so the engine
      * checks with a test commit.  But even a successful test commit can leave an
      * uncommitted frame.  That frame is remembered here, so that it does not cause

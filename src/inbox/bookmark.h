@@ -12,7 +12,8 @@
  * - The previous command of its key is finished.
  * - An operator has requeued or discarded a command.
  *
- * If other SQL makes a command ready, the search finds it within a minute.
+ * If a command becomes ready through any other change to the database, the search
+ * finds it within a minute.
  */
 #ifndef POSTBAG_SRC_BOOKMARK_H
 #define POSTBAG_SRC_BOOKMARK_H
@@ -26,16 +27,17 @@ struct bookmark {
      * If the search finds nothing, `after` moves to this number. */
     int64_t newest;
     /* The arrival number of a skipped command that the search has gone back to, if
-     * that command has a key.  Later commands of the key may be waiting for it.  So
-     * when it is finished, the search restarts from this number. */
+     * that command has a key.  Later commands of that key may be waiting for the
+     * skipped one.  So when the skipped command is finished, the search restarts
+     * from this number. */
     int64_t retried;
     int64_t repairs;
     int64_t until_ms;
 };
 
 /* Searches for the consumer's next command that is ready to run.  Returns 1 if
- * there is one, 0 if not, or an error.  After 1, *from is the command's arrival
- * number, to pass to postbag__inbox_next. */
+ * there is one, 0 if not, or an error.  If it returns 1, *from is the command's
+ * arrival number, to pass to postbag__inbox_next. */
 POSTBAG_CHECK int postbag__bookmark_find(struct bookmark *b, struct db *db,
     const char *consumer, const struct inbox_now *now, int64_t *from);
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Saves each consumer's name, kind and reply_priority in outbox_meta.  With the
- * saved names, another process can tell a mistyped name from a consumer that has no
- * command yet.
+ * saved names, another process can distinguish a mistyped name from the name of a
+ * consumer that has had no command yet.
  */
 #ifndef POSTBAG_SRC_CONSUMER_STORE_H
 #define POSTBAG_SRC_CONSUMER_STORE_H

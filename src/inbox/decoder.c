@@ -233,10 +233,10 @@ static int has_options(const struct consumer *who)
            who->reply_topic != NULL;
 }
 
-/* Decodes the frame for one consumer.  Only a consumer's options identity,
- * no_identity and reply_topic affect the result.  So if this consumer and the
- * previous one set none of them, the previous result is reused.  The headers are
- * built only once for all consumers. */
+/* Decodes the frame for one consumer.  Only three of a consumer's options affect
+ * the result: `identity`, `no_identity` and `reply_topic`.  So if this consumer and
+ * the previous one set none of them, the previous result is reused.  The headers
+ * are built only once for all consumers. */
 int postbag__decode(struct command_decoder *d, const struct postbag_frame *f,
     const struct consumer *who)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Turns an incoming frame into the command that one consumer gets: its id,
- * headers, key, lifetime and response topic.  Writes nothing to the database.
- * One thread at a time.
+ * Turns an incoming frame into the command that one consumer gets: its id, headers,
+ * key, lifetime and response topic.  Writes nothing to the database.  Only one
+ * thread at a time may use a decoder.
  */
 #ifndef POSTBAG_SRC_INBOX_DECODER_H
 #define POSTBAG_SRC_INBOX_DECODER_H
@@ -25,8 +25,8 @@ struct command_decoder {
     /* The message, with the attributes of a structured CloudEvent added as user
        properties. */
     const struct postbag_frame *frame;
-    /* The rules of the broker's cloud service for requests on this topic.  It is
-     * never NULL, even if there is no such service. */
+    /* The rules that a cloud service has for requests on this topic.  The pointer
+     * is never NULL, even if the broker is not a cloud service. */
     const struct request_rule *rule;
     /* The template for the reply topic could not be filled, so no reply is sent. */
     int is_unanswerable;

@@ -85,8 +85,8 @@ static int count_duplicate(struct db *db, const struct inbox_arrival *a)
 
 /* Stores a command that has a known id but different content.  It is stored as a
  * dead command, under a new id that is derived from the original one.  If the
- * original id is text, the row's error names it.  Otherwise an operator can find
- * the original command by the correlation data. */
+ * original id is text, the dead row's error message includes that id.  Otherwise an
+ * operator can find the original command by the correlation data. */
 static int store_conflict(struct db *db, struct inbox_arrival a,
     const struct identity *identity, enum inbox_accepted *out)
 {

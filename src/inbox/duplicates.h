@@ -38,9 +38,9 @@ POSTBAG_CHECK int postbag__store_unless_duplicate(struct db *db,
  * a duplicate in the column `seen`.  If the id is known but the content differs,
  * nothing is written.
  *
- * A duplicate may be acknowledged only once the first copy is on disk, so its
- * commit must sync.  SQLite does not sync a commit that has changed nothing.
- * Counting the duplicate is the change that forces the sync.
+ * A duplicate may be acknowledged only once the first copy is on disk, so the
+ * duplicate's commit must sync.  SQLite does not sync a commit that has changed
+ * nothing.  Counting the duplicate is the change that forces the sync.
  */
 POSTBAG_CHECK int postbag__inbox_accept(
     struct db *db, const struct inbox_arrival *a, enum inbox_accepted *out);

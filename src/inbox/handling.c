@@ -389,10 +389,10 @@ static int handle(struct handling *h, const struct consumer *consumer,
         postbag__log(&h->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the handler of consumer %s left a statement open: reset",
             row->command.consumer);
-    /* In this case the handler has failed through no fault of its own, after `slow`
-     * had an effect outside the database.  `slow` must not run again.  So return
-     * the error: the caller then keeps the result of `slow`, and retries only the
-     * handler. */
+    /* The handler may have failed on a storage error or a size limit, after `slow`
+     * had an effect outside the database.  `slow` must then not run again.  So
+     * return the error: the caller then keeps the result of `slow`, and retries
+     * only the handler. */
     if (o.is_uncounted && row->has_acted)
         return abandon(h, postbag__pass(&h->db.fault, &o.why));
     if (o.is == POSTBAG_DONE) {
@@ -502,9 +502,9 @@ static int handle_slow(
 
 /*
  * Records an attempt on disk before the handler runs, so that the attempt counts
- * even if the handler crashes the process.  The attempt is stored as a failed one.
- * So after a crash, other commands go first, and max_attempts limits the number of
- * crashes.
+ * even if the handler crashes the process.  The attempt is stored as a failed one,
+ * with a retry time.  So after a crash, other commands go first, and max_attempts
+ * limits the number of crashes.
  *
  * The function commits, begins a new transaction, and reads the row again.  It
  * returns 1 if the handler may run, 0 if another process has finished the command
@@ -515,9 +515,10 @@ static int handle_slow(
  * handler on a new command without a crash.  It is never set for a consumer that
  * has outside effects or its own max_attempts.
  *
- * If such an unrecorded attempt crashes, the command is caught later.  Each new
- * process starts with is_proven clear, so it records its attempt on the oldest
- * untried command.  Sooner or later, that is the command that caused the crash.
+ * If an unrecorded attempt crashes the process, a later attempt is still counted.
+ * Each new process starts with is_proven clear, so it records its attempt on the
+ * oldest untried command.  Sooner or later, that is the command that caused the
+ * crash.
  */
 static int count_attempt_first(
     struct handling *h, struct inbox_row *row, int is_proven)
