@@ -27,10 +27,10 @@ extern "C" {
  * min_free_bytes.  The `*_fill` fields are in per mille, rounded down.  They
  * are 0 if there is no limit.
  *
- * Priority 0 may use only seven eighths of max_rows and max_bytes, and
- * rows_fill and bytes_fill reach 1000 at that point.  Below 1000, these limits
- * refuse no put.  From 1000 on, only urgent puts are accepted, until the full
- * limit is reached.
+ * Priority 0 may use only seven eighths of max_rows and max_bytes.  So
+ * rows_fill and bytes_fill are measured against that part, and reach 1000 when
+ * it is full.  Below 1000, these limits refuse no put.  From 1000 on, only
+ * urgent puts are accepted, until the whole limit is reached.
  */
 struct postbag_pressure {
     size_t struct_size;
@@ -44,20 +44,20 @@ struct postbag_pressure {
     int64_t rows_fill;
     int64_t bytes_fill;
     /** The age of the oldest pending message, or 0 if there is none.  It is
-        measured by the time since boot, or by the wall clock across a
-        reboot. */
+        measured with the monotonic clock, or with the wall clock if the message
+        was put before the last reboot. */
     int64_t oldest_age_ms;
     /** The space for new rows, or -1 if unknown.  Normally this is the disk
         space that an unprivileged process may use, plus the database's free
         pages.  On a copy-on-write file system, it is that disk space minus a
-        safety margin.  There, the database's free pages only reduce the
-        margin. */
+        safety margin.  Free pages then make the margin smaller, but are not
+        added as space. */
     int64_t free_bytes;
     int64_t size_bytes; /**< the total size of the file system */
     /** The option min_free_bytes, as stored in the database. */
     int64_t min_free_bytes;
-    /** 1000 * min_free_bytes / free_bytes, but with a reserve of up to 1 MiB
-        for urgent messages added to min_free_bytes. */
+    /** 1000 * (min_free_bytes + reserve) / free_bytes.  The reserve is up to
+        1 MiB of space that is kept for urgent messages. */
     int64_t free_fill;
 };
 
@@ -74,8 +74,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_pressure(
 /**
  * Levels for postbag_config::on_pressure, in percent.  They apply to the
  * highest of rows_fill, bytes_fill and free_fill in struct postbag_pressure.
- * The callback runs when that value rises to a level, and again when it has
- * fallen 5 % below that level.
+ * Those fields are in per mille, so level 80 means a fill of 800.  The callback
+ * runs when the fill rises to a level, and again when it has fallen 5
+ * percentage points below that level.
  */
 enum postbag_pressure_level {
     POSTBAG_PRESSURE_NONE = 0,
@@ -362,7 +363,8 @@ struct postbag_backlog {
 };
 
 /**
- * Read a destination's backlog by lane.  Scans urgent messages, but not bulk.
+ * Read a destination's backlog by lane.  The call scans the urgent messages,
+ * but counts the bulk messages without a scan.
  * @return POSTBAG_OK, ENOTFOUND (unknown destination), EVERSION, EBUSY, EIO,
  *         ENOSPC, ENOMEM, ECORRUPT
  */
@@ -399,8 +401,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_consumers(struct postbag_admin *a,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx);
 
 /**
- * Tell whether a consumer is known.  It is known if it has inbox rows, or if an
- * engine registered it the last time that engine started with any consumers.
+ * Check whether a consumer is known.  It is known if it has inbox rows, or if
+ * an engine registered it at its last start.  A start without any consumers is
+ * ignored here.
  * @return POSTBAG_OK, ENOTFOUND (the fault lists the known ones), EINVAL
  *         (NULL), EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
  */

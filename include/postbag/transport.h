@@ -33,9 +33,9 @@ struct postbag_property {
     const char *value;
 };
 
-/** MQTT forbids a NUL in a text.  If an inbound frame has one anyway, the
-    transport replaces it by these two bytes.  Such a command is stored as
-    dead. */
+/** MQTT forbids a NUL in a string.  If a string of an inbound frame has one
+    anyway, the transport replaces the NUL by these two bytes.  The command in
+    that frame is then stored as dead. */
 #define POSTBAG_ENCODED_NUL "\xC0\x80"
 
 /** An inbound or outbound MQTT message.  Pointers are borrowed for the call. */
@@ -158,7 +158,7 @@ enum postbag_hint {
     /** The message's Subscription Identifier belongs to an earlier subscription
         request, not to the latest one. */
     POSTBAG_HINT_OLD_ID = 4,
-    /** The last subscription request has received its first SUBACK. */
+    /** The first SUBACK for the latest subscription request has arrived. */
     POSTBAG_HINT_ANSWERED = 8,
     /** The broker sends retained messages only for a new subscription. */
     POSTBAG_HINT_NEW_ONLY = 16
@@ -231,8 +231,9 @@ struct postbag_transport_ops {
         - Otherwise, or if you cannot tell, return 0. */
     int (*transfers)(struct postbag_transport *t, uint64_t *taken);
     /** Return 1 if the broker sees the transports `t` and `other` as one
-        client, so that each would disconnect the other (MQTT 5, 3.1.4-3).  Both
-        have the same `ops`. postbag_open() refuses such a pair. */
+        client, so that each would disconnect the other (MQTT 5, 3.1.4-3).
+        postbag_open() refuses such a pair.  `t` and `other` always have the
+        same `ops`. */
     int (*is_rival)(const struct postbag_transport *t,
         const struct postbag_transport *other);
     /** Switch the buffering of sends on or off; it starts off.
@@ -269,7 +270,8 @@ struct postbag_transport_ops {
         - Return 0 if you cannot.  `arrived` will then return an error. */
     int (*withhold_puback)(struct postbag_transport *t);
     /** Return 1 if the transports `t` and `other` connect to different brokers,
-        or log in as different devices.  Both have the same `ops`. */
+        or log in as different devices.  `t` and `other` always have the same
+        `ops`. */
     int (*is_other_device)(const struct postbag_transport *t,
         const struct postbag_transport *other);
     /* The next three operations are used only for forwarding messages between
@@ -293,9 +295,10 @@ struct postbag_transport_ops {
         could lose a message that it receives.  postbag_on() then fails. */
     int (*check_receiving)(
         struct postbag_transport *t, struct postbag_fault *why);
-    /** Called on the application's thread: with 1 before the engine's thread
-        starts, and with 0 after it has ended.  Create your threads here, so that
-        they do not inherit the low priority of the engine's thread. */
+    /** Called with is_on 1 before the engine's thread starts, and with 0 after
+        it has ended.  Both calls are on the application's thread.  Create your
+        threads here, so that they do not inherit the low priority of the
+        engine's thread. */
     void (*engine_runs)(struct postbag_transport *t, unsigned is_on);
     /** Return #postbag_hint bits.  Forwarding uses them to recognize old retained
         messages on POSTBAG_TWO_WAY filters.  Called in two situations:
@@ -347,8 +350,9 @@ struct postbag_profile {
     const char *name;
     uint32_t max_topic;   /**< bytes */
     uint32_t max_slashes; /**< the most slashes in a topic */
-    /** A topic prefix that does not count towards max_topic and max_slashes.
-        The topic level that follows the prefix does not count either. */
+    /** A topic prefix that does not count towards max_topic and max_slashes,
+        such as "$aws/rules/".  The topic level that follows the prefix does not
+        count either. */
     const char *uncounted;
     const char *topic_prefixes; /**< allowed prefixes, comma-separated */
     uint32_t max_packet;        /**< bytes of a whole PUBLISH */

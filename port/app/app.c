@@ -102,8 +102,9 @@ int postbag__app_prepare(
     return POSTBAG_OK;
 }
 
-/* Opens the application's own database connection.  It opens the file by URI,
- * because sector padding needs SQLite's URI parameter `psow`. */
+/* Opens the application's own database connection.  The option sector_padding
+ * needs SQLite's parameter psow=0, which can be given only in a URI.  So the
+ * file is opened by URI. */
 static int open_connection(struct app *a, const struct postbag_config *c)
 {
     sqlite3_str *text = sqlite3_str_new(NULL);
@@ -215,8 +216,9 @@ int postbag_app_open(struct postbag_app **out, const char *db_path,
     const struct postbag_app_config *config)
 {
     struct app_settings s = {0};
-    /* A source that does not fit is cut off.  That is harmless, because the
-     * engine still refuses the shortened text as too long. */
+    /* The default for the option `source`.  If the device's name is too long,
+     * this text is cut off.  That is harmless, because the engine still refuses
+     * the shortened text as too long. */
     char source[NAME_BYTES];
 
     if (out == NULL)

@@ -117,10 +117,10 @@ int postbag_app_on(struct postbag_app *app, const char *consumer,
 /* Subscribes to the topics of each [consumer] section that has no handler, so that
  * the firmware can pull that section's commands.
  *
- * If the firmware has added consumers of its own with postbag_on, this only logs a
- * warning for each such section.  The firmware's consumers probably handle the same
- * commands already.  The section would then store second copies that nobody
- * pulls. */
+ * If the firmware has added consumers of its own with postbag_on, this function
+ * subscribes to nothing, and logs a warning for each section without a handler.
+ * The firmware's consumers probably handle the same commands already, so a
+ * subscription would store second copies that nobody pulls. */
 static int subscribe_rest(struct app *a)
 {
     const struct config *c = &a->file->config;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Replaces a file atomically: writes a new file beside it, and renames that over
- * the old file.  There is no fsync, because the contents are worthless after a
- * reboot, or harmless to lose.
+ * Replaces a file atomically: writes a new file beside it, and renames that
+ * over the old file.  There is no fsync.  Each file that is written this way is
+ * either worthless after a reboot, or harmless to lose.
  *
  * Any thread may call this.  Of two concurrent calls, the later rename wins.
  */

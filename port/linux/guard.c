@@ -44,10 +44,11 @@ struct postbag_guard {
     /* The -shm file.  shm.fd is -1 if SQLite locks the database exclusively, and so
      * uses no -shm file. */
     struct descriptor shm;
-    /* The byte that this guard locks in SQLite's shared-lock range.  All guards of
-     * a process use the same descriptor, so if two locked the same byte, either one
-     * could unlock it for both.  Each guard therefore picks a different byte.  A
-     * collision is still possible, so every check locks the byte again. */
+    /* The byte that this guard locks in SQLite's shared-lock range.  All guards
+     * of a process use the same descriptor, so if two locked the same byte,
+     * either one could unlock it for both.  Each guard therefore tries to pick
+     * a different byte.  Two can still pick the same one, so
+     * postbag__linux_guard_check locks the byte again at every call. */
     off_t byte;
     pid_t process;
     /* The value of freed_guards when this guard last locked the -shm file. */
@@ -142,8 +143,9 @@ static long links(const struct descriptor *d)
 
 /* ---- locks ---- */
 
-/* Locks or unlocks the byte at offset `at`.  Returns 0 if another lock conflicts.
- * Any other failure counts as success, and returns 1. */
+/* Locks or unlocks the byte at offset `at`.  Returns 0 if another lock
+ * conflicts.  Otherwise returns 1, even if the call failed for another
+ * reason. */
 static int set_lock(int fd, short type, off_t at)
 {
     struct flock range = {
@@ -164,9 +166,11 @@ static int has_write_lock(int fd, off_t at, pid_t process)
     return range.l_type == F_WRLCK && range.l_pid == process;
 }
 
-/* Takes SQLite's WAL write lock again after this process has lost it.  It is a
- * POSIX lock, so that SQLite releases it at the end of the transaction.  Returns
- * EBUSY if another writer holds the lock, or has changed *version meanwhile. */
+/* Takes SQLite's WAL write lock again after this process has lost it.  Unlike
+ * the guard's own locks, it is taken as a POSIX lock, so that SQLite can
+ * release it at the end of the transaction.  Returns EBUSY if another writer
+ * holds the lock or has committed meanwhile.  A commit shows as a change of
+ * *version. */
 static int retake_write_lock(
     int fd, const volatile uint32_t *version, uint32_t expected)
 {
@@ -213,9 +217,10 @@ int postbag__linux_guard_check(void *ctx, struct postbag_guard *g,
                : POSTBAG_OK;
 }
 
-/* Releases the guard's locks and frees it.  The lock on the -shm file is shared by
- * all guards, so it is released only if no other lock remains on the database file.
- * Otherwise it lasts until SQLite closes the -shm file. */
+/* Releases the guard's locks and frees it.  All guards of the process share one
+ * lock on the -shm file.  Any lock that remains on the database file may belong
+ * to another guard.  In that case the -shm lock is kept, at most until SQLite
+ * closes the -shm file. */
 void postbag__linux_guard_free(void *ctx, struct postbag_guard *g)
 {
     struct flock others = {.l_type = F_WRLCK,

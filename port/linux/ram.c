@@ -75,8 +75,8 @@ int64_t postbag__linux_ram_bytes(void)
 }
 
 /* Guesses from an overlay's statfs figures whether its upper layer is in RAM.
- * We must guess if an initramfs or a container's host has mounted that layer,
- * because this process cannot see such a mount.  The signs are:
+ * The guess is needed if an initramfs or a container's host has mounted that
+ * layer, because this process cannot see such a mount.  The signs are:
  * - A ramfs reports a size of 0 blocks.
  * - A tmpfs reserves no blocks for root, and by default has one inode for every
  *   two pages of RAM. */

@@ -3,8 +3,9 @@
  * Sets the signal masks of Postbag's threads.
  *
  * Our threads normally block all signals, because signals belong to the
- * application.  A command handler needs a smaller mask, because a child that it
- * starts with system() or posix_spawn() inherits the mask.
+ * application.  But a child process inherits the signal mask.  A program that a
+ * command handler starts with system() or posix_spawn() would then run with all
+ * signals blocked.
  *
  * So while a handler runs, its thread blocks only the signals that the application
  * blocks.  The other signals still reach the application, because Linux delivers a

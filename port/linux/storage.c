@@ -89,8 +89,9 @@ static long mount_id(const char *path)
     return id == NULL ? 0 : strtol(id + strlen("mnt_id:"), NULL, 10);
 }
 
-/* Returns 1 if the database file is bind-mounted without its folder.  SQLite would
- * then create a second -wal and -shm in this folder, and corrupt the database. */
+/* Returns 1 if the database file is bind-mounted without its folder.  SQLite
+ * would then create -wal and -shm files in this folder, separate from those
+ * beside the original file.  Using two sets of them corrupts the database. */
 static int is_mounted_alone(const char *path)
 {
     char folder[PATH_MAX];

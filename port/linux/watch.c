@@ -7,10 +7,12 @@
  *     watched <------------------------------------------ watched
  *               a file of that name appears
  *
- * An inotify watch follows the inode, not the name.  So when the inode behind
- * the name may have changed, the name is watched again; the kernel returns the
- * old watch if it is still the same file.  The folder is watched only while
- * there is no file: databases and journals beside it would keep waking us.
+ * An inotify watch follows the inode, not the name.  So whenever the name may
+ * refer to a new inode, we add the watch again.  If it is still the same file,
+ * the kernel returns the existing watch.
+ *
+ * The folder is watched only while the file is missing, because other databases
+ * and journals in that folder would keep waking us.
  *
  * The file is never opened: closing a descriptor of it would drop the POSIX
  * locks that SQLite holds in this process.

@@ -4,8 +4,9 @@
  * options, from the current contents of password_file, or from the
  * application's callback.
  *
- * An attempt may begin later, on the resolver's thread, so we keep copies until
- * Paho has the CONNECT.  Then we wipe them.  Paho does not wipe its own copy.
+ * If a DNS lookup is needed, the attempt continues later, on the resolver's
+ * thread.  So we keep copies of the user name and password until we have passed
+ * them to Paho, and then wipe them.  Paho does not wipe its own copy.
  *
  * postbag__paho_credentials_take and the callback run on the engine's thread.
  */

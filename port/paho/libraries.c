@@ -70,10 +70,12 @@ static const char *properties_library(void)
     return name_of((uintptr_t)MQTTProperties_copy);
 }
 
-/* The warning names --no-as-needed for programs that link Postbag's shared
- * libraries.  Such a program may call no asynchronous function itself.  Many
- * toolchains then ignore the asynchronous library on its link line, and so that
- * library is loaded after the synchronous one. */
+/* Writes the warning for a process that mixes two Paho libraries.
+ *
+ * The advice --no-as-needed is for programs that link Postbag's shared
+ * libraries.  Such a program may call no function of Paho's asynchronous
+ * library itself.  Many linkers then drop that library from the link line, so
+ * it is loaded after the synchronous one. */
 static void describe_mixture(void)
 {
     if (strcmp(async_library(), properties_library()) != 0)

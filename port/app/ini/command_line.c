@@ -116,8 +116,8 @@ char **command_line_split(const char *line, const char *name)
 {
     struct span rest = {line, strlen(line)};
     /* `most` is an upper limit for the number of words, and also for the number
-     * of %n placeholders.  Each takes at least two bytes of the line, if a word
-     * is counted with the blank after it. */
+     * of %n placeholders.  A %n takes two bytes of the line.  A word and the
+     * blank after it take at least two. */
     size_t most = rest.len / 2 + 2;
     char **words = (char **)calloc(
         1, most * (sizeof(*words) + strlen(name)) + rest.len + 1);

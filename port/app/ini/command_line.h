@@ -17,9 +17,10 @@ struct span command_line_of(const char *rest);
  * key. */
 const char *command_line_objection(const char *line);
 
-/* Splits the line into a NULL-terminated array of words.  A single free()
- * releases the array and the words.  Returns NULL if memory runs out.  `name`
- * is the name of a database, and replaces each %n unless it is empty. */
+/* Splits the line into a NULL-terminated array of words.  Each %n is replaced
+ * by `name`, the name of a database.  If `name` is empty, %n stays as it is.  A
+ * single free() releases the array and the words.  Returns NULL if memory runs
+ * out. */
 char **command_line_split(const char *line, const char *name);
 
 #endif

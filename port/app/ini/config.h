@@ -5,7 +5,7 @@
 
 #include "ini/sections.h"
 
-/* These macros add up the longest allowed value of every text option. */
+/* These macros add up the maximum sizes of all text options. */
 #define CONFIG_ROOM_U32(max) 0
 #define CONFIG_ROOM_STR(max) ((max) + 1)
 #define CONFIG_ROOM(kind, name, def, min, max, unit, help) \

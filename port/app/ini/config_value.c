@@ -2,10 +2,11 @@
 /*
  * Extracts an option's value from its line in the configuration file.
  *
- * Normally, quotes and a trailing # comment are removed, and the word "none" unsets
- * the option.  But release 0.1.0 took all three literally, as part of the value.
- * The login, session and data of an existing device may depend on that.  So
- * identities, secrets and the paths of existing files are still read literally.
+ * Normally, quotes and a trailing # comment are removed, and the word "none"
+ * unsets the option.  But release 0.1.0 took quotes, # comments and "none" as
+ * part of the value.  A device that was set up with that release could lose its
+ * login, session or data if such a value changed.  So identities (such as
+ * client_id), secrets and the paths of existing files are read literally.
  */
 #include "ini/config_value.h"
 
@@ -68,9 +69,10 @@ static int exists(struct span path)
     return result == 0;
 }
 
-/* Compares a value as written (`literal`) with the same value without quotes,
- * comment and special spaces (`plain`).  Returns a warning that names the
- * difference, or NULL if there is none. */
+/* Compares two readings of a value.  `literal` is the value as written.
+ * `plain` lacks the quotes, a comment and any special spaces at its ends, such
+ * as a no-break space.  Returns a warning that names the difference, or NULL if
+ * there is none. */
 static const char *surplus(
     struct span literal, struct span plain, int is_quoted)
 {

@@ -27,10 +27,11 @@ struct ini_line ini_line_read(const char *line);
  * semicolon that follows a blank.  Only ASCII white space is trimmed. */
 struct span ini_literal(const char *rest);
 
-/* Returns the value in `rest`, without a trailing comment and without surrounding
- * blanks or quotes.  Sets *is_quoted to 1 if it had quotes, else to 0.  With
- * has_filters, a # that begins a topic filter or a level is a wildcard, and does
- * not begin a comment. */
+/* Returns the value in `rest`, without a trailing comment and without
+ * surrounding blanks or quotes.  Sets *is_quoted to 1 if it had quotes, else to
+ * 0.  Set has_filters if the value holds MQTT topic filters.  A # at the start
+ * of a filter or of a topic level is then a wildcard, and does not begin a
+ * comment. */
 struct span ini_value(const char *rest, int has_filters, int *is_quoted);
 
 /* Returns 1 if `s` equals `word`, ignoring case. */

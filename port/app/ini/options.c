@@ -23,8 +23,9 @@ const struct option_row option_rows[OPTION_COUNT] = {
     {"postbag", "db", 1, offsetof(struct postbag_config, db_path), 1, 4095, "",
         "", "the application's database; required"},
     POSTBAG_OPTION_MAP(ENGINE_ROW) POSTBAG_PAHO_OPTION_MAP(PAHO_ROW)
-    /* No public struct has this option.  Its value is stored in `struct config`,
-     * directly after the member `mqtt`, which explains the offset. */
+    /* No public struct has this option.  `struct config` stores its value
+     * directly after the member `mqtt`.  Offsets in this section are relative
+     * to `mqtt`, so the offset is the size of that member. */
     {"mqtt", "inbound_client_id", 1, sizeof(struct postbag_paho_config), 1, 255,
         "", "",
         "only in a file: client ID of the connection for commands; unset: "

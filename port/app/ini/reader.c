@@ -49,9 +49,10 @@ struct reading {
     /* The current [consumer NAME] or [forward NAME] section, or NULL. */
     struct section *named;
     struct variables *variables; /* NULL until [variables] is reached */
-    /* The number of the first line that contains "${" before a [variables]
-     * section, or 0.  Nothing is expanded in such a line.  If [variables]
-     * follows later, the error message names this line. */
+    /* The number of the first line that contains "${" although no [variables]
+     * section has come yet, or 0.  Nothing is expanded in such a line.  A
+     * [variables] section after it is an error, whose message names this
+     * line. */
     int literal_use_line;
     int has_secret;
     int has_no_will; /* the file says "will_topic = none" */
@@ -478,9 +479,9 @@ static void take_lines(struct reading *r)
         fail_with_errno(r, POSTBAG_EIO);
 }
 
-/* Refuses a secret file that all users can access.  A missing file is no error,
- * because the relay waits for it.  Group access is allowed, because a group may
- * exist to share the file. */
+/* Refuses a file with a secret if all users can access it.  Group access is
+ * allowed, because the group may have been created to share the file.  A
+ * missing file is no error, because the relay waits for it to appear. */
 static void check_file(struct reading *r, const char *option, const char *path)
 {
     struct stat info;

@@ -16,9 +16,9 @@ struct ini_reader {
     /* If set, reject what only `postbag relay` supports: [forward] sections, the
      * key `exec`, and a * in the option `db`. */
     int is_firmware;
-    /* Read only `db` and the options that say how to open and watch the database.
-     * All other options are skipped, so their secrets and variables need not be
-     * available. */
+    /* If set, read just `db` and the options that say how to open and watch the
+     * database.  All other options are skipped, so their secrets and variables
+     * need not be available. */
     int is_location;
     /* If is_location is set, also read client_id. */
     int needs_name;

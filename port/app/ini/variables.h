@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The [variables] section of a configuration.  It names values that differ between
- * devices, which other keys then use as ${NAME}. The functions return 0, or -1 with
- * an error text in `objection`.  That text never shows a value, which may be a
- * secret. */
+/* The [variables] section of a configuration.  It names values that differ
+ * between devices.  Other keys use such a value as ${NAME}.
+ *
+ * The functions return 0, or -1 with an error text in the member `objection`.
+ * That text never shows a value, which may be a secret. */
 #ifndef POSTBAG_INI_VARIABLES_H
 #define POSTBAG_INI_VARIABLES_H
 
