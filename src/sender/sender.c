@@ -297,8 +297,8 @@ void postbag__sender_link_down(struct sender *s)
 
 void postbag__sender_follow_schedule(struct sender *s, int64_t now_us)
 {
-    /* When the schedule starts or stops bulk sending, the set of due held rows
-     * changes, so the queue must be read again. */
+    /* When bulk sending starts or stops, a different set of held rows is due.  So
+     * the held queue must be read again. */
     if (postbag__pauses_follow_schedule(&s->pauses, now_us))
         postbag__held_queue_invalidate(&s->held);
 }

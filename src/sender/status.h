@@ -41,8 +41,8 @@ struct sender_status {
     int has_id_conflict; /* the broker says that a packet id is in use */
 };
 
-/* The reasons for a backlog, for the operator.  Times are on the monotonic
- * clock, and are 0 if they do not apply. */
+/* The facts that show an operator why messages are waiting.  Times are on the
+ * monotonic clock, and are 0 if they do not apply. */
 struct sender_waits {
     const char *refusal; /* topic and reason of the latest refusal; borrowed */
     int64_t refusal_us;

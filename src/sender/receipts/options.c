@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Checks the receipt options, and chooses between the relay's own and those in
- * the database.  See receipts.h. */
+/* Checks the receipt options.  Also chooses whether the relay uses its own receipt
+ * options or those that are stored in the database.  See receipts.h. */
 #include "sender/receipts/receipts.h"
 
 #include <stdio.h>

@@ -58,7 +58,7 @@ struct question {
      * then have caused the disconnect. */
     int was_cut;
 
-    /* Shared with the transport's thread: */
+    /* The remaining fields are shared with the transport's thread. */
     atomic_uint nonce[2];
     /* Received payloads that may be the answer, because they contain `nonce`, the
      * question's random id. */

@@ -19,9 +19,9 @@
 enum {
     MIN_WINDOW = 4,
     UNIT_BYTES = 4096,
-    /* Progress is saved after this delay, unless an answer of the consumer causes
-     * an earlier save.  Progress without an answer occurs, for example, when the
-     * delivered rows need no receipt. */
+    /* The `confirmed` cursors are saved after this delay, unless an answer of the
+     * consumer causes an earlier save.  They can advance without an answer, for
+     * example when the delivered rows need no receipt. */
     SAVE_US = 5 * 1000 * 1000,
     /* After a start, no receipt is reported as overdue until this long after the
      * relay's first request for receipts.  That gives the consumer time to
@@ -318,8 +318,8 @@ static void note_missing(
 }
 
 /* Adapts the lane's limit on unconfirmed rows (`window`) after an answer:
- * - If rows were lost, the limit shrinks by as much of it as those rows used, but
- *   at most by half.
+ * - If rows were lost, the limit shrinks by their total weight (`lost`), but at
+ *   most by half.
  * - If no row was lost, the limit grows.
  * - If the lane has no backlog, the limit returns to receipt_window.  Earlier
  *   losses then say nothing about the broker's present state. */
@@ -424,8 +424,8 @@ static int has_unasked(const struct receipts *r, int is_any_enough)
  * - again, if the open question stays unanswered;
  * - at once, if rows that it has not asked about fill half of a lane's window;
  * - when a row reaches its due time;
- * - when deliveries pause.  This happens at most once per receipt_s, and in
- *   addition at the end of a backlog. */
+ * - when deliveries pause.  The relay asks for this reason at most once per
+ *   receipt_s, except at the end of a backlog. */
 static int64_t ask_deadline(const struct receipts *r)
 {
     int64_t pause_us = r->delivered_us + RECEIPT_GRACE_US;

@@ -83,8 +83,8 @@ struct receipts {
         /* The lane's current limit on unconfirmed rows.  It shrinks when rows
          * are lost, and grows back to receipt_window. */
         uint32_t window;
-        /* Set if a resend was refused or got no answer.  The rows that are lost
-         * by then are sent as held rows. */
+        /* Set if a resend was refused or got no answer.  While it is set, the
+         * lane's lost rows are sent as held rows. */
         int has_failed;
     } lanes[POSTBAG__LANES];
     /* A large row takes several places in the receipt window: one, plus one for

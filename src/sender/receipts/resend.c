@@ -51,9 +51,9 @@ static int is_exhausted(const struct receipts *r, const struct receipt *row)
     return row->resends >= max_attempts_of(r->ctx->config->max_attempts);
 }
 
-/* Returns 1 if the row is to be sent as a held row, because a resend of its lane
- * has failed.  The broker may refuse the row or its topic, and the rules for that
- * apply only to rows of the log and held rows. */
+/* Returns 1 if the row must be sent as a held row, because a resend in its lane has
+ * failed.  The broker may be refusing the row or its topic.  The retry rules
+ * (retry/retry.h) handle such refusals for held rows, but not for resends. */
 static int needs_retry_rules(
     const struct receipts *r, const struct receipt *row)
 {
@@ -61,9 +61,9 @@ static int needs_retry_rules(
            !is_exhausted(r, row) && !r->held->limit.is_reached;
 }
 
-/* Moves the row to the held queue if it needs the retry rules, or as a dead letter
- * if it was resent too often.  Returns 1 if it did, 0 if the row may be resent, or
- * an error. */
+/* Moves the row to the held queue if needs_retry_rules is true, or makes it dead if
+ * it was resent too often.  Returns 1 if it did either, 0 if the row may be resent,
+ * or an error. */
 static int hold(struct receipts *r, struct receipt *lost)
 {
     struct sender_context *ctx = r->ctx;

@@ -3,12 +3,14 @@
  * Decides whether the broker has ended a connection because it refuses a topic.  If
  * so, the topic waits for a probe (probe.c).
  *
- * Some brokers give no reason, so at first a forbidden topic looks like one bad
- * message (poison.c).  A suspect therefore casts doubt on its topic, and the next
- * hang-up on that topic blocks it.  The suspect then waits with its topic, until
- * the broker accepts a later message there.  A suspect that may be too large casts
- * no such doubt, since its size is the likely cause and each probe with it would be
- * costly.
+ * Some brokers hang up without a reason.  A forbidden topic then looks like one bad
+ * message at first, and that message becomes a suspect (poison.c).  So if the
+ * broker hangs up on another message of a suspect's topic, the topic is blocked.
+ * The suspect itself waits for a probe, until the broker accepts a later message of
+ * that topic.
+ *
+ * This does not apply to a message that may be too large.  Its size is the likely
+ * cause, and it would be costly to send as a probe.
  */
 #include "sender/retry/retry.h"
 
@@ -18,16 +20,17 @@
 /* A disconnect within this time after a refusal is taken to be caused by that
  * refusal. */
 enum { HANG_UP_US = 2 * 1000000 };
-/* A packet up to this size is small.  Sending it costs about as much as the TLS
- * handshake that each refused probe needs anyway. */
+/* A packet up to this size is cheap enough to send as a probe.  It costs about as
+ * much as the TLS handshake of the reconnect that follows a refused probe. */
 enum { SMALL_BYTES = 8192 };
 /* How many rows after a suspect are searched for another one of its topic. */
 enum { WITNESS_ROWS = 4096 };
 
-/* Returns 1 if a hang-up on this message is first blamed on its topic.  Its size
- * must be an unlikely cause: it is small, the broker has accepted a message as
- * large, or the broker has announced its size limit, which every sent packet
- * keeps. */
+/* Returns 1 if a hang-up on this message may be blamed on its topic.  For that, the
+ * message's size must be an unlikely cause.  One of these must be true:
+ * - The packet is small.
+ * - The broker has accepted a packet that was at least as large.
+ * - The broker has announced its size limit, and we never send a larger packet. */
 static int points_to_topic(const struct retry *r, const struct slot *slot)
 {
     return postbag__probe_is_patient(r) &&
@@ -35,7 +38,9 @@ static int points_to_topic(const struct retry *r, const struct slot *slot)
                r->ctx->link->info.max_packet != 0);
 }
 
-/* After a restart, only a parked row shows that its topic was refused. */
+/* The table of refused topics is kept only in RAM.  After a restart, the only sign
+ * that a topic was refused is that its row is parked.  So this function checks both
+ * the table and the row. */
 int postbag__hang_up_is_probe(struct retry *r, const struct slot *slot)
 {
     const struct topic topic = postbag__probe_topic(r, slot->topic);
@@ -82,11 +87,12 @@ static int park_lost(struct retry *r, int reason)
 }
 
 /* Looks at the messages that wait after a suspect in its lane.
- * - *has_witness is set if one has the suspect's topic and need not wait for its
- *   key.  The broker's answer to it will show whether the topic is allowed.
+ * - *has_witness is set if one of them has the suspect's topic, but not its key.
+ *   That message need not wait for the suspect, and the broker's answer to it will
+ *   show whether the topic is allowed.
  * - *keeps_order is set if the suspect has no key, or if the key's next message has
- *   the same topic.  Then no message of the key passes while that topic is
- *   refused. */
+ *   the same topic.  If the topic is refused, no later message of the key can then
+ *   be delivered.  So a requeue of the suspect would keep the key's order. */
 static int look_behind(struct retry *r, const struct slot *slot,
     int64_t *has_witness, int64_t *keeps_order)
 {
@@ -111,10 +117,10 @@ static int look_behind(struct retry *r, const struct slot *slot,
  * and its topic may be the cause, this parks the suspect and returns 1.  Otherwise
  * it returns 0 or an error.
  *
- * If no other message can show whether the topic is allowed, the topic's first
- * suspect is given up, and dies as a bad message.  If the topic then has another
- * suspect, the topic is at fault after all, and the first is requeued unless its
- * key has moved on.
+ * Sometimes no other message can show whether the topic is allowed.  The topic's
+ * first suspect is then treated as a bad message, and becomes dead.  If the topic
+ * later has a second suspect, the topic was at fault after all.  The first suspect
+ * is then requeued, unless that could break the order of its key.
  */
 static int park_suspect(struct retry *r)
 {

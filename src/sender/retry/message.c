@@ -206,12 +206,12 @@ static enum hold_kind hold_kind_of(struct retry *r, const struct slot *slot,
                : HOLD_RETRY;
 }
 
-/* Call this when the broker turns down the message `e`, which means that the
- * refusal blames the rate or the connection.  Returns 1 if the real cause seems to
- * be the message itself, because it has SUSPICION_FAILURES counted turn-downs.
+/* Call this when the broker refuses the message `e` with a reason that blames the
+ * send rate or the connection.  Returns 1 if SUSPICION_FAILURES such refusals have
+ * been counted.  The real cause then seems to be the message itself.
  *
- * The first turn-down always counts.  A later one counts only if the broker has
- * accepted another message since the previous turn-down. */
+ * The first refusal always counts.  A later one counts only if the broker has
+ * accepted another message since the previous refusal. */
 static int is_the_cause(const struct flow *f, struct entry *e)
 {
     if (e->turned_down == 0 || e->delivered_at_refusal != f->delivered)

@@ -85,7 +85,8 @@ struct probe {
     /* The broker ended the last connection because it refuses a topic. */
     int has_hung_up;
     /* The values of flow->delivered at the last two such hang-ups, the last one
-     * first.  If they differ, a hang-up interrupts other messages. */
+     * first.  If they differ, messages were delivered in between.  So another
+     * hang-up would probably interrupt deliveries. */
     uint32_t delivered[2];
     uint32_t renewals; /* link->renewals when the connection came up */
     /* When the refusals may be forgotten.  After this time, the table `topics` is
@@ -138,11 +139,12 @@ struct poison {
      * sets the delay before reconnecting.  An accepted message resets it, and so
      * does a connection that lasts. */
     uint32_t hang_ups;
-    /* Counts the disconnects that a message may have caused, since the connection
-     * was last stable or a search succeeded.  It also sets that delay. */
+    /* Counts the disconnects that an unknown message may have caused.  Like
+     * hang_ups, it sets the delay before reconnecting.  It is reset when a
+     * connection has been stable, or when the cause has been found. */
     uint32_t searches;
-    /* Counts the suspects that have ended a young connection, since the broker last
-     * accepted a message. */
+    /* Counts the suspects on which the broker hung up soon after the connect.  An
+     * accepted message resets it. */
     uint32_t failed_suspects;
     /* The bytes of the largest packet that the broker has accepted. */
     uint32_t largest;
@@ -187,8 +189,9 @@ struct retry {
 /* ---- probe.c ---- */
 
 POSTBAG_CHECK int postbag__probe_load(struct retry *r);
-/* Returns 1 if a message may wait for its topic from the first refusal on, without
- * using attempts.  The options max_attempts and held_max_* can prevent that. */
+/* Returns 1 if a message may wait for a probe of its topic after only one refusal,
+ * without using up attempts.  The options max_attempts and held_max_* can prevent
+ * that. */
 int postbag__probe_is_patient(const struct retry *r);
 /* Returns what is known about a topic.  An unknown topic has an entry of zeros. */
 struct topic postbag__probe_topic(struct retry *r, uint32_t hash);
@@ -205,8 +208,9 @@ void postbag__probe_note_hang_up(
     struct retry *r, const struct slot *slot, int reason, int must_block);
 /* Call when a message has become a suspect by ending connections. */
 void postbag__probe_note_suspect(struct retry *r, const struct slot *slot);
-/* Call when a suspect is to die although its topic may be the cause.  The topic's
- * next message then starts without suspicion. */
+/* Call when a suspect is about to become dead, although its topic may be the real
+ * cause.  This resets the topic's count of suspects, so that its next message is
+ * sent normally. */
 void postbag__probe_note_given_up(
     struct retry *r, const struct slot *slot, int may_return);
 void postbag__probe_link_up(struct retry *r);

@@ -10,7 +10,8 @@
  * The waiting rows in a lane's look-ahead are copied in groups, with one commit per
  * group.  A row is copied only for one of these reasons:
  * - A later row of the look-ahead is delivered or held.
- * - A later row of the look-ahead must be dropped, and its key waits for that drop.
+ * - A later row of the look-ahead must be dropped, and the next rows of its key
+ *   must wait until it is.
  * - The broker has refused this very row, or a later row of the look-ahead.
  * - The backlog has reached half of max_rows or max_bytes.
  * - The look-ahead is full, and a row beyond it could be sent.  The first such row
@@ -467,11 +468,11 @@ static int step_lane(struct retry *r, int lane, int64_t now_us, int force)
         return POSTBAG_OK;
     }
     moved = hold_group(r, lane, count);
-    /* since_us is the start of the wait for a larger group.  If rows were moved,
-     * a new wait starts now.  So it does if none could be moved yet, because a row
-     * may still wait further back.  If the database was busy, since_us is kept and
-     * the move is retried soon.  After any other error it is cleared, and
-     * postbag__pass_wait sets it again later. */
+    /* Update since_us, the start of the wait for a larger group:
+     * - If the database was busy, keep it, and retry the move soon.
+     * - After any other error, clear it.  postbag__pass_wait sets it again later.
+     * - Otherwise start a new wait.  Do so even if no row was moved, because a
+     *   later row of the lane may still be waiting. */
     if (moved == POSTBAG_EBUSY)
         r->passing.due_us = lesser(r->passing.due_us, now_us + RETRY_US);
     else

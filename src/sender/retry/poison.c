@@ -22,10 +22,11 @@
  * works.  Once the connection is this old, the suspect may stop waiting (see
  * may_try_suspect). */
 enum { YOUNG_US = 5 * 1000000 };
-/* Suspects that are blamed themselves block their topic only after this many in a
- * row. */
+/* A topic is blocked when this many of its messages in a row have become suspects.
+ * This applies even if hang_up.c does not blame the topic. */
 enum { TOPIC_SUSPECTS = 12 };
-/* After this many suspects have failed in a row, the normal backoff applies. */
+/* The relay reconnects quickly after the broker has hung up on a suspect.  After
+ * this many such hang-ups in a row, it uses the normal reconnect backoff. */
 enum { QUICK_SUSPECTS = 8 };
 
 static const struct {
@@ -89,7 +90,8 @@ void postbag__poison_note_answer(
 {
     struct poison *p = &r->poison;
 
-    /* A PUBACK after a suspect or a refusal shows that the search was right. */
+    /* A message is accepted after a suspect was set aside or a topic was refused.
+     * So the cause of the disconnects has been found. */
     if (result->err == POSTBAG_OK && p->suspicion.set_aside + p->hang_ups > 0)
         p->searches = 0;
     postbag__suspicion_forget(&p->suspicion, slot->seq);
@@ -197,10 +199,12 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
 /*
  * Shortens the reconnect backoff after a hang-up that a message may have caused.
  *
- * After a refusal, the next connection should work, because the topic now waits.
+ * If the broker hung up to refuse a topic (is_refused), the next connection should
+ * work, because that topic's messages wait for a probe.
+ *
  * Otherwise the cause is still unknown, and finding it takes several connections.
- * The backoff then starts again, also after a long outage, and grows more slowly.
- * It still reaches its cap if the search leads nowhere.
+ * So the backoff is reset, even if a long outage has raised it, and grows more
+ * slowly than usual.  It still reaches its maximum if no cause is found.
  */
 static void reconnect_sooner(struct retry *r, int is_refused, int64_t age_us)
 {
@@ -209,8 +213,10 @@ static void reconnect_sooner(struct retry *r, int is_refused, int64_t age_us)
     int was_stable = p->suspicion.was_acked &&
                      age_us >= (int64_t)r->ctx->config->stable_ms * 1000;
 
-    /* A suspect waits for YOUNG_US, so its connection always seems to have lasted.
-     * Suspects of many topics could then take turns for ever, without a backoff. */
+    /* Stop shortening the backoff if many suspects have failed in a row.  A suspect
+     * may wait for YOUNG_US before it is sent, and a connection of that age resets
+     * hang_ups below.  Without this check, suspects of many topics could end one
+     * connection after another, and the backoff would never grow. */
     if (is_refused && r->flow->is_alone && age_us < INT64_C(2) * YOUNG_US &&
         ++p->failed_suspects > QUICK_SUSPECTS)
         return;
@@ -301,7 +307,8 @@ int postbag__poison_check_held(
         return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
     }
     if (out->is_suspect && !may_try_suspect(r, age_us)) {
-        /* A parked row gets only one chance per round, so it is made due
+        /* The suspect must wait.  If it stayed parked, it would lose its only
+         * chance in this round of probes.  So a parked suspect is made due now
          * instead. */
         const struct due now = sender_due_in(r->ctx, 0);
         int err = out->is_parked ? postbag__held_queue_reschedule(

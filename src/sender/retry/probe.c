@@ -294,8 +294,8 @@ void postbag__probe_note_hang_up(
 }
 
 /*
- * Call this on a new connection.  After a reconnect on request, as at a reload, all
- * probes are due at once.
+ * Call this on a new connection.  If the reconnect was requested, for example by a
+ * reload, all probes are due at once.
  *
  * If the broker ended the last connection to refuse a topic, a refused probe would
  * end this one too.  So the round is over, and the probes wait for a long backoff
@@ -303,7 +303,8 @@ void postbag__probe_note_hang_up(
  * - No message is getting through, so another disconnect interrupts nothing.  The
  *   cause may be an outage.
  * - This is the lane's first probe.  The broker may have disconnected only because
- *   an access token had expired.  But bulk does not interrupt a backlog for that.
+ *   an access token had expired.  This case does not apply to the bulk lane while
+ *   there is a backlog, which another disconnect would interrupt.
  */
 void postbag__probe_link_up(struct retry *r)
 {
@@ -317,8 +318,8 @@ void postbag__probe_link_up(struct retry *r)
 
         if (round->due_ms == INT64_MAX)
             continue;
-        /* A sweep starts again, because the rows that it has passed may be
-         * unanswered. */
+        /* Restart a sweep of the parked rows from the first row.  The rows that it
+         * sent on the old connection may have got no answer. */
         if (round->is_sweep) {
             round->after = 0;
             round->is_walking = 1;
@@ -456,7 +457,8 @@ enum admission postbag__probe_admit(
         known->probed |= (uint8_t)(1u << lane);
     round->probes++;
     round->has_sent = 1;
-    /* This probe may end the connection, so no other probe joins it. */
+    /* The broker has hung up on this topic before, so this probe may end the
+     * connection.  Send no further probe in this round. */
     if (known != NULL && known->suspects > 0)
         round->probes = 2 * ROUND_PROBES;
     return MAY_PROBE;
@@ -470,9 +472,9 @@ int postbag__probe_take(struct retry *r, int lane)
 
 /* ---- rounds ---- */
 
-/* Allows the lane to probe each topic once more.  Topics on which the broker hangs
- * up take turns instead, one per round.  They start again when each has had its
- * turn.
+/* Allows the lane to probe each topic once more.  The exception is a topic on which
+ * the broker hangs up.  Only one such topic is probed per round, so it is not
+ * probed again until every blocked topic has had its turn.
  *
  * Also unblocks each topic that has had no refusal for many rounds.  The messages
  * of such a topic may be too deep in the backlog to be chosen as probes, so it
@@ -533,9 +535,10 @@ static int begin_round(struct retry *r, int lane)
     return POSTBAG_OK;
 }
 
-/* Starts a round again if it has found nothing to send.  Its random start may have
- * been after the only row that can be sent, such as the first of a key.  If that
- * does not help, the topics that have had their turn get another. */
+/* Restarts a round that has found nothing to send, at most twice:
+ * - The first restart begins at the oldest row.  The round's random start may have
+ *   skipped the only row that can be sent, such as the oldest row of a key.
+ * - The second restart also allows the topics that were already probed. */
 static void restart_if_empty(struct retry *r, int lane)
 {
     struct probe *p = &r->probe;

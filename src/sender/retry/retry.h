@@ -10,7 +10,7 @@
  *   poison.c     a message that ends the connection or the process
  *   suspicion.c  distinguishes such a message from a bad link (pure)
  *
- * The rows that it sets aside are in the held queue (sender/held_queue.h).
+ * The rows that these files set aside are in the held queue (sender/held_queue.h).
  */
 #ifndef POSTBAG_SRC_SENDER_RETRY_H
 #define POSTBAG_SRC_SENDER_RETRY_H
