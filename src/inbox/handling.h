@@ -4,15 +4,16 @@
  * its own struct handling, with its own database connection.  The command is chosen
  * under the write lock, so two workers never run the same one.
  *
- * Storage errors.  Such an error can make SQLite end the transaction early.  Each
- * further statement of the handler would then commit on its own.  A commit hook
- * prevents that, by turning those commits into rollbacks.
+ * Storage errors.  A storage error can make SQLite end the transaction early.
+ * Each further statement of the handler would then commit on its own.  A commit
+ * hook prevents that, by turning those commits into rollbacks.
  *
- * Crashes.  A handler that crashes cannot record its attempt.  So the attempt is
- * counted before the handler runs, in a synced commit.  If the attempt then fails
- * because of a storage error, the count is taken back.  To save syncs, a command's
- * first attempt is not counted in advance once the handler has shown that it
- * returns (see is_proven below).
+ * Crashes.  A handler that crashes cannot record its attempt.  So the attempt
+ * is counted before the handler runs, in a synced commit.  If the attempt then
+ * fails because of a storage error, the count is taken back.  To save syncs,
+ * there is one exception.  Once a handler has run without a crash, the first
+ * attempt of each further command is not counted in advance (see is_proven
+ * below).
  *
  * Slow work.  A consumer may have a function `slow`, which runs before its handler
  * and outside any transaction.

@@ -15,10 +15,10 @@ int postbag__has_kept_table(struct db *db)
 /*
  * Adds the number and size of the replies in inbox_reply to *to.
  *
- * Each row of that table stores running totals.  So the first and the last row are
- * enough to compute both values, and no scan is needed.  The values can be too
- * high: if an urgent reply is deleted before older replies, the running totals
- * still include it.
+ * Each row of that table has a serial number and a running total of bytes.  So
+ * the first and the last row are enough to compute both values, and no scan is
+ * needed.  The values can be too high: an urgent reply may leave the table
+ * before older replies, and is then still counted.
  */
 int postbag__add_kept_replies(struct db *db, struct inbox_fill *to)
 {

@@ -11,10 +11,10 @@
 #include "inbox/bookmark.h"
 #include "inbox/inbox_store.h"
 
-/* A WHERE clause for the commands that an operator has chosen.  It normally matches
- * only dead commands.  But an operator can name a command by its arrival number or
- * id.  That command also matches if it meets the SQL condition `named`.  Bind ?1 to
- * ?4 with CHOICE_ARGS. */
+/* A WHERE clause for the commands that an operator has chosen.  It normally
+ * matches only dead commands.  But if the operator names a command by its
+ * arrival number or id, it need not be dead, provided that it meets the SQL
+ * condition `named`.  Bind ?1 to ?4 with CHOICE_ARGS. */
 #define CHOSEN(named) \
     " WHERE (?1 = 0 OR arrival = ?1) AND (?2 IS NULL OR consumer = ?2)" \
     " AND (?3 IS NULL OR CAST(id AS BLOB) = ?3)" \
@@ -45,10 +45,11 @@ static int count_changes(struct db *db, int err, int64_t *count_out)
     return *count_out > 0 ? postbag__bookmarks_reset(db) : err;
 }
 
-/* Records the versions of the commands to be requeued as accepted.  Only commands
- * that were refused on arrival need this, because their versions were never
- * recorded.  Without the record, later commands with the same key would be refused
- * for ever.  The query recognises such a command by its NULL processed_ms. */
+/* Raises each key's last accepted version (in inbox_key) to that of the
+ * commands to be requeued.  Otherwise later commands with the same key would be
+ * refused for ever.  Only commands that were refused on arrival need this,
+ * because their versions were never recorded.  The query recognises them by
+ * their NULL processed_ms. */
 static int take_versions(
     struct db *db, const struct postbag_inbox_choice *which)
 {

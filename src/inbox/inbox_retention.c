@@ -229,12 +229,12 @@ int postbag__inbox_cap_dead(
 }
 
 /*
- * ENDED is the SQL for the number of commands that are dead or deleted.  It serves
- * to avoid counting the dead commands, which is slow.
+ * ENDED is the SQL for the number of commands that are dead or deleted.  It
+ * usually saves counting the dead commands, which is slow.
  *
- * ENDED is quick to compute: it is all arrivals minus the open and the done
- * commands.  Each new dead command raises it by one.  So the dead commands need to
- * be counted only when ENDED has risen so much that they could exceed
+ * ENDED is quick to compute: it is all arrivals minus the unfinished and the
+ * done commands.  Each new dead command raises it by one.  So the dead commands
+ * need to be counted only when ENDED has risen so much that they could exceed
  * dead_max_rows.
  */
 #define ENDED \

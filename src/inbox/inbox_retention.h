@@ -86,9 +86,9 @@ struct inbox_purge {
  * A command's age depends on when it was done:
  * - In the current boot, the age is measured with the time since boot.  So a jump
  *   of the wall clock does not change it.
- * - If the wall clock was not set then, the stored time is corrected once the clock
- *   is set.  If there was a reboot in between, the true time is unknown, and the
- *   current time is stored instead.
+ * - If the wall clock was not set when the command was done, the stored time is
+ *   corrected once the clock is set.  If there was a reboot in between, the
+ *   true time is unknown, and the current time is stored instead.
  *
  * If there are more than done_max_rows done commands, the oldest are deleted,
  * whatever their age.  The column inbox_sum.forgotten counts these.

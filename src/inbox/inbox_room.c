@@ -5,8 +5,8 @@
 #include "base/lesser.h"
 
 enum {
-    /* The inbox has a backlog if it exceeds either amount.  Both count unfinished
-       commands, and replies that wait for room in the outbox. */
+    /* The inbox has a backlog if it exceeds FEW_ROWS or FEW_BYTES.  Both count
+     * unfinished commands, and replies that wait for room in the outbox. */
     FEW_ROWS = 256,
     FEW_BYTES = 64 * 1024,
     /* A done command leaves a row with its id, to detect duplicates.  If the
@@ -60,9 +60,9 @@ static int reaches_alarm_space(const struct room *r, int64_t headroom)
  * Returns 1 if there is space to store a row of this size, and also to mark it as
  * done later.
  *
- * Marking the row as done needs space in the WAL.  The database file may grow by
- * r->growth_bytes without taking that space away.  So the row must fit into the
- * database's free pages plus r->growth_bytes.
+ * Marking the row as done needs space in the WAL.  The database file can grow
+ * by up to r->growth_bytes and still leave the WAL that space.  So the row must
+ * fit into the database's free pages plus r->growth_bytes.
  */
 static int can_finish(const struct room *r, int64_t bytes)
 {

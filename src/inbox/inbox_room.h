@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Limits how much of a small disk the inbox may use.  While the inbox holds only
- * a few commands, it may use all free space, even the reserve min_free_bytes.
+/* Limits how much of a small disk the inbox may use.  While the inbox holds
+ * only a few commands, it may use all free space, even the last min_free_bytes.
  * With a backlog of commands, it must leave some space for the outbox. */
 #ifndef POSTBAG_SRC_INBOX_INBOX_ROOM_H
 #define POSTBAG_SRC_INBOX_INBOX_ROOM_H

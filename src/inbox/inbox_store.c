@@ -44,8 +44,8 @@
 /* ---- reading ----------------------------------------------------------- */
 
 /* Reads an ISO 8601 time from the column, and returns it in milliseconds since
- * 1970.  Returns 0 if the time is missing or invalid.  So that 0 has only this
- * meaning, a time at or before the start of 1970 is returned as 1. */
+ * 1970.  Returns 0 if the time is missing or invalid.  A time at or before the
+ * start of 1970 is returned as 1, so that it does not look missing. */
 static int64_t load_time(struct stmt *s, int column)
 {
     int64_t ms = 0;
@@ -224,9 +224,9 @@ int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now)
 {
     struct moment at = {.wall_ms = now->wall_ms, .mono_ms = now->mono_ms};
-    /* If the clock is not set now, check the expiry against the time of arrival.
-     * The clock may have been set when the command arrived, and a reboot may have
-     * reset it since. */
+    /* If the clock is not set now, compare the attribute expirytime with the
+     * time of arrival.  The clock may have been set when the command arrived,
+     * and a reboot may have reset it since. */
     int64_t wall_ms = now->wall_ms >= POSTBAG_CLOCK_IS_SET_MS
                           ? now->wall_ms
                           : row->received.wall_ms;

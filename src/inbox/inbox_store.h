@@ -6,8 +6,9 @@
  *        |                       |
  *        +--------------------> dead           (until requeued or discarded)
  *
- * duplicates.h inserts the rows, and versions/ owns the deferred ones.  Calls
- * that write are part of the caller's transaction.  One thread at a time.
+ * duplicates.h inserts the rows, and the code in versions/ manages the deferred
+ * ones.  Calls that write are part of the caller's transaction.  Only one
+ * thread at a time may use a connection.
  */
 #ifndef POSTBAG_SRC_INBOX_STORE_H
 #define POSTBAG_SRC_INBOX_STORE_H
@@ -41,9 +42,10 @@
  * Damaged rows.  The table is STRICT, so SQLite refuses to write a value of the
  * wrong type.  If a read finds such a value all the same, the row is corrupt.
  *
- * A damaged row becomes dead without a call of its handler, and cannot be requeued.
- * Its error text begins with INBOX_DAMAGED.  The update also replaces the wrong
- * values, because SQLite would otherwise refuse it.
+ * A damaged row becomes dead without a call of its handler, and cannot be
+ * requeued.  Its error text begins with INBOX_DAMAGED.  The UPDATE that marks
+ * the row as dead also replaces the wrong values, because SQLite refuses to
+ * write a row that still has them.
  */
 
 /* Calls X(column, condition for a valid value, replacement) for each column that is
@@ -161,10 +163,11 @@ struct inbox_row {
         SQL_TEXT_OR_BLOB((a)->id_is_text, (a)->id, (a)->id_len)
 
 /*
- * Select the consumer's oldest row that may run now: it is due, its retry time
- * has passed or is from another boot, and no due row of its key precedes it.
- * Arrivals before `from` are skipped.  Returns 1, 0 if there is none, or an
- * error.  *row borrows its strings from `s`; finish `s` in every case.
+ * Selects the consumer's oldest row that may run now.  The row must be due, and
+ * no due row of its key may precede it.  If it has a retry time, that time must
+ * have passed or be from another boot.  Arrivals before `from` are skipped.
+ * Returns 1, 0 if there is none, or an error.  *row borrows its strings from
+ * `s`; finish `s` in every case.
  */
 POSTBAG_CHECK int postbag__inbox_next(struct db *db, struct stmt *s,
     const char *consumer, int64_t from, const struct inbox_now *now,
@@ -207,8 +210,8 @@ POSTBAG_CHECK int postbag__inbox_retry(struct db *db, int64_t arrival,
 POSTBAG_CHECK int postbag__inbox_dead(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts, const char *error);
 
-/* Fills *out from column `col` of the current row, which must be the expression
- * POSTBAG__INBOX_DAMAGE. */
+/* Fills *out from column `col` of the current row.  That column must be the
+ * expression POSTBAG__INBOX_DAMAGE. */
 void postbag__inbox_damage_read(
     struct stmt *s, int col, struct inbox_damage *out);
 /* Dead-letter a damaged row.  ENOTFOUND if it is neither due nor deferred. */

@@ -9,8 +9,9 @@
 enum { LOG_US = 600 * 1000 * 1000 };
 
 /* Deletes the stored reply of a done command.  For a request from
- * postbag_inbox_claim, it deletes the whole row.  Otherwise a repeat of that
- * request would be answered as "done", but with an empty result, which is wrong. */
+ * postbag_inbox_claim, it deletes the whole row.  If that row stayed without
+ * its result, a repeat of the request would be answered as "done" with an empty
+ * result, which is wrong. */
 static int delete_result(const struct inbox_retention *with, int64_t arrival)
 {
     struct db *db = with->db;

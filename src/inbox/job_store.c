@@ -18,7 +18,7 @@ int postbag__jobs_withdraw_others(
     struct db *db, const struct inbox_arrival *a, int has_id)
 {
     /* `a` announces the job that should run next.  If we have withdrawn that
-     * job, undo the withdrawal.  We can withdraw a job by mistake when the
+     * job, undo the withdrawal.  A job can be withdrawn by mistake when the
      * broker redelivers an old announcement of another job. */
     int err = SQL_RUN(db,
         "UPDATE main.inbox SET expires_ms = NULL" DUE_JOBS " AND " IS_NEXT

@@ -64,10 +64,10 @@ int postbag__polling_take(struct polling *p, const char *topic)
     const struct request_rule *rule =
         postbag__request_rule(p->consumers->profile, topic);
 
-    /* Count the requests that the service has yet to accept.  A request is repeated
-     * only while this count is above 0, so a rejection raises the count to at least
-     * 1.  (A late answer to an earlier request may have lowered the count too
-     * far.) */
+    /* Count the requests that the service has yet to accept.  A request is
+     * repeated only while this count is above 0.  A late answer to an earlier
+     * request may have lowered the count too far.  So a rejection raises the
+     * count to at least 1, to make sure that the request is repeated. */
     if (rule->alias != NULL)
         p->unanswered--;
     else if (rule->rejects_poll && p->unanswered <= 0)

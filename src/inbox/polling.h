@@ -3,10 +3,11 @@
  * Asks a cloud service (AWS IoT jobs) for the next job, which becomes a command.
  * It asks after each connect, and whenever the service announces a change.
  *
- * The service's announcement is not stored as the command, because the job could
- * still be cancelled while it runs.  Our request makes the service start the job,
- * and an ordinary cancel does not affect a started job.  So the answer to our
- * request is stored as the command.
+ * The service's announcement is not stored as the command.  A job that is only
+ * announced still counts as queued at the service, so it could be cancelled
+ * while it runs here.  Our request makes the service start the job, and an
+ * ordinary cancel does not affect a started job.  So the answer to our request
+ * is stored as the command.
  *
  * A request is repeated with backoff until the service accepts it.  No state is
  * saved, because after a crash the next connect asks again.  All functions except
@@ -31,8 +32,8 @@ struct polling {
      * topic.  NULL turns requests off; pass NULL if their answers would arrive on
      * another connection. */
     const char *topics;
-    /* Set when a job request was put into the outbox.  It tells the engine that the
-     * outbox has changed.  The engine clears it. */
+    /* Set when a job request was put into the outbox.  It signals to the engine
+     * that the outbox has changed.  The engine clears it. */
     int has_put;
 
     /* The service has announced a change since the last step. */

@@ -206,7 +206,8 @@ int postbag__qos0_accept(struct qos0_queue *q, struct receiver *r,
     }
     if (err != POSTBAG_OK)
         return err;
-    /* Store the queued commands first, so that this one does not overtake them. */
+    /* This command must not overtake the queued ones.  For QoS 1, store them
+     * first.  For QoS 0, queue the command behind them. */
     if (qos > 0) {
         err = store_all(q, r);
         err = err == POSTBAG_OK

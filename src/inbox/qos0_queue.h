@@ -37,7 +37,7 @@ POSTBAG_CHECK int postbag__qos0_open(struct qos0_queue *q,
  * thread. */
 POSTBAG_CHECK int postbag__qos0_accept(struct qos0_queue *q, struct receiver *r,
     uint32_t generation, const struct postbag_frame *f, unsigned qos);
-/* Store some of the queued commands.  Call on the engine's thread. */
+/* Stores at most one queued command.  Call on the engine's thread. */
 void postbag__qos0_step(
     struct qos0_queue *q, struct receiver *r, int64_t now_us);
 int64_t postbag__qos0_deadline(const struct qos0_queue *q);

@@ -86,8 +86,8 @@ struct receiver {
     atomic_uint accepted;
     atomic_uint duplicates;
     atomic_uint conflicts;
-    /* Where in its message the id of the latest conflict was found, for the log.  A
-     * conflict is a command that has a known id but different content. */
+    /* A conflict is a command that has a known id but different content.  This
+     * says where the id of the latest such command was found, for the log. */
     _Atomic(const char *) conflict_place;
     atomic_uint dead;
     atomic_uint nacks;
@@ -201,7 +201,8 @@ static int store_row(struct receiver *r, const struct consumer *who,
     enum inbox_accepted what;
     size_t bytes =
         a->payload_len + (a->headers == NULL ? 0 : strlen(a->headers));
-    /* A duplicate needs space too, because counting it rewrites the row. */
+    /* A duplicate needs space too.  It is counted in the original command's
+     * row, which rewrites that row. */
     int err = postbag__inbox_check_room(
         &r->writer->gauge.room, &t->before, (int64_t)bytes);
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Stores incoming commands.  A command is acknowledged only after it is on
- * disk.  duplicates.h tells new commands from redelivered ones.
+ * disk.  duplicates.h distinguishes new commands from redelivered ones.
  *
  * postbag__receiver_accept runs on the transport's callback thread, one call at
  * a time, with its own database connection.  It waits twice before it writes:
  * 1. It queues with this process's other writers.  Without that queue, a worker
- *    thread that commits nonstop could shut it out forever.
+ *    thread that commits nonstop could shut out the receiver forever.
  * 2. It waits for SQLite's write lock.
  * Both waits together last at most accept_ms, because the transport may hold
  * one of its own locks during the callback.

@@ -412,9 +412,9 @@ int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
     return err;
 }
 
-/* A reply to a forbidden topic is logged but not counted as dropped.  If it
- * were counted, any sender could make `postbag check` complain by naming such a
- * topic. */
+/* A reply that is not sent because its topic is forbidden is logged, but not
+ * counted as dropped.  If it were counted, any sender could make
+ * `postbag check` complain by naming such a topic. */
 void postbag__reply_report_unsent(const struct inbox_config *c,
     const char *what, const struct postbag_fault *why)
 {

@@ -5,8 +5,8 @@
  *
  * The functions run in the transaction that is open on w's connection.  They
  * return OK, or an error of postbag_reply, after which nothing was put.  If the
- * outbox is full, the first two functions keep the reply in table inbox_reply
- * until there is room.
+ * outbox is full, postbag__reply_again and postbag__reply_dead keep the reply
+ * in table inbox_reply until there is room.
  */
 #ifndef POSTBAG_SRC_REPLY_H
 #define POSTBAG_SRC_REPLY_H

@@ -17,8 +17,8 @@ enum {
     BATCH_ROWS = 64,
     BATCH_PAUSE_US = 2 * 1000, /* lets other writers in */
     LOCKED_US = 50 * 1000,
-    /* Retry this often even without a commit, because disk space can become free
-       at any time. */
+    /* The interval between retries if nothing is committed.  Retries are needed
+     * even then, because disk space can become free at any time. */
     WAIT_US = 2 * 1000 * 1000
 };
 

@@ -270,8 +270,8 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     err = read_topic(db, &t);
     if (err != POSTBAG_OK)
         return err;
-    /* Find out whether we have received this message before.  We have, if it equals
-     * the topic's previous retained message.
+    /* Find out whether we have received this message before.  If it equals the
+     * topic's previous retained message, it is a repeat.
      *
      * Otherwise it was published after that previous message.  So search the purged
      * commands and the inbox only for arrivals after t.arrival.  An earlier arrival

@@ -26,9 +26,10 @@ static void log_filter(const struct session *s, int level,
 
 /* ---- the list in the database ---- */
 
-/* MQTT cannot list a session's filters, so outbox_meta stores them for each
- * destination (?1) and broker (?2).  The row's existence also shows that we have
- * had a session at that broker. */
+/* An MQTT client cannot ask the broker for its session's filters.  So
+ * outbox_meta stores them under this key, for each destination (?1) and broker
+ * (?2).  The row's existence also shows that we have had a session at that
+ * broker. */
 #define KEY "'" META_SESSION "' || ?1 || '/' || ?2"
 
 /* Copies the stored filter list, and appends a NUL in case a damaged value lacks

@@ -18,15 +18,16 @@
  *   query:NAME   a parameter of the URL query that ends the topic
  *   {...}/{...}  several of these, as a template (inbox/template.h)
  *
- * A consumer can have its own list, which replaces the option.  For other
- * consumers, a cloud service's rule can add one location.  That location is
- * searched first if the option has its default value, and otherwise last.
+ * A consumer can have its own list, which replaces the option.  For a consumer
+ * without its own list, a cloud service's rule can add one location.  That
+ * location is searched first if the option has its default value, and otherwise
+ * last.
  *
  * If no id is found, the search is repeated.  This time, the attributes of a
- * structured event count as user properties too (event.h).  They are not used in
- * the first search, so that a command keeps the id under which an earlier release
- * stored it.  Trace ids and `correlationid` are never used, because many commands
- * share them.
+ * structured event count as user properties too (event.h).  The first search
+ * leaves them out for compatibility: a command must get the same id as in an
+ * earlier release, which may have stored it.  Trace ids and `correlationid` are
+ * never used, because many commands share them.
  *
  * If there is still no id, the option no_identity decides:
  *   dead         The id is a hash of topic and payload, so that a redelivery
@@ -34,20 +35,21 @@
  *   hash         The id is that same hash, but `found` is 1.
  *   unprotected  The id is 16 random bytes.
  *
- * The source is the payload's member `source`, if it has one and the id came from
- * the payload too.  Otherwise it is the user property `source`, or else "".
+ * If the id came from the payload, the source is the payload's member `source`.
+ * If the id came from elsewhere or that member is missing, the source is the
+ * user property `source`, or else "".
  *
  * The *content hash* covers topic, payload and content type.  If the id is the
  * correlation data, it also covers the response topic, because two requesters may
  * use the same correlation data.
  *
- * The inbox stores a variant of it, the *stable hash*.  That omits:
+ * The inbox stores a variant of the content hash, the *stable hash*.  It omits:
  * - for a structured event with an id, the attributes that change between
  *   deliveries;
  * - any parts that a cloud service's rule excludes.
  * Release 0.1.0 stored the content hash instead.
  *
- * Only one thread at a time may use an identifier.
+ * Only one thread at a time may use a struct identifier.
  */
 #ifndef POSTBAG_SRC_INBOX_IDENTITY_H
 #define POSTBAG_SRC_INBOX_IDENTITY_H
@@ -83,9 +85,10 @@ POSTBAG_CHECK int postbag__identifier_open(struct identifier **out,
 void postbag__identifier_close(struct identifier *i);
 /* Returns 1 if the option `identity` has its default value. */
 int postbag__identifier_is_default(const struct identifier *i);
-/* Sets the rules for identifying the following frames.  `rule` is the request rule
- * of the broker's cloud service.  `identity` and `no_identity` are a consumer's own
- * options, and must be valid.  Each of these three arguments may be NULL. */
+/* Sets the rules for later calls of postbag__identify.  `rule` is the request
+ * rule of the broker's cloud service.  `identity` and `no_identity` are a
+ * consumer's own options, and must be valid.  Each of these three arguments may
+ * be NULL. */
 void postbag__identifier_set_rules(struct identifier *i,
     const struct request_rule *rule, const char *identity,
     const char *no_identity);

@@ -32,8 +32,8 @@ struct identifier {
      * attributes.  Content hashes and templates take their values from it. */
     struct event event;
     /* If the frame's id is its correlation data, this is the frame's response
-     * topic.  Otherwise it is NULL.  The topic goes into the content hash, to tell
-     * apart two requesters that use the same correlation data. */
+     * topic.  Otherwise it is NULL.  The topic goes into the content hash, to
+     * distinguish two requesters that use the same correlation data. */
     const char *requester;
 };
 

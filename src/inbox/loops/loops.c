@@ -101,9 +101,9 @@ static int is_own_sequence(struct db *db, const char *sequence)
         SQL_TEXT(sequence));
 }
 
-/* Warns if many of our own messages come back as commands.  They may be a feedback
- * loop through another thread or program, but they may also be intended.  We
- * cannot tell which, so nothing is stopped. */
+/* Warns if many of our own messages come back as commands.  They may be a
+ * feedback loop through another thread or program, but they may also be
+ * intended.  The two cases look the same, so the messages are not stopped. */
 void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
     const struct inbox_config *config, const struct postbag_frame *f)
 {

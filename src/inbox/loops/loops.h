@@ -49,9 +49,9 @@ struct echo_counter {
     int64_t end_us;
 };
 
-/* Stores the consumer's filter, so that workers in any process can tell which of
- * their messages will come back as commands.  `budget` is inbox_loop_limit, or 0
- * for no limit.  Writes only if a value has changed. */
+/* Stores the consumer's filter, so that workers in any process can find out
+ * which of their messages will come back as commands.  `budget` is
+ * inbox_loop_limit, or 0 for no limit.  Writes only if a value has changed. */
 POSTBAG_CHECK int postbag__loops_register(
     struct db *db, const struct consumer *who, uint32_t budget);
 /* Call this after a received message is committed.  It logs a warning if many of

@@ -4,9 +4,10 @@
  * handler called (handling.c).
  *
  * One statement selects a command, and a later one marks it as done.  The write
- * lock need not be held in between, so two processes may fetch the same command.
- * It still takes effect only once: marking succeeds only if the command is still
- * due, and the mark commits together with the command's effect.
+ * lock need not be held in between, so two processes may fetch the same
+ * command.  It still takes effect only once: the UPDATE to done succeeds only
+ * if the command is still due, and it commits together with the command's
+ * effect.
  */
 #include "inbox/pull/pull.h"
 
@@ -56,9 +57,10 @@ struct mark {
        retry, or for an older command of their key. */
     int64_t from;
     int64_t repairs, since_ms, until_ms;
-    /* The database's data version when this writer last found or changed a command.
-     * It shows whether anything was committed since.  If nothing was, the open
-     * transaction may still hold an uncommitted change to that command. */
+    /* The database's data version when this writer last found or changed a
+     * command.  If the version is still the same, nothing was committed since.
+     * The open transaction may then hold an uncommitted change to that
+     * command. */
     unsigned version;
 };
 
@@ -84,7 +86,8 @@ static struct mark *mark_of(struct pull_bookmarks *b, const char *consumer)
 /* Checks whether the search may continue at the position m->from.  Returns 1 if it
  * may, 0 after resetting that position, or an error.
  *
- * Besides the cases listed above struct mark, two more reset the position:
+ * The comment on struct mark lists three cases that reset the position.  Two
+ * more cases do so:
  * - The inbox has so few unfinished commands that searching them all is cheap.
  * - A command waits for a missing version.  Such a command can become due without
  *   this writer noticing. */
