@@ -11,9 +11,10 @@
 #define ID(name) POSTBAG_PROBLEM_##name,
 const uint8_t postbag__loss_ids[] = {POSTBAG_LOSS_MAP(ID)};
 
-/* The loss counts are stored as a JSON array of numbers, and these are its indexes.
- * The first three numbers say when the array was saved.  A pair follows for each
- * kind of loss: the count, and the age of the latest such loss. */
+/* The loss counts are stored as a JSON array of numbers, and this enum names
+ * the array's indexes.  The first three numbers say when the array was saved.
+ * From index PAIRS on, each kind of loss has two numbers: its count, and the
+ * age in seconds of its latest loss. */
 enum { WALL_MS, MONO_MS, BOOT, PAIRS, NUMBERS = PAIRS + 2 * LOSS_TOTALS };
 enum { MAX_AGE_S = 1 << 29 };
 

@@ -12,16 +12,16 @@
 #define LOSS_INDEX(name) LOSS_##name,
 enum { POSTBAG_LOSS_MAP(LOSS_INDEX) LOSS_TOTALS };
 
-/* The enum postbag_problem_id of each total. */
+/* Maps each LOSS_* index to its value in enum postbag_problem_id. */
 extern const uint8_t postbag__loss_ids[LOSS_TOTALS];
 
 /*
- * Reads the stored count of each kind of loss, and the time of its last loss in
- * seconds since this boot.
+ * For each kind of loss, reads the stored count and the time of the latest
+ * loss, in seconds since this boot.
  *
- * Drops by a size limit are counted from outbox_lost instead.  The relay cannot
- * count them itself, because a trigger makes them in the transaction of whichever
- * program puts.
+ * The count of messages dropped by a size limit comes from outbox_lost instead.
+ * The relay cannot count these drops itself, because a trigger makes them
+ * inside the transaction of the program that puts a message.
  */
 POSTBAG_CHECK int postbag__losses_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_problem out[LOSS_TOTALS]);

@@ -13,9 +13,10 @@
 
 /* ---- the file ---- */
 
-/* Each of these conditions has a partial index, so its rows are cheap to count.
- * The number of done commands comes from the table inbox_sum.  The number of
- * claimed commands is inbox_sum.open_rows minus the number of UNFINISHED rows. */
+/* Each condition below has a partial index, so its rows are cheap to count.
+ * Done and claimed commands need no condition.  The number of done commands is
+ * in the table inbox_sum.  The number of claimed commands is
+ * inbox_sum.open_rows minus the number of UNFINISHED rows. */
 #define UNFINISHED " FROM inbox WHERE state IN ('due', 'deferred')"
 #define DEFERRED " FROM inbox WHERE state = 'deferred'"
 #define DEAD " FROM inbox WHERE state = 'dead'"

@@ -71,7 +71,8 @@ static int read_dest(struct db *db, const char *dest, const struct moment *now,
     return POSTBAG_OK;
 }
 
-/* Reads what was put and what is settled.  The difference is pending. */
+/* Reads the totals of put and of settled messages.  Their difference is the
+ * pending total. */
 static int read_totals(
     struct db *db, const char *dest, struct postbag_status *out)
 {
@@ -80,8 +81,7 @@ static int read_totals(
     int err = SQL_GET(
         db, "SELECT ifnull(max(seq), 0) FROM outbox", SQL_TO(&out->put));
 
-    /* outbox_sum holds the running totals of bytes.  It is empty if nothing was
-     * ever put. */
+    /* outbox_sum holds the running totals of bytes. */
     if (err == POSTBAG_OK)
         err = SQL_GET(db,
             "SELECT " POSTBAG__BYTES_PUT("") " FROM outbox_sum LIMIT 1",

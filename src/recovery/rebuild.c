@@ -123,13 +123,13 @@ static int read_rowid(
 }
 
 /*
- * Sets *next to the lowest rowid that is at least `from`, or to INT64_MAX at the
- * end of the table.
+ * Sets *next to the lowest rowid that is at least `from`, or to INT64_MAX at
+ * the end of the table.
  *
- * If a valid page is in the wrong place, SQLite can skip rows without reporting an
- * error.  To detect that, this function checks each gap between `from` and *next.
- * It looks up the row before *next, and returns ECORRUPT unless that is the last
- * copied row.
+ * If a valid page is in the wrong place, SQLite can skip rows without reporting
+ * an error.  To detect that, this function makes a check whenever *next differs
+ * from `from`.  It looks up the row before *next, and returns ECORRUPT unless
+ * that is the last copied row.
  */
 static int find_next(struct copy *c, int64_t from, int64_t *next)
 {
@@ -164,11 +164,11 @@ static int copy_row(struct copy *c, int64_t rowid)
 }
 
 /*
- * Chooses the next rowid to try after the rowid `failed` was unreadable.  Near the
- * last copied row, that is simply failed + 1.  Further away, trying every rowid
- * would take too long, so a whole range is skipped.  Before it skips a range, this
- * function searches it backwards from its end.  If that finds a row, nothing is
- * skipped.
+ * Chooses the next rowid to try after the rowid `failed` was unreadable.  Near
+ * the last copied row, that is simply failed + 1.  Further away, trying every
+ * rowid would take too long, so a whole range is skipped.  The range is first
+ * searched backwards from its end, and is not skipped if that search finds a
+ * row in it.
  */
 static int step_over(struct copy *c, int64_t failed, int64_t *next)
 {

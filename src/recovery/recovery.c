@@ -104,13 +104,13 @@ static int mark_end(struct job *j)
 }
 
 /*
- * Saves the auto-vacuum mode in outbox_meta, so that a later vacuum can restore
- * it.
+ * Saves the original auto-vacuum mode in outbox_meta, so that a later vacuum
+ * can restore it.
  *
- * First checks that auto-vacuum is now off, and that a damaged freelist now
- * appears empty.  The code in header_mask.h arranges both, by altering the
- * file's header as SQLite reads it.  That cannot work under a VFS that encrypts
- * the header, for example, and this function then fails.
+ * The rebuild needs auto-vacuum to be off, and a damaged freelist to appear
+ * empty.  header_mask.h arranges both, by altering the file's header as SQLite
+ * reads it.  This function first checks that this has worked, and fails if not.
+ * For example, it cannot work under a VFS that encrypts the header.
  */
 static int note_auto_vacuum(struct job *j)
 {
@@ -195,10 +195,11 @@ static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
     return err;
 }
 
-/* Records in outbox_lost that unconfirmed messages of this destination were lost.
- * The ledger has already counted them as delivered, and now counts them as
- * `dropped` too.  Counting them twice would unbalance the ledger.  To make up for
- * that, they are also added to `replayed`, as if they had been queued again. */
+/* Records in outbox_lost that unconfirmed messages of this destination were
+ * lost.  The ledger has already counted them as delivered, and this function
+ * also counts them as `dropped`.  That double count alone would unbalance the
+ * ledger.  So they are added to `replayed` too, as if they had been queued a
+ * second time. */
 static int record_unconfirmed(
     struct job *j, const char *dest, struct ledger_fix *fix)
 {

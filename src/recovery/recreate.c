@@ -240,10 +240,10 @@ static int restore_options(struct db *db)
 /* clang-format off */
 
 /*
- * Selects (dest, lane, seq) for the seqs that our other tables mention.  They
- * are used to restore lost destinations, lost cursors and the end of the log.
- * Each row shows that `lane` was settled up to `seq`.  Lane -1 means all lanes.
- * Lane NULL shows only that the seq was used.
+ * Selects (dest, lane, seq) for each seq that is mentioned in our tables other
+ * than the log.  The result is used to restore lost destinations, lost cursors
+ * and the end of the log.  Each result row shows that `lane` was settled up to
+ * `seq`.  Lane -1 means all lanes.  Lane NULL shows only that the seq was used.
  */
 #define MARKS \
     "SELECT dest, lane, seq FROM outbox_late" \
@@ -286,9 +286,9 @@ static int restore_options(struct db *db)
     " FROM outbox_dest, (VALUES (0), (1), (2), (3))"
 
 static const struct step {
-    /* The step runs only if this table was recreated.  The test is a substring
-     * search in a list like " outbox, inbox,".  So a step with "" always runs, and
-     * a step with "," runs if any table was recreated. */
+    /* The step runs only if this text is a substring of the list of recreated
+     * tables, which looks like " outbox, inbox,".  So a step with "" always
+     * runs, and a step with "," runs if any table was recreated. */
     const char *table;
     /* The step's SQL.  ?1 is the destination to add if all destinations are
      * lost. */
@@ -320,7 +320,8 @@ static const struct step {
         " WHERE name = 'outbox_profile_' || hex(d.name)))", NULL},
 
     {"", MARK_END(MARKS), MARK_END(MARKS RECEIPT_MARKS)},
-    /* A new stream id also makes a running relay reload its state. */
+    /* Assign a new stream id.  This also makes a running relay reload its
+     * state. */
     {",",
         "UPDATE outbox_meta SET value = randomblob(16)"
         " WHERE key = '" META_STREAM "'",
@@ -426,10 +427,11 @@ static int reconcile_rows(struct job *j)
 
 /* ---- the loss ---- */
 
-/* A recreated outbox_lost knows how many rows were dropped earlier, but not their
- * seqs.  Dropped rows that are still in the log would therefore be listed as
- * published.  This adds an entry whose range of seqs covers them, so that they are
- * listed as dropped. */
+/* After outbox_lost was recreated, the cursors still show how many rows were
+ * dropped earlier, but their seqs are unknown.  Dropped rows that are still in
+ * the log would therefore be listed as published.  This function adds an entry
+ * to outbox_lost whose range of seqs covers them, so that they are listed as
+ * dropped. */
 static int cover_earlier_drops(struct db *db)
 {
     struct stmt s;

@@ -254,8 +254,8 @@ static int read_known(struct salvage *s)
  * Seqs are consecutive, so each gap is a loss, with two exceptions:
  * - Seqs that the old database had recorded as dropped.
  * - Seqs up to `floor` in the query, which may have been settled and purged.
- *   `floor` is computed from the cursors.  If a cursor is lost, it is at least the
- *   log's first stored seq. */
+ *   `floor` is computed from the cursors.  If a cursor is lost, `floor` is at
+ *   least the log's first stored seq. */
 static int find_gaps(struct salvage *s)
 {
     int err = read_known(s);
@@ -363,9 +363,8 @@ static int note_lost_held_rows(struct salvage *s, const struct dest *d)
 /* Carries one entry of the old outbox_lost over to the new database.  `old` is
  * positioned on that entry, with the columns lo, hi, n, reason and at_ms.
  *
- * The entry is needed for dropped rows that are still in the log, because `postbag
- * ls` would otherwise show them as published.  So the new entry covers only those
- * rows. */
+ * The new entry covers only the dropped rows that are still in the log.
+ * Without it, `postbag ls` would show those rows as published. */
 static int keep_drop(struct salvage *s, const struct dest *d, struct stmt *old)
 {
     const char *reason = postbag__col_string(old, 3);

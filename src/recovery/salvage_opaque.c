@@ -185,13 +185,14 @@ static int find_line(struct job *j)
 }
 
 /*
- * Returns 1 if a table or index is "opaque": its definition might give other values
- * here than it gave in the application.  That is so in two cases:
- * - The table has a generated column.  Its expression may fail for an old row, or
- *   give another value now.
- * - The application has replaced NOCASE, RTRIM, lower, upper or LIKE, as ICU does.
- *   We assume so if an index uses one of these, and integrity_check reports rows as
- *   missing from an index.
+ * Returns 1 if a table or index is "opaque": our SQLite might compute different
+ * values from its definition than the application's SQLite did.  That is so in
+ * two cases:
+ * - The table has a generated column.  Its expression may fail for an old row,
+ *   or give a value that differs from the stored one.
+ * - The application has replaced NOCASE, RTRIM, lower, upper or LIKE, as ICU
+ *   does.  We assume so if an index uses one of these, and integrity_check
+ *   reports rows as missing from an index.
  */
 int postbag__salvage_is_opaque(struct salvage *s, const char *name)
 {

@@ -73,9 +73,9 @@ struct salvage_sql {
  *   c   one row with pieces of SQL:
  *       names     the list of columns
  *       marks     the list of parameters, one per column
- *       id        a name for the rowid.  If other columns have all three standard
- *                 names, it is the INTEGER PRIMARY KEY, recognized as a primary
- *                 key that has no index.
+ *       id        a name for the rowid: _rowid_, rowid or oid.  If columns have
+ *                 taken all three names, the INTEGER PRIMARY KEY column is used.
+ *                 The query recognizes it as a primary key without an index.
  *       up, down  the ORDER BY terms for ascending and descending key order
  *       same      a condition that compares the key with the parameters
  */
@@ -227,11 +227,11 @@ struct walk {
     int64_t guess;
     int is_out_of_order; /* a key appeared in the wrong place */
     /* Set if the last rowid that a scan read may itself be damaged.  That rowid
-     * then does not tell where the unreadable rows begin. */
+     * then does not show where the unreadable rows begin. */
     int is_doubtful;
-    /* Ranges of rowids.  The entries from index `at` up to `count` are still to
-     * be searched.  The first `lost` entries are ranges that proved
-     * unreadable. */
+    /* An array of rowid ranges.  The entries before index `lost` have proved
+     * unreadable.  The entries from index `at` up to `count` are still to be
+     * searched. */
     struct range *list;
     size_t at, count, size;
     size_t lost;
@@ -299,12 +299,12 @@ struct stretch {
     int beyond; /* how many rows in succession lay outside the range */
 };
 
-/* Reports one row to the `lost` callback.  The row was readable, but the new table
- * rejected it.  It is counted in t->damaged and not in t->holes.  If both the
- * upward and the downward scan read the row, it may be reported twice.
+/* Reports to the `lost` callback a row that was readable, but that the new
+ * table rejected.  Such a row counts in t->damaged, not in t->holes.  If both
+ * the upward and the downward scan read the row, it may be reported twice.
  *
- * A row with rowid 0 is not reported, because the callback would take 0 to mean an
- * unknown range. */
+ * A row with rowid 0 is not reported, because the callback would take 0 to mean
+ * an unknown range. */
 static int lose_row(struct walk *w, int64_t key)
 {
     struct salvage_table *t = w->t;
@@ -509,11 +509,13 @@ static int search(struct walk *w, int64_t lo, int64_t hi)
     return err == POSTBAG_OK ? report_lost(w) : err;
 }
 
-/* Returns the lowest rowid to search in the gap between the upward and the downward
- * scan.  Normally that is the last rowid that the upward scan read.  If that scan
- * read nothing, the result is a guess: GUESS rowids below the end of the downward
- * scan, or 1 if that is higher.  (If the downward scan got below rowid 1, the
- * result is INT64_MIN.) */
+/* Returns the lowest rowid to search in the gap between the upward and the
+ * downward scan.  Normally that is the last rowid that the upward scan read.
+ * If the upward scan read nothing, the result depends on the last rowid of the
+ * downward scan:
+ * - If that rowid is above GUESS, the result is that rowid minus GUESS.
+ * - If it is below 1, the result is INT64_MIN.
+ * - Otherwise, or if that scan read nothing either, the result is 1. */
 static int64_t first_of(const struct stretch *up, const struct stretch *down)
 {
     if (up->taken)

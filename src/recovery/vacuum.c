@@ -132,9 +132,8 @@ static int rewrite(struct db *db)
         err = check_collations(db);
     if (err == POSTBAG_OK)
         err = run_generated(db, add_indexes);
-    /* Checkpoint the new indexes now.  Later, the VACUUM may have filled the disk
-     * with its WAL, and the database file could then not grow to hold those
-     * indexes. */
+    /* Checkpoint the new indexes before the VACUUM.  Its WAL may fill the disk,
+     * and the database file could then not grow to hold those indexes. */
     if (err == POSTBAG_OK)
         err = postbag__wal_truncate(db);
     if (err == POSTBAG_OK)

@@ -217,7 +217,8 @@ static int check_definitions(struct db *db, const struct postbag_verify *v)
     "EXISTS (SELECT 1 FROM outbox_held e WHERE e.dest = h.dest" \
     " AND e.key = h.key AND e.key IS NOT NULL AND e.priority = h.priority" \
     " AND e.seq < h.seq AND e.state <> 'dead')"
-/* These find rows whose destination or cursor does not exist. */
+/* STRAY finds rows whose destination does not exist, and STRAY_LANE finds rows
+ * whose cursor does not exist. */
 #define STRAY(table) \
     "SELECT dest, printf('%d rows are of no destination', count(*))" \
     " FROM " table " WHERE dest NOT IN (SELECT name FROM outbox_dest)" \

@@ -2,10 +2,11 @@
 /*
  * Checks each row for values that no writer may store.
  *
- * Each list in this file has entries of a column name and an SQL condition that is
- * true if the column's value is invalid.  For messages, the invalid values are
- * those that the trigger outbox_check refuses.  Each list is checked in one scan of
- * its table.  Only a row's first invalid column is reported.
+ * In the lists below, each entry has a column name and an SQL condition.  The
+ * condition is true if the column's value is invalid.  For messages, the
+ * invalid values are those that the trigger outbox_check refuses.  Each list is
+ * checked in one scan of its table.  Only a row's first invalid column is
+ * reported.
  *
  * Wrong types and forbidden NULLs are left to SQLite's integrity check.
  */

@@ -43,12 +43,15 @@ static const char outbox_tables[] =
     POSTBAG__INSERT_META ";"
 
     /*
-     * One row per destination.  `epoch` rises each time a relay takes the
-     * destination over, or its backlog is dropped by a detach_after_* option.
-     * `owner` is the relay's id of 16 random bytes, or NULL after a clean stop.
-     * `boot` and lease_until say when its lease expires.  Rows below first_seq
-     * count as passed, and rows up to `archived` have been exported to an
-     * archive.  A NULL `profile` means "any".
+     * One row per destination.
+     * - `epoch` rises when a relay takes the destination over, and when a
+     *   detach_after_* option drops the destination's backlog.
+     * - `owner` is the relay's id of 16 random bytes, or NULL after a clean
+     *   stop.
+     * - `boot` and lease_until say when that relay's lease expires.
+     * - Log rows below the seq first_seq count as passed.
+     * - Log rows up to the seq `archived` have been exported to an archive.
+     * - A NULL `profile` means the profile "any".
      */
     "CREATE TABLE outbox_dest("
     " name TEXT PRIMARY KEY NOT NULL,"
@@ -120,8 +123,8 @@ static const char outbox_tables[] =
 
     "INSERT INTO outbox_sum VALUES (0, 0);"
 
-    /* Records when a lane's cursor moved to `upto`. It is used only with keep_s
-     * or keep_rows. */
+    /* Records when a lane's cursor moved to the seq `upto`.  The table is used
+     * only with the options keep_s and keep_rows. */
     "CREATE TABLE outbox_acks("
     " dest TEXT NOT NULL, lane INTEGER NOT NULL, upto INTEGER NOT NULL,"
     " at_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER,"
@@ -270,10 +273,14 @@ static const char check_trigger[] =
 /* ---- held messages ---- */
 
 /* Copies of the held and dead messages; outbox/held_state.h explains the
- * states.  `attempts` counts the failures since the last requeue.  `revived` is
- * 1 if the relay must not requeue the row automatically again.  `deaths` counts
- * the relay crashes that the row is suspected of.  `replay` is 1 if an
- * operator's replay queued the row. */
+ * states.
+ * - `attempts` counts the failures since the last requeue.
+ * - `revived` is 1 if the relay has already requeued the row.  If such a row
+ *   becomes dead, it is not requeued automatically again.
+ * - `deaths` counts the relay crashes that the row is suspected of causing.
+ * - `replay` is 1 if an operator's replay queued the row.
+ * A row that is queued again for lack of a receipt has `revived` and `replay`
+ * set too. */
 static const char held_table[] =
     "CREATE TABLE outbox_held("
     " dest TEXT NOT NULL, seq INTEGER NOT NULL,"
@@ -385,10 +392,10 @@ _Static_assert(POSTBAG__LOST_MOST == 1000, "as in FROM_SURPLUS");
 
 static const char lost_table[] =
     /* The last column in this declaration must stay outside the primary key,
-     * because of a bug in quick_check of SQLite 3.40.  quick_check assumes that the
-     * last declared column is also the last one stored, and reads any columns
-     * stored after it as NULL.  But the columns of the primary key are stored
-     * first. */
+     * because of a bug in quick_check of SQLite 3.40.  A WITHOUT ROWID table
+     * stores its key columns first.  But quick_check assumes that the last
+     * declared column is also the last one stored, and reads any columns stored
+     * after it as NULL. */
     "CREATE TABLE outbox_lost("
     " dest TEXT NOT NULL, lo INTEGER NOT NULL, hi INTEGER NOT NULL,"
     " n INTEGER NOT NULL, bytes INTEGER NOT NULL, reason TEXT NOT NULL,"

@@ -28,9 +28,9 @@
  * Counts the dropped rows as settled in each destination's cursor for `lane`.
  *
  * A row's bytes are counted as settled only if a running total in outbox_sum
- * includes the row.  Newer rows are added up from the log itself
- * (POSTBAG__BYTES_PUT).  Deleting such a row lowers the total of bytes put, so also
- * counting its bytes as settled would unbalance the ledger.
+ * includes the row.  A newer row is part of the total of bytes put only while
+ * it is in the log (POSTBAG__BYTES_PUT).  Deleting it already lowers that
+ * total, so also counting its bytes as settled would unbalance the ledger.
  */
 #define DROP_COUNT(rows, lane) \
     "UPDATE outbox_cursor SET" \

@@ -100,9 +100,9 @@ enum { POSTBAG__LOST_MOST = 1000 };
  * - Entries with the reason "limit".  Rows dropped for that reason are deleted at
  *   once, so a row that is still stored cannot be one of them.
  *
- * The view outbox_status uses the _IN_VIEW variant below.  There, a "limit" entry
- * does match a bulk row, and could show it as dropped by mistake.
- * postbag__lost_correct repairs such entries.
+ * The view outbox_status uses POSTBAG__LOST_NAMES_ROW_IN_VIEW instead.  In that
+ * macro, a "limit" entry does match a bulk row, so the view could wrongly show
+ * the row as dropped.  postbag__lost_correct repairs such entries.
  */
 #define POSTBAG__LOST_COVERS_ROW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact AND l.reason <> 'limit')"

@@ -52,14 +52,15 @@ static const char add[] =
     " END;"
 
     /*
-     * The next two triggers keep a relay that does not use receipts from filling
-     * the disk.  The rows that such a relay settles stay unconfirmed, so they are
-     * not purged, and no size limit counts them.  The first trigger counts those
-     * rows.  The second pauses the destination when they reach max_rows or
-     * max_bytes.
+     * The next two triggers keep a relay that does not use receipts from
+     * filling the disk.  The rows that such a relay settles stay unconfirmed,
+     * so they are not purged, and no size limit counts them.  The first trigger
+     * counts those rows.  The second pauses the destination when they reach
+     * max_rows or max_bytes.
      *
-     * Such a relay does not update the epoch in outbox_receipt.  So the trigger
-     * recognizes it by that epoch differing from the lease's.
+     * Such a relay does not update the epoch in outbox_receipt.  So the first
+     * trigger counts only while that epoch differs from the lease's epoch in
+     * outbox_dest.
      */
     "CREATE TRIGGER outbox_receipt_extra AFTER UPDATE OF acked ON outbox_cursor"
     " BEGIN UPDATE outbox_receipt SET"

@@ -113,10 +113,11 @@ int postbag__schema_explain_missing(struct db *db, const char *taken)
         " not an attached one); postbag init makes it");
 }
 
-/* Returns the error for a database without Postbag's tables.  If the application
- * has its own table named "outbox" or "inbox", the error reports that name clash.
- * Postbag's other names are not checked.  Their list is in names.c, which would
- * then be linked even into programs that only put messages. */
+/* Returns the error for a database without Postbag's tables.  If the
+ * application has its own table named "outbox" or "inbox", the error reports
+ * that name clash.  Postbag's other names are not checked, because their list
+ * is in names.c.  Using it here would link that file even into programs that
+ * only put messages. */
 static int missing_outbox(struct db *db)
 {
     const char *name =
