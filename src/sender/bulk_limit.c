@@ -34,9 +34,8 @@ static void measure(
         return;
     if (b->trip_packet == 0) {
         b->trip_packet = packet;
-        /* This delay may be much longer than the last one only because a TCP
-         * segment was lost.  So confirm a much longer delay with a second
-         * measurement. */
+        /* A delay that is much longer than the last measured round trip may be due
+         * only to a lost TCP segment.  So confirm it with a second measurement. */
         b->is_in_doubt = !b->is_in_doubt && b->trip_ms != 0 &&
                          delay_ms > QUEUE_MS && delay_ms > b->trip_ms * 3 / 2;
         if (b->is_in_doubt) {
@@ -113,8 +112,9 @@ void postbag__bulk_limit_update(
 
     measure(b, slot->packet, delay_ms, now_us);
     fits = (int64_t)slot->flight * target_ms(b) / delay_ms;
-    /* The last batch that is sent takes the bytes in flight above the limit, on
-     * average by half a batch.  To make up for that, aim half a batch lower. */
+    /* A batch may be sent whenever the bytes in flight are below the limit.  So
+     * they overshoot the limit, on average by half a batch.  To make up for that,
+     * aim half a batch lower. */
     if (slot->more != 0)
         fits -= slot->packet / 2;
     if (delay_ms > QUEUE_MS)

@@ -45,9 +45,10 @@ struct crash_mark {
      * advance for the current send. */
     int is_flying;
     int is_unsaved; /* the mark must be committed before the next send */
-    /* Lets the first row that is resent after a restart get a mark, even if there
-     * was only one crash.  This applies to rows up to `upto`.  The flag is set at
-     * the restart, and cleared when the broker first answers a row of this lane. */
+    /* Normally a row gets a crash mark only after two crashes.  While this flag is
+     * set, the first row that is resent gets one after a single crash, if its seq
+     * is at most `upto`.  The flag is set at the restart, and cleared when the
+     * broker first answers a row of this lane. */
     int is_open;
 };
 

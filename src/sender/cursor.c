@@ -19,8 +19,9 @@
 #include "outbox/outbox_store.h"
 
 enum { LOOK_AHEAD_WINDOWS = 4, LOOK_AHEAD_BATCHES = 8, NO_LANE = -1 };
-/* A gap of up to this many seqs in the bulk lane is not checked for damage.
- * Urgent and coalesced rows leave such gaps all the time. */
+/* A gap between two seqs of the bulk lane may mean that the log is damaged.  A gap
+ * of up to this many seqs is not checked, because urgent and coalesced rows leave
+ * such gaps all the time. */
 enum { SMALL_JUMP = 4 };
 
 int postbag__cursor_init(struct cursor *c)
@@ -515,9 +516,9 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
     struct lane *l = &c->lanes[lane];
     uint32_t limit = l->size - l->count;
     uint32_t rows = 0;
-    /* The seq of the row at which the scan has stopped early, or 0.  The scan stops
-     * at a row for another destination if that row is not reserved yet.  Even such
-     * a row must be reserved before the cursor passes it. */
+    /* The seq of the row at which the scan has stopped early, or 0.  The cursor may
+     * pass only reserved rows, and that includes rows for other destinations.  So
+     * the scan stops at another destination's row if it is not reserved yet. */
     int64_t unreserved = 0;
     struct scanned row;
     struct scan scan;

@@ -168,7 +168,8 @@ void postbag__delivery_log_attempt(struct delivery_log *d,
         postbag__delivery_log_refusal(d, slot->seq, result->reason, now_us);
     if (!ctx->config->log_attempts)
         return;
-    /* an unreadable row is logged too, with the error as the line's code */
+    /* If the row cannot be read, the attempt is logged anyway.  The read error
+     * becomes the log line's error code. */
     err = read_trace(ctx, slot->seq, &t);
     postbag__log(ctx->log, POSTBAG_LOG_DEBUG, err,
         "event=attempt seq=%lld id=%s attempt=%ld outcome=%s reason=0x%02x"
@@ -214,8 +215,8 @@ static void log_dropped(
     d->unlogged[kind] = 0;
 }
 
-/* Logs the dead messages.  The lines have the code OK and not EREFUSED, because
- * in a log line EREFUSED means a refused connection. */
+/* Logs the dead messages.  The log lines have the error code OK, even if the broker
+ * refused the message.  In a log line, EREFUSED would mean a refused connection. */
 static void log_dead(struct delivery_log *d)
 {
     unsigned long dead = d->unlogged[LOSS_DEAD];

@@ -204,9 +204,9 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
         remove_from(p->seen, key);
     if (result == ATTEMPT_SETTLED) {
         /* The row is settled, so remove its key from `seen` to let the key's next
-         * row be sent.  The exception is a key whose hash bucket is in `stuck`.
-         * That bucket may be shared with another key, whose later rows must go on
-         * waiting behind a stuck row. */
+         * row be sent.  But keep the key there if its hash bucket is in `stuck`.
+         * Another key may share that bucket and have a row that cannot be sent
+         * soon.  That key's later rows must go on waiting. */
         if (key != 0 && !is_in(p->stuck, key))
             remove_from(p->seen, key);
         /* Settling may have removed rows from the front of the lane's list.  Move

@@ -17,9 +17,9 @@ enum { EVICTION_ROWS = 32 };
 /* The progress of the searches for rows to drop.  Initialize it with zeros. */
 struct eviction {
     struct sweep expired;
-    /* The next search for expired rows starts at this seq.  It belongs to the first
-     * row that has a TTL and that the current search has kept.  It is 0 if there is
-     * no such row. */
+    /* The seq of the first row with a TTL that the current search did not drop, or
+     * 0 if there is none.  That row may expire later, so the next search for
+     * expired rows starts there. */
     int64_t first_with_ttl;
     /* The search for bulk rows to drop resumes after this seq.  All bulk rows up to
      * it are gone or reserved for sending. */
@@ -31,9 +31,9 @@ struct eviction {
 POSTBAG_CHECK int postbag__evict_expired(
     struct eviction *e, struct sender *s, int most);
 /* Drops the oldest dead letters until the remaining ones take at most `share` bytes
- * of the disk.  Unless a fixed limit applies to them (held_limit.h), it also drops
- * those beyond the default limits, because they were kept only while there was
- * room. */
+ * of the disk.  Dead letters without a fixed limit (held_limit.h) may exceed the
+ * default limits only while there is room.  So this function also cuts them down to
+ * those defaults. */
 POSTBAG_CHECK int postbag__evict_dead(
     struct sender *s, int64_t share, int most);
 /* Drops the oldest bulk rows, if option overflow is drop_oldest. */

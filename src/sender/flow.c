@@ -307,9 +307,9 @@ void postbag__flow_note_puback(struct flow *f, int64_t now_us)
  * the packet id is in use.  Throttling halves the send window, which may leave a
  * single slot.
  *
- * With a single slot, Paho may send each message a second late.  That is why the
- * option `window` is at least 16.  Here the delay is acceptable, because a
- * throttled link is slow anyway. */
+ * A single slot is normally avoided, because Paho may then send each message a
+ * second late.  That is why the option `window` is at least 16.  Here the delay is
+ * acceptable, because a throttled link is slow anyway. */
 void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us)
 {
     if (postbag__verdict(reason) != VERDICT_THROTTLE) {
@@ -325,9 +325,10 @@ void postbag__flow_back_off(struct flow *f, int64_t now_us)
     f->retry_us = now_us + STORAGE_RETRY_US;
 }
 
-/* Returns 1 if an alarm seems to be in flight.  Corking must not delay an alarm.
- * Urgent messages count as an alarm if at least as many bulk messages are in
- * flight.  Otherwise they count as an urgent backlog. */
+/* Returns 1 if an alarm seems to be in flight.  Corking (flow.h) must not delay an
+ * alarm.  An alarm here means a few urgent messages amid bulk: there are no more
+ * urgent than bulk messages in flight.  If the urgent ones are the majority, they
+ * are taken for a backlog. */
 static int has_alarm(const struct flow *f)
 {
     uint32_t urgent = f->window.used - f->bulk.in_flight;

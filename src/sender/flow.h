@@ -35,7 +35,7 @@ enum attempt_result {
     ATTEMPT_END_STEP,             /* no lane sends more in this step */
     ATTEMPT_END_LANE,             /* this lane sends no more in this step */
     ATTEMPT_SKIPPED,              /* the row waits; try the next one */
-    /* The row was settled without a send, so its key may go on. */
+    /* The row was settled without a send, so its key's next row may be tried. */
     ATTEMPT_SETTLED,
     ATTEMPT_SENT
 };

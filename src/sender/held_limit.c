@@ -58,7 +58,8 @@ static int64_t free_bytes(const struct room *room)
     return greater(0, on_disk + in_files);
 }
 
-/* The room in the held queue's share.  A negative value is an excess. */
+/* What is left of the held queue's share of the disk.  A negative value means that
+ * the queue exceeds its share. */
 struct share {
     int64_t disk_bytes;
     int64_t rows, bytes; /* `bytes` counts topics and payloads */
@@ -95,10 +96,10 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
 {
     const struct room *room = &ctx->room;
     int64_t rows = held->live + held->dead;
-    /* Rows must not be dropped merely because other files fill the disk.  So an
-     * excess can begin only when the held queue has grown.  At the first
-     * measurement (measured_rows is 0), assume that it has not, because its rows
-     * may be left over from an earlier run. */
+    /* Rows must not be dropped merely because other files fill the disk.  So
+     * dropping may begin only when the held queue has grown.  The first measurement
+     * (measured_rows is 0) does not count as growth, because the rows may be left
+     * over from an earlier run. */
     int may_drop =
         l->excess > 0 || (l->measured_rows != 0 && rows > l->measured_rows);
     struct share share = {

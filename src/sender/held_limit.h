@@ -9,19 +9,20 @@
  * - The share is three quarters of the space that the queue could use, which is its
  *   own size plus the free space.  Delivered messages that keep_s or keep_rows
  *   keeps count as free, because a full disk deletes them first.
- * - On a nearly full disk it is still 16 MiB, or an eighth of the disk if that is
- *   less.
+ * - Even on a nearly full disk, the share is at least 16 MiB.  If an eighth of the
+ *   disk is less than that, the minimum is that eighth.
  * - The options max_rows and max_bytes also limit the queue, but never to less than
  *   10,000 rows or 16 MiB.  These are the defaults of held_max_rows and
  *   held_max_bytes.
  *
  * Dead letters may use the part of the share that the other held rows leave free.
- * Beyond that, the oldest dead letters are dropped.  They have fixed limits if
- * there is no share, or if the user has set dead_max_rows or dead_max_bytes.
+ * Beyond that, the oldest dead letters are dropped.  Dead letters have fixed limits
+ * instead if the whole queue has a fixed limit, or if the user has set
+ * dead_max_rows or dead_max_bytes.
  *
  * When the other held rows alone exceed the share, refused messages are dropped
- * (retry/pass.c).  If dropping is not allowed, the two defaults act as a fixed
- * limit instead.
+ * (retry/pass.c).  If dropping is not allowed, the defaults of held_max_rows and
+ * held_max_bytes act as a fixed limit instead.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_LIMIT_H
 #define POSTBAG_SRC_SENDER_HELD_LIMIT_H

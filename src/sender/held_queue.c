@@ -15,9 +15,9 @@
 #define OLD_PLANS AWAITS_REQUEUE " AND (due_boot IS NOT ?2 OR due_ms > ?3)"
 
 enum {
-    /* The longest time that an engine step is assumed to take.  It serves to
-     * recognize an invalid retry time.  A retry time is invalid if it lies more
-     * than retry_cap_ms + STEP_MS after the start of the current step. */
+    /* The longest time that an engine step is assumed to take.  A backoff lasts at
+     * most retry_cap_ms.  So a retry time is invalid if it lies more than
+     * retry_cap_ms + STEP_MS after the start of the current step. */
     STEP_MS = 60000,
     POLL_MS = 200,
     REQUEUE_ROWS = 64,
@@ -193,15 +193,13 @@ static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
     return rows;
 }
 
-/*
- * Rows in flight count against the held queue's limit, because they may be refused
+/* Rows in flight count against the held queue's limit, because they may be refused
  * and then be held.
  *
- * A lane's first row may exceed the limit if nothing is in flight and all held rows
- * are waiting for the cursor to pass them.  Without this exception, the lane would
- * be stuck.  The held rows cannot be retried until the cursor moves, and the cursor
- * cannot move until that first row is settled.
- */
+ * A lane's first row is allowed even if the queue is full, provided that nothing is
+ * in flight and all held rows are waiting for the cursor to pass them.  Without
+ * this exception, the lane would be stuck.  The held rows cannot be retried until
+ * the cursor moves, and the cursor cannot move until that first row is settled. */
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e)
 {
@@ -563,9 +561,10 @@ int postbag__held_queue_trim(struct held_queue *h)
 }
 
 /* Drops some rows because the held queue exceeds its share of the disk.  Dead rows
- * go first, then bulk rows, then urgent rows.  A row that is not dead is never
- * dropped to make room for dead ones, even if those cannot be dropped yet.  Nor are
- * these:
+ * go first, then bulk rows, then urgent rows.  A bulk or urgent row is never
+ * dropped in place of a dead row, even if the dead row cannot be dropped yet.
+ *
+ * These bulk and urgent rows are always kept:
  * - delivered messages that were queued again (column `replay`);
  * - rows that the saved cursor has not passed yet;
  * - rows that were sent, and whose result is not stored yet. */

@@ -2,9 +2,9 @@
 /*
  * Decides which rows of a key may be in flight together.  This module does no I/O.
  *
- * Such rows must have the same topic, because MQTT keeps the order only within a
- * topic.  Topics are compared by a hash, which is known once the row has been
- * fetched.
+ * Rows of one key that are in flight together must have the same topic, because
+ * MQTT keeps the order only within a topic.  Topics are compared by a hash, which
+ * is known once the row has been fetched.
  *
  * Some rows must be the only row of their key in flight:
  * - A retained or coalescing row.  Otherwise an old value could arrive last.

@@ -100,8 +100,8 @@ POSTBAG_CHECK int postbag__batch_send(struct batch *b, const struct turn *t,
  * failed, its rows are marked to be sent in smaller batches. */
 void postbag__batch_note_result(struct batch *b, const struct slot *slot,
     const struct settled *result, int64_t now_us);
-/* Settles the rows of an accepted batch.  Call it after
- * postbag__batch_note_result, and again if it returns ENOMEM. */
+/* Settles the rows of an accepted batch.  Call it after postbag__batch_note_result.
+ * If settling fails with ENOMEM, call it again. */
 POSTBAG_CHECK int postbag__batch_deliver(
     struct batch *b, const struct slot *slot);
 

@@ -326,8 +326,8 @@ static int check_texts(struct envelope *e, const struct row *row)
     if (strlen(row->topic) != row->topic_len ||
         !postbag_is_mqtt_text(row->topic, row->topic_len))
         return refuse(e, "topic is not UTF-8, or has a control character");
-    /* A broker would disconnect on such a topic.  Only a damaged row can have
-     * one. */
+    /* A broker would disconnect if the topic were empty or had a wildcard.  Only a
+     * damaged row can have such a topic. */
     if (row->topic_len == 0 || strpbrk(row->topic, "+#") != NULL)
         return refuse(e, "topic is empty, or has + or #");
     if (type == NULL)

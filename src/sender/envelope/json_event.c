@@ -407,7 +407,7 @@ static int encode_data(
 
 /* Returns the value of the attribute `expirytime`, or NULL to omit it.  The
  * attribute exists for MQTT 3.1.1, which has no expiry property.  It is omitted if
- * the clock was not set, so that the time of the put is unknown. */
+ * the time of the put is unknown because the clock was not set. */
 static const char *expiry_of(
     const struct row *row, const struct moment *now, char out[RFC3339_SIZE])
 {

@@ -184,7 +184,7 @@ int postbag__envelope_pack_finish(struct envelope *e, struct postbag_frame *out)
         return postbag__fail(
             &p->ctx->db->fault, POSTBAG_ENOMEM, "no memory for a batch");
     p->frame.payload = p->body.bytes;
-    p->frame.payload_len = p->body.used - 1; /* less the arena's NUL */
+    p->frame.payload_len = p->body.used - 1; /* without the final NUL */
     if (!(p->deflates && deflate_body(p)) && !p->is_raw)
         p->frame.property_count = 0;
     *out = p->frame;

@@ -50,9 +50,9 @@ struct expiry {
 
     /* When to look for expired rows again; INT64_MAX for never. */
     int64_t due_us;
-    /* Lets postbag__expiry_plan detect that the outbox has changed since its last
-     * call.  It stores the sum of two counters here: the saves of the cursor, and
-     * the refreshes of the held queue. */
+    /* The sum of two counters: the saves of the cursor, and the refreshes of the
+     * held queue.  postbag__expiry_plan stores the sum here, to detect at its next
+     * call whether the outbox has changed. */
     uint32_t changes;
     /* The search for expired held rows continues after this seq. */
     int64_t held_after;
