@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Defines the states of a row of outbox_held, and how each is stored.
+ * Defines the states of a row of outbox_held.  For each state, this table shows
+ * what is stored in the columns state, due_boot, due_ms and error.
  *
  *   The row is                state   due_boot, due_ms   error
  *   overtaken at a stop       retry   NULL               NULL
@@ -58,9 +59,10 @@
  * payload format. */
 #define HELD_WAS_REFUSED_THOUGH_VALID \
     "error GLOB '" HELD_REFUSED "*' AND error NOT GLOB '*(0x9[59])*'"
-/* SQL condition: a row in the state 'retry' waits because the broker refused it or
- * its topic, or hung up on it.  A requeued dead letter does not match: it keeps its
- * error text, but its attempts are reset to 0. */
+/* SQL condition: a row in the state 'retry' waits because the broker refused
+ * the row, refused its topic, or disconnected while the row was in flight.  A
+ * requeued dead letter does not match: it keeps its error text, but its
+ * attempts are reset to 0. */
 #define HELD_WAITS_AFTER_REFUSAL \
     "(" HELD_IS_PARKED " OR attempts AND error GLOB 'refused*'" \
     " OR error = '" HELD_HANG_UP_SUSPECT "')"

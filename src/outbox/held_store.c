@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The SQL for the table outbox_held, whose rows were refused, wait for a later
- * attempt, or are dead.  They are copies of log rows, so that a refused message
- * never prevents the deletion of old rows from the log. */
+/* The SQL for the table outbox_held, which has the messages that wait for a
+ * later attempt and the dead letters.  Its rows are copies of log rows, so that
+ * a refused message never prevents the deletion of old rows from the log. */
 #include "outbox/held_store.h"
 
 #include <string.h>
@@ -160,9 +160,9 @@ int postbag__held_reschedule(const struct dest *d, int64_t seq,
     " length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB)), replay"
 enum { KEY, LANE, BYTES, IS_REPLAY };
 
-/* Call this after `row` was removed or made dead, to let the next row of its key
- * go.  If the key's oldest remaining held row is in the state 'behind', it becomes
- * due at once. */
+/* Call this after `row` was removed or made dead, so that the next row with the
+ * same key can be sent.  If the key's oldest remaining held row is in the state
+ * 'behind', it becomes due at once. */
 static int release_next(const struct dest *d, struct stmt *row)
 {
     const char *key = postbag__col_text(row, KEY);

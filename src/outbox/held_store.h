@@ -73,8 +73,8 @@ enum { HELD_ERROR_MAX = 200 };
  * that we still own the lease. */
 
 struct hold {
-    /* "retry", "behind" or "dead".  "retry" is stored as "behind" if an older
-       row of the same key waits. */
+    /* One of "retry", "behind" and "dead".  If an older row of the same key
+     * waits, "behind" is stored in place of "retry". */
     const char *state;
     int attempts;
     const struct due *due; /* when to retry; NULL stores no due time */

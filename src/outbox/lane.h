@@ -59,10 +59,10 @@ struct entry {
     /* Set if a newer retained value of the topic has overtaken this row, which is
      * therefore sent without RETAIN. */
     unsigned is_outdated : 1;
-    /* How often the broker has refused this row with a reason that blames the rate
-     * or the connection.  A repeated refusal counts only if another message was
-     * delivered in between.  A high count shows that the row itself is the
-     * cause. */
+    /* How often the broker has refused this row with a reason code that blames
+     * the send rate or the connection.  A repeated refusal counts only if
+     * another message was delivered in between.  A high count therefore
+     * suggests that the real cause is the row itself. */
     uint8_t turned_down;
     unsigned outcome : 3;
     unsigned coalesces : 1; /* a newer row may replace this row by coalescing */

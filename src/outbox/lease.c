@@ -124,9 +124,10 @@ static int read_row(struct lease *l, struct lease_row *out)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* Returns how long messages have waited while no cursor has moved.  The cursors are
- * the measure of the owner's progress.  The counters of settled rows would mislead,
- * because they also grow when a writer drops rows. */
+/* Returns how long messages have waited while no cursor has moved.  The owner's
+ * progress is measured by the cursors, not by the counters of settled rows.
+ * Those counters also grow when a writer drops rows, even if the owner is
+ * hung. */
 static int64_t stalled_for_ms(
     struct lease_watch *w, const struct lease_row *row, int64_t now_ms)
 {
@@ -179,9 +180,10 @@ static int acquire(struct lease *l, const struct lease_row *row, int64_t now_ms)
     if (err == POSTBAG_OK && postbag__changes(l->db) != 1)
         err = postbag__fail(&l->db->fault, POSTBAG_EBUSY,
             "another relay took or renewed the lease first");
-    /* A relay that stops cleanly removes itself as the owner.  So if the row still
-     * names another relay, that relay has crashed.  If the row names this relay,
-     * our own earlier start has failed, which is no crash. */
+    /* A relay that stops cleanly removes itself as the owner.  So if the row
+     * still names another relay, that relay has crashed.  If the row names this
+     * relay, we acquired the lease earlier but then failed to start.  That does
+     * not count as a crash. */
     if (!row->is_ours)
         l->follows_crash = row->has_owner != 0;
     if (err == POSTBAG_OK && l->on_acquire != NULL)
@@ -200,9 +202,9 @@ static int acquire(struct lease *l, const struct lease_row *row, int64_t now_ms)
     return POSTBAG_OK;
 }
 
-/* Locks one of the two lock files, to show other relays that the owner is alive.  A
- * competing relay may hold both files for a moment.  In that case we try again
- * soon. */
+/* Locks LEASE_FIRST or LEASE_SECOND, to show other relays that the owner is
+ * alive.  A competing relay may hold both files for a moment.  In that case we
+ * try again soon. */
 static void lock_as_owner(struct lease *l, int64_t now_us)
 {
     struct postbag_lock *const *held = l->locks.held;
@@ -219,8 +221,8 @@ static int contend(struct lease *l, int64_t now_us)
     struct lease_row row = {0};
     int err = read_row(l, &row);
 
-    /* Only the lease's owner keeps these two lock files locked between calls.  We
-     * are not the owner, so we hold neither. */
+    /* Only the lease's owner keeps LEASE_FIRST or LEASE_SECOND locked between
+     * calls.  We are not the owner, so we hold neither. */
     assert(l->locks.held[LEASE_FIRST] == NULL);
     assert(l->locks.held[LEASE_SECOND] == NULL);
     l->check_us = now_us + CHECK_US;

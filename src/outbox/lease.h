@@ -49,9 +49,10 @@ struct lease {
     const char *dest; /* borrowed */
     uint8_t owner[16], boot[16];
     uint32_t lease_ms;
-    /* An optional callback that runs in the transaction which acquires the lease.
-     * It lets the new owner make its first writes while it has the write lock.  A
-     * second transaction might never get that lock from a busy application. */
+    /* An optional callback that runs in the transaction which acquires the
+     * lease.  It lets the new owner make its first writes while it has the
+     * write lock.  If the application writes constantly, a second transaction
+     * might never get that lock. */
     int (*on_acquire)(void *arg);
     void *arg;
 

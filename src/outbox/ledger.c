@@ -51,8 +51,8 @@ static int recount_held(const struct dest *dest)
         SQL_TEXT(dest->name));
 }
 
-/* Makes a held row due if it waits for an older row of its key that no longer
- * exists. */
+/* A row in the state 'behind' waits for an older held row of its key.  This
+ * function makes the row due if that older row is gone or dead. */
 static int release_held(const struct dest *dest)
 {
     return SQL_RUN(dest->db,

@@ -10,9 +10,9 @@
 #define ALL_ROWS ROWS_PUT("")
 #define ALL_BYTES POSTBAG__BYTES_PUT("")
 
-/* Returns how much of a destination's backlog to drop.  `lag` is the part of that
- * backlog which our destination has settled and saved.  `bulk` is the part of
- * `limit` that bulk messages may use.
+/* Returns how much of another destination's backlog to drop.  `lag` is how far
+ * that destination is behind this relay's own, according to the saved counters.
+ * `bulk` is the part of `limit` that bulk messages may use.
  *
  * Nothing is dropped until the backlog reaches 7/8 of `bulk`.  The backlog is then
  * cut a little further, to 13/16 of `bulk`, so that the next drop is not needed

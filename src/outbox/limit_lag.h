@@ -23,8 +23,9 @@ struct limit_lag {
 };
 
 /* Looks for a destination that has bulk rows to drop and lags far behind the
- * destination `ours`.  Its backlog must be at least 7/8 of the rows or bytes that
- * the size limits allow for bulk messages, and its lag at least half of them.
+ * destination `ours`.  Two conditions must hold, either in rows or in bytes:
+ * - Its backlog is at least 7/8 of the limit for bulk messages.
+ * - It lags behind `ours` by at least half of that limit.
  * Returns 1 and fills in *out, or returns 0 or an error. */
 POSTBAG_CHECK int postbag__limit_find_lag(
     struct db *db, const char *ours, struct limit_lag *out);

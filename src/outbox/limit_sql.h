@@ -88,11 +88,12 @@
  * SQL that drops the log rows which match the condition `rows`, and records them in
  * outbox_lost.
  *
- * If possible, it adds no entry to outbox_lost.  Instead it extends the seq range
- * of the newest entry that has the reason 'limit'.  The extended range must not
- * include a row that may have been sent.  So the entry is extended only if all
- * reserved bulk rows come before its end.  Each row in the added part of the range
- * is then either dropped, or belongs to another lane or destination.
+ * If possible, it adds no entry to outbox_lost.  Instead it extends the seq
+ * range of the newest entry that has the reason 'limit'.  The extended range
+ * must not include a row that may have been sent.  So the entry is extended
+ * only if its range already ends above the highest bulk seq that is reserved
+ * for sending.  Each row in the added part of the range is then either dropped,
+ * or belongs to another lane or destination.
  */
 #define DROP_FOR_LIMIT(rows) \
     DROP_COUNT(rows, "0") \

@@ -21,8 +21,8 @@ struct limits {
     int drop_oldest;    /* when full, drop bulk rows if possible, else refuse */
 };
 
-/* This value of the options max_rows and max_bytes means "no limit".  They cannot
- * use 0 for that, because 0 means "keep the stored limit". */
+/* In the options max_rows and max_bytes, this value means "no limit".  An
+ * option of 0 has another meaning: "keep the stored limit". */
 #define POSTBAG__NO_LIMIT 4000000000u
 
 /* Parses the option overflow.  "" leaves *l unchanged.  Returns EINVAL for an

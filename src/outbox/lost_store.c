@@ -28,9 +28,9 @@
 
 /* Returns 1 if the next insert into outbox_lost would lose seqs that are still
  * needed.  When the table is full, each insert makes a trigger merge the oldest
- * entry into a summary, which lists no seqs.  An entry's seqs are needed while its
- * rows are still in the log.  Without them, those dropped rows would be shown as
- * published. */
+ * entry into a summary, which lists no seqs.  A dropped row can still be in the
+ * log, and its seq is needed for that time.  If no entry listed the seq, the
+ * row would be shown as published. */
 static int is_needed_entry_next(const struct dest *d)
 {
     return SQL_FIND(d->db,

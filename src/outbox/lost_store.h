@@ -10,7 +10,7 @@
  * A *summary* only counts the drops for one reason.  These drops go straight into a
  * summary:
  * - rows that the coalescing trigger deletes;
- * - rows that were dropped to make room;
+ * - rows that the relay drops to free disk space (sender/eviction.h);
  * - ranges of coalesced rows, if the lane has already had 15 such ranges since its
  *   cursor was last saved;
  * - messages that had been delivered before.
@@ -35,10 +35,11 @@
     "'ttl', 'limit', 'coalesced', 'detached', 'discarded', 'dead_overflow'," \
     " 'damaged'"
 
-/* SQL condition: this entry of outbox_lost has the reason 'limit', but its range
- * includes a row that was not dropped.  The drop_oldest trigger of earlier releases
- * writes such entries.  That trigger does not drop rows with the same `coalesce` as
- * the new row, but it still records the whole range as dropped. */
+/* SQL condition: this entry of outbox_lost has the reason 'limit', but its
+ * range includes a row that was not dropped.  The drop_oldest trigger of
+ * earlier releases writes such entries.  When that trigger drops a range of
+ * rows, it skips those with the same `coalesce` as the row being put.  But it
+ * records the whole range as dropped. */
 #define POSTBAG__LOST_IS_TOO_WIDE \
     "(exact AND reason = 'limit' AND EXISTS (SELECT 1 FROM outbox o" \
     " WHERE o.seq BETWEEN lo AND hi AND o.priority = 0" \

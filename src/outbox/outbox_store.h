@@ -49,8 +49,8 @@ POSTBAG_CHECK int postbag__outbox_fetch(
  * newer message can have overtaken this row if their priorities differ, or if this
  * row is being retried.
  *
- * Only forwarded messages are checked, because only forwarding records each topic's
- * newest message in outbox_meta. */
+ * The check finds the newer message only if that message was forwarded, because
+ * only forwarding records each topic's newest message in outbox_meta. */
 POSTBAG_CHECK int postbag__outbox_clear_stale_retain(
     const struct dest *d, struct row *row, int is_retry);
 /* Reads the four cursors, and restarts each lane from its cursor. */

@@ -99,9 +99,10 @@ static void add_size_rule(struct sql *s, const struct postbag_profile *p,
             (unsigned long)limit);
 }
 
-/* Appends the SQL for the column `part`, which is the part of the topic that the
- * profile's limits apply to.  counted() in profile.c computes the same part in
- * C. */
+/* Appends the SQL for the column `part`, which is the part of the topic that
+ * the profile's limits apply to.  If the topic starts with the prefix
+ * p->uncounted, that prefix and the next level are left out.  counted() in
+ * profile.c computes the same part in C. */
 static void add_part(struct sql *s, const struct postbag_profile *p)
 {
     if (p->uncounted == NULL)

@@ -49,8 +49,9 @@ POSTBAG_CHECK int postbag__purge(
     struct db *db, struct purge *p, const struct moment *now);
 
 /* Estimates the topic and payload bytes of the rows that every destination has
- * settled, but that are still in the log.  The result is too high while one lane
- * has older rows than those purged from another. */
+ * settled, but that are still in the log.  Lanes are purged separately, and the
+ * estimate ignores the gaps that this leaves.  So it is too high if rows newer
+ * than the log's oldest row have been purged. */
 POSTBAG_CHECK int postbag__purge_kept_bytes(struct db *db, int64_t *out);
 
 #endif

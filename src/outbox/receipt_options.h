@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Stores in the database the receipt options under which a destination's messages
- * were sent.  A later relay may be configured differently, and needs the stored
- * options to know which of the delivered rows need a receipt. */
+/* The database records which receipt options were in use when a destination's
+ * messages were sent.  A later relay may be configured differently, and needs
+ * the stored options to know which of the delivered rows need a receipt. */
 #ifndef POSTBAG_SRC_OUTBOX_RECEIPT_OPTIONS_H
 #define POSTBAG_SRC_OUTBOX_RECEIPT_OPTIONS_H
 

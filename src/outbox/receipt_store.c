@@ -420,8 +420,9 @@ int postbag__receipt_abandon(const struct dest *d, int lane, int64_t wall_ms)
 
 /* ---- turning receipts on and off ---- */
 
-/* Resumes the destination if the trigger outbox_receipt_pause has paused it.  A
- * pause by an operator stays. */
+/* Resumes the destination if the trigger outbox_receipt_pause
+ * (schema/receipt_schema.c) has paused it.  If an operator has paused it, it
+ * stays paused. */
 static int resume(const struct dest *d)
 {
     return SQL_RUN(d->db,

@@ -7,7 +7,7 @@
  *   cursor `acked`.  The log keeps the rows between the two cursors.
  * - As a copy in the table outbox_owed.  Such a copy is called an owed row.
  *
- * These places can also have rows that need no receipt.  The stored options
+ * Not every row in these two places needs a receipt.  The stored options
  * (receipt_options.h) say which rows need one.
  *
  * An owed row is created in these cases:
@@ -16,7 +16,8 @@
  *   so that old log rows can be deleted.
  *
  * If a newer row replaces an owed row by coalescing, the owed row is flagged as
- * replaced.  The flag is needed because the newer row may be deleted first.
+ * replaced.  The flag preserves that fact after the newer row is deleted from
+ * the log.
  *
  * Functions that write need a transaction from postbag__lease_begin.
  */
@@ -31,9 +32,9 @@
 /* ---- turning receipts on and off ---- */
 
 /* Turns receipts on; call it each time the relay acquires the lease.  Adds the
- * tables for receipts if needed, and sets `confirmed` to the seq up to which each
- * lane is confirmed.  If receipts were off, all settled rows count as
- * confirmed. */
+ * tables for receipts if needed, and fills the array `confirmed` with the seq
+ * up to which each lane is confirmed.  If receipts were off, all settled rows
+ * count as confirmed. */
 POSTBAG_CHECK int postbag__receipt_on(
     const struct dest *d, int64_t confirmed[POSTBAG__LANES]);
 /* Does the destination use receipts?  1, 0 or an error. */

@@ -12,9 +12,9 @@
     "id, topic, payload, key, key_version, type, content_type, headers," \
     " priority, retain, ttl_ms, created_ms, boot, mono_ms, coalesce"
 enum { ROW_COLUMN_COUNT = 15 };
-/* The length of the column `boot` if the clock was not synchronized at the put.
- * The column normally has the first 8 bytes of the boot id, and a ninth byte marks
- * this case. */
+/* The column `boot` normally has the first 8 bytes of the boot id.  If the
+ * clock was not synchronized at the put, a ninth byte is added as a marker.
+ * This is the column's length in that case. */
 enum { UNSYNCED_BOOT_BYTES = BOOT_MARK + 1 };
 
 struct row {

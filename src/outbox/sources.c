@@ -118,9 +118,10 @@ int postbag__sources_load(
         return result;
     if (postbag__in_transaction(lease->db))
         return store(out, lease);
-    /* The new history must be on disk before a message is sent with the new source,
-     * so sync this commit.  The exception is a history whose newest entry starts at
-     * seq 0, because then no message was ever sent with another source. */
+    /* The new history must be on disk before a message is sent with the new
+     * source, so sync this commit.  No sync is needed if the newest entry of
+     * the history starts at seq 0, because then no message was ever sent with
+     * another source. */
     result =
         postbag__lease_begin(lease, out->list[0] == '0' ? DB_NORMAL : DB_FULL);
     if (result != POSTBAG_OK)

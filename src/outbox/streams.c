@@ -8,8 +8,9 @@
 #include "db/db.h"
 #include "schema/meta_keys.h"
 
-/* Every stream id starts with this many bytes of the database's own stream id.
- * The relay recognizes its own messages by these bytes. */
+/* The database has a stream id of its own, from which the ids in the list are
+ * derived.  They all share its first PREFIX_BYTES bytes, by which the relay
+ * recognizes its own messages. */
 enum { PREFIX_BYTES = 6 };
 
 _Static_assert(sizeof(struct stream) == 24, "stored without padding");

@@ -41,9 +41,9 @@ struct streams {
 /* Starts a new stream for this run of the relay.  Call it in a transaction with
  * synchronous = FULL.
  *
- * Set is_unbroken if the previous stream was in use whenever the cursors moved
- * since its start.  That stream is then kept, and ends at the highest saved cursor.
- * Otherwise it is forgotten. */
+ * Set is_unbroken if, since the previous stream began, only a relay that used
+ * that stream has moved the cursors.  The previous stream is then kept, and
+ * ends at the highest saved cursor.  Otherwise it is forgotten. */
 POSTBAG_CHECK int postbag__streams_renew(struct db *db, const char *dest,
     int is_unbroken, const uint8_t random[STREAM_RANDOM_BYTES],
     struct streams *out);

@@ -129,8 +129,9 @@ int postbag_begin(struct postbag_writer *w)
         return postbag__fail(&w->db.fault, POSTBAG_ESTATE,
             "a transaction is open on this connection already");
     postbag__fault_set_old(&w->db.fault);
-    /* Release the gate before taking it.  This writer still holds the gate if the
-     * application ended the last transaction with plain SQL. */
+    /* If the application ended the last transaction with plain SQL, this writer
+     * still holds the gate (the process's write mutex).  So release the gate
+     * before taking it again. */
     leave_gate(w);
     err = postbag__gate_enter(w->shared, w->begin_timeout_ms);
     if (err != POSTBAG_OK)
@@ -259,8 +260,9 @@ static int find_cause(struct postbag_writer *w, int failed)
      * example, they get it when they reply to a command that wants no reply. */
     if (is_new && fault->code != POSTBAG_ENOTFOUND)
         return fault->code;
-    /* Any mistake in the application's own SQL is mapped to ESCHEMA.  That code
-     * would wrongly blame the database's schema, so report EINVAL instead. */
+    /* postbag__db_last reports a mistake in the application's own SQL as
+     * ESCHEMA.  That code would wrongly blame the database's schema, so report
+     * EINVAL instead. */
     if (postbag__db_last(&w->db) == POSTBAG_ESCHEMA)
         fault->code = POSTBAG_EINVAL;
     if (postbag__fault_is_new(fault))
@@ -342,8 +344,8 @@ static int check_headers(struct db *db, const char *headers)
         return POSTBAG_OK;
     err = parse_headers(db, &s, headers);
     if (err == POSTBAG_OK && postbag__col_i64(&s, 0) == 0) {
-        /* Parse again before rejecting the headers.  SQLite 3.40 also calls
-         * valid JSON invalid when it runs out of memory. */
+        /* Parse again before rejecting the headers.  When SQLite 3.40 runs out
+         * of memory, it reports even valid JSON as invalid. */
         postbag__finish(&s);
         err = parse_headers(db, &s, headers);
     }

@@ -69,9 +69,9 @@ POSTBAG_CHECK int postbag__writer_open(struct postbag_writer **out,
 POSTBAG_CHECK int postbag__writer_check_transaction(
     struct postbag_writer *w, const char *call);
 
-/* Call this after a commit.  If rows were put, it wakes the relay.  Set is_full if
- * the commit had synchronous = FULL; the relay is then told that the rows are on
- * disk. */
+/* Call this after a commit.  If rows were put, it wakes the relay.  Set is_full
+ * if the commit had synchronous = FULL; the relay then knows that the rows are
+ * on disk. */
 void postbag__writer_committed(struct postbag_writer *w, int is_full);
 
 #endif

@@ -8,8 +8,8 @@
 /* A summary of a destination's dropped and dead messages.  postbag_drain compares
  * two summaries to find out whether a message was lost in between. */
 struct loss_mark {
-    /* Dropped messages.  Coalesced ones do not count, since their successor is
-       delivered. */
+    /* The number of dropped messages.  A message that coalescing has replaced
+     * does not count, since the newer message is delivered in its place. */
     int64_t dropped;
     /* The sum of the dead messages' seqs, which serves as a checksum of that
      * set.  It is 0 if there are none. */

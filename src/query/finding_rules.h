@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The rules that turn figures into findings.  The health message and
- * `postbag check` both use them, so that they agree. */
+/* The rules that grade measured values, for example as a warning or as
+ * critical.  The health message and `postbag check` both use these rules, so
+ * that they agree. */
 #ifndef POSTBAG_SRC_FINDING_RULES_H
 #define POSTBAG_SRC_FINDING_RULES_H
 

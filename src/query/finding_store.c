@@ -59,8 +59,8 @@ int postbag__disk_read(struct db *db, const struct postbag_port *port,
     return err == POSTBAG_EFULL ? POSTBAG_OK : err;
 }
 
-/* Reads which of our tables are missing, and which were recently recreated.  If a
- * table was recreated before the last reboot, only the wall clock can tell how
+/* Reads which of our tables are missing, and which were recently recreated.  If
+ * a table was recreated before the last reboot, only the wall clock shows how
  * long ago that was.  While that clock is not set, such a table is left out. */
 int postbag__dropped_tables_read(
     struct db *db, const struct moment *now, struct postbag_database *out)

@@ -86,8 +86,8 @@ static int state_of(const char *name)
     ", o.payload, o.type, o.content_type, o.headers, o.key_version," \
     " o.ttl_ms, o.retain"
 
-/* These clauses select the messages of destination ?1.  They exclude each other, so
- * a message that is in several tables is listed once. */
+/* These clauses select the messages of destination ?1.  No message matches more
+ * than one clause, so a message that is in several tables is listed once. */
 #define FROM_LOG \
     " FROM outbox_dest d CROSS JOIN outbox o CROSS JOIN outbox_cursor c" \
     " ON c.dest = d.name AND c.lane = o.priority" \
