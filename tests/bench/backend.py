@@ -220,7 +220,8 @@ class Package(Subscriber):
 
 
 class Handled(Package):
-    """A worker with a handler, which fails while its table is missing."""
+    """A worker that runs a handler. The handler fails while the table `level`
+    is missing."""
 
     def prepare(self):
         (self.folder / "app.py").write_text(HANDLER)
@@ -250,7 +251,11 @@ class Handled(Package):
         return time.monotonic() - began
 
     def bad_deployment(self, traffic, size):
-        """Returns three rates as percentages of the normal one."""
+        """Makes the handler fail, and then repairs it. Returns three rates, as
+        percentages of the normal rate:
+        - receiving while the handler fails
+        - retrying the dead letters while it fails
+        - retrying them after the repair"""
         normal = self.rate(traffic.make(size))
         self.db.execute("ALTER TABLE level RENAME TO hidden")
         rates = [self.rate(traffic.make(size)), self.retry_rate()]
@@ -271,7 +276,8 @@ class Handled050(Handled):
 
 
 class Counting(BaseHTTPRequestHandler):
-    """A mock endpoint. It holds a request back until events are wanted."""
+    """A mock HTTP endpoint that counts events. It answers requests only until
+    it has as many events as Pusher.allow() has asked for."""
     protocol_version = "HTTP/1.1"
 
     def do_POST(self):
@@ -286,7 +292,8 @@ class Counting(BaseHTTPRequestHandler):
 
 
 class Pusher:
-    """A process of `push`, with its endpoint."""
+    """A `postbag-backend push` process, and the mock endpoint that it posts
+    to."""
 
     def __init__(self, stack, place, batch=500):
         self.is_open, self.is_done = threading.Event(), threading.Event()
@@ -310,8 +317,9 @@ class Pusher:
         self.is_open.set()
 
     def drain(self, count, *other_pids):
-        """Returns the microseconds per message: the CPU time of the pusher and
-        of the other processes, and then the elapsed time."""
+        """Lets the pusher send `count` messages. Returns a list of times in
+        microseconds per message: the CPU time of the pusher, the CPU time of
+        each of `other_pids`, and the elapsed time."""
         pids = self.process.pid, *other_pids
         before = [*map(cpu_s, pids), time.monotonic()]
         self.allow(count)
@@ -381,8 +389,8 @@ def measure_handler(stack, rounds, size):
 
 
 def measure_push(stack, rounds, size):
-    """As `measure`. The worker and the pusher first drain the same messages in
-    turn, and then at the same time."""
+    """As `measure`, for a pusher. In each round, the worker stores a backlog
+    and the pusher then sends it. At the end, both run at the same time."""
     traffic, worker = Traffic(), Package(stack)
     pusher, pid = Pusher(stack, worker.server.url()), worker.server.process.pid
 
@@ -418,9 +426,10 @@ def measure_push(stack, rounds, size):
 
 
 def cost_with_queue(is_sqlite, rows, size):
-    """With so many rows waiting, returns the CPU microseconds per message of
-    the pusher and the database, its peak MiB, and the CPU milliseconds of
-    `status`."""
+    """Measures a pusher whose queue holds `rows` rows. Returns:
+    - the CPU microseconds per message, for the pusher plus the database
+    - the pusher's peak memory in MiB
+    - the CPU milliseconds that the `status` command takes"""
     with contextlib.ExitStack() as stack:
         if is_sqlite:
             place, pids = f"{services.temporary_folder(stack)}/backend.db", []

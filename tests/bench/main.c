@@ -13,8 +13,8 @@
  *   writers=N      writer threads, or processes with processes=1
  *   lockstep=1     a writer waits for the PUBACK before its next commit
  *   acks=N         run until N PUBACKs have arrived
- *   purged=N       also run until the log spans fewer than N seqs, at which
- *                  point the writers stop
+ *   purged=N       also wait until purging has shrunk the log to fewer than N
+ *                  seqs; the writers stop early if that happens
  *   synchronous=LEVEL  SQLite's synchronous level (FULL)
  *   page=BYTES     SQLite's page size (4096)
  *   flash=1        delay each sync, to imitate flash storage

@@ -5,8 +5,8 @@
  *
  * `textbook` has a UUID key and an index of unpublished rows. A relay thread claims
  * a batch of rows, publishes it and waits for the PUBACKs. It then marks the rows
- * as published. Its commits do not sync. A mutex keeps it from writing at the same
- * time as the firmware.
+ * as published. That thread's commits do not sync. A mutex keeps it from writing at
+ * the same time as the firmware.
  *
  * `habit` uses only the firmware's thread and connection. After each INSERT, it
  * selects the row, publishes it, waits for the PUBACK and updates the row.

@@ -57,8 +57,9 @@ class Episode:
         self.began = time.time()
         # When the last event that is not HARMLESS ended.
         self.calm_since = self.began
-        # The longest wait of an allowed message while the ACL was wrong, in
-        # seconds.  It is None if no such message was seen.
+        # The longest time in seconds that a message had to wait while the
+        # broker refused only other messages. It is None if no such message was
+        # seen.
         self.longest_wait = None
 
     def run(self):
@@ -125,8 +126,9 @@ class Episode:
             self._kept_waiting(relay)
 
     def _kept_waiting(self, relay):
-        """Updates `longest_wait`, and returns a Violation if allowed messages
-        are still waiting while the ACL is wrong."""
+        """Checks that refused messages do not hold up the others, in a run
+        that imitates a wrong ACL. Updates `longest_wait`, and returns a list
+        with a Violation if any of the others is still waiting."""
         if not self.plan.way or not self.world.has_only_refusals(relay):
             return []
         view = self._view(relay)

@@ -54,8 +54,8 @@ class History:
     breaks: tuple = pair()  # when a fault disconnected it from the relay
     # Whether the relay may have missed a CONNACK that reported no session.
     missed_connack: tuple = (False, False)
-    # When the broker last told the relay, in a CONNACK, that it had no
-    # session. The relay can notice a wipe as late as this.
+    # When the broker last reported in a CONNACK that it had no session for the
+    # relay. The relay may not notice the broker's data loss until then.
     no_session_at: tuple = (0, 0)
     # The (source, id) of each message that the back end has committed.
     consumed: frozenset = frozenset()
@@ -80,9 +80,9 @@ class View:
         self.rows = collections.defaultdict(list)  # (topic, payload): [Row]
         for row in history.outbox.rows:
             self.rows[row.topic, row.payload].append(row)
-        # The topics on which the remote broker may retain an outdated value.
-        # On these topics it has lost a retained message, and the relay resends
-        # a lost message without RETAIN.
+        # The topics on which the remote broker has lost a retained message.
+        # The relay resends a lost message without RETAIN, so the broker may
+        # retain an outdated value on these topics.
         self.stale = {send.topic for send in history.outbox.sends
                       if send.retain and send.fate == "lost"}
         self.written = {(one.side, one.topic) for one in history.published
@@ -159,8 +159,9 @@ class View:
     def may_lose_retain(self, one, side, send):
         """Whether `send` may lack the RETAIN flag, although it forwards the
         retained message `one`. Both of these must hold:
-        - The topic has a newer value, or the relay has this value twice. For
-          an incoming message, that shows as an earlier send with RETAIN.
+        - The topic has a newer value, or this value is a duplicate. An
+          outgoing duplicate has several outbox rows. An incoming duplicate has
+          an earlier send with RETAIN.
         - The send may be a retry.
 
         After a disconnect, even the first send to the remote broker may count

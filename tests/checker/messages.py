@@ -24,7 +24,8 @@ OWN_PROPERTIES = {"source": "plc7", "sequence": "42", "type": "reading",
 # property `source`, `id` or `sequence`.  The topic tells proxy.py not to
 # predict whether such a message needs a receipt.
 FOREIGN_TOPIC = "local/foreign"
-# The packet size from which some runs' brokers hang up.
+# In some runs, the proxy closes the connection if a packet has at least this
+# many bytes.
 SIZE_LIMIT = 20000
 
 Publication = namedtuple("Publication", "topic payload properties retain",

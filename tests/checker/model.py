@@ -9,7 +9,7 @@ They come from the manual. "The consumer" is the back end.
 3. The order per key, coalescing, repeats and size limits work as the manual
    states.
 4. When the faults end, all work completes and a put is accepted. While the
-   broker refuses some messages, the others pass.
+   broker refuses some messages, the others are still delivered.
 5. `postbag check` warns if messages are lost, or are delayed although the
    settings do not ask for that. It reports OK in a healthy run.
 
@@ -38,14 +38,16 @@ RESTORE_NOTICE_S = 3
 # ranges that it lists exactly. Above that, the relay merges the oldest ones.
 LOST_RANGES = 1000
 JSON_BLANKS = " \t\r\n"
-# How the errors of dead messages begin: after a PUBACK that refuses the topic,
-# and after connections that the broker has closed.
+# Prefixes of a dead message's error text. DENIED applies if a PUBACK refused
+# the topic. HUNG_UP applies if the broker closed the connection (a hang-up).
 DENIED = ("refused: not authorized", "refused: topic name invalid")
 HUNG_UP = "the link died"
-# If a packet up to this size ends connections, the relay suspects its topic.
+# If the broker hangs up on a packet of at most this size, the relay suspects
+# the packet's topic rather than its size.
 SMALL_BYTES = 8192
-# The relay finds a message that ends connections after this many of them: up
-# to three with others in flight, three alone, and one as a suspect.
+# The most connections that the relay needs for one search, in which it finds
+# the message that makes the broker hang up. It sends the message up to three
+# times with others in flight, three times alone, and once as a suspect.
 SEARCH_CONNECTIONS = 7
 # After this many large suspects in a row, the relay blocks their topic.
 TOPIC_SUSPECTS = 12
@@ -171,8 +173,10 @@ class View:
                 if send.closed and not send.batched]
 
     def is_large(self, hang_up):
-        """Whether the relay may blame this Send on its size.  The packet must
-        be larger than any whose PUBACK the same process has surely read."""
+        """Whether the relay may conclude that the Send `hang_up` failed
+        because of its size. The packet must be larger than SMALL_BYTES. It
+        must also be larger than every earlier packet whose PUBACK the same
+        relay process has surely read."""
         return hang_up.size > SMALL_BYTES and not any(
             send.size >= hang_up.size and send.acked and not send.doubted
             and not send.replay
@@ -180,13 +184,16 @@ class View:
             for sends in self.trail.sends.values() for send in sends)
 
     def followers(self, message):
-        """Returns the later messages that keep their order with this one."""
+        """Returns the later messages with the same key and lane as
+        `message`."""
         return [m for m in self.known if message.key and m.seq > message.seq
                 and (m.key, m.lane) == (message.key, message.lane)]
 
     def witnesses(self, message):
-        """Returns the later messages of this one's topic and lane that could
-        have been tried when it last ended a connection."""
+        """Returns the messages that the relay could have sent to test whether
+        the topic of `message` is forbidden. These are the later unfinished
+        messages of the same topic and lane that do not share its key. They
+        must have been put before the broker last hung up on `message`."""
         return [m for m in self.known if m.seq > message.seq
                 and (m.topic, m.lane) == (message.topic, message.lane)
                 and not (message.key and m.key == message.key)
@@ -195,8 +202,9 @@ class View:
 
     @functools.cached_property
     def dead_of_topic(self):
-        """Returns the messages that are dead because they ended connections,
-        although nothing showed that the message itself was at fault."""
+        """Returns the messages that are dead because the broker hung up on
+        them, although the cause may be their topic and not the message
+        itself."""
         dead = [self.trail.messages[seq] for seq, error
                 in sorted(self.state.dead().items())
                 if error.startswith(HUNG_UP)]
@@ -412,8 +420,10 @@ def dead_of_acl(view):
 
 @rule(1, "dead because the broker hangs up on its topic")
 def dead_of_hang_ups(view):
-    """Each relay process may give up one message per topic, and only if no
-    other message could have shown that the topic is forbidden."""
+    """Yields each message that became dead although the broker may be hanging
+    up on its whole topic. Each relay process is allowed one such dead message
+    per topic, but only if it had no other message with which to test the
+    topic."""
     for group in groups(view.dead_of_topic,
                         lambda m: (m.topic, view.hang_ups(m)[-1].starts)):
         excused = next((m for m in group if not view.witnesses(m)), None)
@@ -613,7 +623,7 @@ def unbounded_log(trails, state):
         yield f"{trails[0].name}: {state.settled_rows} rows, above {bound}"
 
 
-# Rule 4: while the broker refuses some messages, the others pass.
+# Rule 4: while the broker refuses some messages, the others are delivered.
 
 def allowed(view, is_refused):
     """Returns the messages that have no reason to wait, although the broker
@@ -622,7 +632,8 @@ def allowed(view, is_refused):
     found, waiting_keys, full_lanes = [], set(), set()
     for m in view.known:
         if (m.key, m.lane) in waiting_keys:
-            # At this limit, a key's messages stay in the log and block it.
+            # Once a key reaches held_max_per_key, its further messages stay in
+            # the log and block their whole lane.
             if "held_max_per_key" in chosen:
                 full_lanes.add(m.lane)
         elif is_refused(m.topic, len(m.payload)):
@@ -636,8 +647,9 @@ def allowed(view, is_refused):
 
 
 def waits(view, is_refused, since):
-    """Yields a Wait for each allowed message that had no PUBACK at the time
-    `since`.  From that time on, refusals must have been the only fault."""
+    """Yields a Wait for each message from allowed() that had no PUBACK at the
+    time `since`. The caller must ensure that refusals have been the only fault
+    since then."""
     state, dead = view.state, view.state.dead()
     for m in allowed(view, is_refused):
         began = max(since, m.put_by)
@@ -653,11 +665,13 @@ def waits(view, is_refused, since):
 
 
 def wait_bound(view, is_refused):
-    """Returns how many seconds an allowed message may wait from now on.
-
-    The relay needs two searches to block a topic, and one more for each large
-    message.  A search costs its connections and a retry backoff.  A suspect
-    may also wait in vain for a PUBACK, and then the backlog must be sent."""
+    """Returns how many seconds a message from allowed() may wait from now on.
+    This is the sum of three times:
+    - The searches for messages that make the broker hang up. The relay needs
+      two to block a topic, and one more for each large refused message. Each
+      search costs SEARCH_CONNECTIONS connections and a retry backoff.
+    - The time that a suspect may wait for the PUBACK of another message.
+    - The time to send the backlog."""
     backlog = [m for m in view.known
                if m.seq in view.state.pending or m.seq in view.state.held]
     large = sum(is_refused(m.topic, len(m.payload))
@@ -672,8 +686,9 @@ def wait_bound(view, is_refused):
 
 @rule(4, "an allowed message waits too long for refused ones")
 def kept_waiting(view, found):
-    """Yields each of the Waits in `found` that is not over.  It is a violation
-    if that lasts for longer than wait_bound()."""
+    """Yields each message that is still waiting, according to the Waits in
+    `found`. The caller reports a violation only if the result stays non-empty
+    for longer than wait_bound()."""
     for wait in found:
         if not wait.is_over:
             yield f"{view.describe(wait.message)}; {wait.seconds:.1f} s"

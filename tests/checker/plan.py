@@ -21,9 +21,9 @@ SETUPS = {"packet_limit": .15, "forward": .2, "commands": .12,
 HEALTHY = .06  # the share of seeds without faults
 # The share of seeds in which a standby takes over whenever a relay stops.
 STANDBYS = .2
-# The probability that a run with refused messages imitates a wrong ACL.  In
-# such a run, the broker refuses in one of the WAYS, and no option limits how
-# long a refused message waits.
+# The probability that a run with refused messages imitates a broker whose ACL
+# is wrong.  In such a run, the broker refuses in one of the WAYS, and no
+# option limits how long a refused message waits.
 ACLS = .5
 # The ways in which real brokers refuse, as fields of proxy.Trouble.  The last
 # two imitate a size limit that the broker does not announce.
@@ -62,7 +62,7 @@ class Event(namedtuple("Event", "name relay values")):
 class Plan:
     faults, setups, traits = FAULTS, SETUPS, messages.TRAITS
     waits = (.05, .3, 1.2, 2.5)
-    may_hang_up = True  # whether a wrong ACL may close connections
+    may_hang_up = True  # whether the broker may refuse by disconnecting
 
     def __init__(self, seed):
         self.seed = seed
@@ -116,11 +116,14 @@ class Plan:
         for name in options.LIMITS_OF_WAITING:
             self.options.pop(name, None)
         if self.features & {"forward", "commands"} or not self.may_hang_up:
-            # While the relay has a second connection, Paho takes two seconds
-            # to connect.  A run with many hang-ups would take minutes.
+            # Use no way that closes the connection.  Forwarding and commands
+            # give the relay a second connection, and Paho then takes two
+            # seconds to connect.  So a run with many reconnects would take
+            # minutes.
             ways = [way for way in WAYS if "closes" not in WAYS[way]]
         elif "mqtt.mqtt_version" in self.options:
-            # A PUBACK of MQTT 3.1.1 has no reason code.
+            # A PUBACK of MQTT 3.1.1 has no reason code, so the broker can
+            # refuse only by closing the connection.
             ways = [way for way in WAYS if "closes" in WAYS[way]]
         else:
             ways = list(WAYS)

@@ -28,12 +28,14 @@ class Trouble(typing.NamedTuple):
     share: float = 0
     topic: str = "#"
     min_bytes: int = 0  # only packets of at least this size
-    # The reason code of the PUBACK.  With `closes`, it is that of the
-    # DISCONNECT, and 0 means that there is no DISCONNECT.
+    # The reason code of the PUBACK that refuses a message.  If `closes` is
+    # set, it is the reason code of a DISCONNECT instead, and 0 means that the
+    # proxy closes the connection without a DISCONNECT.
     code: int = 0
     closes: bool = False
-    # Whether the refusal comes before the PUBACKs of earlier messages.  With
-    # `closes`, those never come, although the messages are delivered.
+    # Whether the refusal comes before the PUBACKs of earlier messages.  If
+    # `closes` is set too, the relay never gets those PUBACKs, although the
+    # broker has the messages.
     overtakes: bool = False
 
     def covers(self, topic, size):

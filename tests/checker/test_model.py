@@ -72,7 +72,7 @@ class Controls(unittest.TestCase):
         message.ttl_ms = 60000
         self.expect("unaccounted", "overcounted")
 
-    def test_held_messages_may_be_dropped_only_if_they_crowd_the_disk(self):
+    def test_held_messages_may_be_dropped_only_if_the_disk_is_small(self):
         self.send(self.put("act", bytes(70000), key="k"), "refused")
         behind = self.put(key="k")
         self.record(1, 2, 2, "dead_overflow")
@@ -129,12 +129,12 @@ class Controls(unittest.TestCase):
         self.send(self.put())
         self.expect()
 
-    def test_reason_0x90_counts_as_a_denial(self):
+    def test_invalid_topic_refusal_is_judged_like_not_authorized(self):
         self.send(self.put(), "refused")
         self.state.held = {1: Held("dead", "refused: topic name invalid")}
         self.expect("dead_of_acl")
 
-    def test_only_a_message_that_alone_ended_a_connection_may_die_of_it(self):
+    def test_message_may_die_of_a_hang_up_only_if_it_was_not_batched(self):
         self.trail.options.append((5, {**OPTIONS, "max_attempts": 3}))
         message = self.put()
         self.send(message, "refused")
@@ -159,7 +159,7 @@ class Controls(unittest.TestCase):
         self.state.held = {1: HUNG_UP}
         self.expect()
 
-    def test_large_message_may_die_unless_its_size_was_accepted(self):
+    def test_large_message_may_die_unless_one_as_large_was_accepted(self):
         accepted = self.send(self.put("gw/other"))
         hang_up = self.hang_up(self.put(), model.SMALL_BYTES + 1)
         self.put(put_by=0)
@@ -170,7 +170,7 @@ class Controls(unittest.TestCase):
         hang_up.starts += 1
         self.expect()
 
-    def test_one_message_per_topic_and_process_may_die_for_its_key(self):
+    def test_process_may_give_up_one_message_if_a_topic_has_one_key(self):
         first, second, third = (self.put(key="k", put_by=0) for _ in range(3))
         self.hang_up(first)
         self.state.held = {1: HUNG_UP, 2: Held("retry", ""),
@@ -185,7 +185,7 @@ class Controls(unittest.TestCase):
         hang_up.starts += 1
         self.expect()
 
-    def test_dead_message_must_return_if_the_next_ends_connections_too(self):
+    def test_dead_message_must_be_requeued_if_the_next_causes_hang_ups(self):
         first, second = self.put(key="k"), self.put(key="k")
         self.hang_up(first)
         self.state.at, self.state.held = 99, {1: HUNG_UP, 2: Held("retry", "")}
@@ -208,7 +208,7 @@ class Controls(unittest.TestCase):
         self.assertEqual(self.waits(), {2: (2, True)})
         self.assertEqual(self.waits(since=13), {})
 
-    def test_allowed_message_must_not_keep_waiting(self):
+    def test_waiting_message_on_a_permitted_topic_is_a_violation(self):
         def is_violation():
             view = self.view()
             return model.kept_waiting(view, model.waits(view, is_forbidden, 0))
@@ -221,7 +221,7 @@ class Controls(unittest.TestCase):
         self.send(message)
         self.assertFalse(is_violation())
 
-    def test_only_large_refused_messages_add_a_search_to_the_bound(self):
+    def test_only_large_refused_messages_add_seconds_to_the_wait_limit(self):
         def growth(topic, size):
             before = model.wait_bound(self.view(), is_forbidden)
             self.state.pending.add(self.put(topic, bytes(size)).seq)
@@ -232,7 +232,7 @@ class Controls(unittest.TestCase):
             self.assertGreater(growth("gw/forbidden", 9000), 1)
         self.assertLess(growth("gw/forbidden", 9000), .1)
 
-    def test_message_may_wait_for_its_key_or_for_an_option(self):
+    def test_message_may_wait_if_its_key_or_an_option_blocks_it(self):
         self.send(self.put("gw/forbidden", key="k"), "refused")
         self.put(key="k")
         self.put(key="other")
@@ -310,7 +310,7 @@ class Controls(unittest.TestCase):
         self.trail.commands.append(b"c1")
         self.expect()
 
-    def test_oversized_message_may_grow_a_full_backlog_by_its_excess(self):
+    def test_full_backlog_may_grow_by_message_size_minus_max_bytes(self):
         def put(overflow, size, growth):
             return [({"max_rows": 0, "max_bytes": 80, "overflow": overflow},
                      Backlog(9, 900), Backlog(9, 900 + growth),

@@ -132,7 +132,7 @@ class Forwarding(Case):
         send.retain = True
         self.expect("stray")
 
-    def test_only_a_repeat_of_an_incoming_value_may_lack_retain(self):
+    def test_incoming_value_may_lose_its_retain_flag_only_if_repeated(self):
         one = self.publish(REMOTE, "gw/down/a", retain=True)
         first = self.send(one, LOCAL, "site/down/a")
         self.history.breaks[REMOTE].append(self.tick())
@@ -207,7 +207,7 @@ class Forwarding(Case):
         one.filters = FILTERS
         self.assertTrue(forward_model.diverged(View(self.history), values))
 
-    def test_reporting_a_wrong_link_state_or_lost_session_is_detected(self):
+    def test_false_report_of_link_state_or_session_loss_is_a_violation(self):
         self.assertFalse(forward_model.wrong_state(b"0", False))
         self.assertTrue(forward_model.wrong_state(b"1", False))
         self.assertTrue(forward_model.wrong_state(None, True))
@@ -252,7 +252,7 @@ class Commands(Case):
         self.command(state="due")
         self.expect("C1")
 
-    def test_each_kill_of_a_handlers_process_allows_one_extra_run(self):
+    def test_each_kill_of_the_handler_process_allows_one_extra_run(self):
         self.kills["relay"].append(self.tick())
         self.command(attempts=(1, 2))
         self.kills["client"].append(self.tick())
@@ -282,7 +282,7 @@ class Commands(Case):
         self.kills["relay"].append(self.tick())
         self.expect("C2")
 
-    def test_attempt_numbers_rise_and_runs_do_not_overlap(self):
+    def test_repeated_attempt_number_or_overlapping_run_is_a_violation(self):
         one = self.command("flaky", attempts=(1, 1))
         self.expect("C3")
         one.attempts = [1, 2]

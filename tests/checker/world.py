@@ -226,8 +226,8 @@ class World:
         relay.proxy.refuse = Trouble(**trouble)
 
     def has_only_refusals(self, relay):
-        """Whether the relay's broker refuses messages, and no other fault or
-        command can delay the relay."""
+        """Whether the broker's refusals are the only thing that can delay this
+        relay. Returns a false value if the broker refuses nothing."""
         lacks_receipts = "receipt_topic" in relay.applied and (
             relay.proxy.lose.share or not self.consumer.is_running())
         return (relay.proxy.refuse.share and relay.proxy.is_up

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Today's postbag-backend continues on the databases of a release.
+"""Tests the current postbag-backend on the databases of earlier releases.
 
 A release's folder `backend` has, for each of sqlite and postgresql:
 
-  NAME.db or NAME.sql  the back end's database, with rows in every table: a
-                       command in each state, a malformed dead letter, and one
-                       whose handler failed
+  NAME.db or NAME.sql  the back end's database, with rows in every table.  It
+                       has a command in each state, a malformed dead letter,
+                       and a dead letter whose handler failed.
   NAME-gateway.db      the database of its gateway gw1.  The message
                        "committed" awaits its receipt, "lost" never reached the
                        back end, and "pending" is unsent.  The command "sent"

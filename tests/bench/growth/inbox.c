@@ -171,8 +171,8 @@ static void run(const void *one, int rows)
     struct inbox_world *w = world_new();
     struct sqlite3 *app = tempdb_connect(&w->t.file);
 
-    /* Store the commands, with ids that are scattered like random ones. Store 2 *
-     * rows of them, because the purge always keeps the newest INBOX_KEEP_NEWEST,
+    /* Store the commands, with ids that are scattered like random ones. Store twice
+     * `rows`, because the purge always keeps the newest INBOX_KEEP_NEWEST commands,
      * and there must still be a full batch for it to delete. */
     sql_run(app,
         "UPDATE inbox_sum SET max_rows = 0, max_bytes = 0;"
