@@ -51,7 +51,7 @@ struct session {
     struct filter_list stored;
     int is_loaded;   /* `stored` was read successfully */
     int64_t save_us; /* when to retry saving the filters; 0 if they are saved */
-    /* When to save the consumers' names; INT64_MAX once saved. */
+    /* When to save the consumers' names in the database; INT64_MAX once saved. */
     int64_t names_us;
 };
 

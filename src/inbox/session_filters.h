@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The topic filters of one session at a broker.  This module subscribes to them
  * and keeps the broker's answers.  A refused filter does not affect the others.
- * The inbox and the bridge each have such a set, which they store and report in
- * their own way. */
+ * The inbox and the bridge each have such a set, and each stores its set and
+ * reports refusals in its own way. */
 #ifndef POSTBAG_SRC_INBOX_SESSION_FILTERS_H
 #define POSTBAG_SRC_INBOX_SESSION_FILTERS_H
 
@@ -24,8 +24,9 @@ struct session_filter {
 
 /* Before the first use, set `link` and `is_bridge`, and zero the other fields. */
 struct session_filters {
-    /* Set while we close connections ourselves, because an incoming message cannot
-     * be stored.  The end of a connection then gives no filter a strike. */
+    /* Set while we close connections ourselves because an incoming message
+     * cannot be stored.  No filter is then suspected when a connection ends
+     * (see FILTER_STRIKES). */
     int is_refusing;
     struct link *link;
     /* The value for postbag_subscription.is_bridge in each request.  It is nonzero

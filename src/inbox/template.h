@@ -22,9 +22,13 @@ typedef int template_lookup(
     void *ctx, const char *name, size_t len, char value[TEMPLATE_VALUE_SIZE]);
 
 /* Copies the template `text` to `out`, and replaces each {field} with the value
- * from `lookup`.  Returns OK or an error of `lookup`.  `out` is empty if a brace
- * has no partner or the result is too long.  It is also empty if a value is
- * empty, starts with $, or has a control character or one of / + # ? & = %. */
+ * from `lookup`.  Returns OK or an error of `lookup`.
+ *
+ * `out` is left empty in these cases:
+ * - A brace has no partner.
+ * - The result is too long.
+ * - A value is empty or starts with $.
+ * - A value contains a control character or one of / + # ? & = %. */
 POSTBAG_CHECK int postbag__template_expand(char out[TEMPLATE_RESULT_SIZE],
     const char *text, size_t len, template_lookup *lookup, void *ctx);
 

@@ -51,7 +51,7 @@ struct worker {
 };
 
 struct member {
-    struct consumers consumers; /* a slice of the whole list */
+    struct consumers consumers; /* the consumers that this worker serves */
     struct worker *worker;
     struct postbag_thread *thread;
 };
@@ -357,7 +357,7 @@ int postbag__worker_pool_start(struct worker_pool *pool)
     return err;
 }
 
-/* Tells every worker to stop before it joins any, so that they finish in
+/* Asks all workers to stop before it joins any thread, so that they finish in
  * parallel. */
 void postbag__worker_pool_stop(struct worker_pool *pool)
 {

@@ -6,8 +6,8 @@
 #include "db/write_turn.h"
 
 enum {
-    /* How often to try a checkpoint while another one is running.  Each failed try
-     * takes only microseconds. */
+    /* How many times to try a checkpoint while another one is running.  Each
+     * failed try takes only microseconds. */
     COPY_TRIES = 50,
     /* If at least this many frames are uncopied, an extra checkpoint runs first,
      * without the write lock.  It costs two more syncs, but leaves less to copy
@@ -148,9 +148,9 @@ int postbag__checkpointer_run(struct checkpointer *c, int64_t file_bytes)
 
 /* ---- when a checkpoint is due ---- */
 
-/* Returns 1 if a checkpoint is due.  One reason is a missing pin, because only a
- * checkpoint opens the pin.  (The pin is the read transaction that guards
- * against the WAL-reset bug.) */
+/* Returns 1 if a checkpoint is due.  A missing pin makes one due, whatever the
+ * WAL's length.  The pin is the read transaction that guards against the
+ * WAL-reset bug, and it is opened only after a checkpoint. */
 static int is_due(const struct checkpointer *c, const struct checkpoint_plan *p)
 {
     return c->frames >= p->frames || lacks_pin(c) ||

@@ -9,8 +9,9 @@
  * Our own checkpoints are safe, because they hold the write lock, which keeps
  * commits out.
  *
- * Other programs' checkpoints are made safe by the "pin", a read transaction that
- * we always keep open.  It prevents one half of the bug or the other:
+ * Other programs' checkpoints are made safe by the "pin", a read transaction
+ * that we always keep open.  The bug needs both a restart of the WAL and a
+ * checkpoint, and the pin always prevents one of them:
  * - If the WAL had uncopied frames when the pin began, the pin keeps the WAL from
  *   restarting.
  * - If the WAL was fully copied, the pin keeps checkpoints from writing to the

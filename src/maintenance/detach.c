@@ -27,7 +27,7 @@ void postbag__detach_init(struct detach *d, struct db *db, struct lease *lease,
     d->options = *options;
 }
 
-/* Caps a wait at detach_after_s, if that is set. */
+/* Returns wait_us, or the option detach_after_s if that is set and shorter. */
 static int64_t at_most_after(const struct detach *d, int64_t wait_us)
 {
     int64_t after_us = (int64_t)d->options.after_s * 1000000;
@@ -257,10 +257,12 @@ static int pass_rows(struct jump *j, int lane)
     return err < 0 ? err : record(j);
 }
 
-/* Moves the other destination's cursor forward in one lane.  First it turns the
- * lane's unconfirmed messages into dead letters.  If they stayed unconfirmed, the
- * purge could not delete the lane's rows.  It also records the time of the move in
- * outbox_acks, so that the purge can delete those rows keep_s later. */
+/* Moves the other destination's cursor forward in one lane.
+ *
+ * Before the move, the lane's unconfirmed messages become dead letters, because
+ * they would keep the purge from deleting the lane's rows.  Afterwards, the
+ * time of the move is recorded in outbox_acks, so that the purge can delete
+ * those rows keep_s later. */
 static int jump_lane(struct jump *j, int lane)
 {
     struct lane *l = &j->lanes[lane];
@@ -366,9 +368,11 @@ static int detach_some(struct detach *d, int is_partial, int64_t now_us)
 /* With overflow = drop_oldest, drops the oldest bulk rows of a destination that
  * lags far behind ours.
  *
- * Fast puts can use up the remaining room within any fixed interval, so the check
- * follows each put and each of our commits.  The relay is awake then anyway.  The
- * timer only finds new limits and destinations, and does not wake an idle relay. */
+ * The check runs after each put and each of our commits, when the relay is
+ * awake anyway.  A timer alone would be too slow, because fast puts could fill
+ * the outbox between two checks.  The check is also repeated after CHECK_US,
+ * but only to notice new limits and destinations.  That timer does not wake an
+ * idle relay. */
 static int follow_limits(struct detach *d, int64_t now_us)
 {
     int64_t changes = d->lease->anchor.newest + d->db->commits;

@@ -8,9 +8,10 @@
  * With overflow = drop_oldest, a destination that nearly fills the outbox is
  * detached in part: it loses only its oldest bulk rows (outbox/limit_lag.h).
  *
- * A relay detaches other destinations, never its own.  As the other destination's
- * backlog, it counts only the rows that its own destination has already settled.  A
- * detach would not free the remaining rows, because they wait for both.
+ * A relay detaches other destinations, never its own.  When it measures another
+ * destination's backlog, it counts only the rows that its own destination has
+ * already settled.  The other rows wait for both destinations, so a detach
+ * would not free them.
  *
  * A detach raises the other destination's epoch, which makes that destination's
  * relay restart from the new cursors.
@@ -33,8 +34,10 @@ struct detach {
     int are_options_stored;
     int64_t next_us;
     struct limit_lag lag;
-    /* The check whether a slow destination fills the outbox is repeated at lag_us,
-     * or earlier if the count of puts and commits differs from lag_changes. */
+    /* These fields schedule the check for a slow destination that fills the
+     * outbox.  The next check is at lag_us.  It comes earlier if the count of
+     * puts and commits has changed from lag_changes, its value at the last
+     * check. */
     int64_t lag_us, lag_changes;
     int is_lag_due; /* set if the relay must wake up for that check */
     /* Set while a detach is in progress, which can take several steps.  The detach

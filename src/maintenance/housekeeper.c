@@ -21,8 +21,9 @@ enum {
      * longer than any pause before a retry, so a job that keeps failing is
      * reported without a break. */
     FAILING_US = 7 * 1000 * 1000,
-    /* A checkpoint is normally put off if the write lock is taken.  It waits for
-     * the lock once the WAL has more than URGENT_WAL * checkpoint_frames frames. */
+    /* A checkpoint is normally put off if the write lock is taken.  But it
+     * waits for the lock once the WAL is more than this many times as long as
+     * checkpoint_frames. */
     URGENT_WAL = 4
 };
 
@@ -75,9 +76,9 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
 }
 
 /* Called when the relay stops.  Frees the space that is preallocated in the
- * database file, and reserves it in the spare file instead.  In the database
- * file the space would not stay reserved: another program's checkpoint would
- * truncate the file, and the WAL could then take the space. */
+ * database file, and reserves it in the spare file instead.  Without a running
+ * relay, another program's checkpoint would truncate the database file, and the
+ * WAL could then take that space. */
 static int move_share_to_spare(struct housekeeper *h)
 {
     int err = postbag__turn_take(h->db, h->shared, TURN_GATE_MS, TURN_POLL_MS);

@@ -5,10 +5,10 @@
  * modules of their own.  This module runs them in order, on the engine's thread,
  * and retries those that fail.
  *
- * Only one engine per database is the housekeeper: the one that holds the file lock
- * on <db>-housekeeper.  The drawback is that a frozen process keeps the lock, so no
- * other engine can take over.  A lease in a table would allow a takeover, but its
- * renewals would write to an otherwise idle database.
+ * Only one engine per database is the housekeeper: the one that holds the file
+ * lock on <db>-housekeeper.  A frozen process keeps that lock, so no other
+ * engine can take over.  We accept this, because the alternative is a lease in
+ * a table, whose renewals would write to an otherwise idle database.
  */
 #ifndef POSTBAG_SRC_HOUSEKEEPER_H
 #define POSTBAG_SRC_HOUSEKEEPER_H

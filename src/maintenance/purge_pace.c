@@ -10,9 +10,10 @@ enum {
     LONG_WAL_FRAMES = 500
 };
 
-/* Each newly put row gives the purge credit to delete two rows at full speed.  So
- * the purge keeps up with any writer.  While there is nothing to purge, as during
- * an outage, the credit is capped so that it does not pile up. */
+/* Each newly put row gives the purge credit to delete two rows at full speed.
+ * So the purge keeps up with any writer.  During an outage, rows are put but
+ * none can be purged.  The credit is capped while there is nothing to purge, so
+ * that it does not pile up. */
 void postbag__purge_pace_note_commit(
     struct purge_pace *p, int64_t now_us, int64_t newest)
 {
@@ -61,9 +62,9 @@ void postbag__purge_pace_note_step(
  * pages in the WAL.  Most distinct pages come from the purge, because other writers
  * mostly rewrite the same few pages.
  *
- * So while the purge is slowed, its own writes decide.  A checkpoint is due once
- * the purge has written CHECKPOINT_FRAMES frames.  Until then, the usual number is
- * doubled unless it is already large. */
+ * So while the purge is slowed, a checkpoint is due once the purge itself has
+ * written CHECKPOINT_FRAMES frames.  Until then, the checkpoint is put off by
+ * doubling `frames`, if that is below LONG_WAL_FRAMES. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames)
 {

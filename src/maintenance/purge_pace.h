@@ -50,8 +50,8 @@ void postbag__purge_pace_note_step(
     struct purge_pace *p, int64_t now_us, const struct purge_step *step);
 
 /* Returns the WAL length, in frames, at which a checkpoint is due.  That is
- * normally `frames`.  While the purge is slowed, the result may instead be 2 *
- * frames to put off the checkpoint, or 0 to ask for it now. */
+ * normally `frames`.  While the purge is slowed, the result may instead be
+ * twice as much, to put off the checkpoint, or 0, to ask for it now. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames);
 void postbag__purge_pace_note_checkpoint(struct purge_pace *p);

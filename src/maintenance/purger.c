@@ -15,7 +15,8 @@ enum {
     LONGEST_PAUSE_US = 60 * 1000 * 1000,
     LOG_US = 600 * 1000 * 1000,
     ROW_OVERHEAD_BYTES = 64,
-    /* A purge starts when settled rows take more than 1/8 of the usable space. */
+    /* A purge starts when settled rows take more than 1/8 of the room that is
+     * left for bulk messages. */
     ROOM_PARTS = 8,
     FAR_BEHIND_ROWS = 4 * PURGE_ROWS
 };

@@ -3,8 +3,8 @@
  * Decides when settled rows are deleted from the log, and how many at a time.
  * - With ample disk space, a step waits until 256 rows are settled, and deletes
  *   those.
- * - With little space, a step runs sooner: when the settled rows take an eighth as
- *   much space as bulk messages have left.
+ * - With little space, a step runs sooner: when the settled rows take more than
+ *   1/8 of the room that is left for bulk messages.
  * - On a full disk, a step also deletes rows that keep_s or keep_rows would keep.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_PURGER_H

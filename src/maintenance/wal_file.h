@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Manages the sizes of the WAL, -shm and database files.  The -shm file and the
- * database file are grown before the WAL needs them.  The WAL file normally keeps
- * its size, since growing it again would cost writes to the file system's journal.
- * It is truncated only after it has grown unusually large, or when space is short.
+ * database file are grown in advance, so that they have space for what is
+ * written to the WAL.  The WAL file normally keeps its size, since growing it
+ * again would cost writes to the file system's journal.  It is truncated only
+ * after it has grown unusually large, or when space is short.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_WAL_FILE_H
 #define POSTBAG_SRC_MAINTENANCE_WAL_FILE_H

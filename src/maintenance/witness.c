@@ -102,9 +102,9 @@ static int is_other_file(uint64_t a, uint64_t b)
 enum witness_verdict postbag__witness_judge(const struct witness_note *current,
     const struct witness_note *record, const struct witness_note *note)
 {
-    /* The database has no record, so no relay has opened it yet.  If <db>-witness
-     * shows earlier messages all the same, then this database has replaced another
-     * one, or is a very early backup. */
+    /* The database has no stored machine and file ids, so no relay has opened
+     * it yet.  But if <db>-witness shows that there were messages, then this
+     * database has replaced another one, or is a very early backup. */
     if (record == NULL)
         return note != NULL && note->newest > 0 ? WITNESS_OTHER : WITNESS_NEW;
     if (is_other_machine(current->machine, record->machine))
@@ -135,7 +135,7 @@ static void hash(const void *bytes, size_t len, void *out, size_t size)
     memcpy(out, digest, size);
 }
 
-/* Copy column 0 if it has 16 bytes. */
+/* Copies column 0 to `out`, but only if it has 16 bytes. */
 static void read_id(struct stmt *s, uint8_t out[16])
 {
     size_t len;
@@ -305,9 +305,9 @@ static int update_record(struct file_witness *w,
 static int compare(struct file_witness *w)
 {
     struct witness_note file;
-    /* Read <db>-witness before the database.  Another relay writes the database
-     * first and <db>-witness second.  So what we read from <db>-witness is never
-     * newer than the database, which would look like a restore. */
+    /* Read <db>-witness before the database.  A <db>-witness that is newer than
+     * the database would look like a restore.  This order rules that out,
+     * because other relays write the database first and <db>-witness second. */
     const struct witness_note *note = read_note(w, &file) ? &file : NULL;
     enum witness_verdict verdict = WITNESS_SAME;
     int err = read_current(w);

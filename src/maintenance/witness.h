@@ -6,10 +6,10 @@
  * changed.
  *
  * There are two checks:
- * - The database's stream id and newest seq are compared with those in a separate
- *   file, <db>-witness.  That file is written only after a WAL sync.  So a power
- *   cut cannot leave the database older than the file, which would look like a
- *   restore.
+ * - The database's stream id and newest seq are compared with those in a
+ *   separate file, <db>-witness.  A database that is older than that file
+ *   counts as restored.  The file is written only after a WAL sync, so that a
+ *   power cut cannot have the same effect.
  * - The current machine id and file id (inode number) are compared with the
  *   recorded ones.  A new file id at the same path does not count as a copy,
  *   because some file systems renumber inodes at each mount.
@@ -60,10 +60,9 @@ struct file_witness {
     struct witness_note current;
     int64_t next_us; /* earliest time to write that file again */
     int is_failure_logged;
-    /* The lowest seq that may be written to <db>-witness.  This limit is needed
-     * because a damaged log can report too low a newest seq.  It is the seq that
-     * <db>-witness had at the last check, or 0 if that file did not match the
-     * database. */
+    /* The seq that <db>-witness had at the last check, or 0 if that file did
+     * not match the database.  No lower seq is written to the file, because a
+     * damaged log can report a newest seq that is too low. */
     int64_t noted;
     /* Set if the check at opening found that the database had lost rows.  It is
      * cleared when that loss is reported. */

@@ -11,14 +11,15 @@
 #include "base/utf8.h"
 
 enum {
-    /* The smallest base for the backoff after a failure that quick retries
-     * cannot cure. */
+    /* After a failure that quick retries cannot cure, such as a wrong password,
+     * the backoff's base delay is at least this long. */
     SLOW_MS = 60000,
     /* If the wall clock jumps by more than this, it counts as having been set. */
     STEP_MS = 60000,
     /* How long a planned disconnect waits for outstanding PUBACKs. */
     LEAVE_US = 5000000,
-    /* While the broker refuses a topic, the link logs in again this often. */
+    /* While the broker refuses a topic, the link reconnects this often, because
+     * some brokers read a client's rights only at login. */
     LOGIN_MS = 3600000,
     /* The time limit of a connection attempt if the transport is unable to report
      * the attempt's progress. */
@@ -152,10 +153,10 @@ static int64_t next_try(const struct link *l)
 
 /* Makes the next connection attempt due now, unless it is the very first one.
  *
- * The first attempt keeps its random delay, which spreads out devices that regain
- * power together.  Such devices also get their network and set their clocks at the
- * same moment.  If those events ended the delay, the devices would all connect at
- * once. */
+ * The first attempt keeps its random delay, which spreads out devices that
+ * regain power together.  This function is called when the network returns or
+ * the clock is set, and such devices see these events at the same moment.
+ * Without the delay, they would all connect at once. */
 static void retry_now(struct link *l, int64_t now_us)
 {
     if (!l->is_first && l->next_us > now_us)
@@ -164,8 +165,8 @@ static void retry_now(struct link *l, int64_t now_us)
 
 /* Pauses connection attempts after a hint that the network is gone.  Each such
  * hint extends the pause, but only the first two are logged.  The pause lasts
- * at most reconnect_cap_ms from the last hint, because we may never be told
- * that the network is back. */
+ * at most reconnect_cap_ms from the last hint, because the hint that the
+ * network is back may never come. */
 static void pause_attempts(struct link *l, int64_t now_us)
 {
     if (now_us >= l->hold_us)
@@ -196,8 +197,8 @@ static void take_hint(struct link *l, int64_t now_us)
     }
 }
 
-/* Retries at once if the wall clock has been set.  A certificate that was not
- * valid while the clock said 1970 may be valid now. */
+/* Retries at once if the wall clock has been set.  A certificate that was
+ * rejected because the clock said 1970 may be accepted with the correct time. */
 static void follow_clock(struct link *l, int64_t now_us)
 {
     int64_t clock_ms = clock_offset_ms(l, now_us);
@@ -531,7 +532,8 @@ static enum link_change await_suback(struct link *l, int64_t now_us)
         /* Count the SUBACK as proof that the connection works.  The first command
          * would also prove it, but may not come for weeks. */
         l->proved = 1;
-        /* A link with a session receives commands, so it is logged as "inbound". */
+        /* A link with a persistent session receives commands, so this line
+         * calls it "inbound", whatever its name is. */
         if (!l->is_subscribed)
             postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
                 "%s link: subscribed",

@@ -15,12 +15,14 @@
  * Without the randomness, a whole fleet would retry at the same moments after a
  * power cut.
  *
- * A *stable* connection resets the backoff.  It must have lasted for stable_ms.  If
- * it has sent anything, it must also have had an acknowledgement.  An idle
- * connection needs none, or a quiet device would back off further with each outage.
+ * A *stable* connection resets the backoff.  It must have lasted for stable_ms.
+ * If it has sent anything, it must also have had an acknowledgement.  An idle
+ * connection needs no acknowledgement.  Otherwise a device that sends nothing
+ * would back off further with each outage.
  *
  * Special cases:
- * - A redirect is followed at once, unless the previous one was too.
+ * - A redirect is followed at once, but a second one in a row waits for the
+ *   backoff.
  * - If a stable connection breaks, the same server is tried again, because the
  *   fault is probably local.
  * - After "Session taken over", the link keeps its server, and the backoff is not
@@ -83,8 +85,8 @@ struct link {
     /* No attempt is made before this time, because the network was reported
      * gone. */
     int64_t hold_us;
-    /* How often the current wait for the network has been logged.  It is logged at
-     * most twice. */
+    /* How many hints that the network is gone were logged during the current
+     * pause.  At most two are logged. */
     int holds;
     /* The wall clock minus the monotonic clock.  A jump in this difference shows
      * that the wall clock has been set. */
@@ -101,8 +103,8 @@ struct link {
      * in a row counts as a normal failure. */
     int has_learned;
     int is_leaving; /* planned disconnect: send nothing new */
-    /* This reconnect is for a new login.  The link then stays with the current
-     * server, instead of returning to the first one in the list. */
+    /* Set if the link reconnects in order to log in again.  It then stays with
+     * the current server, instead of returning to the first one in the list. */
     int is_renewing;
     int64_t suback_us; /* deadline for the SUBACK; 0 if none is awaited */
     /* Set once the broker has answered this connection's initial subscriptions. */
@@ -185,9 +187,9 @@ void postbag__link_start(struct link *l, int64_t now_us);
 /* Does whatever is due: connects, or handles events and timeouts.  When it returns
  * LINK_WENT_DOWN, the transport has reported a result for every send. */
 enum link_change postbag__link_step(struct link *l, int64_t now_us);
-/* Tells the link about changes of the network, such as a new route.  Pass the
- * result of the port's `wait` as `reasons`.  Bits that do not concern the network
- * are ignored. */
+/* Reports changes of the network, such as a new route, to the link.  Pass the
+ * result of the port's `wait` as `reasons`.  Bits that do not concern the
+ * network are ignored. */
 void postbag__link_note_network(
     struct link *l, int64_t now_us, unsigned reasons);
 /* Asks the transport for the state of the network path, such as its round-trip
@@ -201,9 +203,9 @@ void postbag__link_fail(struct link *l, int64_t now_us, const char *why);
  * if there had been only `failures` failures.  `why` is logged. */
 void postbag__link_ease(
     struct link *l, int64_t now_us, uint32_t failures, const char *why);
-/* Call when the broker has refused a message because its topic is forbidden.  Some
- * brokers read a client's rights only at login, so this starts a planned reconnect
- * if the connection is an hour old. */
+/* Call when the broker has refused a message because its topic is forbidden.
+ * Some brokers read a client's rights only at login, so this starts a planned
+ * reconnect if the connection is at least an hour old. */
 void postbag__link_note_denial(struct link *l, int64_t now_us);
 /* Completes a planned disconnect.  Call it when nothing is in flight any more,
  * or when the deadline l->next_us has passed.  When it returns, the transport
@@ -222,7 +224,7 @@ void postbag__link_stop(struct link *l);
 
 /* Returns 1 if messages may be sent now.  Messages normally wait while a
  * SUBSCRIBE is unanswered.  If both were in flight and the broker hung up, we
- * could not tell which of them was the cause.  sends_early turns this wait off. */
+ * would not know which of them was the cause.  sends_early turns this wait off. */
 static inline int postbag__link_may_send(const struct link *l)
 {
     return l->state == LINK_UP && !l->is_leaving &&

@@ -10,7 +10,7 @@
  * thingsboard thingsboard.io: docs/reference/mqtt-api; thingsboard.yml of its
  *             MQTT transport
  *
- * Any thread: the table is constant.
+ * The table is constant, so any thread may use it.
  */
 #include "mqtt/profile.h"
 
@@ -28,7 +28,7 @@ static const struct postbag_profile profiles[] = {
         /* For AWS Basic Ingest, this prefix and the rule name after it do not
          * count towards the topic limits. */
         .uncounted = "$aws/rules/",
-        /* AWS has this limit for the payload only.  We apply it to the whole
+        /* AWS applies max_packet to the payload only.  We apply it to the whole
          * packet, which is slightly stricter. */
         .max_packet = 128 * 1024,
         .max_inflight = 100, /* AWS's limit on unacknowledged messages */
@@ -41,8 +41,9 @@ static const struct postbag_profile profiles[] = {
         /* The hub has topics only for telemetry, twins and direct methods. */
         .topic_prefixes = "devices/,$iothub/",
         .max_packet = 256 * 1024,
-        /* A broker waits for 1.5 times the keep-alive interval.  So this limit is
-         * Azure's idle timeout divided by 1.5. */
+        /* A broker disconnects a client that is silent for 1.5 times the
+         * keep-alive interval.  So this limit is Azure's idle timeout divided
+         * by 1.5. */
         .max_keepalive_s = 1177,
         /* IoT Hub's support for MQTT 5 was only a preview, so use MQTT 3.1.1. */
         .no_mqtt5 = 1,

@@ -40,13 +40,14 @@ struct request_rule {
     uint8_t is_rejection;
     /* Set together with is_rejection if the service rejected a poll. */
     uint8_t rejects_poll;
-    /* Some services announce only changes, so we must poll for a command that was
-     * already waiting.  For those, this is the last level of the poll's topic.  The
-     * other levels are those of the command's topic.  A poll fetches and starts the
-     * waiting command (inbox/polling.h). */
+    /* Some services announce only changes, so we must poll for a command that
+     * was already waiting.  A poll fetches and starts that command
+     * (inbox/polling.h).  The poll's topic is the command's topic, with the
+     * last level replaced by this text. */
     const char *poll;
-    /* Set for the topic on which the service answers a poll.  The answer is handled
-     * as a command, with the last two levels of its topic replaced by this text. */
+    /* Set for the topic on which the service answers a poll.  The answer is
+     * handled like a command.  That command's topic is the answer's topic, with
+     * the last two levels replaced by this text. */
     const char *alias;
 };
 

@@ -6,8 +6,9 @@ enum {
     /* How long a connection attempt waits for a packet before it gives up.  That is
      * long enough for a link with a round trip of 10 s. */
     QUIET_MS = 13000,
-    /* Every second round of connection attempts waits this long instead of
-     * QUIET_MS, in case the radio is slow to wake up. */
+    /* A round of connection attempts tries each of the server's addresses.  In
+     * every other round, an attempt waits this long instead of QUIET_MS, in
+     * case the modem's radio is slow to wake up. */
     QUIET_AGAIN_MS = 30000,
     QUIET_MAX_MS = 120000,
     /* On a slow link, a connection attempt waits for a packet for this many

@@ -32,7 +32,8 @@ int postbag__is_denial(int reason)
     return reason == 0x87 || reason == 0x90;
 }
 
-/* The codes that mean the same in a CONNACK and in a DISCONNECT. */
+/* Classifies the codes that the CONNACK and DISCONNECT functions below do not
+ * handle themselves. */
 static enum link_verdict either_way(int reason)
 {
     switch (reason) {

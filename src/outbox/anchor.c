@@ -100,17 +100,18 @@ static enum anchor_change compare(
     if (postbag__col_i64(s, NEWEST) < a->newest ||
         (read_id(s, KNOWN_ID, id) && memcmp(id, a->newest_id, sizeof(id)) != 0))
         return ANCHOR_LOG;
-    /* Skip the comparison of the cursors after a takeover, because the new owner
-     * moves them legitimately. */
+    /* Do not compare the cursors if another relay has taken over the lease,
+     * because that relay may move them. */
     if (a->lanes == NULL || epoch < 0 || epoch > our_epoch)
         return ANCHOR_SAME;
     return epoch < our_epoch || cursors_differ(a, s) ? ANCHOR_CURSORS
                                                      : ANCHOR_SAME;
 }
 
-/* Detects a corrupt log.  The query in read_and_compare reads the newest row's id
- * twice: from the log's last row, and from the row with the newest seq.  In a sound
- * log these are the same row.  Returns 1 if the two ids differ. */
+/* Detects a corrupt log.  The query in read_and_compare reads the newest row's
+ * id twice: from the log's last row, and by looking up the seq a->newest.  If
+ * the log still ends at that seq, both must be the same row.  Returns 1 if the
+ * two ids differ. */
 static int has_two_newest(struct anchor *a, struct stmt *s)
 {
     uint8_t scanned[16];

@@ -17,7 +17,8 @@
  * counts if it has a held row that was refused or is a suspect.
  *
  * Dead rows do not count, and neither do refused rows that were requeued.  A
- * requeued row still has its error text, but it has no attempts and no due time. */
+ * requeued row keeps its error text, so the query recognizes it by having no
+ * attempts and no due time. */
 #define REFUSED_TOPICS \
     "SELECT DISTINCT topic FROM outbox_held WHERE dest = ?1" \
     " AND state <> 'dead' AND " TOPIC_IS_WITHIN( \

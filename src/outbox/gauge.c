@@ -15,9 +15,9 @@ int64_t postbag__bulk_part(int64_t limit)
     return limit - urgent;
 }
 
-/* Returns how full the outbox is, in thousandths of the part of `limit` that bulk
- * messages may use.  `waits` is the size of the backlog.  While the result is below
- * 1000, this limit does not refuse any put. */
+/* Returns how full the outbox is, in thousandths.  `waits` is the size of the
+ * backlog.  Bulk messages may use only a part of `limit`, and 1000 means that
+ * this part is full.  Below 1000, `limit` causes no put to be refused. */
 static int64_t fill(int64_t waits, int64_t limit)
 {
     return limit == 0 ? 0 : waits * 1000 / postbag__bulk_part(limit);

@@ -5,10 +5,10 @@
  * version may never arrive, so both the waiting time and the number of waiting
  * commands are limited.
  *
- * Table inbox_key holds the last accepted version of each key.  The table never has
- * more rows than the inbox, because triggers (schema/ddl.c) clean it up.  They
- * delete a key's row when the command with that version is deleted, or when the
- * key's last deferred command is.
+ * Table inbox_key holds the last accepted version of each key.  The table never
+ * has more rows than the inbox, because triggers (schema/ddl.c) clean it up.
+ * They delete a key's row once the command with that version has left the inbox
+ * and no command of the key is deferred.
  */
 #include "inbox/versions/versions.h"
 
@@ -120,9 +120,9 @@ static int release_row(struct db *db, const char *consumer, const char *key,
     return record_version(db, consumer, key, row->version, arrival);
 }
 
-/* Ends the wait of the key's deferred commands, lowest version first.  It passes
- * over at most `gaps` gaps in the versions, and stops at the next gap.  The option
- * version_gap has no effect here. */
+/* Ends the wait of the key's deferred commands, lowest version first.  It skips
+ * at most `gaps` gaps in the versions.  The commands after any further gap stay
+ * deferred.  The option version_gap has no effect here. */
 static int release_key(struct db *db, const struct consumer *who,
     const char *key, int64_t wall_ms, int64_t gaps)
 {
@@ -180,10 +180,10 @@ static int defer_behind_lower(struct db *db, const struct consumer *who,
         SQL_TO(is_deferred));
 }
 
-/* Limits the number of the consumer's deferred commands.  If there are too many, it
- * releases those that have the same key as the new row.  It also releases them if
- * the inbox is full.  Waiting is useless then, because there is no room to store
- * the missing version. */
+/* Releases the deferred commands of the new row's key, in two cases:
+ * - The consumer has more than defer_rows deferred commands.
+ * - The inbox is full.  Waiting is useless then, because there is no room to
+ *   store the missing version. */
 static int enforce_row_limit(
     struct db *db, const struct consumer *who, const struct inbox_arrival *a)
 {

@@ -7,7 +7,8 @@
  *
  * After a gap, the rules can also defer the command.  It is released when the
  * missing version arrives, when too many commands wait, or when the wait times
- * out.  That happens even if the rule for gaps has changed meanwhile.
+ * out.  It is released in the same way if the consumer has meanwhile stopped
+ * deferring new commands.
  *
  * A released command normally becomes due.  It gets a new arrival number, so
  * that the commands of a key are handled in the order of their versions.  It
@@ -39,8 +40,9 @@ enum postbag_order postbag__order_of(
     const int64_t *version, const int64_t *previous);
 
 /* Call this before inserting a command.  It sets a->order and
- * a->previous_version, and a->dead if the rules refuse the version.  A command
- * that is dead or lacks a key or version gets POSTBAG_ORDER_NONE. */
+ * a->previous_version.  It also sets a->dead if the rules refuse the version.
+ * a->order is POSTBAG_ORDER_NONE if the command is already dead, or has no key
+ * or no version. */
 POSTBAG_CHECK int postbag__versions_check(
     struct db *db, const struct consumer *who, struct inbox_arrival *a);
 /* Call this directly after inserting a new, due command.  If an earlier version is
