@@ -124,7 +124,7 @@ class ExitCodes(Case):
                 done = self.command_line(line, env)
                 self.assertEqual(done.returncode, int(code), done.stderr)
 
-    def test_exit_codes_on_a_sound_database_are_unchanged(self):
+    def test_exit_codes_on_a_healthy_database_are_unchanged(self):
         Path(self.folder, "text").write_text("no database" * 100, "utf-8")
         self.check("sound")
 

@@ -8,8 +8,8 @@ The sample databases are listed below, under the release that wrote them.
   schema-1.db     a few messages and a command; the only limit is max_rows
   states.db       three destinations, messages and commands in every state;
                   its relay crashed with a message in flight
-  reject.db       full by max_rows and inbox_max_rows, with limits in bytes
-  drop-oldest.db  the same outbox limits with overflow drop_oldest
+  reject.db       has reached max_rows and inbox_max_rows; also has byte limits
+  drop-oldest.db  the outbox limits of reject.db, with overflow = drop_oldest
   disk-full.db    with the trigger that a relay creates to refuse puts on a
                   full disk
   profiles.db     a destination for each broker profile
@@ -23,10 +23,10 @@ The sample databases are listed below, under the release that wrote them.
                   delivered rows is confirmed, and outbox_lost wrongly lists 29
                   of them as dropped
 0.3.0:
-  replies.db      a full outbox, so replies wait in inbox_reply: those of an
-                  exec handler, of a repeated command, of a client and of dead
-                  commands; five commands for consumer valve; its relay crashed
-                  during the only attempt of an exec handler
+  replies.db      the outbox is full, so replies wait in inbox_reply.  They
+                  come from an exec handler, a repeated command, a client and
+                  dead commands.  Consumer valve has five commands.  The relay
+                  crashed during the only attempt of an exec handler
   streams.db      schema 2; stored receipt options, unconfirmed messages of
                   three relay runs, and a message in outbox_owed that was
                   coalesced
@@ -44,35 +44,37 @@ The sample databases are listed below, under the release that wrote them.
                   their topic is accepted; the index outbox_held_retained
   sources.db      schema 2; unconfirmed messages of two sources, and a pending
                   one
-  migration.db    made by init --sql; the clients' rows, with and without a
-                  synchronized clock; no relay has run
-  padded.db       with auto_vacuum, sector_padding and its filler row, and the
-                  record that a standby called for a drain
-  urgent.db       full by max_rows 80 with drop_oldest; the key no_bulk in
-                  outbox_meta covers 32 of its 40 urgent messages
+  migration.db    made by init --sql; messages that clients put, with and
+                  without a synchronized clock; no relay has run
+  padded.db       auto_vacuum is on; sector_padding is on and has its filler
+                  row; a standby has asked the active relay to send at once
+  urgent.db       has reached max_rows 80, with drop_oldest; the key no_bulk in
+                  outbox_meta lets the search for messages to drop skip 32 of
+                  the 40 urgent ones
   retained.db     a rule that forwards in both directions; its brokers, the
                   retained values that the relay has seen, a value that waits
                   to replace another, and a count of lost messages
   recreated.db    outbox_cursor was dropped, and `postbag init` recreated it
-  commands.db     a stored reply_priority, a requeued command, and a retained
-                  one without an id; the index inbox_content, whose 1500 other
-                  commands were deleted with SQL
+  commands.db     a stored reply_priority; a requeued command; a retained
+                  command without an id; the index inbox_content; 1500 more
+                  commands were stored and then deleted with SQL
   yielded.db      a stored reply and expired messages were deleted on a full
-                  disk; the limit on added bytes that a stopped relay leaves on
-                  such a disk
+                  disk; the relay stopped, and left its limit on the bytes that
+                  plain SQL may add
 0.5.0:
   setup.db        made by setup, and used with setup.ini; confirmed,
                   unconfirmed and pending messages; a done, a due and a dead
                   command
-  discard.db      two refused topics with waiting messages; a request in
-                  outbox_discard for one of them, and a later put to it
+  discard.db      two refused topics with waiting messages; outbox_discard has
+                  a request to discard one topic, which then got another put
   overtaken.db    a pending retained value that an urgent one has overtaken,
                   and its record in outbox_overtaken
-  detach.db       main's detach limits in outbox_detach, and two messages that
-                  the destination backup lacks
+  detach.db       the detach limits of the destination `main` in outbox_detach;
+                  two messages not yet sent to the destination `backup`
   salvage-report.db  with the report of a salvage that lost two messages
 
-wire.json has what the released relay sent from each, without receipts.
+wire.json has the messages that the released relay sent from each database,
+with receipts off.
 """
 import subprocess
 
@@ -251,7 +253,7 @@ class Databases(release.Case):
                 for key in old.keys() - dropping:
                     self.assertEqual(new[key], old[key], f"{key}: {MIGRATE}")
 
-    def test_a_relay_brings_indexes_and_triggers_up_to_date(self):
+    def test_relay_brings_old_indexes_and_triggers_up_to_date(self):
         self.create_like("drop-oldest.db")
         today = query(self.db_path, DDL)
         self.copy("drop-oldest.db")

@@ -185,9 +185,10 @@ class SmallDisk(Case):
     def start_guarding(self):
         relay = self.start(rig.COMMAND, rig.nowhere())
         rig.wait_for(lambda: "room_small" in self.guard(), "the guard")
-        # At its start, the relay moves reserved space from the spare file to
-        # the database file. After a kill between these steps, plain SQL could
-        # take that space and stall any relay, as docs/caveats.md says.
+        # At its start, the relay shrinks the spare file, and then grows the
+        # database file into the freed space. Wait for the second step. If the
+        # relay were killed before it, plain SQL could take that space and
+        # stall any relay, as docs/caveats.md says.
         rig.wait_for(lambda: os.path.getsize(self.db_path) > DISK_BYTES // 3,
                      "the database file grows")
         return relay
@@ -660,8 +661,8 @@ class WrongAcl040(WrongAcl):
 
 
 class ManyDeadLetters(Case):
-    """The broker's size limit kills large messages, and its ACL refuses the
-    topic gw/no."""
+    """The broker refuses messages over its size limit, so they become dead.
+    Its ACL refuses the topic gw/no, so those messages are held."""
 
     def put_many(self, count, topic="gw/t", size=60):
         numbers = range(self.puts + 1, self.puts + 1 + count)
@@ -673,7 +674,8 @@ class ManyDeadLetters(Case):
         self.puts += count
 
     def run_until(self, build, uri, **wanted):
-        """Runs a relay until these totals of outbox_cursor are reached."""
+        """Runs a relay until each column of outbox_cursor that `wanted` names
+        adds up to the given value."""
         def counts():
             return {key: self.db.value(f"SELECT sum({key}) FROM outbox_cursor")
                     for key in wanted}
@@ -684,15 +686,17 @@ class ManyDeadLetters(Case):
         self.verify_with_both()
 
     def upgrade(self):
-        """Leaves 20 refused messages, and 12,000 dead ones."""
+        """Runs the old relay and then today's. They leave 20 held messages and
+        12,000 dead ones."""
         self.begin()
         acl = Path(self.folder, "acl")
         acl.write_text("topic write gw/t\n", "utf-8")
         strict = self.broker(name="strict", lines=[
             f"acl_file {acl}", "message_size_limit 50"]).uri()
         self.put_many(100)
-        # Of several, the release would hold only those that it had sent before
-        # it blocked their topic.
+        # Put only one message on the forbidden topic. With several, the number
+        # held would vary: the old relay holds only those that it sent before
+        # it blocked the topic.
         self.put_many(1, "gw/no", 1)
         self.run_until(self.old, strict, dead_rows=100, held_rows=1)
         self.put_many(19, "gw/no", 1)
@@ -703,7 +707,7 @@ class ManyDeadLetters(Case):
     def test_old_relay_applies_its_limit_to_dead_letters_when_it_starts(self):
         self.upgrade()
         cloud = self.subscriber(self.mosquitto)
-        # The release needs no broker to drop the oldest dead letters.
+        # The old relay needs no broker to drop the oldest dead letters.
         self.options = {"dead_max_rows": 11900}
         self.run_until(self.old, rig.nowhere(), dead_rows=11900)
         self.options = {}

@@ -35,8 +35,8 @@ META = "SELECT value FROM outbox_meta WHERE key = ?"
 class Case(test_receipts.Case, test_cli.Case):
     def install(self, name, *changes):
         """Writes the released configuration file `name` to gw.ini, with this
-        test's paths. Each of `changes` is a pattern for one line, and the
-        replacement of that line."""
+        test's paths. Each item of `changes` is a pair: a pattern that matches
+        one line, and the replacement for that line."""
         path, = release.files(name)
         text = path.read_text("utf-8").replace(DATABASE, self.db_path).replace(
             "[postbag]\n", f"[postbag]\nrun_dir = {self.folder}/run\n")
@@ -154,7 +154,7 @@ class Fleet(Case):
 
     def start_device(self, name):
         """Starts a relay with the released configuration file `name`. A
-        container may have no machine id, so the relay is told to read the
+        container may have no machine id, so the test makes the relay read the
         device name from another file."""
         serial = Path(self.folder, "serial")
         serial.write_text("gw7\n", "utf-8")

@@ -112,7 +112,7 @@ class State030(Case):
             "correlation_data": "c1", "payload": b"in 2".hex(),
             "properties": ["unit:C"]})
 
-    def test_replay_subcommand_does_not_replace_a_newer_retained_value(self):
+    def test_replayed_message_does_not_replace_a_newer_retained_value(self):
         self.open("forward.db")
         broker = self.broker()
         self.relay_once(broker.uri(), keep_rows=10)
@@ -169,7 +169,7 @@ class State040(Case):
         keyed = [payload for payload, key in held if key]
         self.assertEqual([one for one in sent if one in keyed], keyed)
 
-    def test_held_messages_use_no_attempt_while_their_topic_is_refused(self):
+    def test_attempts_are_not_counted_while_the_topic_is_refused(self):
         db = self.open("parked.db")
         acl = Path(self.folder, "acl")
         acl.write_text("topic read #\n", "utf-8")
@@ -240,7 +240,7 @@ class State040(Case):
         self.assertEqual(relay.end(), 0, relay.err())
         self.assertEqual(self.status()["forward_lost"], 2)
 
-    def test_check_stops_reporting_a_recreated_table_after_one_day(self):
+    def test_postbag_check_reports_a_recreated_table_for_only_one_day(self):
         self.copy("recreated.db")
         db = self.database()
         for hours, is_reported in ((23, True), (25, False)):
@@ -261,7 +261,7 @@ class State040(Case):
             "SELECT topic, priority FROM outbox WHERE payload IN"
             " ('open', CAST('open' AS BLOB))"), [("res/requeued", 2)])
 
-    def test_retained_command_without_an_id_is_not_stored_again(self):
+    def test_retained_command_without_an_id_is_not_stored_twice(self):
         db = self.open("commands.db")
         broker = self.broker()
         self.publish(broker, "cmd/valve", "desired", "-r")

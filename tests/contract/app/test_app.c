@@ -117,7 +117,7 @@ CASE(test_sqlite_connection_is_set_up_from_the_options)
     assert_true(wal.st_size > 0);
 }
 
-CASE(test_close_reports_an_uncommitted_transaction)
+CASE(test_app_close_reports_an_uncommitted_transaction)
 {
     assert_ok(open_at(nowhere));
     assert_ok(postbag_begin(app->writer));
@@ -126,7 +126,7 @@ CASE(test_close_reports_an_uncommitted_transaction)
     assert_has(last_line, "not committed");
 }
 
-CASE(test_close_reports_an_unfinished_write_statement)
+CASE(test_app_close_reports_an_unfinished_write_statement)
 {
     sqlite3_stmt *s;
 
@@ -141,7 +141,7 @@ CASE(test_close_reports_an_unfinished_write_statement)
 
 /* A forked child lacks Paho's threads, so it could never connect.  That is why
    postbag_app_open must fail in the child. */
-CASE(test_open_fails_in_a_child_forked_while_an_engine_runs)
+CASE(test_app_open_fails_in_a_child_forked_while_an_engine_runs)
 {
     pid_t child;
     int status;
@@ -169,7 +169,7 @@ static void assert_refused(int err, const char *cause)
     assert_ok(postbag_app_close(app, 0));
 }
 
-CASE(test_failed_open_logs_the_cause)
+CASE(test_app_open_logs_the_cause_of_its_failure)
 {
     char filter[] = "#/a";
 

@@ -241,7 +241,7 @@ static int credentials(void *ctx, struct postbag_paho_credentials *out)
     return POSTBAG_OK;
 }
 
-CASE(test_with_a_config_file_the_code_may_set_callbacks_but_not_options)
+CASE(test_app_with_a_config_file_may_set_callbacks_but_no_options_in_code)
 {
     mqtt.credentials = credentials;
     assert_ok(open_with("", ""));
@@ -272,7 +272,7 @@ CASE(test_sqlite_connection_uses_the_options_in_the_file)
     assert_ok(postbag_app_close(app, LONG_MS));
 }
 
-CASE(test_a_missing_file_is_reported)
+CASE(test_missing_configuration_file_is_reported)
 {
     assert_int_equal(
         postbag_app_open_file(&app, path, &config), POSTBAG_ENOTFOUND);
@@ -327,7 +327,7 @@ static void *read_often(void *failure)
     return NULL;
 }
 
-CASE(test_two_threads_can_read_a_configuration_file_at_once)
+CASE(test_two_threads_can_read_a_configuration_file_concurrently)
 {
     static char rest[20000] = "client_id = ${v}\n";
     pthread_t other;

@@ -251,7 +251,7 @@ CASE(test_replacing_a_file_is_atomic_for_a_concurrent_reader)
 
 /* ---- read_file, machine_id, file_id -------------------------------------- */
 
-CASE(test_read_returns_the_latest_content)
+CASE(test_reading_a_file_returns_its_latest_content)
 {
     const char *path = in_folder(*state, "note");
     char buf[8];

@@ -38,7 +38,7 @@ static void drop(struct postbag_gate *g)
     port->gate_free(port->ctx, g);
 }
 
-PLAIN_CASE(test_unlocked_lock_is_acquired_even_if_the_deadline_has_passed)
+PLAIN_CASE(test_free_lock_is_acquired_even_if_the_deadline_has_passed)
 {
     struct postbag_gate *g = make();
 
@@ -203,7 +203,7 @@ PLAIN_CASE(test_lock_is_exclusive_and_fair_under_contention)
 /* Four threads compete for the gate, a FIFO lock.  Two have short timeouts, so
    they keep leaving the queue at any position and joining it again.  The other
    two must still get the lock. */
-PLAIN_CASE(test_lock_still_serves_other_waiters_when_some_time_out)
+PLAIN_CASE(test_waiting_threads_get_the_lock_while_other_waiters_time_out)
 {
     struct match m = {0};
     struct player players[PLAYERS] = {

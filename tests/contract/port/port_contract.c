@@ -13,7 +13,8 @@ int port_contract_run(const struct postbag_port *under_test)
     port = under_test;
     failed = run_time_contract();
     if (failed != 0)
-        /* The other groups of tests need a working clock, so skip them. */
+        /* The clock tests or other basic tests failed.  Skip the other groups,
+           because they need a working clock. */
         return failed;
     return run_wake_contract() + run_gate_contract() + run_file_contract();
 }

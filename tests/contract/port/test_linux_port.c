@@ -218,7 +218,8 @@ static void look(void *arg)
     (void)pthread_attr_destroy(&attr);
 }
 
-PLAIN_CASE(test_thread_gets_its_niceness_name_and_a_small_stack)
+PLAIN_CASE(
+    test_new_thread_has_the_requested_name_and_niceness_and_a_small_stack)
 {
     int before = getpriority(PRIO_PROCESS, 0);
     struct postbag_thread *t;

@@ -19,7 +19,7 @@ static int mock_clock(clockid_t clock, struct timespec *out)
 #include "clock.c"   /* NOLINT(bugprone-suspicious-include) */
 #include "network.c" /* NOLINT(bugprone-suspicious-include) */
 
-PLAIN_CASE(test_long_suspend_is_reported_once_and_short_ones_are_ignored)
+PLAIN_CASE(test_only_a_long_suspend_is_reported_as_a_resume)
 {
     struct network n = {.routes = -1, .resumes = -1};
 

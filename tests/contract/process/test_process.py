@@ -86,7 +86,7 @@ class Threads(Case):
         app.wait_out("acted", 2)
         self.assertEqual(masks(app.out()), [set()] * 8)
 
-    def test_children_block_only_signals_that_the_application_blocks(self):
+    def test_child_processes_block_only_signals_that_the_app_blocks(self):
         app = self.subscribed("block_after")
         self.command("quick", "children")
         app.wait_out("acted")
@@ -139,7 +139,7 @@ class Threads(Case):
         app.wait_out("stepped", steps + 1)
         app.kill()
 
-    def test_sigterm_stays_pending_if_blocked_before_a_handler_runs(self):
+    def test_sigterm_blocked_before_a_command_handler_runs_stays_pending(self):
         for habits, step in (("block_before", b"."), ("", b"b")):
             app = self.subscribed(habits)
             app.popen.stdin.write(step)
@@ -148,7 +148,7 @@ class Threads(Case):
             app.wait_out("acted")
             self.assert_sigterm_waits(app)
 
-    def test_sigterm_stays_pending_if_blocked_while_a_handler_runs(self):
+    def test_sigterm_blocked_while_a_command_handler_runs_stays_pending(self):
         app = self.subscribed()
         self.command("slow", "stay")
         app.wait_out("acted")
@@ -219,7 +219,7 @@ class Exit(Case):
         for habits in self.WAYS:
             self.assert_ends(self.start(habits + " log_exits", self.tls))
 
-    def test_engine_still_connects_and_delivers_during_an_exit_handler(self):
+    def test_engine_connects_and_delivers_while_an_exit_handler_runs(self):
         for habits, uri in (("", self.tls), ("openssl", None)):
             self.mosquitto.end()
             app = self.start(habits + " linger stop", uri)

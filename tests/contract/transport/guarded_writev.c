@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Protects the tests against a double free in Paho by replacing libc's writev, as
-   paho.h advises.  The double free aborts the process only if Paho was built with
-   PAHO_HIGH_PERFORMANCE.  So this writev calls postbag_paho_writev with such a
-   build, and otherwise makes the plain system call. */
+/* Replaces libc's writev, as paho.h advises, to protect the tests against a
+   double free in Paho.  That bug aborts the process only if Paho was built with
+   PAHO_HIGH_PERFORMANCE.  So this writev calls postbag_paho_writev only with
+   that build, and otherwise makes the plain system call. */
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>

@@ -170,7 +170,7 @@ CASE(test_every_property_counts_towards_the_packet_size)
     assert_int_equal(t->ops->send(t, &f, 1), POSTBAG_EINVAL);
 }
 
-CASE(test_retained_send_returns_einval_if_the_broker_lacks_retain)
+CASE(test_retained_message_gets_einval_if_the_broker_does_not_support_it)
 {
     struct rig *rig = rig_again(state, "retain=0");
     struct postbag_frame f = {.topic = "rig/out", .retain = 1};
@@ -233,7 +233,7 @@ CASE(test_error_for_an_mqtt3_only_broker_names_the_version_option)
 /* ---- CONNECT ------------------------------------------------------------- */
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_connect_carries_the_configured_values)
+    test_connect_packet_carries_the_configured_values)
 {
     rig->config.username = "me";
     rig->config.keepalive_s = 33;
@@ -261,7 +261,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_connect_without_session_expiry_starts_clean)
+    test_connect_packet_sets_clean_start_if_session_expiry_is_0)
 {
     rig_up(rig);
     assert_int_equal(broker_count(rig->broker,
@@ -289,8 +289,8 @@ static void set_will(struct rig *rig)
     rig->config.will_retain = 1;
 }
 
-CASE_OF(
-    rig_set_up, rig_tear_down, struct rig *rig, test_connect_carries_the_will)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_connect_packet_carries_the_last_will)
 {
     set_will(rig);
     rig->config.will_delay_s = 90;
@@ -302,7 +302,7 @@ CASE_OF(
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_mqtt3_connect_carries_the_will)
+    test_mqtt3_connect_packet_carries_the_last_will)
 {
     set_will(rig);
     rig->config.mqtt_version = 4;
@@ -314,7 +314,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 /* A broker sends the will as soon as the session expires, even before the will
    delay is over. So the session must last at least as long as that delay. */
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_session_lasts_as_long_as_the_will_delay)
+    test_session_lasts_as_long_as_the_last_will_is_delayed)
 {
     set_will(rig);
     rig->config.will_delay_s = 90;

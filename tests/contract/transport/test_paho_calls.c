@@ -175,12 +175,12 @@ static int set_up(void **state)
     return rig_set_up(state);
 }
 
-CASE(test_pahos_own_persistence_and_retries_are_disabled)
+CASE(test_persistence_and_retries_in_paho_are_disabled)
 {
     expect_bare(*state, 5);
 }
 
-CASE(test_pahos_own_persistence_and_retries_are_disabled_for_mqtt3)
+CASE(test_persistence_and_retries_in_paho_are_disabled_for_mqtt3)
 {
     expect_bare(*state, 4);
 }

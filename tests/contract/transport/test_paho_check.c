@@ -37,7 +37,7 @@ static void expect_kept(const struct postbag_paho_config *c,
     assert_non_null(strstr(why.text, profile));
 }
 
-PLAIN_CASE(test_keepalive_outside_the_broker_profiles_range_is_refused)
+PLAIN_CASE(test_keepalive_outside_the_range_of_the_broker_profile_is_refused)
 {
     static const struct {
         const char *profile;

@@ -173,7 +173,7 @@ static void expect_secret(const char *uri)
     assert_null(strstr(why.text, "secret"));
 }
 
-PLAIN_CASE(test_credentials_in_uri_are_not_shown)
+PLAIN_CASE(test_error_text_does_not_show_credentials_from_the_uri)
 {
     expect_secret("tcp://me:secret@h:1883");
     expect_secret("tcp://h, tcp://me:secret@h");

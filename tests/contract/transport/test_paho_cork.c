@@ -135,7 +135,7 @@ static int count_no_delay_sockets(void)
     return count;
 }
 
-CASE(test_turning_buffering_off_disables_nagles_algorithm)
+CASE(test_turning_buffering_off_sets_tcp_nodelay)
 {
     struct rig *rig = begin(state, "x");
     int while_corked = count_no_delay_sockets();

@@ -117,7 +117,7 @@ CASE(test_credentials_callback_is_asked_at_each_connect)
     refused_by_the_broker(rig);
 }
 
-CASE(test_credentials_callback_may_change_the_user)
+CASE(test_credentials_callback_may_override_the_user_name)
 {
     struct answers a = {.username = "gateway", .password = "open sesame"};
     struct rig *rig = begin_asking(state, &a);

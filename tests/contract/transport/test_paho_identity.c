@@ -102,7 +102,7 @@ CASE(test_encrypted_key_needs_its_password)
         NULL);
 }
 
-CASE(test_wrong_key_password_is_reported_without_showing_it)
+CASE(test_error_for_a_wrong_key_password_does_not_show_the_password)
 {
     struct rig *rig = begin(state, "client.pem", "client-locked.key");
     rig->config.key_password = "sesame close";
@@ -119,7 +119,7 @@ CASE(test_key_that_does_not_match_the_certificate_is_reported)
 
 /* ---- files --------------------------------------------------------------- */
 
-CASE(test_certificate_and_key_files_may_be_created_later)
+CASE(test_transport_connects_once_missing_cert_and_key_files_are_created)
 {
     struct rig *rig = begin(state, "late.pem", "late.key");
     tls_refused(rig, "cert_file: ", "late.pem: No such file", NULL);
@@ -145,7 +145,7 @@ CASE(test_damaged_certificate_chain_is_reported)
     tls_refused(rig, "cert_file: ", "chain.pem: a certificate of the", NULL);
 }
 
-CASE(test_folder_in_place_of_a_file_is_reported)
+CASE(test_cert_file_that_is_a_folder_is_reported)
 {
     tls_refused(begin(state, "cas", "client.key"),
         "cert_file: ", "cas: is not a file", NULL);

@@ -317,7 +317,8 @@ CASE(test_server_index_wraps_around_the_list_of_uris)
         assert_int_equal(rig->r.link.server, server);
         assert_true(broker_wait(brokers[server], " < CONNECT", ++seen[server]));
         rig_disconnect(rig, 0);
-        /* The next round needs a new transport, for the other MQTT version. */
+        /* The next iteration uses the other MQTT version, so it needs a new
+           transport. */
         destroy_transport(rig);
     }
     rig_free(other);

@@ -57,7 +57,7 @@ CASE(test_mqtt3_last_will_is_sent_after_the_connection_is_aborted)
 
 /* After reconnecting, the test publishes "no" on the will's topic.  If the
    subscriber gets that message first, the broker has sent no will. */
-CASE(test_will_is_not_sent_after_a_clean_disconnect)
+CASE(test_last_will_is_not_sent_after_a_clean_disconnect)
 {
     struct postbag_frame f = {
         .topic = gone[0], .payload = "no", .payload_len = 2};
@@ -77,7 +77,7 @@ CASE(test_will_is_not_sent_after_a_clean_disconnect)
 /* A broker sends the will as soon as the session ends, even if the will delay is
  * not over. The caller asks for a session expiry of 0, which would cancel the
  * delay. So the transport must raise the expiry to the will delay. */
-CASE(test_will_delay_extends_the_session_expiry)
+CASE(test_delay_of_the_last_will_extends_the_session_expiry)
 {
     struct rig *rig = rig_fake(NULL);
     *state = rig;
@@ -92,7 +92,7 @@ CASE(test_will_delay_extends_the_session_expiry)
         broker_count(rig->broker, "will=gw/gone:gateway 1:1:1:60"), 1);
 }
 
-CASE(test_will_is_cancelled_by_a_reconnect)
+CASE(test_delayed_last_will_is_cancelled_by_a_reconnect)
 {
     struct postbag_frame f = {
         .topic = gone[0], .payload = "no", .payload_len = 2};
@@ -111,7 +111,7 @@ CASE(test_will_is_cancelled_by_a_reconnect)
     rig_free(listener);
 }
 
-CASE(test_retained_will_reaches_a_later_subscriber)
+CASE(test_retained_last_will_reaches_a_later_subscriber)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct rig *listener;

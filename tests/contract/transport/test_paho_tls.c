@@ -62,7 +62,7 @@ CASE(test_wrong_server_name_is_refused)
     tls_refused(rig, "for localhost, not for broker.example", NULL);
 }
 
-CASE(test_certificate_for_the_brokers_ip_address_is_accepted)
+CASE(test_certificate_for_the_ip_address_of_the_broker_is_accepted)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-address"});
@@ -70,7 +70,7 @@ CASE(test_certificate_for_the_brokers_ip_address_is_accepted)
     tls_up_again(rig);
 }
 
-CASE(test_certificate_for_the_brokers_ipv6_address_is_accepted)
+CASE(test_certificate_for_the_ipv6_address_of_the_broker_is_accepted)
 {
     struct rig *rig = tls_mosquitto(
         state, &(struct broker_options){
@@ -139,7 +139,7 @@ CASE(test_broker_with_a_private_ca_is_refused_if_ca_file_is_unset)
     tls_refused(rig, "unknown CA: ca", NULL);
 }
 
-CASE(test_broker_is_verified_with_the_cas_in_ca_path)
+CASE(test_broker_is_verified_with_the_ca_certificates_in_ca_path)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = NULL;
@@ -312,7 +312,7 @@ static struct rig *second(struct rig *one)
 
 /* Two transports do their TLS handshakes at the same time.  Each must recognise
    which socket is its own. */
-CASE(test_two_transports_with_the_same_options_connect_at_once)
+CASE(test_two_transports_with_the_same_options_connect_concurrently)
 {
     const char *const filters[] = {"rig/#"};
     struct rig *one = tls_mosquitto(state, &plain);
@@ -405,7 +405,8 @@ CASE(test_handshake_of_another_client_in_the_process_is_unaffected)
     expect_foreign_left_alone(state, "127.0.0.1", "127.0.0.1");
 }
 
-/* The server name "[::1" lacks its bracket on purpose: Paho sets it that way. */
+/* The server name "[::1" has no closing bracket on purpose.  Paho sets that
+   same name for the address [::1]. */
 CASE(test_handshake_of_another_client_to_the_same_ipv6_address_is_unaffected)
 {
     expect_foreign_left_alone(state, "[::1]", "[::1");

@@ -63,7 +63,7 @@ static struct rig *receive_three(void **state)
     return rig;
 }
 
-CASE(test_pubacks_are_deferred_and_sent_in_order)
+CASE(test_deferred_pubacks_are_sent_in_order_on_request)
 {
     struct rig *rig = receive_three(state);
 
@@ -130,7 +130,7 @@ static void send_retained(struct rig *rig, const char *payload)
     assert_true(recorder_wait(&rig->r, &rig->r.settled, token + 1));
 }
 
-CASE(test_two_way_subscription_reports_which_messages_are_replays)
+CASE(test_two_way_subscription_marks_retained_values_sent_on_subscribe)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct postbag_subscription list[] = {

@@ -109,7 +109,7 @@ static unsigned warnings_of_open(struct rig *rig, const char *uri)
     return warnings;
 }
 
-CASE(test_open_warns_about_a_high_performance_paho_build_over_tcp)
+CASE(test_postbag_open_warns_about_high_performance_paho_without_tls)
 {
     struct rig *rig = *state = rig_fake(NULL);
     assert_int_equal(warnings_of_open(rig, rig->config.uri), 0);

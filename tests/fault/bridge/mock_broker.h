@@ -35,8 +35,9 @@ enum refusal_mode {
     PUBACK_AND_DISCONNECT,
     PUBACK_AND_CLOSE,
     DISCONNECT,
-    /* It closes the connection without an answer, as RabbitMQ and Aedes do. Earlier
-     * messages of the same burst are delivered, but get no PUBACK. */
+    /* The broker closes the connection without an answer, as RabbitMQ and Aedes
+     * do. It delivers the earlier messages of the same burst, but sends no
+     * PUBACK for them. */
     CLOSE
 };
 

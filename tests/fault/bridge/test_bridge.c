@@ -308,9 +308,9 @@ static void lose_session(int side)
     if (w->brokers[1 - side].replay_mode < HAS_NO_IDS && below(2) == 0) {
         memset(b->retained, 0, sizeof(b->retained));
         w->restored_upto = w->serial;
-        /* Topics 0 and 1 are forwarded one way only: topic 0 from broker 0, and
-         * topic 1 from broker 1. So `side` is also the number of this broker's
-         * one-way topic. */
+        /* The first argument of `publish` is a topic. Topics 0 and 1 are
+         * forwarded one way only: topic 0 from broker 0, and topic 1 from
+         * broker 1. So `side` selects this broker's one-way topic. */
         publish(side, NEW_VALUE, 1, 0);
     }
     publish(topic, NEW_VALUE, 1, w->writer[topic] != side);

@@ -24,8 +24,9 @@ static struct world {
     struct bridge *bridge;
     unsigned forbidden; /* bit i is set if the ACL forbids topic i */
     int denial;         /* the reason code for a forbidden topic */
-    /* If this is not 0, `forbidden` applies only to the connection with this
-     * generation, as on a broker that reads a client's rights at login. */
+    /* If this is not 0, it is the number (generation) of the only connection to
+     * which `forbidden` applies. This simulates a broker that reads a client's
+     * rights only at login. */
     uint32_t login;
     int is_large; /* the next messages are large */
     /* The broker refuses each message whose serial number is at most bad_upto, with
@@ -49,7 +50,8 @@ static int puback_reason(struct mock_broker *b, const struct message *m)
         w.refusals++;
         return reason;
     }
-    /* A message whose PUBACK was withheld must come again. */
+    /* In the mode CLOSE, the broker may accept a message but send no PUBACK.
+     * The bridge then sends it again, so do not count the duplicate. */
     if (b->refusal_mode == CLOSE && w.has_arrived[m->serial])
         return 0;
     w.has_arrived[m->serial] = 1;
@@ -171,7 +173,8 @@ static struct postbag_stats stats(void)
 static const struct postbag_config defaults;
 static const struct postbag_config quick = {.retry_cap_ms = LONGEST_BACKOFF};
 
-PLAIN_CASE(test_wrong_acl_makes_no_message_dead_and_causes_no_db_writes)
+PLAIN_CASE(
+    test_messages_wait_without_database_writes_while_the_acl_forbids_them)
 {
     int is_long = getenv("POSTBAG_PROVE") != NULL;
     int hours = is_long ? 24 : 1;
@@ -260,7 +263,7 @@ static void refuse_three_messages(int reason, int64_t ms)
     }
 }
 
-PLAIN_CASE(test_a_message_that_is_too_large_is_dead_at_once)
+PLAIN_CASE(test_message_that_is_too_large_becomes_dead_at_once)
 {
     refuse_three_messages(TOO_LARGE, 10 * SECOND);
 }
@@ -372,7 +375,8 @@ static void forbid_one_message_in_ten(
     run_ms(3 * MINUTE);
     assert_int_equal(dead(), 0);
     assert_int_equal(stats().forwards_blocked.count, 1);
-    /* `postbag check` names the topic of such a row. */
+    /* Each forbidden topic has an inbox row with the error BRIDGE_REFUSED.
+     * `postbag check` uses those rows to name the topics. */
     assert_int_equal(get("SELECT count(DISTINCT topic) FROM inbox"
                          " WHERE error GLOB '" BRIDGE_REFUSED "*'"),
         2);
@@ -401,7 +405,9 @@ PLAIN_CASE(test_single_message_that_ends_connections_becomes_dead)
         w.reason = TOO_LARGE;
         w.is_large = is_large;
         publish(DOWN, 1);
-        /* A small message is blamed only if a later one of its topic passes. */
+        /* A large message that keeps ending the connection becomes dead even if
+         * it is alone. A small one becomes dead only after the broker accepts a
+         * later message on its topic. */
         run_ms(20 * LONGEST_BACKOFF);
         assert_int_equal(dead(), is_large);
         publish(DOWN, 5);
@@ -412,13 +418,15 @@ PLAIN_CASE(test_single_message_that_ends_connections_becomes_dead)
     }
 }
 
-PLAIN_CASE(test_broker_that_keeps_crashing_makes_nothing_dead_in_a_full_inbox)
+PLAIN_CASE(
+    test_no_message_in_a_full_inbox_becomes_dead_if_the_broker_keeps_crashing)
 {
     start(CLOSE, (struct postbag_config){.inbox_max_rows = 16});
     w.forbidden = ALL_TOPICS;
     publish(SET_A, 10);
     publish(DOWN, 10);
-    /* Four lost connections block set/a, but not yet down/a. */
+    /* After four lost connections, the bridge treats set/a as forbidden, but
+     * not yet down/a. */
     while (w.refusals < 4)
         run_ms(10);
     w.forbidden = 0;
@@ -428,8 +436,8 @@ PLAIN_CASE(test_broker_that_keeps_crashing_makes_nothing_dead_in_a_full_inbox)
     stop();
 }
 
-/* Starts a bridge whose topic set/a has just been refused. Its probes have the
- * longest backoff, five minutes, from the start. */
+/* Starts a bridge, and makes the local broker refuse the topic set/a. The
+ * backoff between probes of that topic starts at its maximum, five minutes. */
 static void start_with_forbidden_topic(enum refusal_mode refusal_mode)
 {
     start(refusal_mode, (struct postbag_config){.retry_base_ms = 5 * MINUTE});
@@ -438,7 +446,7 @@ static void start_with_forbidden_topic(enum refusal_mode refusal_mode)
     run_ms(2 * SECOND);
 }
 
-PLAIN_CASE(test_expired_token_does_not_delay_a_topic)
+PLAIN_CASE(test_allowed_topic_is_not_delayed_by_a_refusal_from_an_expired_login)
 {
     start_with_forbidden_topic(DISCONNECT);
     w.forbidden = ALL_TOPICS;
@@ -448,7 +456,7 @@ PLAIN_CASE(test_expired_token_does_not_delay_a_topic)
     stop();
 }
 
-PLAIN_CASE(test_other_refusals_do_not_put_off_the_probe_of_a_topic)
+PLAIN_CASE(test_probe_of_a_forbidden_topic_is_not_delayed_by_other_refusals)
 {
     start_with_forbidden_topic(DISCONNECT);
     w.forbidden = 1 << SET_B;
@@ -463,8 +471,9 @@ PLAIN_CASE(test_other_refusals_do_not_put_off_the_probe_of_a_topic)
 
 PLAIN_CASE(test_bridge_logs_in_again_hourly_while_a_topic_is_refused)
 {
-    /* Both brokers forbid a topic on the first connection only. The messages of UP
-     * have QoS 0, so they are not kept. */
+    /* Each broker forbids one topic, but only on its first connection. The
+     * messages on the topic UP have QoS 0, so the bridge does not keep those
+     * that are refused. */
     start_with_forbidden_topic(PUBACK);
     w.forbidden |= 1 << UP;
     w.login = 1;
@@ -485,7 +494,7 @@ PLAIN_CASE(test_bridge_logs_in_again_hourly_while_a_topic_is_refused)
     stop();
 }
 
-PLAIN_CASE(test_reload_logs_in_again_and_probes_only_if_a_topic_is_refused)
+PLAIN_CASE(test_config_reload_reconnects_the_bridge_only_if_a_topic_is_refused)
 {
     for (enum refusal_mode refusal_mode = PUBACK; refusal_mode <= CLOSE;
          refusal_mode++) {
