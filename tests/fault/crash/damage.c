@@ -175,9 +175,9 @@ static void learn_rows(struct stored *list, size_t *count, struct sqlite3 *db,
     }
 }
 
-/* Records which page holds each row, so that a test can tell which rows a damaged
- * page affects. Also sets is_vital for the pages that a salvage needs to find rows
- * or their delivery state. The WAL must be empty. */
+/* Records which page holds each row, so that a test knows which rows a damaged
+ * page affects. Also sets is_vital for the pages that a salvage needs to find
+ * rows or their delivery state. The WAL must be empty. */
 static void learn_places(struct original *o, struct sqlite3 *db)
 {
     for (size_t i = 0; i < o->count; i++)

@@ -22,7 +22,8 @@ struct known {
     size_t len;
     int64_t seq;
     int is_pending; /* in the log, and not yet delivered */
-    /* The database page that stores the message, or 0 if the WAL has frames. */
+    /* The database page that stores the message. It is 0 if the WAL has frames,
+     * because pages are recorded only with an empty WAL. */
     uint32_t page;
 };
 

@@ -64,8 +64,9 @@ struct power_cut {
     unsigned page_size; /* selected by the seed */
     uint64_t images, found[FINDINGS];
     enum finding first;
-    /* The scenario increments this whenever more data must survive a power cut. The
-     * image without any unsynced write must then be checked again. */
+    /* The scenario increments this whenever more data must survive a power cut.
+     * The image in which all unsynced writes are lost must then be checked
+     * again. */
     unsigned promises;
     /* The value of `promises` at the last check, to detect an increment. */
     unsigned seen;

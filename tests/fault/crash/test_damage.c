@@ -214,7 +214,7 @@ static unsigned trials_wanted(void)
     return getenv("POSTBAG_FULL") != NULL ? FULL : FEW;
 }
 
-PLAIN_CASE(test_damaged_database_crashes_nothing_and_sends_no_garbage)
+PLAIN_CASE(test_damaged_database_causes_no_crash_or_invented_message)
 {
     const char *given = getenv("POSTBAG_SEED");
     uint64_t first =
@@ -248,8 +248,8 @@ static void begin_control(
     memset(t, 0, sizeof(*t));
     t->is_control = 1;
     t->o = t->other = o;
-    /* Draw random damage until it is to the -shm file. Such damage loses no data,
-     * so only the control's own fault can make a check fail. */
+    /* Draw random damage until it hits the -shm file. Such damage loses no
+     * data, so only the control's deliberate fault can make a check fail. */
     do {
         damage_free(&t->d);
         damage_make(&t->d, o, o, &state);

@@ -328,7 +328,7 @@ CASE(test_sqlite_uses_the_simulated_clock_for_dates_and_sleeps)
     assert_int_equal(b->slept_us, 1000000);
 }
 
-CASE(test_database_outside_the_memory_disk_uses_the_real_disk)
+CASE(test_path_outside_the_in_memory_disk_uses_the_real_disk)
 {
     struct tempdb t;
 

@@ -49,8 +49,8 @@ static void acknowledge(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* One message is retried and one becomes dead, with later messages of the same keys
- * behind them. */
+/* One message is retried, and another becomes dead. Each has later messages of
+ * its key behind it. */
 static void hold(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -92,12 +92,12 @@ static void requeue(struct power_cut *c)
 
 /* ---- tests that cut the power at every disk write ----------------------- */
 
-PLAIN_CASE(test_power_cut_keeps_commits_with_synchronous_full)
+PLAIN_CASE(test_commits_with_synchronous_full_survive_a_power_cut)
 {
     power_cut_prove("F11_put", put_full, 10);
 }
 
-PLAIN_CASE(test_power_cut_keeps_sent_messages_with_synchronous_normal)
+PLAIN_CASE(test_sent_messages_survive_a_power_cut_with_synchronous_normal)
 {
     power_cut_prove("F11_sent", put_normal, 5);
 }

@@ -121,9 +121,10 @@ static enum finding run_next_relay(struct rebuild_cut *b)
     return found;
 }
 
-/* Checks the disk image that a power cut has left. If the image has other commits
- * than the previous one, this also runs the next relay on it. For unchanged images
- * it does that only in a sample of cases, because a relay run is slow. */
+/* Checks the disk image that a power cut has left. If its commits differ from
+ * those of the previous image, this also runs the next relay on it. Otherwise
+ * it runs the relay only on a sample of the images, because a relay run is
+ * slow. */
 static enum finding look(void *ctx, unsigned depth)
 {
     struct rebuild_cut *b = ctx;

@@ -161,7 +161,7 @@ static void migrate(struct power_cut *c)
     power_cut_end(c);
 }
 
-PLAIN_CASE(test_power_cut_leaves_all_of_the_tables_or_none)
+PLAIN_CASE(test_power_cut_in_schema_creation_leaves_all_tables_or_none)
 {
     power_cut_prove("F12_migrate", migrate, 10);
 }

@@ -59,10 +59,11 @@ int acl_may_be_probe(const struct world *w, const struct message *m)
            m->seq > w->seen.lanes[m->lane].acked + w->p.config.window;
 }
 
-/* Schedules the broker's answer to a packet that the ACL denies. Depending on
- * denial_mode, the broker refuses it in a PUBACK, sends a DISCONNECT, sends the
- * PUBACK and hangs up, or only hangs up. Except in the mode ACL_CLOSES_AT_ONCE, the
- * broker answers all earlier packets before it ends the connection. */
+/* Schedules the broker's answer to a packet that the ACL denies. denial_mode
+ * selects the answer: a PUBACK that refuses the packet, that PUBACK followed by
+ * a hang-up, a DISCONNECT, or only a hang-up. Before it ends the connection,
+ * the broker answers all earlier packets, except in the mode
+ * ACL_CLOSES_AT_ONCE. */
 void acl_answer(struct wire *wire, struct flight *flight)
 {
     static const enum sim_event marks[] = {[ACL_REFUSES] = DENIED,

@@ -2,7 +2,7 @@
 /*
  * Simulates a misconfigured ACL on the broker. Until the ACL is corrected, the
  * broker denies some or all topics, with a reason code or by ending the connection.
- * On MQTT 3.1.1 it can only do the latter.
+ * An MQTT 3.1.1 broker can only end the connection.
  */
 #ifndef POSTBAG_SIM_ACL_H
 #define POSTBAG_SIM_ACL_H
@@ -22,8 +22,9 @@ enum acl_denial_mode {
     ACL_REFUSES,
     ACL_HANGS_UP,
     ACL_DISCONNECTS,
-    /* The next three modes are those of ejabberd, and of RabbitMQ and Aedes.  They
-     * need the episode's parameter has_all_denials. */
+    /* The next three modes occur only if the episode sets has_all_denials.
+     * ejabberd answers with "topic name invalid". RabbitMQ and Aedes close the
+     * connection without an answer. */
     ACL_CALLS_IT_INVALID,
     ACL_CLOSES,
     ACL_CLOSES_AT_ONCE, /* earlier packets get no PUBACK either */
@@ -38,7 +39,8 @@ struct acl {
     /* If set, the simulated port reports little free disk space. Correcting the ACL
      * clears this flag. */
     int is_disk_tight;
-    /* The relay may act on its last measurement after that flag is cleared. */
+    /* Set if the disk was nearly full before the ACL was corrected. The relay
+     * may still act on the free space that it measured then. */
     int was_disk_tight;
 };
 

@@ -92,9 +92,9 @@ static void answer_connect(struct world *w, struct wire *wire)
         send_unsolicited(w, wire);
 }
 
-/* Sends the SUBACK, which may refuse some filters. This broker delivers commands
- * only once every filter is granted. So a relay that never repeats a refused filter
- * gets no commands, and fails the test. */
+/* Sends the SUBACK, which may refuse some filters. This broker delivers
+ * commands only once every filter is granted. So a relay that does not
+ * subscribe to a refused filter again gets no commands, and fails the test. */
 static void answer_subscriptions(struct world *w, struct wire *wire)
 {
     for (size_t i = 0; i < wire->request_count; i++) {

@@ -11,8 +11,9 @@
 #include "memdisk.h"
 
 enum { REST_STEPS = 60000, ARRIVAL_S = 3600 };
-/* The longest time that allowed messages may wait beside a wrong ACL.  An episode
- * has up to 12 denied topics, and each may take several connections to find. */
+/* How long messages on allowed topics may wait while the ACL denies other
+ * topics. An episode has up to 12 denied topics, and the relay may need several
+ * connections to identify each one. */
 enum { ALLOWED_S = 300 };
 
 /* ---- the parameters of an episode ---- */

@@ -21,7 +21,8 @@ void episode_tune_acl(struct params *p, struct rng *rng);
 struct tally {
     uint64_t episodes, steps, messages, publishes, commands;
     uint64_t committed_messages, sent_before_healed, waited_before_healed;
-    /* For each mode of denial, the longest wait of the allowed messages. */
+    /* The longest time that messages on allowed topics waited while the ACL was
+     * wrong. The index is an enum acl_denial_mode. */
     int64_t allowed_wait_s[ACL_DENIAL_MODES];
     uint64_t count[SIM_EVENTS];
     /* A hash of the last episode's trace. Two runs of one seed must give the same

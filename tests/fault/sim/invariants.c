@@ -149,9 +149,10 @@ void R1_consumer_has_all(struct world *w)
 {
     for (int i = 0; w->p.loses != 0 && i < w->model.message_count; i++) {
         const struct message *m = &w->model.messages[i];
-        /* A message that got a PUBACK may be missing only if it was discarded, or
-         * may have expired or been coalesced. overflow = drop_oldest is no excuse,
-         * because it drops only unsent messages. */
+        /* A message that got a PUBACK may be missing only if it was discarded,
+         * or may have expired or been coalesced. The option `overflow =
+         * drop_oldest` cannot explain the loss, because it drops only unsent
+         * messages. */
         int is_excused = m->acked == 0 || m->is_discarded ||
                          model_may_expire(w, m) || model_may_be_replaced(w, m);
 

@@ -90,7 +90,8 @@ void R1_consumer_has_all(struct world *w);
 void A1_not_dead_of_the_acl(
     struct world *w, struct message *m, const char *error);
 /* Checks that the relay drops messages for lack of disk space (with the reason
- * dead_overflow) only after the broker has accepted at least one message. */
+ * dead_overflow) only after the broker has accepted at least one message. Dead
+ * letters are exempt. */
 void A2_nothing_gives_way_in_vain(struct world *w);
 /*
  * Both functions look for a message that should have been delivered but still

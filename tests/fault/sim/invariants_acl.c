@@ -38,10 +38,12 @@ static int waits(const struct world *w, const struct message *m)
            (m->is_stored && m->seq > w->seen.lanes[m->lane].acked);
 }
 
-/* Returns 1 if m may be the one message of its topic that a relay gives up.  After
- * silent hang-ups, only another message of the topic can distinguish a forbidden
- * topic from a bad message.  So m may die if no such message waits in its lane
- * without sharing its key. */
+/* Returns 1 if the relay may make m dead after the broker has hung up on it
+ * without a reason code. The relay can distinguish a forbidden topic from a bad
+ * message only by sending another message of that topic. So m may die if its
+ * lane has no later such message waiting, other than those with m's key. A
+ * relay may give up only one message per topic in this way, until the broker
+ * accepts a later one. */
 static int may_be_given_up(const struct world *w, const struct message *m)
 {
     for (int i = 0; i < w->model.message_count; i++) {
@@ -60,9 +62,9 @@ static int may_be_given_up(const struct world *w, const struct message *m)
     return w->count[DENIED_SILENTLY] > 0;
 }
 
-/* Checks that m has not become dead merely because the ACL denies it. A broker may
- * deny m by closing the connection. That makes m a suspect, but must not make it
- * dead either. */
+/* Checks that m has not become dead merely because the ACL denies it. A broker
+ * may deny m by closing the connection. That makes m a suspect, but must not
+ * make it dead, unless may_be_given_up allows it. */
 void A1_not_dead_of_the_acl(
     struct world *w, struct message *m, const char *error)
 {
@@ -79,7 +81,8 @@ void A1_not_dead_of_the_acl(
             (int)(m - w->model.messages), error);
 }
 
-/* Dead letters beyond the share of the disk are dropped in any case. */
+/* Drops of dead letters are allowed here. The relay drops those when they
+ * exceed their share of the disk, even if the broker has accepted nothing. */
 void A2_nothing_gives_way_in_vain(struct world *w)
 {
     int64_t dead = 0;

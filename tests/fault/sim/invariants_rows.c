@@ -204,9 +204,10 @@ void S9_attempts_and_delay(struct world *w, const struct message *m,
             due_ms - boot_ms(w));
 }
 
-/* Returns 1 if the relay may requeue m by itself.  It does so if m died of
- * disconnects, and the next message of its topic ends connections too.  No later
- * message of m's key may have been acknowledged by then. */
+/* Returns 1 if the relay may requeue the dead message m without an operator.
+ * The relay does that if disconnects made m dead, and the next message of m's
+ * topic also causes disconnects. It must not requeue m once a later message of
+ * m's key has been acknowledged. */
 static int may_return(const struct world *w, const struct message *m)
 {
     for (int i = 0; i < w->model.message_count; i++) {

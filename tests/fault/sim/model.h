@@ -89,8 +89,9 @@ struct message {
 
     /* Whether it was dead, and what an operator did with it: */
     int is_discarded, was_released, was_dead, is_requeued;
-    /* The number of the relay process that gave it up after silent hang-ups, or
-     * 0. */
+    /* The number of the relay process that made the message dead because the
+     * broker denied it by hanging up, or 0. See may_be_given_up in
+     * invariants_acl.c. */
     unsigned given_up_by;
     unsigned attempts_base; /* refusals before it was requeued */
 

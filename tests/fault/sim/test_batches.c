@@ -50,12 +50,12 @@ static void run(const char *test, episode_tune tune, enum sim_event mark)
     assert_true(tally.count[mark] > 0);
 }
 
-PLAIN_CASE(test_pipelined_keys_keep_their_order)
+PLAIN_CASE(test_pipelined_messages_of_a_key_stay_in_order)
 {
     run(__func__, tune_pipelined, PIPELINED);
 }
 
-PLAIN_CASE(test_batches_keep_every_guarantee)
+PLAIN_CASE(test_invariants_hold_when_messages_are_sent_in_batches)
 {
     run(__func__, tune_batches, BATCH_FAILED);
 }

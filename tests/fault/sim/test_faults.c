@@ -164,7 +164,7 @@ static void tune_T7(struct params *p, struct rng *l)
     more(p, MUTE_CONNECT, 200);
 }
 
-PLAIN_CASE(test_T7_broker_outage_is_retried_with_backoff)
+PLAIN_CASE(test_T7_relay_reconnects_with_backoff_during_a_broker_outage)
 {
     trials_run(&(struct trials){.test = __func__,
         .row = "T7_sim",
@@ -231,7 +231,7 @@ static void tune_T10(struct params *p, struct rng *l)
     more(p, ACKS_REORDERED, 500);
 }
 
-PLAIN_CASE(test_T10_order_of_a_key_survives_refusals)
+PLAIN_CASE(test_T10_messages_of_a_key_stay_in_order_despite_refusals)
 {
     trials_run(&(struct trials){.test = __func__,
         .row = "T10_sim",
@@ -250,7 +250,7 @@ static void tune_no_relay(struct params *p, struct rng *l)
     p->has_no_relay = 1;
 }
 
-PLAIN_CASE(test_commit_without_relay_leaves_the_row_unsent)
+PLAIN_CASE(test_committed_message_stays_unsent_while_no_relay_runs)
 {
     struct tally t;
 
@@ -299,7 +299,7 @@ static void tune_publish_and_crash(struct params *p, struct rng *l)
 
 /* The crashes cause duplicates, but a subscriber that ignores known ids sees each
  * message exactly once. */
-PLAIN_CASE(test_crash_after_publish_repeats_messages_with_the_same_ids)
+PLAIN_CASE(test_messages_resent_after_a_crash_keep_their_ids)
 {
     struct tally t;
 

@@ -80,6 +80,9 @@ static void a_drain_fills_the_link(struct radio *r)
     assert_goodput(r, draw(r, 1000, 4));
 }
 
+/* The round-trip time rises from 100 ms to over a second. The relay must not
+ * mistake that delay for a queue on the link, so its throughput must stay
+ * high. */
 static void a_longer_round_trip_is_no_queue(struct radio *r)
 {
     r->rate = draw(r, 20000, 3);
@@ -107,6 +110,8 @@ static void send_readings(struct radio *r, int minutes)
     }
 }
 
+/* The relay must keep its connection while large messages make slow
+ * progress. */
 static void a_moving_transfer_is_not_given_up(struct radio *r)
 {
     r->rate = draw(r, 250, 2);
@@ -125,6 +130,8 @@ static void a_moving_transfer_is_not_given_up(struct radio *r)
     assert_false(postbag__held_queue_has_work(&r->bench.r.sender->held));
 }
 
+/* If ack_timeout_ms is set, the relay aborts a stalled connection after that
+ * time, even on a very slow link. */
 static void a_timeout_that_is_set_does_not_grow(struct radio *r)
 {
     r->rate = 250;
@@ -178,8 +185,9 @@ static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
     start_with_outages(
         r, rng_chance(&r->rng, 500) ? 4 * MINUTE_MS : 999 * MINUTE_MS);
     if (r->outage == OUTAGE_BEHIND_PROXY)
-        /* Switch the outages off. Behind a proxy, the relay could not tell an
-         * outage from a disconnect that the message has caused. */
+        /* Switch the outages off. Behind a proxy, the relay could not
+         * distinguish an outage from a disconnect that the message has
+         * caused. */
         r->down_ms = 0;
     put(r, rng_chance(&r->rng, 500) ? "poison" : "oversize", 1,
         draw(r, 200, 8));

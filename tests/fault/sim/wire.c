@@ -254,7 +254,7 @@ static void reach_broker(struct wire *wire, struct message *m,
  * ones have arrived.
  *
  * If the fault ACKS_REORDERED is injected now, the PUBACK keeps its random time
- * instead. It also does so in episodes that give this fault a rate of 0.
+ * instead. In episodes that give this fault a rate of 0, no PUBACK is delayed.
  */
 static void line_up(struct wire *wire, struct flight *flight)
 {

@@ -118,8 +118,8 @@ struct world {
     /* Nonzero if one process preempted another in this step. Some checks of the
      * lease are then skipped. */
     int was_nested;
-    /* The process that acquired the lease in this step while it preempted another
-     * process, or NULL. It tells the check of the lease who the new owner is. */
+    /* The process that acquired the lease in this step while it preempted
+     * another process, or NULL. S8_lease uses it to identify the new owner. */
     struct process *nested_owner;
     /* Counts crashes, takeovers and other events that justify sending a message
      * again. A check compares it with its value at the message's last send. */
@@ -127,8 +127,9 @@ struct world {
     int is_healed, needs_full_check;
     uint64_t sent_before_healed, waited_before_healed;
 
-    /* How long the allowed messages still waited beside a wrong ACL, once all other
-     * faults had stopped.  The index is the mode of denial. */
+    /* How long messages on allowed topics waited while the ACL was wrong,
+     * counted from the end of all other faults. The index is an enum
+     * acl_denial_mode. */
     int64_t allowed_wait_s[ACL_DENIAL_MODES];
 
     uint64_t count[SIM_EVENTS];
