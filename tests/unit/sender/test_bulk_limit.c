@@ -41,9 +41,9 @@ static void step(struct path *p, int64_t extra_s)
     p->window.packets -= PACKET;
 }
 
-/* Restarts the limit, and runs until nothing is in flight. After a restart, the
- * limit pauses sending until then, so that it can measure the round trip time on an
- * empty link. */
+/* Restarts the limit, and runs until nothing is in flight.  A restarted limit
+ * allows no send until the link is empty, so that it can measure the round trip
+ * time without other traffic. */
 static void run_until_drained(struct path *p)
 {
     postbag__bulk_limit_restart(&p->limit, 5 * SECOND);

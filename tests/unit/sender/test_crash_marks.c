@@ -29,11 +29,9 @@ static struct crash_marks after(int64_t upto, int64_t seq, int deaths)
     return t;
 }
 
-/*
- * Tells the crash marks that row `seq` is about to be sent. Returns the crash count
- * that the relay would have to save before the send, or 0 if there is nothing to
- * save.
- */
+/* Notes in the crash marks that row `seq` is about to be sent.  Returns the crash
+ * count that the relay would have to save before the send, or 0 if there is nothing
+ * to save. */
 static int send_row(struct crash_marks *t, int64_t seq)
 {
     int deaths = postbag__marks_crashes(t, LANE, seq);
@@ -146,7 +144,7 @@ PLAIN_CASE(test_sending_one_at_a_time_lasts_until_the_suspected_row_is_settled)
     assert_int_equal(postbag__marks_isolate(&t), 0);
 }
 
-PLAIN_CASE(test_sending_one_at_a_time_for_a_held_row_goes_on_if_a_cursor_moves)
+PLAIN_CASE(test_cursor_move_does_not_end_isolation_caused_by_a_held_row)
 {
     struct crash_marks t;
 
@@ -189,7 +187,7 @@ PLAIN_CASE(test_sending_another_row_undoes_the_crash_counted_in_advance)
     struct crash_marks t = after(9, 5, 2);
 
     assert_int_equal(send_row(&t, 5), 3);
-    /* Row 5 again, so its count stays. */
+    /* The same row is sent again, so the crash counted in advance is not undone. */
     postbag__marks_note_alone(&t, LANE, 5);
     assert_int_equal(t.marks[LANE].crashes, 3);
     postbag__marks_note_alone(&t, LANE, 6);

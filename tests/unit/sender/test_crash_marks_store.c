@@ -104,7 +104,7 @@ CASE(test_crash_count_of_a_settled_row_is_ignored)
     assert_int_equal(s->trial.marks[2].crashes, 0);
 }
 
-CASE(test_loaded_crash_count_of_held_rows_excludes_suspects)
+CASE(test_suspects_are_ignored_when_the_crash_mark_of_held_rows_is_loaded)
 {
     load(s);
     assert_int_equal(s->trial.marks[MARK_HELD].upto, 6);

@@ -179,7 +179,7 @@ CASE(test_no_acknowledged_message_is_resent_after_a_clean_stop)
         sql_get(b->w.t.app, "SELECT sum(delivered) FROM outbox_cursor"), 6);
 }
 
-CASE(test_clean_stop_holds_overtaken_messages_and_keeps_their_order)
+CASE(test_messages_held_at_a_clean_stop_are_later_sent_in_order)
 {
     relay_close(overtaken(b));
     assert_string_equal(held(b), "a1 retry 0, a2 behind 0, a3 behind 0");
@@ -309,9 +309,9 @@ CASE(test_clean_stop_holds_nothing_if_pubacks_came_in_order)
     assert_string_equal(held(b), "");
 }
 
-/* Puts and delivers 30 rows of 1 kB per second. The cursor is rarely saved, so
- * delivered rows pile up beyond the size limit. Asserts that the limit still drops
- * nothing. */
+/* Puts and delivers 30 rows per second, each of 1 kB.  The cursor is rarely saved,
+ * so delivered rows pile up beyond the size limit.  Asserts that the limit still
+ * drops nothing. */
 static void put_and_deliver(struct bench *b)
 {
     b->r.options.overflow = "drop_oldest";

@@ -57,7 +57,7 @@ CASE(test_receive_maximum_limits_the_messages_in_flight)
     assert_int_equal(r->out->most_in_flight, 3);
 }
 
-CASE(test_bulk_is_still_sent_with_a_receive_maximum_of_one)
+CASE(test_bulk_is_sent_even_with_a_receive_maximum_of_one)
 {
     struct relay *r;
 

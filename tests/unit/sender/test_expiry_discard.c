@@ -64,7 +64,7 @@ static const char *resume(struct bench *b)
     return fake_topics(b->r.out, before);
 }
 
-CASE(test_discard_spares_other_topics_and_later_puts)
+CASE(test_discarding_a_topic_spares_other_topics_and_later_puts)
 {
     struct relay *r = refuse(b, DENIED);
 
@@ -141,7 +141,7 @@ CASE(test_relay_discards_a_held_row_once_the_cursor_has_passed_it)
     assert_int_equal(requests(b), 0);
 }
 
-CASE(test_discard_also_drops_a_refused_row_at_the_head_of_its_lane)
+CASE(test_discarding_a_topic_drops_a_refused_row_at_the_head_of_its_lane)
 {
     struct relay *r = refuse(b, DENIED);
     struct cursor *c = &r->sender->cursor;

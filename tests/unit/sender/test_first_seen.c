@@ -97,9 +97,9 @@ CASE(test_first_seen_times_of_held_rows_are_kept)
     assert_int_equal(age(25, 5000), 2000);
 }
 
-/* Row 10 is held. Its first entry comes from an earlier boot, and may be useless
- * for computing an age now. So the list must also keep the entry from the current
- * boot, as a fallback. */
+/* Row 10 is held.  The first entry that covers it comes from an earlier boot, and
+ * may be useless for computing its age.  So the list must also keep the entry from
+ * the current boot, as a fallback. */
 CASE(test_held_row_keeps_a_first_seen_time_from_each_boot)
 {
     struct moment elsewhere = at(2, 500, 0);

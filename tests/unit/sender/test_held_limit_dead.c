@@ -113,13 +113,13 @@ CASE(test_more_than_16_mib_of_dead_letters_are_kept_while_there_is_room)
     exceed_default_bytes(b, 0);
 }
 
-CASE(test_dead_max_rows_also_turns_on_the_default_of_dead_max_bytes)
+CASE(test_default_of_dead_max_bytes_applies_if_dead_max_rows_is_set)
 {
     b->r.options.dead_max_rows = DEFAULT_ROWS;
     exceed_default_bytes(b, 2);
 }
 
-CASE(test_dead_max_bytes_also_turns_on_the_default_of_dead_max_rows)
+CASE(test_default_of_dead_max_rows_applies_if_dead_max_bytes_is_set)
 {
     b->r.options.dead_max_bytes = DEFAULT_BYTES;
     exceed_default_rows(b, 20);
@@ -137,22 +137,24 @@ CASE(test_default_limits_apply_to_dead_letters_if_the_free_space_is_unknown)
     exceed_default_rows(b, 20);
 }
 
-CASE(test_max_rows_limits_the_share_of_dead_letters)
+CASE(test_max_rows_limits_the_number_of_dead_letters)
 {
     b->r.options.max_rows = DEFAULT_ROWS + 5;
     exceed_default_rows(b, 15);
 }
 
-CASE(test_dead_letters_beyond_the_default_limits_give_way_on_a_full_disk)
+CASE(test_dead_letters_beyond_the_default_limits_are_dropped_on_a_full_disk)
 {
     exceed_default_rows(b, 0);
-    /* The caller's own limit is far away. */
+    /* Free space as the engine does on a full disk.  The argument of 1000 MiB is so
+     * large that only the default limits take effect. */
     while (postbag__evict_dead(b->r.sender, 1000 * MIB, 8) == 1)
         continue;
     assert_oldest_dropped(b, 20);
 }
 
-/* Sends large messages on a simulated disk.  An eighth of it must stay free. */
+/* Sends large messages on a small simulated disk.  First asserts that the data in
+ * the database leaves an eighth of that disk free. */
 static void send_on_small_disk(struct bench *b, const char *topic, int count)
 {
     struct postbag_room *room = &b->w.sim.room;
@@ -173,13 +175,13 @@ static void fill_the_share(struct bench *b)
     assert_oldest_dropped(b, 300 - total(b, "dead_rows"));
 }
 
-CASE(test_share_limits_dead_letters_if_nothing_else_is_held)
+CASE(test_dead_letters_fill_at_most_three_quarters_of_the_disk)
 {
     start(b);
     fill_the_share(b);
 }
 
-CASE(test_share_limits_messages_that_exceed_the_maximum_packet_size)
+CASE(test_rows_above_the_packet_limit_fill_at_most_three_quarters_of_the_disk)
 {
     b->r.out->link.max_packet = 1000;
     b->r.out->auto_settle = 1;
@@ -187,8 +189,9 @@ CASE(test_share_limits_messages_that_exceed_the_maximum_packet_size)
     fill_the_share(b);
 }
 
-/* The refused messages almost fill the share.  So the new dead letters exceed it
- * even before the cursor is saved, when none of them can be dropped yet. */
+/* Held rows and dead letters share the limit max_rows, and the refused messages
+ * almost reach it.  The new dead letters then exceed it, but cannot be dropped
+ * until the cursor is saved.  The relay must not drop refused messages instead. */
 CASE(test_dead_letters_do_not_push_out_refused_messages)
 {
     const int refused = DEFAULT_ROWS - 10;

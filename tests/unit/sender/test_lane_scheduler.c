@@ -31,7 +31,7 @@ PLAIN_CASE(test_highest_lane_goes_first)
     assert_int_equal(postbag__lane_scheduler_pick(&c, BULK), 0);
 }
 
-PLAIN_CASE(test_bulk_gets_its_share_beside_one_urgent_lane)
+PLAIN_CASE(test_bulk_gets_its_share_while_one_urgent_lane_is_busy)
 {
     struct lane_scheduler c = {.share = 8};
     int out[4];

@@ -64,8 +64,8 @@ CASE(test_ten_poison_messages_delay_a_backlog_by_under_47_minutes)
     check_head(b, 10, 2800);
 }
 
-/* Each bad message has its own topic.  On one topic, they would wait as a forbidden
- * topic does. */
+/* Each bad message has its own topic.  If they shared one, the relay would take
+ * that topic for forbidden, and they would wait instead of becoming dead. */
 CASE(test_scattered_poison_messages_delay_a_backlog_by_under_20_seconds_each)
 {
     struct relay *r = slowest(b);

@@ -281,7 +281,7 @@ CASE(test_crash_does_not_count_against_an_unsent_row)
         "3|6");
 }
 
-CASE(test_rows_are_still_sent_one_at_a_time_after_another_crash)
+CASE(test_sending_one_row_at_a_time_continues_after_a_further_crash)
 {
     struct relay *r = &b->r;
 

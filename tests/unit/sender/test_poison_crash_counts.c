@@ -220,7 +220,7 @@ static void check_killer(struct scene *sc, int reboots)
     expect_all_delivered_but(sc, 1);
 }
 
-CASE(test_message_that_crashes_the_relay_dies_and_others_are_sent)
+CASE(test_only_the_message_that_crashes_the_relay_becomes_dead)
 {
     check_killer(sc, 0);
 }

@@ -59,8 +59,8 @@ CASE(test_unanswered_message_dies_while_other_pubacks_keep_arriving)
 }
 
 /* After the first ten deliveries, only the suspect is left. The relay then cannot
- * tell a bad message from a broken connection. So the suspect may die only after
- * the broker has accepted a new message. */
+ * distinguish a bad message from a broken connection. So the suspect may die only
+ * after the broker has accepted a new message. */
 CASE(test_unanswered_suspect_dies_only_after_another_message_is_accepted)
 {
     struct relay *r = bench_up(b);
@@ -119,7 +119,7 @@ static void never_answered_in_the_way(struct bench *b, const char *payload)
     assert_int_equal(fake_count(r->out, "bad"), 3 + 1);
 }
 
-CASE(test_other_rows_pass_an_unanswered_row_if_receive_maximum_is_1)
+CASE(test_other_rows_overtake_an_unanswered_row_if_receive_maximum_is_1)
 {
     b->r.out->link.receive_max = 1;
     never_answered_in_the_way(b, "''");
@@ -127,7 +127,7 @@ CASE(test_other_rows_pass_an_unanswered_row_if_receive_maximum_is_1)
 
 /* The window has two slots, and one is kept for urgent messages.  So a single
  * unanswered bulk message blocks all other bulk. */
-CASE(test_other_rows_pass_an_unanswered_row_if_receive_maximum_is_2)
+CASE(test_other_rows_overtake_an_unanswered_row_if_receive_maximum_is_2)
 {
     b->r.out->link.receive_max = 2;
     never_answered_in_the_way(b, "''");

@@ -122,7 +122,7 @@ static void answer_next(struct relay *r, const char *have)
     answer(r, have);
 }
 
-CASE(test_receipt_confirms_rows_and_the_next_request_omits_them)
+CASE(test_confirmed_rows_are_omitted_from_the_next_receipt_request)
 {
     struct relay *r = up(state);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests messages that the back end lacks, and whose topic the broker has come to
- * forbid by the time that they are sent again. */
+/* Tests resends on a forbidden topic.  The broker accepts some messages, but they
+ * never reach the back end.  By the time the relay resends them, the broker forbids
+ * their topic. */
 #include "mock_consumer.h"
 
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
@@ -54,12 +55,12 @@ static void assert_resends_wait_with_their_topic(struct bench *b, int reason)
     assert_int_equal(count_of("(SELECT DISTINCT sequence FROM got)"), 50);
 }
 
-CASE(test_resends_wait_with_their_topic_if_the_broker_refuses_them)
+CASE(test_resends_on_a_forbidden_topic_wait_if_the_broker_refuses_them)
 {
     assert_resends_wait_with_their_topic(*state, 0x87);
 }
 
-CASE(test_resends_wait_with_their_topic_if_the_broker_hangs_up_on_them)
+CASE(test_resends_on_a_forbidden_topic_wait_if_the_broker_hangs_up)
 {
     assert_resends_wait_with_their_topic(*state, 0);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests a broker that refuses by ending the connection.  The relay must distinguish
- * a forbidden topic, whose messages wait, from one bad message, which dies. */
+/* Tests a broker that refuses a message by ending the connection.  The relay must
+ * find out whether the topic is forbidden or only that message is bad.  The
+ * messages of a forbidden topic wait, but a bad message becomes dead. */
 #include "acl_broker.h"
 #include "sender/sender.h"
 
@@ -88,9 +89,9 @@ CASE(test_allowed_topics_drain_if_the_broker_hangs_up_silently)
     assert_int_equal(deaths(b), 0);
 }
 
-/* Drains 600 messages, of which `values` makes 60 forbidden, once for each manner
- * of refusing.  Each drain follows a long outage, and must take at most
- * `seconds`. */
+/* Drains a backlog of 600 messages, once for each way in which the broker can
+ * refuse.  The SQL in `values` must give 60 of them a forbidden topic.  Each drain
+ * follows a long outage.  The 540 allowed messages must arrive within `seconds`. */
 static void drain_in_each_manner(
     struct bench *b, const char *values, int seconds)
 {
@@ -122,31 +123,32 @@ static void drain_in_each_manner(
     }
 }
 
-CASE(test_allowed_backlog_passes_within_a_minute_however_the_broker_refuses)
+CASE(test_allowed_backlog_drains_within_a_minute_for_any_kind_of_refusal)
 {
     drain_in_each_manner(b, "iif(i % 10, 'ok', 'no/a'), NULL, 0", 45);
 }
 
-CASE(test_allowed_backlog_passes_although_four_topics_are_forbidden)
+CASE(test_allowed_backlog_drains_although_four_topics_are_forbidden)
 {
     drain_in_each_manner(
         b, "iif(i % 10, 'ok', 'no/' || (i / 10 % 4)), NULL, 0", 75);
 }
 
-/* Each topic needs its own search, but the backoff must not grow meanwhile. */
-LONG_CASE(test_allowed_backlog_passes_although_twenty_topics_are_forbidden)
+/* If the broker hangs up, the relay needs further connections to identify each
+ * forbidden topic.  The reconnect backoff must not grow meanwhile. */
+LONG_CASE(test_allowed_backlog_drains_although_twenty_topics_are_forbidden)
 {
     drain_in_each_manner(
         b, "iif(i % 10, 'ok', 'no/' || (i / 10 % 20)), NULL, 0", 100);
 }
 
-CASE(test_allowed_batches_pass_within_a_minute_however_the_broker_refuses)
+CASE(test_allowed_batches_drain_within_a_minute_for_any_kind_of_refusal)
 {
     b->r.options.batch_max = 100;
     drain_in_each_manner(b, "iif(i % 10, 'ok', 'no/a'), NULL, 0", 60);
 }
 
-CASE(test_two_alarms_on_a_forbidden_topic_wait_also_across_restarts)
+CASE(test_two_alarms_on_a_forbidden_topic_keep_waiting_across_restarts)
 {
     broker.manner = HANGS_UP_AT_ONCE;
     put(b, 2, "'no/alarm', NULL, 3");
@@ -166,9 +168,10 @@ CASE(test_two_alarms_on_a_forbidden_topic_wait_also_across_restarts)
     assert_all_arrive(b);
 }
 
-/* The first message is alone on its topic, so it dies as a bad message.  The second
- * shows that the topic is at fault. */
-CASE(test_rare_messages_on_a_forbidden_topic_all_arrive_without_an_operator)
+/* The first forbidden message has no other on its topic, so the relay takes it for
+ * a bad message and makes it dead.  When the broker hangs up on the second one too,
+ * the relay knows that the topic is forbidden, and requeues the first. */
+CASE(test_rare_messages_on_a_forbidden_topic_all_arrive_once_it_is_allowed)
 {
     broker.manner = HANGS_UP_AT_ONCE;
     relay_open(&b->r);
@@ -181,7 +184,7 @@ CASE(test_rare_messages_on_a_forbidden_topic_all_arrive_without_an_operator)
     assert_all_arrive(b);
 }
 
-CASE(test_restart_does_not_search_again_for_a_topic_that_is_known_as_refused)
+CASE(test_restart_does_not_make_the_relay_forget_a_forbidden_topic)
 {
     forbid_one_in_ten(b, HANGS_UP_AT_ONCE, 12);
     run_seconds(b, 60);
@@ -194,9 +197,11 @@ CASE(test_restart_does_not_search_again_for_a_topic_that_is_known_as_refused)
     assert_all_arrive(b);
 }
 
-/* The first message holds up its key, so it dies to let the next one show whether
- * the topic is at fault.  It must come back, and keep its place. */
-CASE(test_forbidden_topic_with_one_key_arrives_whole_and_in_order)
+/* All messages of the forbidden topic share a key, so the first one blocks the
+ * rest.  The relay makes it dead, so that the next one can show whether the topic
+ * is forbidden.  The relay must then requeue the dead message, and deliver it
+ * before the rest of its key. */
+CASE(test_forbidden_messages_of_one_key_all_arrive_in_order_once_allowed)
 {
     broker.manner = HANGS_UP_AT_ONCE;
     b->r.options.ack_delay_ms = 10000;
@@ -211,7 +216,7 @@ CASE(test_forbidden_topic_with_one_key_arrives_whole_and_in_order)
     assert_int_equal(broker.misordered, 0);
 }
 
-CASE(test_message_that_was_given_up_returns_although_nothing_else_is_sent)
+CASE(test_message_that_died_on_a_forbidden_topic_is_requeued_on_an_idle_link)
 {
     broker.manner = HANGS_UP_AT_ONCE;
     put(b, 4, "iif(i < 4, 'no/a', 'ok'), iif(i < 4, 'k', NULL), 0");
@@ -221,10 +226,10 @@ CASE(test_message_that_was_given_up_returns_although_nothing_else_is_sent)
     assert_int_equal(broker.misordered, 0);
 }
 
-/* Here allowed messages of the key pass the first one once it is dead, so it must
- * not come back. */
-CASE(
-    test_forbidden_topic_that_shares_a_key_costs_one_dead_letter_and_keeps_the_order)
+/* Forbidden and allowed messages share one key.  Once the first forbidden message
+ * is dead, later allowed messages are delivered.  The relay must not requeue the
+ * dead message, because it would arrive out of order. */
+CASE(test_forbidden_message_stays_dead_if_a_requeue_would_reorder_its_key)
 {
     broker.manner = HANGS_UP_AT_ONCE;
     put(b, 100, "iif(i % 10, 'ok', 'no/a'), 'k', 0");
@@ -262,8 +267,8 @@ CASE(test_refused_probes_do_not_keep_a_quiet_device_offline)
 
 /* ---- one bad message ---- */
 
-/* Message 5 of 600 ends each connection.  It must die, and delay the others only
- * briefly. */
+/* Puts 600 messages.  The broker hangs up whenever it receives the fifth.  That
+ * message must become dead, and delay the others only briefly. */
 static void assert_poison_is_found(struct bench *b, const char *values)
 {
     broker.poison = 5;
@@ -275,17 +280,17 @@ static void assert_poison_is_found(struct bench *b, const char *values)
     assert_int_equal(total(b, "held_rows"), 0);
 }
 
-CASE(test_small_message_that_ends_connections_dies_once_its_topic_is_accepted)
+CASE(test_small_poison_message_dies_if_others_on_its_topic_are_accepted)
 {
     assert_poison_is_found(b, "'ok', NULL, 0");
 }
 
-CASE(test_small_message_that_ends_connections_dies_if_it_holds_up_its_key)
+CASE(test_small_poison_message_dies_if_it_blocks_its_key)
 {
     assert_poison_is_found(b, "'ok/' || (i % 2), iif(i % 2, 'k', NULL), 0");
 }
 
-CASE(test_large_messages_that_end_connections_die_on_a_topic_of_their_own)
+CASE(test_large_poison_messages_die_even_if_their_topic_has_no_good_message)
 {
     broker.max_payload = 20000;
     relay_open(&b->r);
@@ -300,8 +305,9 @@ CASE(test_large_messages_that_end_connections_die_on_a_topic_of_their_own)
     assert_int_equal(total(b, "dead_rows"), 3);
 }
 
-/* RabbitMQ announces its limit on MQTT 5, so the size cannot be the cause. */
-CASE(test_large_messages_wait_with_their_topic_if_the_size_limit_is_known)
+/* The broker announces its packet limit, as RabbitMQ does on MQTT 5.  The messages
+ * are below that limit, so the relay must not blame their size for the hang-ups. */
+CASE(test_large_forbidden_messages_do_not_die_if_the_size_limit_is_known)
 {
     broker.manner = HANGS_UP_AT_ONCE;
     b->r.out->link.max_packet = 1000000;
@@ -330,8 +336,9 @@ LONG_CASE(test_no_message_dies_if_the_broker_refuses_all_topics_in_any_manner)
     }
 }
 
-/* Each topic has a single message, so none is ever blocked.  At the longest
- * backoff, there are about 22 connections in an hour. */
+/* Each topic has only one message, which is too few for the relay to conclude that
+ * the topic is forbidden.  At the longest backoff, there are about 22 connections
+ * in an hour. */
 CASE(test_reconnects_back_off_if_many_topics_with_one_message_are_forbidden)
 {
     relay_open(&b->r);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests that a refused topic holds up no other, and recovers without an
- * operator. */
+/* Tests that a refused topic does not delay other topics, and that its messages
+ * arrive without an operator once the broker allows it. */
 #include "acl_broker.h"
 #include "sender/sender.h"
 
-/* A row with a key is usually at the head of the lane, in flight or waiting, while
- * a refused row waits behind it. */
-CASE(test_drain_with_a_busy_key_never_pauses_for_a_refused_topic)
+/* Two thirds of the backlog share one key.  So the lane's first row usually has
+ * that key, and is in flight or waiting.  A refused row further back in the lane
+ * must not stall the drain. */
+CASE(test_drain_never_pauses_for_a_refused_topic_if_most_rows_share_a_key)
 {
     int pause_s = 0;
 
@@ -43,9 +44,10 @@ CASE(test_relay_logs_in_again_once_an_hour_while_a_topic_is_refused)
     assert_int_equal(b->r.out->connects, 7);
 }
 
-/* The probe of a topic that is still forbidden can end the connection, before the
- * corrected topic has its answer. */
-CASE(test_corrected_topic_recovers_although_another_stays_forbidden)
+/* Two topics are forbidden, and then the broker allows one of them.  A probe of the
+ * other topic can end the connection before the broker has answered the probe of
+ * the allowed one. */
+CASE(test_corrected_acl_lets_one_topic_drain_while_another_stays_forbidden)
 {
     relay_open(&b->r);
     for (broker.manner = REFUSES; broker.manner < MANNERS; broker.manner++) {
@@ -63,9 +65,10 @@ CASE(test_corrected_topic_recovers_although_another_stays_forbidden)
     }
 }
 
-/* The corrected topic's first message has become a suspect, and needs another
- * message's PUBACK before it is sent. */
-CASE(test_suspect_of_a_corrected_topic_arrives_although_others_stay_forbidden)
+/* Five topics are forbidden, and then the broker allows one of them.  That topic's
+ * first message has become a suspect.  The relay retries a suspect only after
+ * another message has got a PUBACK. */
+CASE(test_suspect_arrives_once_its_topic_is_allowed_even_if_others_are_not)
 {
     broker.manner = HANGS_UP_AT_ONCE;
     put(b, 100, "iif(i % 2, 'ok', 'no/' || (i / 2 % 5)), NULL, 0");
@@ -78,8 +81,9 @@ CASE(test_suspect_of_a_corrected_topic_arrives_although_others_stay_forbidden)
     assert_int_equal(broker.accepted, 60);
 }
 
-/* Only the key's first message can be a probe, but a round may start at a later
- * one. */
+/* The relay sends its probes in rounds, with a backoff between them.  A round may
+ * begin its search for a probe at a random waiting message.  Here all messages
+ * share a key, so only the oldest may be sent. */
 CASE(test_each_round_sends_a_probe_although_all_messages_share_a_key)
 {
     put(b, 300, "'no/a', 'k', 0");
@@ -93,8 +97,9 @@ CASE(test_each_round_sends_a_probe_although_all_messages_share_a_key)
     }
 }
 
-/* A reload of the command calls postbag_reconnect, which renews the link. */
-CASE(test_reconnect_on_request_probes_at_once_however_the_broker_refuses)
+/* When `postbag relay` reloads an unchanged configuration, it calls
+ * postbag_reconnect.  The test requests a new connection as that function does. */
+CASE(test_reconnect_request_makes_the_relay_send_a_probe_at_once)
 {
     relay_open(&b->r);
     for (broker.manner = REFUSES; broker.manner < MANNERS; broker.manner++) {
@@ -108,7 +113,7 @@ CASE(test_reconnect_on_request_probes_at_once_however_the_broker_refuses)
     }
 }
 
-CASE(test_reported_time_of_the_next_probe_is_when_it_is_sent)
+CASE(test_reported_time_of_the_next_probe_is_accurate)
 {
     int64_t wait_s;
     int refusals;

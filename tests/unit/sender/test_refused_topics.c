@@ -198,7 +198,7 @@ CASE(test_probe_does_not_overtake_an_older_message_with_the_same_key)
     assert_all_arrive(b);
 }
 
-CASE(test_oldest_refused_bulk_is_dropped_to_let_another_topic_pass)
+CASE(test_oldest_refused_bulk_is_dropped_so_that_another_topic_can_be_sent)
 {
     put(b, 5, "'no/alarm', NULL, 1");
     fill_half(b, 4, "'no/a', NULL, 0");

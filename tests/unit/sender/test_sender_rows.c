@@ -60,7 +60,7 @@ CASE(test_malformed_rows_become_dead_and_the_rest_are_sent)
     check_malformed(b, 5);
 }
 
-CASE(test_malformed_rows_become_dead_on_mqtt_311_too)
+CASE(test_malformed_rows_become_dead_on_mqtt_311)
 {
     check_malformed(b, 4);
 }

@@ -139,7 +139,7 @@ PLAIN_CASE(test_rows_are_sent_singly_until_each_is_answered_or_set_aside)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-PLAIN_CASE(test_hang_up_kills_a_suspect_only_if_other_rows_were_answered)
+PLAIN_CASE(test_suspect_dies_of_a_hang_up_only_if_other_rows_were_answered)
 {
     struct suspicion s = {0};
 
@@ -274,7 +274,7 @@ PLAIN_CASE(test_unanswered_row_is_set_aside_while_rows_are_sent_singly)
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_SET_ASIDE);
 }
 
-PLAIN_CASE(test_ack_timeout_kills_a_suspect_only_if_other_rows_were_answered)
+PLAIN_CASE(test_suspect_dies_of_an_ack_timeout_only_if_other_rows_were_answered)
 {
     struct suspicion s = {0};
 
