@@ -24,13 +24,13 @@ class FullDisk(single.Case):
         if words is SINGLE:
             self.assertLessEqual(self.count("Sending PUBLISH to"), 3)
 
-    def test_small_command_is_handled_after_a_full_disk_has_drained(self):
+    def test_small_command_is_handled_once_sending_frees_disk_space(self):
         self.recovers(2000, SINGLE)
 
-    def test_medium_command_is_handled_after_a_full_disk_has_drained(self):
+    def test_medium_command_is_handled_once_sending_frees_disk_space(self):
         self.recovers(100000, SINGLE)
 
-    def test_large_command_is_handled_after_a_full_disk_has_drained(self):
+    def test_large_command_is_handled_once_sending_frees_disk_space(self):
         self.recovers(400000, SINGLE)
 
     def test_medium_command_survives_a_full_disk_with_two_connections(self):

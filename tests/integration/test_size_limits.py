@@ -78,7 +78,7 @@ class SizeLimits(rig.Case):
         self.db.wait_settled()
         self.assertRegex(self.db.value("SELECT error FROM outbox_held"),
                          "profile aws: .* max_packet is 131072")
-        # Encoding the event would have used twice its size of 12 MiB.
+        # Encoding the 12 MiB event would have used twice that much memory.
         self.assert_growth_below(20)
 
     def start_put(self, *how):

@@ -208,9 +208,9 @@ class TokenKey(Case):
 
 class RealProvider(TokenKey):
     """Repeats the tests of TokenKey with a real OpenSSL PKCS#11 provider and
-    no OpenSSL engine. Two tests are switched off. One needs an engine. In the
-    other, the token appears late, but a provider looks for tokens only
-    once."""
+    no OpenSSL engine. Two tests are switched off. One needs an engine. The
+    other adds the token after the relay has started, which cannot work because
+    a provider looks for tokens only once."""
 
     test_relay_connects_once_the_token_with_its_rsa_key_appears = None
     test_openssl_engine_is_used_if_the_provider_finds_no_token = None

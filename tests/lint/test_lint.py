@@ -87,7 +87,7 @@ class Checks(unittest.TestCase):
         return self.check({**files, "tests/lint/exempt": exempt + "\n#"},
                           HERE / "scripts.py", ".")
 
-    def test_new_scripts_are_linted(self):
+    def test_scripts_that_are_not_exempt_are_linted(self):
         code, output = self.scripts({
             "tests/a.py": "import os\n", "port/b.py": "def f(x):\n    pass\n",
             "tests/c": "#!/bin/sh\nrm $1\n"}, "tests/other.py")

@@ -22,7 +22,8 @@ from pathlib import Path
 DIST = Path(__file__).resolve().parents[2] / "port/dist"
 BUSYBOX = DIST / "busybox/S60postbag"
 PROCD = DIST / "openwrt/postbag.init"
-# A mock of OpenWrt's rc.common: prints each request, with tabs between words.
+# A mock of OpenWrt's rc.common. It prints each procd_* call that the init
+# script makes, with tabs between the words.
 RC_COMMON = r"""
 for name in open_instance set_param close_instance send_signal; do
     eval "procd_$name() { printf '%s\t' $name \"\$@\"; echo; }"
@@ -125,7 +126,7 @@ class BusyBox(Case):
         os.kill(self.relay_pid(), signal.SIGKILL)
         self.wait_for_log("relaying", 2)
 
-    def test_reload_reports_an_invalid_config_and_relay_keeps_running(self):
+    def test_relay_keeps_running_if_a_reload_reports_an_invalid_config(self):
         self.configure()
         self.service("start")
         self.wait_for_log("relaying")
@@ -152,7 +153,7 @@ class BusyBox(Case):
         self.service("reload")
         self.wait_for_log("relaying")
 
-    def test_relay_that_exits_with_code_6_is_not_restarted(self):
+    def test_relay_is_not_restarted_if_its_exit_code_reports_damage(self):
         self.configure()
         self.mock_relay("echo began; exit 6")
         self.service("start")

@@ -42,7 +42,8 @@ def build(preset):
 def in_idle_time(commands):
     """Runs shell commands one after another at the lowest priority, and yields
     their process.  Their output and their failures are ignored."""
-    # Linux shares the CPUs between sessions first, by their `autogroup`.
+    # `nice` alone is not enough. Linux first divides the CPU time between
+    # sessions (autogroups), so the new session needs a low priority too.
     script = "\n".join(("echo 19 >/proc/self/autogroup",
                         ". tests/support/presets.sh", *commands))
     with subprocess.Popen(["nice", "-n", "19", "bash", "-c", script], cwd=ROOT,

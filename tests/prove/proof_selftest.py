@@ -111,7 +111,7 @@ class Gate(Project):
         self.assertRegex(self.call("gate.py", "table"),
                          r"F1 \| the first \| 150 .* 2.0e-02 \| lie 3/20")
 
-    def test_round_of_another_build_waits_for_the_builds_ahead(self):
+    def test_round_with_a_non_default_build_waits_for_background_builds(self):
         self.append("tests/prove/sections.py", """
 ROUNDS = (ROUNDS[0], (ROUNDS[1][0]._replace(build=PLAIN._replace(label="")),))
 SECTIONS = {section.name: section for group in ROUNDS for section in group}

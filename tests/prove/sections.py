@@ -34,9 +34,9 @@ NONE = "$"
 # together. Tests that mostly wait can then overlap with tests that compute.
 #
 # Tests that run compilers get a separate round, because compilers would take
-# the CPU from the low-priority relays of other tests. So do the real
-# brokers, whose tests measure delays. The round that fails most often comes
-# first.
+# the CPU from the low-priority relays of other tests. Tests with real brokers
+# also get a separate round, because they measure delays. The round that fails
+# most often comes first.
 ROUNDS = (
     (Section("simulation", "sim_", "simulated device lifetimes with faults"),
      Section("power_cuts", "crash_power_cut_",
@@ -106,9 +106,10 @@ ROUNDS = (
 )
 SECTIONS = {section.name: section for group in ROUNDS for section in group}
 
-# Later rounds need these builds. The whole gate starts them early, on the CPU
-# time that the first rounds leave idle. Each is a shell command that does
-# little when its own round or test repeats it.
+# Shell commands that build what later rounds need. A run of the whole gate
+# starts them in the background, on the CPU time that the first rounds leave
+# idle. The round or test that needs a build runs its command again, which then
+# has little left to do.
 BUILDS_AHEAD = ("build asan", "build tsan",
                 "boards/qemu/compile amd64", "boards/qemu/compile armhf",
                 "port/dist/static amd64", "port/dist/static mipsel")

@@ -268,7 +268,7 @@ static void write_config(struct broker *b, const struct broker_options *o)
     if (o->user != NULL)
         fprintf(f, "password_file %s/passwords\n", b->folder);
     if (geteuid() == 0)
-        /* Otherwise mosquitto drops root and cannot read the folder. */
+        /* Keep mosquitto running as root, so that it can read the folder. */
         fprintf(f, "user root\n");
     if (o->config != NULL)
         fputs(o->config, f);

@@ -80,9 +80,9 @@ const char *broker_uri(const struct broker *b);
  *   client.pem            signed by ca; its key is client.key
  *     client-other        the same, but signed by other-ca
  *     client-expired      the same, but valid in 2001
- *   client-both.pem       the certificate and its key in one file
- *   client-chain.pem      the certificate, followed by half of another one
- *   client-locked.key     the key, encrypted with the password "open sesame"
+ *   client-both.pem       client.pem and client.key in one file
+ *   client-chain.pem      client.pem, followed by a truncated certificate
+ *   client-locked.key     client.key, encrypted with the password "open sesame"
  */
 const char *broker_file(struct broker *b, const char *name);
 /* Atomically replaces the file `to` with a copy of the file `from`. */

@@ -7,8 +7,9 @@
  * It accepts the options of the engine, of the Paho transport and of trouble.h.
  * It also has these options of its own:
  *
- *   work=N       commit N transactions, each with one row in the table state
- *                and one message (payload: the row's n; key: one of four)
+ *   work=N       commit N transactions, each with one row in the table `state`
+ *                and one message. The message has the row's number as its
+ *                payload, and one of four keys.
  *   gap_us=N     wait N microseconds between these transactions
  *   hold_us=N    keep each of them open for N microseconds
  *   no_put=1     write only the rows, and no messages
@@ -16,16 +17,16 @@
  *                continue instead of exiting
  *   sync=NAME    PRAGMA synchronous of the firmware's connection (default FULL)
  *   deadly=T     crash when a message with topic T is passed to the transport
- *   commands=F   subscribe to the filter F; the handler adds a row to the table
- *                effect, replies if the command has a response topic, and
- *                passes the crash point "handler" before it returns
- *   pull=F       like commands, but the main thread pulls the commands instead
- *                of doing `work`; it also passes the "handle.*" crash points
+ *   commands=F   subscribe to the filter F. The handler adds a row to the table
+ *                `effect`, and replies if the command has a response topic. It
+ *                then reaches the crash point "handler" (see trouble.h).
+ *   pull=F       like commands=F, but the main thread pulls the commands instead
+ *                of doing `work`. It also reaches the crash points "handle.*".
  *   poison=ID    crash in the handler of the command with this id
  *   failing=F    add a consumer that commits no row, and asks for a retry of
  *                each command whose topic ends in "bad"
  *   slow=F       add a consumer that waits for slow_ms=N and then adds its row
- *                to the table effect
+ *                to the table `effect`
  *   slow_part=F  add a consumer that waits for slow_ms=N before its transaction
  *
  * On standard output it prints "ready", "thread TID" (the committing thread),
@@ -376,7 +377,7 @@ static int put(struct gateway *g, long n, const struct postbag_id *id)
     return postbag_put(g->writer, &m, NULL);
 }
 
-/* Inserts a row into the table state, and returns SQLite's result code. */
+/* Inserts a row into the table `state`, and returns SQLite's result code. */
 static int add_state(struct gateway *g, long n, const struct postbag_id *id)
 {
     sqlite3_bind_int64(g->insert, 1, n);

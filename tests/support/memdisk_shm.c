@@ -167,7 +167,8 @@ static void drop_memory(struct handle *h)
         unused[unused_count++] = s->regions[--s->count];
 }
 
-/* Ignores `deletes`, because the -shm is not a file here. */
+/* Implements xShmUnmap. It ignores the flag `deletes`, because the simulated -shm
+ * is only memory, with no file to delete. */
 int shm_unmap(sqlite3_file *f, int deletes)
 {
     struct handle *h = handle_of(f);

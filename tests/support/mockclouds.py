@@ -3,8 +3,9 @@
 written from their published behaviour.  They speak MQTT over TLS on loopback,
 with the files of certificates.sh.
 
-Breaking a service's rules ends the connection and is listed in `violations`.
-Methods marked @api act for the back end, and may be called from any thread.
+If the device breaks a service's rule, the mock closes the connection and
+records that in `violations`.  Tests call the methods marked @api, from any
+thread, to play the part of the back end.
 """
 import asyncio
 import base64

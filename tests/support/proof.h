@@ -3,8 +3,8 @@
  * Lets a test report its results to tests/prove/proof.py, which builds a table of
  * the tested faults from the printed lines.
  *
- * The argument `row` names a row of that table, such as "F11_put". The part before
- * the underscore is the fault's label: T1 to T10, F11 to F32, S or C.
+ * The argument `row` names a row of that table, such as "F11_put". The file
+ * tests/prove/rows lists and describes all rows.
  */
 #ifndef POSTBAG_TESTS_PROOF_H
 #define POSTBAG_TESTS_PROOF_H

@@ -6,7 +6,7 @@
  *   putter DB NAME SEED COUNT
  *
  * It runs COUNT transactions of 1 to 4 messages. Each message also has a row in
- * the table kept. One transaction in four is rolled back. Another one in four
+ * the table `kept`. One transaction in four is rolled back. Another one in four
  * rolls back its last message to a savepoint.
  *
  * The payloads are NAME-0, NAME-1 and so on, and the topics are t/PRIORITY. All

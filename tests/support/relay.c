@@ -145,7 +145,7 @@ static void jump_to(struct sim_port *sim, int64_t mono_us)
 
 /* Runs the engine for `ms` of simulated time. After each step, the clock jumps to
  * the deadline that the engine returned. If a wake-up is pending, the next step
- * runs first, at the same time. */
+ * runs at once instead, and the clock does not move. */
 static void run_ms(struct relay *r, int64_t ms, unsigned reasons)
 {
     struct sim_port *sim = &r->world->sim;

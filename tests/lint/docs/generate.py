@@ -135,7 +135,9 @@ def backend_metrics(path):
 
 
 def metrics(postbag, whose):
-    """Both programs describe each metric, even one that has no value yet."""
+    """Returns a table of the gateway's or the back end's metrics.  A new
+    database is enough, because both programs describe each metric, even one
+    that has no value yet."""
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "new.db")
         text = (gateway_metrics(postbag, path) if whose == "gateway"

@@ -87,7 +87,7 @@ class Guide(harness.CliTest):
 
     def prepare_host(self):
         """Podman keeps state in these system folders, whatever its options
-        say.  So folders of the test take their place."""
+        say.  So this mounts temporary folders over them."""
         for path in "/var/lib", "/var/cache", "/run", "/dev/shm":
             own = self.path(os.path.basename(path))
             os.mkdir(own)
@@ -130,7 +130,7 @@ class Guide(harness.CliTest):
         reader.run("docker exec relay postbag doctor"
                    " --config /etc/postbag/gateway.ini")
 
-        # The application's image takes the command from the relay's image.
+        # The application's image copies `postbag` from the relay's image.
         copy, = re.findall("`(COPY --from.*?)`", PAGE)
         self.write("image/application",
                    f"FROM scratch\n{copy}\n{self.dynamic}")

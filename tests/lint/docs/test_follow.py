@@ -2,7 +2,8 @@
 """Runs the commands of the guides in docs/guides, each from start to end.
 
 The guides for Python and Node are run by the clients' tests instead, and the
-bridge guide by the forwarding tests.  Naming Long also runs NewRows."""
+bridge guide by the forwarding tests.  If the command line selects the test
+class Long, the class NewRows runs too."""
 import contextlib
 import itertools
 import json
@@ -127,7 +128,9 @@ class Long(Guide):
         reader.follow(text[end:])
 
     def check_answers_of_the_flow(self, reader):
-        """Only a bad event may get an answer that can make it dead."""
+        """Checks the HTTP status from the guide's Node-RED flow.  Only an
+        invalid event may get 422, which can make it a dead letter.  A broken
+        database must give 503."""
         def post(status, **changes):
             event = json.dumps({
                 "gateway": "a", "source": "a", "id": "1",
@@ -158,8 +161,9 @@ class Long(Guide):
         self.follow("monitoring", {"_interval: 15s": "_interval: 1s"})
 
 
-# Runs a script, and kills it before its Nth SQL statement.  Before each other
-# statement, it checks that the program could commit without waiting.
+# Runs new_rows.py, and kills it before its Nth SQL statement.  Before each of
+# the earlier statements, it checks that the script holds no lock on the source
+# database, so that the program that owns it could commit without waiting.
 KILLER = """
 import os, runpy, sqlite3, sys
 left, last, connect = int(sys.argv.pop(1)), None, sqlite3.connect
@@ -187,7 +191,9 @@ runpy.run_path(sys.argv.pop(1), run_name="__main__")
 
 
 class NewRows(harness.RelayCase):
-    """The script of the guide for a program that cannot be changed."""
+    """Tests new_rows.py, the script of the guide "Unchanged program".  It
+    queues a message for each new row in another program's database, the
+    source database."""
 
     def setUp(self):
         super().setUp()
@@ -255,7 +261,7 @@ class NewRows(harness.RelayCase):
         self.assertGreater(statement, 15)
         self.assert_each_row_queued_once()
 
-    def test_two_scripts_beside_a_writer_queue_each_row_once(self):
+    def test_two_concurrent_scripts_queue_each_row_once(self):
         self.add(450)
         scripts = [self.start(), self.start()]
         harness.wait_for(lambda: self.add(1) or None not in [
@@ -267,7 +273,7 @@ class NewRows(harness.RelayCase):
         self.assertEqual(self.sql("SELECT count(*) FROM queued_reading"),
                          [(100,)])
 
-    def test_database_of_the_program_is_not_changed(self):
+    def test_script_does_not_change_the_source_database(self):
         for mode in "DELETE", "WAL":
             self.program.execute(f"PRAGMA journal_mode = {mode}")
             self.add(2)
@@ -280,7 +286,7 @@ class NewRows(harness.RelayCase):
         self.run_script()
         self.assert_each_row_queued_once()
 
-    def test_run_without_new_rows_writes_nothing(self):
+    def test_script_writes_nothing_if_there_are_no_new_rows(self):
         self.add(1)
         self.run_script()
         db = self.enterContext(contextlib.closing(sqlite3.connect(self.db)))
@@ -296,7 +302,7 @@ class NewRows(harness.RelayCase):
         self.run_script()
         self.assert_each_row_queued_once()
 
-    def test_commit_that_the_program_left_unfinished_is_not_read(self):
+    def test_script_does_not_read_rows_of_a_crashed_transaction(self):
         self.add(1)
         subprocess.run(
             ["sqlite3", self.source, "PRAGMA cache_size = 1; BEGIN;"
@@ -307,7 +313,7 @@ class NewRows(harness.RelayCase):
         self.run_script()
         self.assert_each_row_queued_once()
 
-    def test_missing_or_damaged_database_fails_and_keeps_the_cursor(self):
+    def test_script_keeps_its_cursor_if_the_source_is_missing_or_damaged(self):
         self.add(1)
         self.run_script()
         kept = self.source.rename(self.path("kept"))
@@ -321,7 +327,7 @@ class NewRows(harness.RelayCase):
         self.run_script()
         self.assert_each_row_queued_once()
 
-    def test_full_outbox_takes_the_rows_that_fit_and_the_rest_later(self):
+    def test_rows_that_do_not_fit_in_the_outbox_are_queued_later(self):
         self.limit_outbox(16)
         self.add(30)
         self.run_script(75, "outbox is full")
@@ -330,7 +336,7 @@ class NewRows(harness.RelayCase):
         self.run_script()
         self.assert_each_row_queued_once()
 
-    def test_odd_values_are_sent_and_impossible_rows_are_reported(self):
+    def test_script_skips_only_rows_that_cannot_become_a_message(self):
         for sensor in ("x'00ff'", "CAST(x'e4' AS TEXT)", "NULL",
                        "'ä\"' || char(0)", "zeroblob(70000)"):
             self.add(1, sensor)
@@ -364,7 +370,7 @@ class NewRows(harness.RelayCase):
         self.run_script(0, "gone or changed")
         self.assert_each_row_queued_once(problems=[3])
 
-    def test_update_is_seen_only_in_the_last_queued_row(self):
+    def test_updated_row_is_queued_again_only_if_it_was_the_last_queued(self):
         self.add(3)
         self.run_script()
         self.program.executescript(

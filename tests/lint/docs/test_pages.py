@@ -95,7 +95,7 @@ class Pages(harness.CliTest):
                     refused[name, word] = done.stderr
         self.assertEqual(refused, {})
 
-    def test_examples_run(self):
+    def test_code_examples_in_the_docs_run_or_compile(self):
         """Runs or compiles the SQL, Python, C and JSON examples.  The examples
         of one page share a new database."""
         for number, (path, text) in enumerate(PAGES.items()):

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Checks that the troubleshooting page has each problem that the programs can
-report, and that they still contain each text that it quotes."""
+"""Checks that the troubleshooting page lists each problem that the programs
+can report, and that each text quoted on the page occurs in their source."""
 import ast
 import re
 import unittest
@@ -43,8 +43,8 @@ def definition(path, name):
 
 
 def rows(head):
-    """The rows of all tables whose first column has this heading. Each row
-    maps the headings to its cells."""
+    """Yields the rows of the page's tables whose first column has the heading
+    `head`. Each row is a dict from column heading to cell."""
     for text in re.findall(rf"(?m)^\| (?:{head}) \|.*\n\|-.*\n(?:\|.*\n)+",
                            PAGE):
         headings, *body = pages.table(text, f"(?:{head})")
@@ -52,7 +52,8 @@ def rows(head):
 
 
 def quotes(head):
-    """What these tables quote in their column of texts."""
+    """Returns the quoted texts in rows(head), from each column whose heading
+    ends in "text"."""
     return [quote for row in rows(head) for heading, cell in row.items()
             if heading.lower().endswith("text")
             for quote in pages.quoted(cell)]
@@ -86,12 +87,12 @@ def problems_of_the_back_end():
 class Troubleshooting(unittest.TestCase):
     maxDiff = None
 
-    def test_each_problem_has_one_row_and_no_row_is_obsolete(self):
+    def test_page_lists_exactly_the_problems_that_the_programs_report(self):
         self.assertCountEqual(
             [row["Problem"].strip("`") for row in rows("Problem")],
             problems_of_check() | problems_of_the_back_end())
 
-    def test_each_sentence_of_the_fleet_page_is_in_its_problems_row(self):
+    def test_row_of_each_problem_quotes_its_text_from_the_fleet_page(self):
         quoted = {row["Problem"].strip("`"): pages.quoted(row["Text"])
                   for row in rows("Problem")}
         self.assertEqual(
@@ -105,7 +106,8 @@ class Troubleshooting(unittest.TestCase):
                        pages.read(BACKEND + "settings/state.py")))
 
     def test_each_warning_about_workers_and_pushers_has_a_row(self):
-        """Strings of fewer than four words are keys or parts of a warning."""
+        """Ignores source strings of fewer than four words, because they are
+        keys or only fragments of a warning."""
         warnings = [text for place in (
             ("consumers.py", "problems"), ("push/state.py", "problems"),
             ("push/state.py", "NOTHING_STORED"), ("refusals.py", "Refusals"))

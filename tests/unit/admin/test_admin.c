@@ -197,7 +197,7 @@ PLAIN_CASE(test_destinations_are_listed_in_the_order_of_their_names)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_live_state_path_is_the_same_through_a_symlink)
+PLAIN_CASE(test_symlink_to_a_database_gives_the_same_state_file_path)
 {
     struct world w;
     struct postbag_admin *other;
@@ -443,8 +443,8 @@ PLAIN_CASE(test_purge_of_many_rows_keeps_the_wal_small)
     w.a = open_admin(w.t.path, 1);
     assert_int_equal(postbag__wal_bytes(&w.t.db, &before), POSTBAG_OK);
     assert_int_equal(postbag_admin_purge(w.a, 0, &n), POSTBAG_OK);
-    /* A purge can end only at a row that has a running total of bytes, which is
-     * every 256th row.  Of the 60000 rows, the last such row is 59904. */
+    /* Only every 256th row has a running total of bytes, and a purge can end
+     * only at such a row.  Of the 60000 rows, the last such row is 59904. */
     assert_int_equal(n, 59904);
     assert_int_equal(temp_db_get(&w.t, "SELECT min(seq) FROM outbox"), 59905);
     assert_int_equal(postbag__wal_bytes(&w.t.db, &after), POSTBAG_OK);
