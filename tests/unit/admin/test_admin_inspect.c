@@ -54,7 +54,7 @@ static int see_lost(void *ctx, const struct postbag_lost *lost)
     return 0;
 }
 
-CASE(test_command_is_shown_by_number_or_id)
+CASE(test_inbox_show_finds_a_command_by_its_number_or_its_id)
 {
     sql_run(w->t.app, "INSERT INTO inbox(consumer, id, state, received_ms)"
                       " VALUES ('c', 'x', 'due', 1), ('c', 'y', 'due', 1)");

@@ -75,9 +75,10 @@ CASE(test_init_creates_all_tables_or_none)
 }
 
 /* A rollback must work even if no memory is left, so each connection keeps a
- * prepared ROLLBACK statement. Creating the tables invalidates that statement, and
- * preparing it again needs memory. So that must not be left until the rollback. */
-CASE(test_transaction_on_a_new_database_rolls_back_without_free_memory)
+ * prepared ROLLBACK statement. Creating the tables invalidates that statement.
+ * Postbag must prepare it again before a rollback is needed, because preparing it
+ * takes memory. */
+CASE(test_rollback_on_a_new_database_works_when_memory_has_run_out)
 {
     struct db db;
 

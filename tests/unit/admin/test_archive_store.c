@@ -119,7 +119,7 @@ static int fail_with_1(void *ctx, const struct postbag_row *row)
     return 1;
 }
 
-CASE(test_archive_returns_1_if_its_callback_fails_with_1)
+CASE(test_archive_returns_the_error_of_its_callback_even_if_it_is_1)
 {
     assert_int_equal(
         postbag__archive_next(&w->db, "main", 9, fail_with_1, w, &w->batch), 1);

@@ -43,10 +43,10 @@ CASE(test_discard_selects_the_row_by_id_if_both_id_and_seq_are_given)
     assert_string_equal(states(w), "1|dead");
 }
 
-/* Each entry of `all` describes four held rows, and discards the row `seq`.
- * `states` has their states before the discard, and `outcome` has the states
- * afterwards. Row 2 has the key `key_two` and the lane `lane_two`. The other rows
- * have key k and lane 0. */
+/* Each entry of `all` is one scenario: four rows are held, and the row `seq` is
+ * then discarded. `states` has their states before the discard, and `outcome` has
+ * the states afterwards. Row 2 has the key `key_two` and the lane `lane_two`. The
+ * other rows have key k and lane 0. */
 CASE(test_discarding_a_held_row_unblocks_the_next_row_of_its_key)
 {
     static const struct {

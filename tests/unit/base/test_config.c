@@ -122,8 +122,8 @@ static void check_text(const struct option *o)
     free(text);
 }
 
-/* The minimum of `window` avoids a delay in Paho. If only one message is in flight,
- * Paho's sending thread may sleep one second too long. */
+/* Paho's send thread can miss a signal and sleep for a second. A window of at least
+ * 16 messages lets a further send wake that thread. */
 PLAIN_CASE(test_window_option_below_16_is_refused)
 {
     struct postbag_config from = least();

@@ -29,7 +29,7 @@ PLAIN_CASE(test_upper_and_lower_case_hex_digits_are_decoded_in_place)
     assert_memory_equal(text, "JKo", 3);
 }
 
-PLAIN_CASE(test_hex_refuses_short_text_and_other_characters)
+PLAIN_CASE(test_hex_decoder_refuses_short_text_and_non_hex_characters)
 {
     static const char *const bad[] = {
         "", "a", "abc", "0x12", "12g4", "12 4", "123:", "/123", "\xc3\xa9..."};

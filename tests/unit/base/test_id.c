@@ -65,7 +65,7 @@ PLAIN_CASE(test_id_functions_refuse_null_arguments)
     assert_int_equal(postbag_id_new(&sim.port, NULL), POSTBAG_EINVAL);
 }
 
-PLAIN_CASE(test_creating_an_id_gives_a_new_value_unless_the_port_fails)
+PLAIN_CASE(test_id_creation_gives_distinct_ids_or_the_error_of_the_port)
 {
     struct sim_port sim;
     struct postbag_id a;

@@ -27,7 +27,7 @@ PLAIN_CASE(test_unsafe_characters_in_the_destination_name_are_replaced)
     assert_string_equal(out, "/r x/cbf29ce484222325-.._A_b_.state");
 }
 
-PLAIN_CASE(test_buffer_that_is_too_small_is_refused)
+PLAIN_CASE(test_buffer_that_is_too_small_for_the_state_file_path_is_refused)
 {
     char out[64];
     const size_t need = sizeof("/r/cbf29ce484222325-main.state");

@@ -82,7 +82,7 @@ PLAIN_CASE(test_filter_list_matches_a_topic_if_any_of_its_filters_matches)
     assert_false(postbag__filters_match(NULL, "a"));
 }
 
-PLAIN_CASE(test_list_is_valid_only_if_each_filter_is_valid)
+PLAIN_CASE(test_filter_list_is_valid_only_if_each_filter_is_valid)
 {
     assert_true(postbag__filters_are_valid(NULL));
     assert_true(postbag__filters_are_valid(""));

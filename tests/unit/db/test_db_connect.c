@@ -155,7 +155,7 @@ CASE(test_single_process_reader_leaves_the_wal_and_shm_files_unchanged)
     assert_int_equal(size_of(d->t.path, "-shm"), -1);
 }
 
-CASE(test_writer_is_refused_unless_its_connection_has_the_engines_file_options)
+CASE(test_writer_is_refused_if_it_lacks_a_file_option_of_the_engine)
 {
     struct postbag_fault why;
 
@@ -291,14 +291,14 @@ static int is_last_commit_exposed(const struct engine_fixture *d)
     return (needed - 1) / SECTOR == end / SECTOR;
 }
 
-CASE(test_sector_padding_keeps_the_next_write_out_of_the_last_commits_sector)
+CASE(test_sector_padding_protects_the_last_commit_from_the_next_write)
 {
     d->c.sector_padding = 1;
     open_engine(d);
     assert_false(is_last_commit_exposed(d));
 }
 
-CASE(test_next_write_touches_the_last_commits_sector_if_padding_is_off)
+CASE(test_next_write_shares_a_sector_with_the_last_commit_without_padding)
 {
     open_engine(d);
     assert_true(is_last_commit_exposed(d));

@@ -77,8 +77,8 @@ CASE(test_wal_frame_count_rises_with_each_written_frame)
     assert_int_equal(frames(d), before + 10);
 }
 
-/* After a restart of the WAL, its file still contains old frames behind the new
- * ones. Those old frames must not be counted. */
+/* After a restart of the WAL, new frames overwrite the start of its file, and old
+ * frames remain after them. Those old frames must not be counted. */
 CASE(test_wal_frame_count_excludes_frames_from_before_a_restart)
 {
     int64_t bytes, again;
@@ -93,7 +93,7 @@ CASE(test_wal_frame_count_excludes_frames_from_before_a_restart)
     assert_true(bytes > 50 * 4096);
 }
 
-CASE(test_wal_checkpoint_copies_up_to_the_oldest_reader)
+CASE(test_checkpoint_stops_at_the_snapshot_of_the_oldest_reader)
 {
     struct sqlite3 *reader;
     int total = 0;

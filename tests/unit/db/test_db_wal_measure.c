@@ -133,10 +133,10 @@ static int refuse_size(sqlite3_file *file, sqlite3_int64 *out)
     return SQLITE_IOERR_FSTAT;
 }
 
-/* Once postbag__guard_open has given it a port, Postbag must ask that port for the
- * WAL's size. SQLite's xFileSize would also read the file's timestamps, which can
- * cause extra disk writes on Linux. The test makes xFileSize fail, so that any call
- * to it is noticed. */
+/* postbag__guard_open gives the connection a port. From then on, Postbag must ask
+ * that port for the WAL's size. SQLite's xFileSize would also read the file's
+ * timestamps, which can cause extra disk writes on Linux. The test makes xFileSize
+ * fail, so that any call to it is noticed. */
 CASE_WITH(
     set_up, tear_down, test_wal_size_is_read_through_the_port_without_xfilesize)
 {
@@ -227,7 +227,7 @@ PLAIN_CASE(test_sync_wal_succeeds_if_there_is_no_wal)
     assert_int_equal(sqlite3_close(memory), SQLITE_OK);
 }
 
-CASE(test_commit_syncs_the_wal_with_synchronous_full_but_not_normal)
+CASE(test_commit_syncs_the_wal_only_if_synchronous_is_set_to_full)
 {
     static sqlite3_io_methods methods;
 

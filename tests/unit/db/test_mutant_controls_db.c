@@ -78,11 +78,11 @@ static void step_relay(struct bench *b)
 }
 
 /* The WAL-reset bug can strike if the WAL restarts while another program's
- * checkpoint is running. The relay guards against that with an open read
- * transaction, because a checkpoint cannot copy frames that are newer than a
- * reader's snapshot. So the relay must not move to a newer snapshot during that
- * checkpoint. Here the relay runs a step in the middle of such a checkpoint, which
- * must then copy nothing. */
+ * checkpoint is copying frames. The relay guards against that with an open read
+ * transaction: a checkpoint cannot copy frames that are newer than a reader's
+ * snapshot. So the relay must keep its snapshot until that checkpoint ends. Here
+ * the relay runs a step in the middle of such a checkpoint. The checkpoint must
+ * still copy nothing. */
 CASE(test_relay_keeps_its_snapshot_while_another_program_checkpoints)
 {
     int64_t copied;

@@ -229,7 +229,7 @@ CASE(test_watch_ignores_its_own_commits)
     assert_int_equal(step(p, POSTBAG_WOKEN), 0);
 }
 
-CASE(test_watch_forget_makes_the_watch_report_the_same_commit_again)
+CASE(test_commit_is_reported_again_after_the_watch_has_forgotten_it)
 {
     commit(p);
     assert_int_equal(step(p, POSTBAG_WOKEN), 1);

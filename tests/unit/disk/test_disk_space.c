@@ -42,8 +42,8 @@ CASE(test_burst_of_commits_causes_one_free_space_measurement)
 }
 
 /* Checks that the relay measures the free space again after its last step, even
- * without a further commit. This sets the free space to 0, so the relay must then
- * install the trigger that refuses plain SQL inserts. */
+ * without a further commit. The function sets the free space to 0, and expects the
+ * relay to install the trigger that refuses plain SQL inserts. */
 static void assert_trigger_follows(struct bench *b)
 {
     b->w.sim.room.free_bytes = 0;
@@ -183,7 +183,7 @@ CASE(test_next_relay_removes_the_full_disk_trigger_of_a_killed_relay)
     assert_next_relay_removes_trigger(b);
 }
 
-CASE(test_next_relay_removes_a_full_disk_trigger_left_in_a_locked_database)
+CASE(test_next_relay_removes_the_full_disk_trigger_if_the_stop_could_not)
 {
     start_and_fill_disk(b);
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");

@@ -143,9 +143,9 @@ CASE(test_free_pages_do_not_count_as_free_space_on_a_copy_on_write_disk)
 }
 
 /* On a copy-on-write file system, a purge frees database pages but no disk space.
- * If puts had used all space down to min_free_bytes, they would stay refused after
- * a purge. So Postbag refuses puts earlier, which leaves a margin. The pages that a
- * purge frees then make this margin available to puts. */
+ * If puts could fill the disk down to min_free_bytes, they would stay refused after
+ * a purge. So Postbag requires an extra margin of free disk space there. Each page
+ * that a purge frees reduces that margin, which lets puts succeed again. */
 CASE(test_copy_on_write_disk_accepts_puts_again_after_a_purge)
 {
     use_copy_on_write(d);

@@ -326,7 +326,7 @@ CASE(test_puts_resume_after_a_copy_on_write_disk_was_full)
     assert_outages_end(b, 60000);
 }
 
-CASE(test_puts_resume_after_a_full_disk_despite_keep_s)
+CASE(test_puts_resume_after_a_full_disk_even_if_option_keep_s_is_set)
 {
     b->r.options.keep_s = 86400;
     assert_outages_end(b, 60000);
@@ -366,9 +366,9 @@ CASE(test_large_puts_resume_after_a_copy_on_write_disk_was_full)
     assert_outages_end(b, LARGE_BYTES);
 }
 
-/* The database file never shrinks, and the WAL can use only the rest of the disk.
- * So even after a backlog of smaller messages has grown the file, that rest must be
- * large enough for the largest message. */
+/* A backlog of smaller messages grows the database file, which may stay that large.
+ * The WAL can use only the rest of the disk. That rest must still be large enough
+ * for the largest message. */
 CASE(test_largest_message_still_fits_after_smaller_ones_have_filled_the_disk)
 {
     struct relay *r;
@@ -386,7 +386,7 @@ CASE(test_largest_message_still_fits_after_smaller_ones_have_filled_the_disk)
     assert_ok(put(b, LARGE_BYTES));
 }
 
-CASE(test_space_is_freed_without_waiting_for_ack_delay_ms)
+CASE(test_long_ack_delay_ms_does_not_keep_disk_space_from_being_freed)
 {
     b->r.options.ack_delay_ms = 60000;
     b->r.options.max_payload = LARGE_BYTES;

@@ -176,7 +176,7 @@ CASE(test_live_state_file_reports_the_role_and_the_link)
 
 /* ---- failing storage ---- */
 
-CASE(test_engine_takes_the_lease_once_another_writer_unlocks)
+CASE(test_engine_takes_the_lease_once_the_write_lock_is_free)
 {
     struct relay *r = &b->r;
 
@@ -382,10 +382,11 @@ CASE(test_engine_backs_off_while_the_write_lock_stays_busy)
     (void)sqlite3_close(other);
 }
 
-/* During a burst of puts, the engine sleeps briefly only if every unsettled message
- * is in flight. postbag__sender_keeps_up reports whether that is so. It returns 1
- * after the first put. It returns 0 after the second, because the second message
- * has the same key and must wait. */
+/* During a burst of puts, the engine sleeps briefly so that one step handles more
+ * messages. It does so only if every unsettled message is in flight, which
+ * postbag__sender_keeps_up reports. Here that function returns 1 after the first
+ * put. It returns 0 after the second, because the second message has the same key
+ * and must wait. */
 CASE(test_sender_reports_whether_all_unsettled_rows_are_in_flight)
 {
     struct relay *r = bench_up(b);

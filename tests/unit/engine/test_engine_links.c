@@ -88,7 +88,7 @@ CASE(test_engine_changes_servers_even_if_pubacks_never_arrive)
     assert_string_equal(r->out->sent[2].id, r->out->sent[0].id);
 }
 
-CASE(test_engine_logs_that_a_message_may_have_ended_the_link)
+CASE(test_engine_logs_that_a_message_may_have_caused_the_disconnect)
 {
     struct relay *r = bench_up(b);
 
@@ -122,7 +122,7 @@ static const char *live_state(const struct relay *r)
     return text;
 }
 
-CASE(test_state_file_still_shows_when_certificates_expire_after_a_disconnect)
+CASE(test_state_file_keeps_certificate_expiry_times_after_a_disconnect)
 {
     struct relay *r = &b->r;
 
@@ -213,9 +213,9 @@ CASE(test_engine_logs_dead_messages_at_shutdown)
 
 /* ---- the clock ---- */
 
-/* A hint that the network is down delays connecting by reconnect_cap_ms.  In this
- * test the relay gets the lease only after the hint.  The delay must still count
- * from the hint. */
+/* After a hint that the network is down, the link waits reconnect_cap_ms before it
+ * connects.  In this test the relay gets the lease only after the hint.  The wait
+ * must still count from the hint. */
 CASE(test_waiting_for_the_lease_does_not_extend_the_pause_after_a_network_loss)
 {
     struct relay *r = &b->r;

@@ -194,12 +194,12 @@ static void assert_sends(struct bench *b, const char *from, const char *topics)
     assert_has(r->log, "destination cloud is new");
 }
 
-CASE(test_new_destination_gets_the_backlog_if_dest_from_is_oldest)
+CASE(test_option_dest_from_set_to_oldest_includes_the_backlog)
 {
     assert_sends(b, "oldest", "t1 t2 u1");
 }
 
-CASE(test_new_destination_gets_only_new_messages_if_dest_from_is_now)
+CASE(test_option_dest_from_set_to_now_skips_the_backlog)
 {
     assert_sends(b, "now", "u1");
 }
@@ -220,7 +220,7 @@ CASE(test_transport_events_wake_the_engine_thread)
     assert_int_equal(b->w.sim.calls[SIM_WAKE], before + 2);
 }
 
-CASE(test_engine_logs_an_error_if_the_transport_settles_more_than_was_sent)
+CASE(test_error_is_logged_if_the_transport_reports_more_results_than_sends)
 {
     struct relay *r;
 

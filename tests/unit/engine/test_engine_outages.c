@@ -148,7 +148,7 @@ static void boot_anew(struct bench *b, int is_orderly)
     relay_open(r);
 }
 
-CASE(test_month_long_outage_with_reboots_at_1970_loses_no_message)
+CASE(test_month_long_outage_with_clock_resets_to_1970_loses_no_message)
 {
     struct relay *r = &b->r;
     unsigned connects = 0;

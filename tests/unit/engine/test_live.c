@@ -130,7 +130,7 @@ CASE(test_relay_without_the_lease_is_shown_as_a_standby)
     assert_has(content(w), "\nrole=standby\n");
 }
 
-CASE(test_largest_values_fit_in_the_file)
+CASE(test_largest_values_fit_in_the_state_file)
 {
     /* The longest error text that a link can have. */
     char error[280];
@@ -205,7 +205,7 @@ CASE(test_unchanged_state_is_not_written_again)
     assert_int_equal(writes(w), 0);
 }
 
-CASE(test_file_is_written_once_a_second_while_the_state_keeps_changing)
+CASE(test_state_file_is_written_once_a_second_during_constant_changes)
 {
     for (int i = 0; i < 1000; i++) {
         w->facts.stats.delivered++;
@@ -233,7 +233,7 @@ CASE(test_change_is_not_written_until_one_second_after_the_previous_write)
     assert_has(content(w), "\nlink=down\n");
 }
 
-CASE(test_no_wake_up_is_planned_when_the_file_is_up_to_date)
+CASE(test_no_wake_up_is_planned_when_the_state_file_is_up_to_date)
 {
     step(w);
     sim_pass_ms(&w->sim, 1000);
@@ -271,7 +271,7 @@ CASE(test_failed_write_is_retried_after_a_minute)
 
 /* ---- open ---- */
 
-CASE(test_no_file_is_written_if_run_dir_is_none)
+CASE(test_no_state_file_is_written_if_run_dir_is_none)
 {
     assert_ok(postbag__live_open(
         &w->live, &w->sim.port, "none", "/data/gw.db", "main"));

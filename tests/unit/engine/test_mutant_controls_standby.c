@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Two relays share one database.  The relay without the lease sends nothing, and
- * does not write the status file (the live state). */
+ * does not write the state file. */
 #include <sqlite3.h>
 #include <stdlib.h>
 
@@ -74,10 +74,10 @@ CASE(test_standby_does_not_write_the_live_state_file)
     assert_string_equal(after, before);
 }
 
-/* A relay normally notices a takeover when it writes to the database.  But the old
- * owner can send the seqs that it has already reserved without any write.  So once
- * its lease time has run out, it must check before each send whether another relay
- * has taken over. */
+/* A relay normally notices a takeover when it writes to the database.  But it needs
+ * no write to send the seqs that it has already reserved.  So once its lease time
+ * has run out, the relay must check before each send whether another relay has
+ * taken over. */
 CASE(test_replaced_relay_does_not_send_even_its_reserved_rows)
 {
     relay_put(&p->owner, "t", 1);

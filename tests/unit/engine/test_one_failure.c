@@ -55,7 +55,7 @@ static int64_t stored(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-CASE(test_storing_a_command_rolls_back_if_releasing_the_next_version_fails)
+CASE(test_command_is_not_stored_if_releasing_a_deferred_command_fails)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};
@@ -87,9 +87,9 @@ CASE(test_storing_a_command_rolls_back_if_releasing_the_next_version_fails)
 /* ---- purging done commands ---- */
 
 /* Inserts 20 done commands for a purge to find. Ten are older than keep_ms. The
- * other ten are recent, but they are more than done_max_rows allows. Then
- * inserts INBOX_KEEP_NEWEST due commands, because a purge spares that many of
- * the newest. */
+ * other ten are recent, but their number exceeds done_max_rows. A purge spares the
+ * newest INBOX_KEEP_NEWEST commands, so the function then adds INBOX_KEEP_NEWEST
+ * due commands. */
 static void put_done(struct inbox_world *w)
 {
     char sql[400];

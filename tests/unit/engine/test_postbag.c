@@ -66,7 +66,7 @@ CASE(test_step_delivers_messages_without_a_thread)
     assert_int_equal(postbag_start(d->p), POSTBAG_ESTATE);
 }
 
-CASE(test_step_and_work_require_an_output_pointer)
+CASE(test_postbag_step_and_postbag_work_require_an_output_pointer)
 {
     int did = 1;
 

@@ -133,7 +133,8 @@ static int64_t log_rows(struct engine_fixture *d)
 }
 
 /*
- * Checks that the purge leaves the space in the WAL to an expected command:
+ * Checks that the purge waits while a refused command is due to be redelivered. The
+ * purge would use up the WAL space that the command needs. The steps are:
  * 1. The engine refuses a command, because the disk is full.
  * 2. Space is freed, and the engine reconnects to get the command again.
  * 3. The engine sends many messages before the command arrives. Their rows must not

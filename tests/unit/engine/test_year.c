@@ -133,7 +133,7 @@ static void simulate(unsigned faults, int days)
 }
 
 CASE_WITH(NULL, remove_device,
-    test_messages_that_must_arrive_are_delivered_despite_a_year_of_faults)
+    test_year_of_faults_loses_no_message_that_must_be_delivered)
 {
     generator = seed;
     make_device(mib, seed % 5 == 0);
