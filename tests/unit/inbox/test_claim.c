@@ -200,7 +200,7 @@ CASE(test_claim_refuses_null_arguments_and_a_wrong_struct_size)
     postbag_rollback(d->w);
 }
 
-CASE(test_finish_refuses_a_result_that_is_too_long)
+CASE(test_finishing_a_request_fails_if_its_result_is_too_long)
 {
     static const char longest[POSTBAG_RESULT_MAX + 1];
 
@@ -242,8 +242,11 @@ enum point { CLAIMED, ACTED, FINISHED, COMMITTED, COMMIT_UNKNOWN };
 static void serve_until(struct claim_fixture *d, enum point end)
 {
     claim_connect(d);
-    /* Make the WAL's header exist already. Otherwise the simulated sync failure
-     * would hit the sync of that header, before the commit is written. */
+    /*
+     * Commit once, so that the WAL's header is written and synced. Otherwise the
+     * simulated failure would hit the sync of that header, not the sync of the
+     * COMMIT under test.
+     */
     sql_run(d->db, "PRAGMA synchronous=FULL; PRAGMA user_version=1");
     assert_ok(postbag_begin(d->w));
     assert_ok(claim_request(d, "a", "open"));

@@ -38,7 +38,7 @@ CASE(test_claims_are_not_limited_if_max_rows_is_zero)
  * A program could insert claims with plain SQL and never finish them. The limit
  * must keep such a program from filling the disk.
  */
-CASE(test_claim_limit_also_applies_to_plain_sql)
+CASE(test_claim_limit_applies_to_claims_inserted_by_plain_sql)
 {
     sql_run(d->db, "UPDATE inbox_sum SET max_rows = 1");
     assert_int_equal(claim_and_commit(d, "a", "open"), POSTBAG_CLAIM_NEW);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Tests the inbox row that postbag_inbox_claim writes for a request. An id longer
- * than 255 bytes is stored as its hash, as for a command. The row's timestamps tell
- * when the request was finished, not when it was claimed.
+ * than 255 bytes is stored as its hash, as a command's id is. The row's timestamps
+ * record when the request was finished, not when it was claimed.
  */
 #include <stdlib.h>
 

@@ -237,7 +237,7 @@ CASE_OF(set_up, tear_down, struct inbox_world *w,
         1);
 }
 
-CASE(test_deferred_commands_still_run_in_order_after_a_rule_change)
+CASE(test_deferred_commands_run_in_order_after_the_gap_rule_changes)
 {
     static const struct order_rules accept = {
         .back = ORDER_REFUSE, .defer_ms = WAIT_MS, .defer_rows = ROWS};
@@ -253,7 +253,7 @@ CASE(test_deferred_commands_still_run_in_order_after_a_rule_change)
         expect_seen(i, i + 1, i, POSTBAG_ORDER_NEXT);
 }
 
-CASE(test_deferred_command_runs_even_if_the_rule_now_refuses_gaps)
+CASE(test_deferred_command_runs_after_the_rule_changes_to_refuse_gaps)
 {
     static const struct order_rules refuse = {.gap = ORDER_REFUSE};
     struct inbox_world *w = begin(state);
@@ -271,7 +271,7 @@ CASE(test_deferred_command_runs_even_if_the_rule_now_refuses_gaps)
  * arrives. Version 6 must still wait, because it may not overtake version 4. But it
  * waits only until the timeout of version 4, and gets no full timeout of its own.
  */
-CASE(test_higher_version_waits_for_a_deferred_one_even_if_gaps_are_now_accepted)
+CASE(test_higher_version_waits_for_a_deferred_one_even_if_gaps_are_accepted)
 {
     static const struct order_rules accept = {.defer_rows = ROWS};
     struct inbox_world *w = begin(state);

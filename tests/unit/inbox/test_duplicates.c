@@ -118,14 +118,14 @@ CASE(test_reply_to_a_repeated_rpc_request_goes_to_the_latest_reply_topic)
         number(f, "SELECT count(*) FROM inbox WHERE state = 'dead'"), 2);
 }
 
-CASE(test_expirytime_is_ignored_while_the_clock_is_not_set)
+CASE(test_cloudevent_expirytime_is_ignored_while_the_clock_is_not_set)
 {
     f->w->wall_ms = 1000;
     deliver(f, "cmd", EVENT("\"expirytime\":\"1970-01-01T00:00:00Z\""), 0);
     assert_int_equal(runs(f), 1);
 }
 
-CASE(test_expirytime_applies_once_the_clock_is_set)
+CASE(test_cloudevent_expirytime_applies_once_the_clock_is_set)
 {
     int64_t wall_ms = f->w->wall_ms;
 

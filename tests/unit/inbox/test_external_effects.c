@@ -283,7 +283,7 @@ static int effects_of_claimed(
     return outside.effects;
 }
 
-CASE(test_effect_happens_once_if_a_restart_asks_the_external_system_about_it)
+CASE(test_effect_happens_once_if_the_external_system_is_asked_after_a_crash)
 {
     static const char *const ids[ENDS] = {"0", "1", "2"};
 

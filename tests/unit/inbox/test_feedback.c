@@ -84,9 +84,9 @@ static int64_t dead_in_a_loop(struct engine_fixture *d)
 }
 
 /*
- * inbox_loop_limit is 16. The handler runs once for the original command, and 16
- * times for messages that come back within the limit. It runs once more before the
- * engine ends the loop, which makes 18 runs.
+ * inbox_loop_limit is 16, and the handler runs 18 times. The first run is for the
+ * original command. The next 16 use up the limit. The last run exceeds the limit,
+ * so the message that it puts becomes a dead command when it comes back.
  */
 CASE(test_feedback_loop_ends_at_inbox_loop_limit)
 {
@@ -144,7 +144,7 @@ CASE(test_command_with_the_payload_of_a_sent_message_is_not_taken_for_a_loop)
     assert_int_equal(times_logged("our own output"), 0);
 }
 
-CASE(test_feedback_loop_is_also_ended_if_the_consumer_pulls_its_commands)
+CASE(test_feedback_loop_is_ended_if_the_consumer_pulls_its_commands)
 {
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
     struct postbag_writer *w = open_writer(d, NULL);

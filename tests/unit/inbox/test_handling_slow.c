@@ -190,7 +190,7 @@ static void pass_the_gate(struct inbox_world *w)
  * database. This test's slow part tries to take the gate, which succeeds only if
  * the worker has released it.
  */
-CASE(test_worker_releases_the_write_gate_while_a_handlers_slow_part_runs)
+CASE(test_worker_releases_the_write_gate_while_a_slow_part_runs)
 {
     assert_int_equal(
         w->port.gate_new(w->port.ctx, &w->shared.gate), POSTBAG_OK);
@@ -382,7 +382,7 @@ static void discard(struct inbox_world *w)
                        " payload = NULL, due_ms = NULL, due_boot = NULL");
 }
 
-CASE(test_handler_is_skipped_if_the_command_was_discarded_meanwhile)
+CASE(test_handler_is_skipped_if_the_command_is_discarded_during_the_slow_part)
 {
     slow.meanwhile = discard;
     world_deliver(w, "1", NULL);
@@ -395,7 +395,7 @@ CASE(test_handler_is_skipped_if_the_command_was_discarded_meanwhile)
     assert_string_equal(script.ids, "2 ");
 }
 
-CASE(test_slow_part_cannot_reject_a_command_that_was_discarded_meanwhile)
+CASE(test_slow_part_cannot_reject_a_command_that_was_discarded_while_it_ran)
 {
     slow.meanwhile = discard;
     slow.outcome = POSTBAG_REJECT;
@@ -407,7 +407,7 @@ CASE(test_slow_part_cannot_reject_a_command_that_was_discarded_meanwhile)
 
 /*
  * Makes the command dead, as another process might. A dead command keeps its
- * payload, so only its state tells the worker not to run the handler.
+ * payload, so the worker must check the state to see that the handler may not run.
  */
 static void reject_elsewhere(struct inbox_world *w)
 {
@@ -415,7 +415,7 @@ static void reject_elsewhere(struct inbox_world *w)
         "UPDATE inbox SET state = 'dead', error = 'no', processed_ms = 1");
 }
 
-CASE(test_handler_is_skipped_if_the_command_became_dead_meanwhile)
+CASE(test_handler_is_skipped_if_the_command_becomes_dead_during_the_slow_part)
 {
     slow.meanwhile = reject_elsewhere;
     world_deliver(w, "1", NULL);

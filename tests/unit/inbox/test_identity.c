@@ -172,7 +172,7 @@ CASE(test_json_payload_is_read_only_up_to_a_nul_byte)
     assert_int_equal(identify(state, &f).found, 0);
 }
 
-CASE(test_commands_without_an_id_are_told_apart_by_topic_and_payload)
+CASE(test_commands_without_an_id_are_distinguished_by_topic_and_payload)
 {
     struct postbag_frame f = frame("open");
     struct postbag_frame other_payload = frame("close");

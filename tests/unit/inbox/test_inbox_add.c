@@ -75,7 +75,7 @@ CASE(test_adding_the_same_id_twice_stores_two_commands)
     assert_int_equal(rows(p), 2);
 }
 
-CASE(test_add_needs_a_transaction_and_is_undone_by_its_rollback)
+CASE(test_command_is_added_only_as_part_of_a_transaction)
 {
     assert_int_equal(postbag_inbox_add(p->w[0], &plain, 0), POSTBAG_ENOTXN);
     assert_ok(postbag_begin(p->w[0]));
@@ -92,7 +92,7 @@ CASE(test_added_command_becomes_dead_after_its_ttl)
     assert_string_equal(inbox_columns(p, "state"), "dead");
 }
 
-CASE(test_add_refuses_bad_arguments)
+CASE(test_postbag_inbox_add_refuses_bad_arguments)
 {
     struct postbag_command c[] = {plain, plain, plain, plain, plain};
 

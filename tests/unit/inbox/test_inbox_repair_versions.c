@@ -81,7 +81,7 @@ CASE(test_next_version_is_accepted_after_a_refused_one_is_requeued)
     assert_int_equal(seen_count, 4);
 }
 
-CASE(test_next_version_follows_the_highest_one_after_all_commands_are_requeued)
+CASE(test_requeuing_all_commands_records_the_highest_version_of_each_key)
 {
     struct inbox_world *w = begin(state, &refuse);
 

@@ -14,9 +14,9 @@ static int64_t in_state(struct bench *b, const char *name)
 }
 
 /*
- * Repeats the following `times` times: puts a message, and runs the relay for 11 s.
- * The put only serves to change the database, because a change prompts the engine
- * to purge the inbox.
+ * Puts a message and runs the relay for 11 s, and does this `times` times. The put
+ * only serves to change the database, because a change prompts the engine to purge
+ * the inbox.
  */
 static void run_with_changes(struct relay *r, int times)
 {

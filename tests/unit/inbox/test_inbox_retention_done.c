@@ -133,9 +133,9 @@ CASE(test_rows_dated_1970_begin_to_age_once_the_clock_is_set)
 }
 
 /*
- * Inserts ten commands that became done 5 ms after the start of boot 1. A purge
- * always keeps the newest INBOX_KEEP_NEWEST rows. So this also adds that many newer
- * rows, which lets a purge delete the ten.
+ * Inserts ten commands that became done 5 ms after the start of boot 1. Then
+ * inserts INBOX_KEEP_NEWEST newer rows. A purge always keeps that many of the
+ * newest rows, so without them it could not delete the ten.
  */
 static void put_of_boot(struct world *w, int64_t processed_ms)
 {
@@ -301,7 +301,7 @@ CASE(test_purge_rescans_from_the_oldest_row_when_over_the_limit)
     assert_int_equal(forgotten(w), 15);
 }
 
-CASE(test_rows_count_as_forgotten_only_if_the_row_limit_forces_their_purge)
+CASE(test_forgotten_counter_counts_only_rows_purged_early_by_the_row_limit)
 {
     put(w, 10, "done", NOW - 2 * HOUR);
     put(w, 10, "done", NOW);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Tests how a command's version is compared with the last version of its key, and
- * what the handler is told about the result.
+ * how the result is passed to the handler.
  */
 #include "inbox/versions/versions.h"
 
@@ -9,7 +9,7 @@
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
 
-CASE(test_handler_is_told_how_each_version_relates_to_the_previous_one)
+CASE(test_handler_sees_how_each_version_relates_to_the_previous_one)
 {
     send_all(w, "12553");
     work(w);
@@ -106,7 +106,7 @@ CASE(test_repeated_and_lower_versions_are_refused_if_configured)
 
 /*
  * The command with version 2 has no id, so it is stored as dead and never handled.
- * The handler must therefore be told of a gap before version 3.
+ * The handler must therefore see a gap before version 3.
  */
 CASE(test_version_of_a_command_that_is_dead_on_arrival_is_not_recorded)
 {

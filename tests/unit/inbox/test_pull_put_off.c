@@ -212,7 +212,7 @@ static void deliver_for(struct pullers *p, const char *id, uint32_t s)
     "SELECT count(*) FROM inbox WHERE state = 'dead' AND attempts = 0" \
     " AND error LIKE 'expired%%'"
 
-CASE(test_expired_command_becomes_dead_within_the_callers_transaction)
+CASE(test_expired_command_becomes_dead_in_the_transaction_of_the_pull)
 {
     deliver_for(p, "1", 10);
     deliver_for(p, "2", 20);

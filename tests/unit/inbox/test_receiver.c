@@ -402,7 +402,7 @@ CASE(test_command_is_refused_while_another_thread_has_the_turn_to_write)
     w->shared.gate = NULL;
 }
 
-CASE(test_other_threads_can_write_after_a_stored_or_refused_command)
+CASE(test_receiver_releases_the_write_gate_after_storing_or_refusing_a_command)
 {
     assert_int_equal(
         w->port.gate_new(w->port.ctx, &w->shared.gate), POSTBAG_OK);

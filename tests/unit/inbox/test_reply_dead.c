@@ -74,7 +74,7 @@ static void expect_told(struct inbox_world *w, const char *status)
         1);
 }
 
-CASE(test_sender_is_told_that_its_command_was_rejected)
+CASE(test_rejected_command_gets_a_failure_reply)
 {
     const struct postbag_port *port = postbag_linux_port();
 
@@ -90,7 +90,7 @@ CASE(test_sender_is_told_that_its_command_was_rejected)
     assert_int_equal(postbag__is_durable(&w->shared, 1), 1);
 }
 
-CASE(test_sender_is_told_of_a_failure_only_after_the_last_attempt)
+CASE(test_failure_reply_is_sent_only_after_the_last_attempt)
 {
     script.outcome = POSTBAG_RETRY;
     ask(w, "1", "re/1", 0);
@@ -102,7 +102,7 @@ CASE(test_sender_is_told_of_a_failure_only_after_the_last_attempt)
     expect_told(w, "failed");
 }
 
-CASE(test_sender_is_told_that_a_crashing_command_has_failed)
+CASE(test_crashing_command_gets_a_failure_reply)
 {
     char sql[100];
 
@@ -115,7 +115,7 @@ CASE(test_sender_is_told_that_a_crashing_command_has_failed)
     expect_told(w, "failed");
 }
 
-CASE(test_sender_is_told_that_its_command_has_expired)
+CASE(test_expired_command_gets_a_failure_reply)
 {
     ask(w, "1", "re/1", 10);
     world_pass_ms(w, 10000);
@@ -123,7 +123,7 @@ CASE(test_sender_is_told_that_its_command_has_expired)
     expect_told(w, "expired");
 }
 
-CASE(test_failure_reply_needs_the_option_and_an_allowed_response_topic)
+CASE(test_failure_reply_needs_option_reply_dead_and_an_allowed_response_topic)
 {
     script.outcome = POSTBAG_REJECT;
     ask(w, "1", NULL, 0);

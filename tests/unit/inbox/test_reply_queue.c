@@ -184,9 +184,9 @@ CASE(test_postbag_reply_or_keep_fails_outside_a_transaction)
 }
 
 /*
- * A reply to a cloud service (here an RPC response) becomes urgent only when it
- * moves to the outbox. While it waits for room, it has no priority. It must still
- * overtake an older bulk reply that is waiting too.
+ * A reply to a cloud service (here an RPC response) is urgent by default. But it
+ * gets its priority only when it moves to the outbox, so it waits with priority 0.
+ * Even so, it must overtake an older bulk reply that is also waiting.
  */
 CASE(test_reply_to_a_cloud_service_overtakes_waiting_bulk_replies)
 {

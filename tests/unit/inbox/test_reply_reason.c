@@ -108,7 +108,7 @@ CASE(test_command_name_is_derived_from_the_end_of_the_topic)
     }
 }
 
-CASE(test_invalid_reply_rejects_the_command_but_a_full_outbox_retries_it)
+CASE(test_postbag_reply_text_asks_for_a_retry_only_if_the_error_is_temporary)
 {
     d->c.max_payload = 4;
     d->c.max_rows = 1;

@@ -206,7 +206,7 @@ CASE(test_iothub_method_reply_has_a_status_and_a_30_second_ttl)
     "{\"timestamp\":" time ",\"execution\":{\"jobId\":\"" id "\"," \
     "\"executionNumber\":1}}"
 
-CASE(test_aws_job_with_a_new_timestamp_is_still_a_duplicate)
+CASE(test_aws_job_repeated_with_a_new_timestamp_is_a_duplicate)
 {
     start(f, "aws", NEXT);
     deliver(f, NEXT, JOB("j", "1"));
@@ -242,8 +242,8 @@ CASE(test_aws_job_reply_omits_the_execution_number_if_identity_is_configured)
 
 /*
  * The profile "aws" has a built-in rule that takes the id from the topic. The
- * option `identity` takes precedence over that rule. This way, programs that set
- * the option before the rule was added still get the same ids.
+ * option `identity` takes precedence over that rule, so that the rule cannot change
+ * the ids that a program already gets from the option.
  */
 CASE(test_identity_option_overrides_the_command_id_in_an_aws_topic)
 {

@@ -223,7 +223,7 @@ CASE(test_json_members_of_a_cloudevent_act_as_mqtt_properties)
         "due|r|6162 due|-|00FF due|-| due|-|");
 }
 
-CASE(test_error_of_a_dead_command_says_that_its_json_is_wrapped_in_quotes)
+CASE(test_json_wrapped_in_quotes_is_named_as_the_cause_of_a_dead_command)
 {
     open_with_consumer(d, "#", NULL);
     assert_ok(deliver(d, "cmd/a", "'{\"id\":1}'"));

@@ -57,7 +57,7 @@ CASE_OF(set_up, tear_down, struct engine_fixture *d,
 }
 
 CASE_OF(set_up, tear_down, struct engine_fixture *d,
-    test_commands_blocked_counter_clears_in_time_even_without_a_redelivery)
+    test_counter_commands_blocked_resets_after_a_while_without_a_redelivery)
 {
     add_inbound(d);
     d->c.inbox_accept_ms = 1;
@@ -209,7 +209,7 @@ CASE(test_filter_granted_at_qos_0_is_reported_until_qos_1_is_granted)
     assert_int_equal(stats(d).filters_qos0.count, 0);
 }
 
-CASE(test_each_shortened_session_expiry_from_the_broker_is_logged_once)
+CASE(test_session_expiry_that_the_broker_shortens_is_logged_once_per_value)
 {
     struct engine_fixture *d = attach_broker(state);
 
@@ -285,7 +285,7 @@ CASE(test_old_filters_are_forgotten_if_the_broker_lost_the_session)
     assert_int_equal(stats(d).sessions_lost.count, 1);
 }
 
-/* ---- a command cannot be stored, and shares its connection with the relay ---- */
+/* ---- storing fails on a connection that the inbox shares with the relay ---- */
 
 static int withhold_puback(struct postbag_transport *t)
 {
@@ -327,8 +327,7 @@ static int deliver_large(struct engine_fixture *d)
     return deliver_frame(d, &f);
 }
 
-CASE(
-    test_engine_reconnects_for_an_unstored_command_only_once_the_disk_has_space)
+CASE(test_engine_waits_for_disk_space_before_it_reconnects_for_a_redelivery)
 {
     struct engine_fixture *d = attach_broker(state);
     unsigned connects;

@@ -74,9 +74,9 @@ static void commit_once(void *app)
     sql_run(app, "PRAGMA user_version = 1");
 }
 
-/* The relay is about to checkpoint and waits for the write lock.  Meanwhile,
- * another connection commits, which restarts the WAL.  A checkpoint would now waste
- * three syncs and restart the WAL again. */
+/* The relay is about to checkpoint and waits for the write lock. Meanwhile,
+ * another connection commits, which restarts the WAL. The relay must then skip
+ * its checkpoint, which would waste three syncs and restart the WAL again. */
 CASE(test_checkpoint_is_skipped_if_the_wal_has_just_restarted)
 {
     struct housekeeper *h = &start_on(b, WITH_RESET_BUG)->e.housekeeper;

@@ -447,30 +447,32 @@ static void assert_bursts_pass(struct pair *p, int bursts, int size)
     assert_int_equal(status(p, "main").delivered, bursts * size);
 }
 
-CASE(test_offline_destination_causes_no_refusal_of_fast_puts_at_max_rows)
+CASE(test_fast_puts_succeed_at_max_rows_despite_an_offline_destination)
 {
     open_dropping(p, 2000, 0);
     assert_bursts_pass(p, 40, 50);
     assert_in_range(status(p, "cloud").pending, 1421, 1531);
 }
 
-CASE(test_offline_destination_causes_no_refusal_of_fast_puts_at_max_bytes)
+CASE(test_fast_puts_succeed_at_max_bytes_despite_an_offline_destination)
 {
     open_dropping(p, 0, 20000);
     assert_bursts_pass(p, 40, 50);
     assert_in_range(status(p, "cloud").pending, 1421, 1531);
 }
 
-/* The limit holds 87 bulk messages.  "main" saves its cursor only after 26, which
- * is more than the eighth of the limit that a partial detach keeps free. */
-CASE(test_offline_destination_causes_no_refusal_while_the_cursor_is_unsaved)
+/* max_bytes allows 87 bulk messages, and dropping rows of "cloud" keeps an
+ * eighth of that room free. But "main" saves its cursor only after 26 messages,
+ * which is more than that eighth. Puts must succeed even so. */
+CASE(test_puts_succeed_despite_an_offline_destination_and_an_unsaved_cursor)
 {
     open_dropping(p, 0, 1000);
     assert_bursts_pass(p, 50, 2);
     assert_in_range(status(p, "cloud").pending, 70, 76);
 }
 
-/* After an outage of both destinations, one of them is always a little ahead. */
+/* After an outage of both destinations, one of them is always a little ahead.
+ * That must not cause a detach of the other, even if the outbox is full. */
 CASE(test_destination_that_is_a_little_behind_in_a_full_outbox_loses_nothing)
 {
     p->a.out->auto_settle = 0;
@@ -502,7 +504,7 @@ CASE(test_offline_relay_resumes_after_its_oldest_rows_were_dropped)
     assert_int_equal(status(p, "main").delivered, 510);
 }
 
-CASE(test_drop_oldest_keeps_an_urgent_backlog)
+CASE(test_urgent_backlog_is_kept_if_overflow_is_set_to_drop_oldest)
 {
     open_dropping(p, 400, 0);
     put_steadily(p, 390, 1);
@@ -589,7 +591,7 @@ CASE(test_detach_keeps_unconfirmed_rows_as_dead_letters)
     assert_in_range(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 1, 256);
 }
 
-/* ---- a destination that waits for a fuller batch does not lag ---- */
+/* ---- waiting for a fuller batch must not cause a detach ---- */
 
 static void open_waiting_b(struct pair *p)
 {
@@ -653,7 +655,7 @@ CASE(test_waiting_batch_is_sent_before_detach_after_bytes_is_reached)
     assert_detached(p, 0);
 }
 
-CASE(test_batch_is_not_sent_early_once_the_detach_delay_is_turned_off)
+CASE(test_batch_is_not_sent_early_once_detach_after_s_is_turned_off)
 {
     open_a(p, 60, 0);
     relay_close(&p->a);

@@ -42,7 +42,7 @@ CASE(test_second_relay_does_the_housekeeping_when_the_first_dies)
     relay_close(&second);
 }
 
-CASE(test_relay_reports_a_failure_to_lock_for_housekeeping_and_tries_again)
+CASE(test_relay_reports_a_failed_housekeeping_lock_until_a_retry_succeeds)
 {
     struct relay *r = &b->r;
 

@@ -66,7 +66,7 @@ CASE(test_rows_that_another_process_settles_are_purged)
     assert_true(log_rows(b) <= 600 - 2 * PURGE_ROWS);
 }
 
-CASE(test_rows_settled_before_the_start_are_purged)
+CASE(test_rows_settled_before_the_relay_started_are_purged)
 {
     relay_put(&b->r, "t", 300);
     sql_run(b->w.t.app,
@@ -133,8 +133,9 @@ static void put_rows(struct bench *b, int rows, int bytes)
     relay_run_ms(&b->r, 3000);
 }
 
-/* Delivers `rows` messages, lowers the free space, and checks that they are purged.
- * The newest row always stays, because it marks the end of the log. */
+/* Delivers `rows` messages, lowers the free space, and checks that all but the
+ * newest are purged. The newest row always stays, because it marks the end of
+ * the log. */
 static void assert_all_purged_at(
     struct bench *b, int64_t free_bytes, int rows, int bytes)
 {
@@ -155,7 +156,7 @@ CASE(test_even_a_few_large_rows_are_purged_when_disk_space_is_short)
 /* Normally a purge can end only at a row that stores the running total of all bytes
  * put. With small messages, only every 256th row stores that total, so none of
  * these 172 rows does. When space is short, they must be purged anyway. */
-CASE(test_low_disk_space_purges_even_rows_that_store_no_total_of_bytes_put)
+CASE(test_rows_without_a_running_byte_total_are_purged_when_space_is_short)
 {
     assert_all_purged_at(b, 4 * MIB, 172, 4000);
 }

@@ -164,7 +164,7 @@ static void assert_cut_and_idle(struct bench *b)
     assert_int_equal(b->r.errors, 0);
 }
 
-CASE(test_wal_that_grew_large_before_the_start_is_truncated)
+CASE(test_wal_that_grew_large_before_the_relay_started_is_truncated)
 {
     write_peak(b);
     (void)start(b);
