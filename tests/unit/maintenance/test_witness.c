@@ -198,7 +198,7 @@ CASE(test_relays_that_start_together_agree_on_the_stream_id)
 
 /* ---- a different database ---- */
 
-CASE(test_older_database_copy_sends_its_pending_rows_under_a_new_stream_id)
+CASE(test_pending_rows_of_an_older_copy_are_sent_under_a_new_stream_id)
 {
     run_relay_once(b);
     /* Simulate a copy from before row 3 was put and row 2 was delivered. */
@@ -214,8 +214,9 @@ CASE(test_copied_database_gets_a_new_stream_id)
 {
     run_relay_once(b);
     b->w.sim.file = 77;
-    /* The database now has another file id. It still keeps its stream id, because
-     * the -witness file shows that no row is missing. */
+    /* A new file id alone does not change the stream id, as long as the
+     * -witness file shows that no row is missing. Without that file, the
+     * database counts as a copy. */
     assert_same(b);
     b->w.sim.file = 78;
     assert_int_equal(unlink(witness_path(b)), 0);

@@ -165,7 +165,7 @@ static uint32_t failures_after(
     return w->l.failures;
 }
 
-CASE(test_used_link_resets_its_backoff_only_if_it_was_stable_and_got_an_answer)
+CASE(test_backoff_resets_after_sends_only_if_a_stable_link_got_an_answer)
 {
     assert_int_equal(failures_after(w, STABLE_MS, 1, 1), 1);
     assert_int_equal(failures_after(w, STABLE_MS - 1, 1, 1), 4);

@@ -3,7 +3,7 @@
 #include "link_fixture.h"
 
 CASE_OF(set_up, tear_down, struct link_fixture *w,
-    test_link_logs_certificate_expiry)
+    test_link_logs_expiring_and_expired_certificates)
 {
     static const struct {
         int64_t left_s;

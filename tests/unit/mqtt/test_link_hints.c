@@ -98,9 +98,9 @@ CASE(test_connection_stays_open_when_the_network_is_reported_gone)
         postbag__link_deadline(&w->l) - w->sim.mono_us, CAP_MS * 1000);
 }
 
-/* A hint that the network is gone forbids new connects for CAP_MS, counted from the
- * hint. Here the connection is lost one second after the hint. So the link must log
- * and wait a delay of CAP_MS minus one second. */
+/* A hint that the network is gone forbids new connects for CAP_MS, counted from
+ * the hint. Here the connection is lost one second after the hint. So the link
+ * must wait for CAP_MS minus one second, and must log that delay. */
 CASE(test_reconnect_delay_counts_from_the_hint_that_the_network_is_gone)
 {
     bring_link_up(w);

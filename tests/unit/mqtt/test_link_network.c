@@ -146,7 +146,7 @@ CASE(test_configured_connect_timeout_is_not_extended_by_progress)
     assert_has(w->l.error, "no connection within 10000 ms");
 }
 
-CASE(test_connect_timeout_is_longer_if_the_relays_other_link_is_slow)
+CASE(test_connect_timeout_is_longer_if_the_other_link_of_the_relay_is_slow)
 {
     static const struct link other = {
         .state = LINK_UP, .path.round_trip_ms = 25000};
@@ -273,10 +273,11 @@ CASE(test_link_reconnects_after_the_device_resumes_from_suspend)
     assert_int_equal(w->t->connects, 2);
 }
 
-/* With outage_retry_ms, the link retries an unanswered connect before its backoff
- * ends. But a server may also answer and then close the connection, for example
- * because it rejects the certificate. Each such attempt costs a whole handshake, so
- * the link must then wait for the full backoff. */
+/* With outage_retry_ms, the link tries again before its backoff ends if the
+ * server did not answer the last connect. But a server may also answer and then
+ * close the connection, for example because it rejects the certificate. Each
+ * such attempt costs a whole handshake, so the link must then wait for the full
+ * backoff. */
 CASE(test_connect_is_retried_early_only_if_the_server_did_not_answer)
 {
     w->l.options.outage_retry_ms = 10000;

@@ -169,9 +169,9 @@ CASE(test_rows_deleted_by_another_program_are_recorded_as_discarded)
     assert_db_valid(&b->w.t);
 }
 
-/* The test changes the stream id and then puts a message. The relay could mistake
- * both changes for one ordinary put, which gives it no reason to reread the stream
- * id. It must still notice the new id before it sends the message. */
+/* The test changes the stream id and then puts a message. To the relay this
+ * looks like an ordinary put, after which it does not reread the stream id at
+ * once. It must still notice the new id before it sends the message. */
 CASE(test_relay_notices_a_new_stream_id_before_it_sends_the_next_message)
 {
     struct relay *r = start(b);

@@ -94,10 +94,11 @@ CASE(test_only_the_newest_of_a_thousand_coalescing_rows_is_kept)
         "'temp')");
     assert_string_equal(rows(), "1000");
     assert_int_equal(sql_get(t.app, "SELECT count(*) FROM outbox_lost"), 2);
-    /* The 999 replaced rows had 3996 bytes, but settled_bytes is only 12. The
-     * reason is that settled_bytes counts only rows that a running total in
-     * outbox_sum has included. Such a total was written three times, once every 256
-     * rows. Each time, the outbox had only one row, of 4 bytes. */
+    /* The 999 replaced rows had 3996 bytes, but settled_bytes is only 12. It
+     * counts a replaced row only if the running total of bytes in outbox_sum
+     * already includes that row. That total is written every 256 rows, so three
+     * times here. Each time, it added the only row in the outbox, of 4
+     * bytes. */
     assert_string_equal(
         ledger_text("main", 0), "999|12|999|0|1-999 999 3996 coalesced");
     assert_string_equal(ledger_text("cloud", 0), ledger_text("main", 0));

@@ -74,7 +74,7 @@ static struct postbag_pressure pressure(struct world *w)
 
 /* ---- adding ---- */
 
-CASE(test_new_destination_that_starts_now_skips_existing_rows)
+CASE(test_destination_added_with_from_now_skips_existing_rows)
 {
     struct postbag_status s;
 
@@ -98,7 +98,7 @@ CASE(test_new_destination_that_starts_now_skips_existing_rows)
 /* Every 256 rows, a running total of bytes is written to outbox_sum. Here 100 rows
  * are put before the destination "cloud" is added, so the first total includes
  * them. Their bytes must not count as pending for "cloud". */
-CASE(test_new_destination_that_starts_now_counts_only_later_bytes_as_pending)
+CASE(test_destination_added_with_from_now_counts_only_later_bytes_as_pending)
 {
     struct postbag_status s;
 
@@ -176,7 +176,7 @@ CASE(test_purged_rows_are_not_pending_for_a_new_destination)
     assert_int_equal(status(w, "main").pending, 190);
 }
 
-CASE(test_new_destination_that_starts_now_lets_older_rows_be_purged)
+CASE(test_destination_added_with_from_now_lets_older_rows_be_purged)
 {
     put(w, 600, 0);
     deliver_all(w);
@@ -297,7 +297,7 @@ CASE(test_last_destination_cannot_be_removed)
     assert_int_equal(status(w, "cloud").pending, 1);
 }
 
-CASE(test_failed_add_or_remove_changes_nothing)
+CASE(test_failure_to_add_or_remove_a_destination_changes_nothing)
 {
     sql_run(w->t.app, "CREATE TRIGGER a BEFORE INSERT ON outbox_cursor BEGIN"
                       " SELECT RAISE(ABORT, 'no'); END;"

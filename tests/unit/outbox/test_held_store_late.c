@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the table outbox_late, which records when a held row was finally delivered.
- * The time serves queries of the row's status. So it is recorded only while the row
- * is still in the log and delivery times are kept. */
+/* Tests the table outbox_late, which records when a held row was finally
+ * delivered. Queries of the row's status report that time. It is recorded only
+ * if the row is still in the log, and only if outbox_acks keeps delivery times
+ * (keep_s). */
 #include "outbox/held_store.h"
 
 #include <stdlib.h>

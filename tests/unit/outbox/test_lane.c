@@ -60,7 +60,7 @@ CASE(test_cursor_waits_for_the_oldest_unsettled_row)
     assert_int_equal(l->count, 0);
 }
 
-CASE(test_cursor_of_an_empty_lane_skips_the_rows_of_other_lanes)
+CASE(test_cursor_of_an_empty_lane_advances_past_the_rows_of_other_lanes)
 {
     postbag__lane_scanned_to(l, 150);
     assert_int_equal(l->acked, 150);
@@ -149,7 +149,7 @@ CASE(test_lane_restart_discards_its_rows_and_unsaved_counts)
     assert_null(postbag__lane_find(l, 102));
 }
 
-CASE_WITH(set_up, tear_down, test_init_reports_out_of_memory)
+CASE_WITH(set_up, tear_down, test_lane_init_reports_out_of_memory)
 {
     struct lane l;
 

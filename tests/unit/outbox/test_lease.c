@@ -275,9 +275,9 @@ CASE(test_replaced_owner_saves_nothing_and_stands_by)
     assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-/* A relay learns that it was replaced when it writes to the database. But it
- * sends reserved rows without writing. So once the lease's deadline has passed,
- * the relay must check the lease before it sends. */
+/* A relay learns that it was replaced when it writes to the database. But
+ * sending a row that is already reserved needs no write. So once the lease's
+ * deadline has passed, the relay must check the lease before it sends. */
 CASE(test_replaced_owner_sends_no_reserved_rows)
 {
     p->a.out->auto_settle = 1;
@@ -441,8 +441,8 @@ static void restart_with_a_failed_start(struct pair *p)
 }
 
 /* Returns the number of lanes that have a crash mark. After a crash, a relay
- * marks the message that it sends in the column `tried`, to find out whether
- * that message causes the crash. */
+ * stores a message's seq in the column `tried` before it sends the message.
+ * That mark shows whether the message causes the next crash. */
 static int64_t crash_marks(struct pair *p)
 {
     return sql_get(p->w.t.app, "SELECT sum(tried > 0) FROM outbox_cursor");

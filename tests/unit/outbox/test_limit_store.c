@@ -35,7 +35,7 @@ static void set(struct tempdb *t, uint32_t max_rows, uint32_t max_bytes)
     postbag__db_close(&db);
 }
 
-/* Puts messages whose topic and payload have 10 bytes together. */
+/* Puts `count` messages of 10 bytes each: 1 of topic and 9 of payload. */
 static void put_some(struct tempdb *t, int priority, int count)
 {
     sql_run(t->app,
@@ -221,7 +221,7 @@ CASE(test_held_and_dead_messages_do_not_count_against_the_limit)
     expect_full(t, "INSERT", "max_rows");
 }
 
-CASE(test_insert_refused_at_the_limit_keeps_the_transactions_other_changes)
+CASE(test_insert_refused_at_the_limit_does_not_roll_back_the_transaction)
 {
     set(t, 1, 0);
     put(t, 1);

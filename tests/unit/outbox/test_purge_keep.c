@@ -103,9 +103,9 @@ PLAIN_CASE(test_keep_s_uses_the_wall_clock_across_boots_only_if_it_is_plausible)
     assert_int_equal(expired(now_ms + 9 * hour_ms, 1, 1, now_ms, 0), 0);
 }
 
-/* A row that was delivered in an earlier boot was delivered at least the current
- * uptime ago. So it is purged once the uptime reaches keep_s, whatever the wall
- * clock shows. */
+/* If a row was delivered in an earlier boot, the time since its delivery is at
+ * least the current uptime. So the row is purged once the uptime reaches
+ * keep_s, whatever the wall clock shows. */
 PLAIN_CASE(
     test_rows_of_an_earlier_boot_are_purged_when_the_uptime_reaches_keep_s)
 {

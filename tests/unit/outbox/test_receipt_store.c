@@ -48,8 +48,8 @@ static void confirm(struct temp_db *t, const char *dest, int64_t seq)
     assert_ok(postbag__receipt_save(DEST(&t->db, dest), 0, seq));
 }
 
-/* Runs the DELETE with which release 0.1.0 purges, on the bulk rows after seq
- * `after` and up to seq `upto`. That release knows nothing of receipts. */
+/* Runs the purge's DELETE statement from release 0.1.0, which knows nothing of
+ * receipts. It covers the bulk rows after seq `after` and up to seq `upto`. */
 static void old_purge(struct temp_db *t, int after, int upto)
 {
     for (; after < upto; after += 8)
@@ -70,7 +70,8 @@ static void end_held(struct temp_db *t, int64_t seq, enum held_end how)
 }
 
 /* Makes a row held, as if the broker had refused it. deliver() has already
- * counted the row as delivered, so this takes that count back. */
+ * counted the row as delivered, so this subtracts 1 from the delivered
+ * count. */
 static void hold(struct temp_db *t, int64_t seq)
 {
     temp_db_hold(t, seq, "retry");

@@ -81,7 +81,7 @@ static int64_t app_value(struct fixture *d)
 
 /* ---- one transaction ---- */
 
-CASE(test_commit_keeps_state_and_message)
+CASE(test_commit_stores_both_the_application_change_and_the_message)
 {
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "UPDATE app SET v = 1");
@@ -92,7 +92,7 @@ CASE(test_commit_keeps_state_and_message)
     assert_true(sqlite3_get_autocommit(d->t.app));
 }
 
-CASE(test_rollback_discards_state_and_message)
+CASE(test_rollback_discards_both_the_application_change_and_the_message)
 {
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "UPDATE app SET v = 1");
@@ -104,7 +104,7 @@ CASE(test_rollback_discards_state_and_message)
     postbag_rollback(d->w);
 }
 
-CASE(test_closing_the_connection_discards_state_and_message)
+CASE(test_closing_the_connection_discards_the_uncommitted_change_and_message)
 {
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "UPDATE app SET v = 1");
@@ -308,7 +308,7 @@ static void expect_refusal(struct fixture *d, const struct postbag_message *m,
     assert_int_equal(app_value(d), 1);
 }
 
-CASE(test_invalid_message_is_refused_with_a_reason_and_the_transaction_goes_on)
+CASE(test_invalid_message_is_refused_without_ending_the_transaction)
 {
     static char large[65537];
     const struct {
@@ -528,7 +528,7 @@ CASE(test_postbag_end_does_not_end_a_transaction_that_other_code_began)
     assert_int_equal(rows(d), 1);
 }
 
-CASE(test_postbag_end_still_ends_the_transaction_after_a_nested_begin_failed)
+CASE(test_postbag_end_ends_the_transaction_even_after_a_nested_begin_failed)
 {
     assert_ok(postbag_begin(d->w));
     assert_ok(put(d, "outer"));

@@ -350,7 +350,7 @@ CASE(test_calls_in_a_forked_child_fail_and_do_not_harm_the_parent)
     assert_int_equal(visit(), 1);
 }
 
-CASE(test_put_and_inbox_add_leave_last_insert_rowid_unchanged)
+CASE(test_adding_a_message_or_command_leaves_last_insert_rowid_unchanged)
 {
     const struct postbag_command command = {
         .struct_size = sizeof(command), .consumer = "c", .topic = "t"};

@@ -57,7 +57,7 @@ static void set_limits(struct fixture *d, uint32_t max_rows, uint32_t max_bytes)
     postbag__db_close(&db);
 }
 
-CASE(test_full_outbox_refuses_a_put_but_the_transaction_still_commits)
+CASE(test_transaction_can_commit_after_a_full_outbox_refused_its_put)
 {
     set_limits(d, 2, 0);
     assert_ok(postbag_begin(d->w));

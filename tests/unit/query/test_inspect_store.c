@@ -43,8 +43,8 @@ PLAIN_CASE(test_inbox_list_filters_by_consumer_and_state)
 
 struct shown {
     int count;
-    /* The callback ends the listing at this call, counted from 1. With 0 it
-     * never does. */
+    /* The callback ends the listing when `count` reaches end_at. If end_at is
+     * 0, it never ends the listing. */
     int end_at;
     char text[256];
 };

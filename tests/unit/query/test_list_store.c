@@ -296,7 +296,7 @@ static int keep_payload(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-PLAIN_CASE(test_published_dead_and_passed_rows_can_each_be_shown)
+PLAIN_CASE(test_details_are_available_for_published_dead_and_passed_rows)
 {
     struct temp_db t;
     struct postbag_id id = {.b = {1}};

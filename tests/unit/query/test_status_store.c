@@ -154,7 +154,7 @@ PLAIN_CASE(test_ledger_gap_counts_settled_rows_that_have_no_recorded_outcome)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_oldest_pending_row_is_searched_for_in_all_lanes)
+PLAIN_CASE(test_status_reports_the_oldest_pending_row_of_all_lanes)
 {
     struct temp_db t;
     struct postbag_status s;

@@ -210,8 +210,9 @@ static int try_once(const struct scenario *s, unsigned nth, int err)
     return failures > 0;
 }
 
-/* With POSTBAG_PROVE, each statement is made to fail with all three errors in turn.
- * Otherwise each statement gets only one of them, in rotation. */
+/* If POSTBAG_PROVE is set, each statement is made to fail with EIO, EBUSY and
+ * ENOMEM in turn. Otherwise each statement gets only one of these errors, in
+ * rotation. */
 static void test_each_statement(void **state)
 {
     static const int errors[] = {POSTBAG_EIO, POSTBAG_EBUSY, POSTBAG_ENOMEM};

@@ -8,8 +8,9 @@
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
 
 /* To save time, each of the three tests injects its error into only every third
- * SQLite call. The tests start at calls 1, 2 and 3, so together they cover every
- * call. If POSTBAG_PROVE is set, the tests skip no calls after their first. */
+ * SQLite call. The tests start at calls 1, 2 and 3, so together they cover
+ * every call. If POSTBAG_PROVE is set, each test covers every call from its
+ * starting call on. */
 enum { ROWS = 6, MOST_CALLS = 5000, CASES = 3 };
 
 static int reversed(

@@ -75,9 +75,10 @@ CASE(test_rows_on_damaged_leaf_pages_are_skipped_and_recorded_as_lost)
     assert_recovered(b);
 }
 
-/* A rebuild changes the schema, so SQLite must recompile the relay's prepared
- * ROLLBACK statement. Compiling needs memory. It must therefore happen early, or a
- * later rollback would fail when memory has run out. */
+/* A rebuild of a damaged table changes the schema, so SQLite must recompile the
+ * relay's prepared ROLLBACK statement. That needs memory. So the statement must
+ * be recompiled in advance, or a rollback would fail when memory has run
+ * out. */
 CASE(test_transaction_can_roll_back_without_free_memory_after_a_rebuild)
 {
     struct db *db;
@@ -421,7 +422,7 @@ static void rebuild_beside_objects(struct bench *b, const char *table)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM seen"), 0);
 }
 
-CASE(test_rebuild_of_the_log_keeps_the_applications_indexes)
+CASE(test_rebuild_of_the_log_keeps_application_indexes)
 {
     put(b, ROWS, 100, 0);
     rebuild_beside_objects(b, "outbox");
@@ -429,14 +430,14 @@ CASE(test_rebuild_of_the_log_keeps_the_applications_indexes)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM seen"), 600);
 }
 
-CASE(test_rebuild_of_held_rows_keeps_the_applications_indexes)
+CASE(test_rebuild_of_held_rows_keeps_application_indexes)
 {
     hold_rows(b, 60);
     rebuild_beside_objects(b, "outbox_held");
     assert_recovered(b);
 }
 
-CASE(test_rebuild_of_unconfirmed_rows_keeps_the_applications_indexes)
+CASE(test_rebuild_of_unconfirmed_rows_keeps_application_indexes)
 {
     owe_rows(b, 60);
     b->r.options.receipt_topic = "r";
@@ -591,9 +592,10 @@ static int64_t damage_beside_free_pages(struct bench *b)
     return zero_leaf(b, "outbox", 4);
 }
 
-/* Runs the page check in the mode for encrypted files, which hides the views so
- * that SQLite's quick_check covers the freelist. Asserts that the check finds the
- * freelist damaged if is_damaged is set, and intact otherwise. */
+/* Runs the page check with hides_views, the mode that works even for encrypted
+ * files. It removes the views from the schema for the check, because SQLite's
+ * quick_check would otherwise skip the freelist. Asserts that the check finds
+ * the freelist damaged if is_damaged is set, and intact otherwise. */
 static void assert_check_without_views(struct bench *b, int is_damaged)
 {
     struct page_check check = {.hides_views = 1};

@@ -6,7 +6,7 @@
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
 
-CASE(test_salvage_copies_the_applications_tables_and_indexes)
+CASE(test_salvage_copies_application_tables_and_indexes)
 {
     sql_run(w->t.app,
         "CREATE TABLE state(k TEXT PRIMARY KEY, v);"

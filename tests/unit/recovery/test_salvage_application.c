@@ -28,7 +28,7 @@ static int64_t leaves_of_the_schema(struct world *w)
 
 /* One leaf page of sqlite_schema is overwritten with another.  Every page is
  * readable, but the tables that the overwritten page defined are missing. */
-CASE(test_misplaced_schema_page_is_reported_as_a_loss)
+CASE(test_schema_page_overwritten_by_another_is_reported_as_a_loss)
 {
     int64_t last;
 
@@ -66,7 +66,7 @@ CASE(test_invalid_schema_row_is_left_out)
     assert_int_equal(w->s.left_out, 1);
 }
 
-CASE(test_autoincrement_values_are_not_reused)
+CASE(test_autoincrement_values_are_not_reused_after_a_salvage)
 {
     sql_run(w->t.app,
         "CREATE TABLE x(n INTEGER PRIMARY KEY AUTOINCREMENT, v);"

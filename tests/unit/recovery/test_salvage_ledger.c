@@ -36,7 +36,7 @@ static void settle_upto(struct world *w, int seq)
 static const char counted[] =
     "SELECT delivered, passed FROM outbox_cursor WHERE lane = 0";
 
-CASE(test_delivered_rows_are_not_sent_again)
+CASE(test_delivered_rows_are_not_sent_again_after_a_salvage)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -84,7 +84,7 @@ CASE(test_message_put_after_a_salvage_gets_a_seq_above_the_cursor)
         1);
 }
 
-CASE(test_held_and_dead_rows_are_kept)
+CASE(test_salvage_keeps_held_and_dead_rows)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -225,7 +225,7 @@ static void await_receipts(struct world *w)
     postbag__db_close(&db);
 }
 
-CASE(test_unconfirmed_rows_are_sent_again)
+CASE(test_unconfirmed_rows_are_sent_again_after_a_salvage)
 {
     await_receipts(w);
     checkpoint_and_close(w);

@@ -20,7 +20,7 @@ CASE_OF(set_up, tear_down, struct world *w, test_verify_accepts_a_new_database)
     tempdb_remove(&empty);
 }
 
-CASE(test_verify_accepts_a_used_database)
+CASE(test_verify_accepts_a_consistent_database_that_has_messages)
 {
     assert_no_findings(*state);
 }
@@ -300,9 +300,9 @@ CASE(test_verify_reports_inconsistent_puback_records_and_inbox_rows)
     CHECK_ALL(*state, all);
 }
 
-/* SQL that gives command 1 the key 'k' and the version 5, and records in inbox_key
- * that this is the key's latest version.  The SQL in `spoil` follows, to make that
- * state inconsistent. */
+/* SQL that gives command 1 the key 'k' and the version 5, and records in
+ * inbox_key that this is the key's latest version. The macro appends the SQL in
+ * `spoil`, which makes that state inconsistent. */
 #define KEYED(spoil) \
     "UPDATE inbox SET key = 'k', key_version = 5 WHERE arrival = 1;" \
     "INSERT INTO inbox_key VALUES ('c', 'k', 5, 1);" spoil

@@ -38,7 +38,7 @@ CASE(test_verify_reports_missing_or_changed_schema_objects)
     CHECK_ALL(w, all);
 }
 
-CASE(test_verify_ignores_the_applications_triggers_and_indexes)
+CASE(test_verify_ignores_application_triggers_and_indexes)
 {
     run(w, "CREATE TRIGGER mine AFTER INSERT ON outbox BEGIN SELECT 1; END;"
            "CREATE INDEX my_index ON outbox(topic)");

@@ -38,7 +38,6 @@ CASE(test_command_id_is_unique_per_consumer_and_source)
     assert_int_equal(sql_get(t->app, "SELECT count(*) FROM inbox"), 3);
 }
 
-/* A text and a blob of the same bytes are two ids. */
 CASE(test_text_id_and_blob_id_with_the_same_bytes_are_distinct)
 {
     sql_run(t->app, COMMAND "('a', 's', 'x', 'due', 1)");

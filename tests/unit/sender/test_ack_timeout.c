@@ -113,9 +113,10 @@ CASE(test_message_overtaken_for_less_than_the_ack_timeout_does_not_time_out)
 {
     postbag__overtaking_restart(&o, 100, WAIT);
     assert_false(is_overtaken_at(1100, 1, 9));
-    /* Sends are numbered. At the previous check, the newest answered send was 9.
-     * The oldest unanswered send is now 12, which is newer than 9. So 12 has not
-     * yet been overtaken for a whole timeout. */
+    /* Sends are numbered in order. At the previous check, the newest answered
+     * send was 9, so send 12 had not been overtaken then. Send 12 is now the
+     * oldest unanswered one, but it has been overtaken for less than a whole
+     * timeout. */
     assert_false(is_overtaken_at(2100, 12, 20));
     assert_false(is_overtaken_at(3100, 0, 20)); /* nothing is in flight */
     postbag__overtaking_restart(&o, 4000, WAIT);

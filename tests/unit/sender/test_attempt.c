@@ -50,7 +50,7 @@ CASE(test_bulk_is_sent_at_the_configured_rate)
     assert_in_range(r->steps - steps, 400, 1300);
 }
 
-CASE(test_idle_relay_saves_up_only_a_small_burst_under_the_bulk_rate_limit)
+CASE(test_bulk_rate_limit_allows_only_a_small_burst_after_an_idle_time)
 {
     struct relay *r = paced(b, 40, 0);
 

@@ -103,9 +103,9 @@ CASE(test_value_in_flight_is_not_replaced)
     expect_balance(b);
 }
 
-/* When a newer value replaces a reserved row, that row stays in the outbox.
- * outbox_status must show it as "dropped". The test replaces two such rows, and
- * the relay moves its cursor past both in one save. */
+/* A reserved row is not deleted when a newer value replaces it, but
+ * outbox_status must show it as "dropped". The test replaces two reserved rows,
+ * and the relay moves its cursor past both in one save. */
 CASE(test_replaced_rows_that_were_reserved_are_shown_as_dropped)
 {
     struct relay *r = bench_up(b);

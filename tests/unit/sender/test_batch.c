@@ -228,7 +228,7 @@ static const char *rounds(struct bench *b)
     return out;
 }
 
-CASE(test_a_pipelined_key_waits_for_pubacks_before_it_sends_on_another_topic)
+CASE(test_pipelining_waits_for_pubacks_when_the_topic_of_a_key_changes)
 {
     put(b, ", key",
         "('a', '', 'k'), ('a', '', 'k'), ('a', '', 'k'), ('b', '', 'k'),"
@@ -271,7 +271,7 @@ CASE(test_a_batch_does_not_overtake_a_held_message)
         "a|retry c|behind");
 }
 
-CASE(test_a_message_with_an_oversize_column_dies_and_the_rest_are_sent)
+CASE(test_only_the_message_with_an_oversize_column_becomes_dead)
 {
     put(b, ", boot",
         "('t', 'a', NULL), ('t', 'bad', zeroblob(8400000)),"

@@ -94,7 +94,7 @@ static void fail_on_pressure(
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_the_wait_ends_before_the_outbox_is_half_full)
+    test_waiting_batch_is_sent_before_the_outbox_is_half_full)
 {
     b->r.options.max_rows = 16;
     b->r.options.on_pressure = fail_on_pressure;
@@ -102,14 +102,14 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_a_filling_disk_ends_the_wait)
+    test_waiting_batch_is_sent_when_disk_space_runs_low)
 {
     b->r.options.min_free_bytes = 100000000;
     start(b)->w.sim.room.free_bytes = 150000000;
     assert_leaves_with(b, 2);
 }
 
-CASE(test_urgent_messages_do_not_wait)
+CASE(test_urgent_messages_do_not_wait_for_a_fuller_batch)
 {
     struct bench *b = start(*state);
 
@@ -127,7 +127,7 @@ CASE(test_waiting_batch_is_sent_earlier_if_a_message_has_a_ttl)
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_the_wait_ends_before_detach_after_s_has_passed)
+    test_waiting_batch_is_sent_before_detach_after_s_has_passed)
 {
     b->r.options.detach_after_s = 600;
     assert_leaves_in(start(b), 5 * MINUTE_MS, 1);
@@ -149,7 +149,7 @@ CASE(test_waiting_batch_is_sent_when_a_retained_or_forwarded_message_is_put)
     assert_int_equal(sent(*state), 3);
 }
 
-CASE(test_replacing_a_message_by_coalescing_does_not_extend_the_wait)
+CASE(test_coalescing_a_message_does_not_extend_the_batch_wait)
 {
     struct bench *b = start(*state);
 
@@ -161,7 +161,7 @@ CASE(test_replacing_a_message_by_coalescing_does_not_extend_the_wait)
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_the_wait_ends_before_the_bulk_hours_are_over)
+    test_waiting_batch_is_sent_before_the_bulk_hours_are_over)
 {
     b->r.options.bulk_hours = "00:00-01:00";
     b->w.sim.wall_ms -= b->w.sim.wall_ms % (24 * 60 * MINUTE_MS);
@@ -225,7 +225,7 @@ CASE(test_a_standby_does_not_take_over_while_a_batch_waits)
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_health_does_not_report_a_waiting_message_as_late)
+    test_health_report_does_not_count_a_waiting_batch_as_late)
 {
     b->r.options.health_topic = "health";
     relay_idle_ms(&start(b)->r, WAIT_MS - 1000);
