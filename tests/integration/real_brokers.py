@@ -5,8 +5,8 @@ Each runs at its defaults, except for one login and a size limit of MAX_BYTES.
 allow(filters) replaces its ACL while it runs: clients may then publish only to
 those topics.  A filter is a topic, or a prefix that ends in "#".
 
-MOCK has the settings with which fakebroker.py refuses as the broker does, if
-the topic "no" is forbidden.
+Each class has settings in MOCK that make fakebroker.py imitate that broker's
+refusals.  They assume that the topic "no" is forbidden.
 
 RabbitMQ comes from conda-forge and Aedes from npm.  They are installed into
 the folder POSTBAG_BUILD at their first use.  Aedes needs Node 20.
@@ -114,8 +114,9 @@ class RabbitMQStayingConnected(RabbitMQ):
 
 
 class Ejabberd(rig.Process):
-    """The node has no name, so it needs neither epmd nor a distribution port.
-    It reloads its configuration after each line on its standard input."""
+    """Runs ejabberd in an unnamed Erlang node, which needs neither epmd nor a
+    distribution port.  Each line on its standard input makes it reload its
+    configuration."""
 
     MOCK = ("refusetopic=no:0x90",)
     PROGRAM = f"""

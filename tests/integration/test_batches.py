@@ -121,7 +121,7 @@ class Batches(rig.Case):
                      "message 0 is sent")
         return numbers(self.proxy.sent)[:-1]
 
-    def test_pipelining_pauses_at_a_new_topic_retain_or_coalesce(self):
+    def test_new_topic_or_retained_or_coalescing_row_pauses_pipelining(self):
         self.put([1, 2, 3], key="a")
         self.put([4, 5, 6], key="b", topic=lambda n: "tut"[n - 4])
         self.put([7, 8, 9], key="c", retain=lambda n: int(n == 8))
@@ -130,7 +130,7 @@ class Batches(rig.Case):
         self.assertEqual(self.unanswered("key_order=pipelined"),
                          [1, 2, 3, 4, 7, 10, 12])
 
-    def test_fewer_than_a_window_of_messages_overtake_a_refused_one(self):
+    def test_refused_message_is_overtaken_by_less_than_one_window(self):
         def once(sent):
             is_first = numbers(self.proxy.sent).count(10) == 0
             return 0x87 if numbers([sent]) == [10] and is_first else None
@@ -191,7 +191,7 @@ class Batches(rig.Case):
         self.assertEqual(list(map(payloads, passed)), [given[:3], given[3:]])
         self.assertEqual([sent.payload[3] for sent in passed], [1, 0])
 
-    def test_content_type_change_or_headers_end_a_raw_batch(self):
+    def test_raw_batch_ends_at_a_new_content_type_or_at_headers(self):
         self.put([1, 2], content_type="a/b")
         self.put([3, 4])
         self.put([5, 6], headers='{"a":"b"}')

@@ -127,7 +127,7 @@ class FixedFormats(rig.Case):
         self.start("profile=iothub", "envelope=raw")
         self.assert_bare(EVENTS + "/")
 
-    def test_error_of_a_dead_message_says_that_the_broker_lacks_retain(self):
+    def test_dead_letter_says_that_the_broker_lacks_retain_support(self):
         self.start(version=5, lines=["retain_available false"])
         self.put("state", retain=1)
         self.assertEqual(self.send("event").topic, "event")

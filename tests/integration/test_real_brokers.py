@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: MIT
 """One scenario on each broker of real_brokers.py, with postbag-backend.
 
-The gateway runs the file that `postbag setup` writes.  It sends a backlog with
-receipts, answers commands, meets a wrong ACL that is later corrected, and
-sends a message that is too large.  The test prints its measurements before it
-checks them.  docs/brokers.md has the results.
+The gateway uses the configuration that `postbag setup` writes.  It sends a
+backlog with receipts, answers commands, meets a wrong ACL that is later
+corrected, and sends a message that is too large.  The test prints its
+measurements before it checks them.  docs/brokers.md has the results.
 
-Before that, a raw client checks that fakebroker.py refuses as the broker does.
+Before the scenario, a raw MQTT client checks that fakebroker.py refuses
+messages in the same way as the real broker.
 
 Name one class on the command line to run one broker.
 """
@@ -33,11 +34,12 @@ FORBIDDEN = "gw/gw1/evt/door"
 WRONG_ACL = [READINGS, ALARMS, "gw/gw1/health", "gw/gw1/receipts",
              "gw/gw1/receipts/#", "gw/gw1/cmd/#", "gw/gw1/res/#"]
 BACKLOG, COMMANDS = 600, 20
-# The ACL stays wrong until the allowed messages have arrived, within these
-# limits.  An alarm is put every ALARM_S meanwhile.
+# The ACL stays wrong until the messages that it allows have arrived, but for
+# at least SHORTEST_WRONG_S and at most LONGEST_WRONG_S.  Meanwhile, the test
+# puts an alarm every ALARM_S.
 SHORTEST_WRONG_S, LONGEST_WRONG_S, ALARM_S = 30, 180, 5
-# The bound for allowed messages.  It is a minute, plus a margin for the other
-# brokers that run at the same time.
+# How long a message that the wrong ACL allows may take to arrive.  This is a
+# minute, plus a margin for the other brokers that run at the same time.
 PASS_S = 75
 # How long the test waits for any other step.
 STEP_S = 180
@@ -85,7 +87,8 @@ def answers(port, version, topic, size):
 
 
 class Scenario:
-    """The test, for a rig.Case that names its broker in `kind`."""
+    """A mixin with the test.  Combine it with rig.Case, and set `kind` to a
+    broker class from real_brokers.py."""
 
     kind = None
     version = "5"
@@ -139,8 +142,8 @@ class Scenario:
         return self.relay.err().count(": connected (")
 
     def put(self, messages, priority=0):
-        """Puts a dict of payloads and their topics in one transaction.
-        Returns the time."""
+        """Puts `messages`, a dict from payload to topic, in one transaction.
+        Returns the time of the commit."""
         self.own.run("BEGIN IMMEDIATE")
         for payload, topic in messages.items():
             self.own.run("INSERT INTO outbox(topic, payload, priority)"
@@ -166,8 +169,9 @@ class Scenario:
             " WHERE state = 'dead'")}
 
     def delay(self, put_at):
-        """Returns the longest delay of the payloads in `put_at`, a dict of the
-        times of their puts.  A missing payload has waited until now."""
+        """Returns the longest delay from put to arrival.  `put_at` maps each
+        payload to the time of its put.  A payload that has not arrived counts
+        as arriving now."""
         arrivals = self.arrivals()
         return round(max(arrivals.get(payload, time.time()) - at
                          for payload, at in put_at.items()), 1)
@@ -184,8 +188,9 @@ class Scenario:
         self.assertTrue(reached(is_confirmed), self.status())
 
     def commands(self):
-        """The handler echoes its input.  On 3.1.1, that is a whole event, so
-        the test searches it for the command's text."""
+        """Checks that each command runs once and is answered.  The handler
+        echoes its input.  On MQTT 3.1.1 that input is a whole CloudEvent, so
+        the test searches the output for the command's text."""
         texts = [f"command {n}" for n in range(COMMANDS)]
         self.server.executemany(
             "INSERT INTO postbag_command(gateway, name, payload)"
@@ -200,7 +205,8 @@ class Scenario:
             self.assertEqual(re.findall(r"command \d+", output), texts)
 
     def wrong_acl(self):
-        """Returns the measurements."""
+        """Sends a backlog while the ACL forbids one of its topics, and then
+        corrects the ACL.  Returns the measurements."""
         messages = {f"mixed {n}": FORBIDDEN if n % 10 == 9 else READINGS
                     for n in range(BACKLOG)}
         allowed = [one for one in messages if messages[one] == READINGS]
@@ -231,8 +237,9 @@ class Scenario:
                 "connections": self.connections() - earlier}
 
     def oversized(self):
-        """Returns the measurements.  A new relay starts without the backoff
-        of the previous step."""
+        """Sends one oversized message among small ones, and returns the
+        measurements.  It first restarts the relay, to clear the backoff that
+        the previous step left."""
         self.assertEqual(self.relay.end(), 0)
         self.start_relay("second-relay")
         large = "x" * 2 * real_brokers.MAX_BYTES
@@ -272,7 +279,7 @@ class Scenario:
                                  (version, message))
         self.node.allow(["#"])
 
-    def test_scenario(self):
+    def test_gateway_copes_with_a_wrong_acl_and_an_oversized_message(self):
         self.prepare()
         self.compare_with_mock()
         self.start_backend()

@@ -72,7 +72,7 @@ class Routes(routes.Case):
         self.assert_fails("unknown CA", self.route("wss")[0])
         self.assertNotIn(" as gw ", broker.err())
 
-    def test_relay_ignores_http_proxy_but_obeys_the_no_proxy_variable(self):
+    def test_relay_obeys_the_no_proxy_variable_but_not_http_proxy(self):
         subscriber = self.subscriber(self.listeners())
         dead = f"http://127.0.0.1:{rig.refusing_port()}"
         env = {"http_proxy": dead, "https_proxy": dead,

@@ -141,7 +141,7 @@ client_id = gw-${{id}}
                 self.ONE, {"V": "gw-7"}, mqtt="client_id = gw\n" + use
             ).returncode, 0)
 
-    def test_readable_config_may_give_a_password_only_as_one_variable(self):
+    def test_password_in_a_readable_config_must_be_a_single_variable(self):
         for password, code in (("${v}", 0), ("secret${v}", USAGE),
                                ("${v}secret", USAGE)):
             self.assertEqual(self.check(

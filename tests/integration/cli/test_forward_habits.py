@@ -81,10 +81,10 @@ class Replays(Case):
         self.cloud.send("gw/heat", "18", retain=1)
         self.assert_crossed(back=[("mode", "auto", 1), ("heat", "18", 1)])
 
-    def test_replay_is_ignored_even_if_it_lacks_its_subscription_id(self):
+    def test_retained_replay_is_ignored_even_without_its_subscription_id(self):
         self.assert_setting_survives(lambda n: 0 if n % 2 else n)
 
-    def test_replay_that_looks_new_does_not_overwrite_a_newer_value(self):
+    def test_retained_replay_that_looks_new_overwrites_no_newer_value(self):
         self.assert_setting_survives(lambda n: n + n % 2,
                                      repeated=[("mode", "auto", 1)])
         self.assert_check(0)
@@ -98,7 +98,7 @@ class Replays(Case):
         self.assert_crossed(back=[("mode", "auto", 1)] * 2)
 
     @LONG
-    def test_replay_is_ignored_if_the_broker_sends_no_subscription_ids(self):
+    def test_retained_replay_is_ignored_if_broker_omits_subscription_ids(self):
         self.assert_setting_survives(lambda n: 0)
 
 

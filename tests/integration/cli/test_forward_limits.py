@@ -362,7 +362,7 @@ class Storage(Case):
         self.assert_crossed()
 
     @LONG
-    def test_relay_clears_its_retained_value_records_if_too_numerous(self):
+    def test_records_of_retained_values_are_cleared_if_too_numerous(self):
         records = "FROM outbox_meta WHERE key GLOB 'forward-retained/*'"
         self.begin()
         self.site.send("t", "1", retain=1)

@@ -217,7 +217,7 @@ class Retained(TwoWayCase):
         self.assertEqual(self.cloud.take_news(), [])
 
     @LONG
-    def test_lost_values_are_restored_after_relay_stops_while_connecting(self):
+    def test_relay_stopped_while_connecting_restores_lost_values_later(self):
         self.begin_with_values()
         self.near.down()
         self.local.restart()
@@ -308,7 +308,7 @@ class Retained(TwoWayCase):
         self.mend(self.far)
         self.assert_converges()
 
-    def test_unretained_message_does_not_coalesce_away_a_retained_one(self):
+    def test_coalescing_never_drops_a_retained_message_for_a_plain_one(self):
         self.begin_with_values(forward="coalesce = yes")
         self.change_offline()
         stored = self.stored()

@@ -289,7 +289,7 @@ class WayIn(TwoWayCase):
         self.exchange("t", "t")
         self.assertEqual(self.upstream.err().count(" as gw"), 1)
 
-    def test_remote_session_survives_postbag_doctor_and_relay_once(self):
+    def test_remote_session_survives_doctor_and_a_relay_with_once_flag(self):
         self.begin()
         self.stop(self.bridge("cmd in"))
         self.cloud.send("cmd", "1")

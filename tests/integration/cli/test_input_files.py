@@ -37,7 +37,7 @@ class Case(RelayCase):
 
 
 class Configuration(Case):
-    def test_relay_check_flag_reports_missing_files_without_creating_any(self):
+    def test_config_check_reports_missing_files_without_creating_any(self):
         text = (self.head + MQTT).replace("gw.db", "new.db")
         path = self.file("c.ini", text + "password_file = /no/such\n")
         before = sorted(os.listdir(self.folder))

@@ -25,7 +25,7 @@ class Inputs(CliTest):
             file.write(data)
         return self.path("input")
 
-    def test_put_lines_accepts_any_line_ending_and_a_byte_order_mark(self):
+    def test_lines_flag_accepts_any_line_ending_and_a_byte_order_mark(self):
         for data in (b"a\rb\r c\r", b"a\r\nb\r\n c\r\n\r\n \n", b"a\nb\r c",
                      b"a\r\nb\r\n c\r\n\x1a",
                      BOM + b"a\n" + BOM + b"b\n c\n\xc2\xa0\n"):

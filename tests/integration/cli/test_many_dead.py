@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Tests that a size limit that is too low in mosquitto deletes nothing while
-there is room, and that the dead letters cannot fill the disk."""
+"""Tests many dead letters, caused by too low a size limit in mosquitto.
+Postbag must keep them while there is room, but they must not fill the disk."""
 import os
 import pathlib
 import sqlite3
@@ -50,7 +50,7 @@ class Case(RelayCase):
 
 
 class WithRoom(Case):
-    def test_12000_dead_readings_all_arrive_after_a_requeue(self):
+    def test_all_12000_dead_letters_arrive_after_a_requeue(self):
         self.put_readings(12000, 60)
         relay = self.relay(self.strict_port())
         self.wait_until_settled()
@@ -73,8 +73,8 @@ class OnSmallDisk(Case):
         super().init()
 
     def fill_the_share(self, port):
-        """Lets more than the disk's size die. No put may fail meanwhile.
-        Returns the number of dead letters that remain."""
+        """Puts more data than the disk can hold, and lets the broker refuse
+        all of it. No put may fail. Returns how many dead letters remain."""
         relay = self.relay(port, more="[postbag]\nack_delay_ms = 10\n")
         for _ in range(40):
             self.put_readings(30, 15000)
@@ -87,11 +87,11 @@ class OnSmallDisk(Case):
                          [("dead_overflow", 1, self.puts - dead)])
         return dead
 
-    def test_newest_dead_letters_fill_the_share_and_can_be_requeued(self):
+    def test_newest_dead_letters_are_kept_if_a_small_disk_overflows(self):
         dead = self.fill_the_share(self.strict_port())
         self.assert_requeue_delivers(range(1, self.puts + 1)[-dead:])
 
-    def test_dead_letters_give_way_to_the_backlog_of_an_outage(self):
+    def test_dead_letters_are_dropped_to_make_room_for_a_backlog(self):
         def is_accepted():
             try:
                 self.put_readings(1, 15000)

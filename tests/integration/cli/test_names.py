@@ -233,7 +233,7 @@ class WrongName(NameCase):
             self.assert_says('name "0a1b" differs from its earlier name "gw1"')
             self.assertEqual(self.running.stop(), OK)
 
-    def test_new_device_name_is_reported_while_old_topics_are_refused(self):
+    def test_name_change_is_reported_until_the_old_topics_are_accepted(self):
         self.ran_offline_as("0a1b")
         self.put("gw/0a1b/data", "x")
         self.without_certificate()

@@ -47,7 +47,7 @@ uri = {uri}
                                    no_proxy=no_proxy)
             self.assertEqual(result.returncode, code, result.err)
 
-    def test_relay_fails_with_advice_if_no_proxy_omits_the_broker(self):
+    def test_relay_fails_with_advice_if_no_proxy_list_omits_the_broker(self):
         port = self.nowhere()
         for uri, no_proxy in (
                 (f"tcp://127.0.0.1:{port}", "0.0.1,127.0.0.2/31,127.0.0.1/"),

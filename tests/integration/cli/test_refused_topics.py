@@ -19,7 +19,8 @@ class RefusedTopics(RelayCase):
                  f" zeroblob({size}), {priority}, {dest} FROM n")
 
     def hold(self, topic, error, state="retry", parked=True):
-        """Call this before any message is pending."""
+        """Puts a message on `topic` and marks it as held. Call this before any
+        message is pending, because it moves the cursor past all of them."""
         self.put(topic, "x", "--key", topic.encode().hex()[:32])
         newest = "(SELECT max(seq) FROM outbox)"
         self.sql("INSERT INTO outbox_held(dest, seq, state, error, due_boot,"
@@ -44,7 +45,7 @@ class RefusedTopics(RelayCase):
         return (status["refused_waiting"], status["refused_at_least"],
                 [(t["topic"], t["waiting"]) for t in status["refused_topics"]])
 
-    def test_held_and_pending_messages_count_without_a_relay(self):
+    def test_messages_on_a_refused_topic_are_counted_without_a_relay(self):
         self.hold("door", DENIED)
         self.hold("door", "", "behind", parked=False)
         self.hold("door", DENIED, "dead", parked=False)
@@ -69,7 +70,7 @@ class RefusedTopics(RelayCase):
         self.assertEqual(self.counts(), (0, 0, []))
         self.assertNotIn("REFUSED", self.text())
 
-    def test_suspect_and_the_rest_of_its_topic_count(self):
+    def test_suspect_and_later_messages_on_its_topic_count_as_refused(self):
         self.hold("door", SUSPECT)
         self.assertIn(f"1, on door: {SUSPECT}", self.check())
         self.hold("door", HANGS_UP)
@@ -79,7 +80,7 @@ class RefusedTopics(RelayCase):
                          [{"topic": "door", "waiting": 5, "reason": reason}])
         self.assertIn(f"5, on door: {reason}", self.check())
 
-    def test_the_largest_topics_are_named(self):
+    def test_status_names_the_refused_topics_with_the_most_messages(self):
         sizes = {"a": 2, "b": 30, "c": 3, "d": 50, "e": 40}
         for topic in sizes:
             self.hold(topic, DENIED)
@@ -93,7 +94,7 @@ class RefusedTopics(RelayCase):
                          " +125 waiting on 5 topics in all\n")
         self.assertIn("125, most on d: ", self.check())
 
-    def test_more_topics_than_are_counted(self):
+    def test_status_says_at_least_if_over_100_topics_are_refused(self):
         self.put_many(150)
         self.sql("INSERT INTO outbox_held(dest, seq, state, error, attempts,"
                  " id, topic, payload, priority, retain, created_ms) SELECT"
@@ -104,7 +105,7 @@ class RefusedTopics(RelayCase):
         self.assertIn("at least 150 waiting on at least 100 topics",
                       self.text())
 
-    def test_large_backlog_is_counted_only_in_part(self):
+    def test_large_backlog_on_a_refused_topic_is_counted_only_in_part(self):
         self.hold("door", DENIED)
         self.queue("door", SCAN_ROWS)
         counted = SCAN_ROWS + 1
@@ -114,14 +115,14 @@ class RefusedTopics(RelayCase):
         self.assertIn(f"at least {counted} waiting on door", self.text())
         self.assertIn(f"at least {counted}, on door", self.check())
 
-    def test_fewer_messages_are_read_if_they_are_large(self):
+    def test_count_of_waiting_messages_stops_early_if_they_are_large(self):
         self.hold("door", DENIED)
         self.queue("door", 100, size=60_000)
         waiting, at_least, _ = self.counts()
         self.assertEqual(at_least, 1)
         self.assertIn(waiting, range(50, 100))
 
-    def test_topic_and_reason_are_escaped(self):
+    def test_refused_topic_and_its_reason_are_escaped_in_the_output(self):
         self.hold("door", "refused: \x1b[2J")
         topic = 'a|"%s\x1b\n' + "\u00e9" * 300
         self.sql(f"UPDATE outbox_held SET topic = '{topic}'")
@@ -130,7 +131,7 @@ class RefusedTopics(RelayCase):
         self.assertEqual(self.check().count("|"), 1)
         self.assertEqual(self.counts()[2][0][0][:100], topic[:100])
 
-    def test_time_of_the_next_probe(self):
+    def test_status_shows_the_time_until_the_next_probe(self):
         self.hold("door", DENIED)
         relay = self.relay(self.nowhere())
         wait_for(lambda: self.status()["next_probe_in_ms"] is not None,
@@ -147,7 +148,7 @@ class RefusedTopics(RelayCase):
         self.assertIsNone(self.status()["next_probe_in_ms"])
         self.assertNotRegex(self.text(), "\nprobe")
 
-    def test_discarded_topic_is_no_longer_called_refused(self):
+    def test_topic_is_not_shown_as_refused_once_its_messages_are_gone(self):
         self.hold("old", DENIED)
         self.hold("door", DENIED)
         self.hold("large", "refused: packet too large (0x95)", "dead", False)

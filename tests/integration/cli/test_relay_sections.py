@@ -35,7 +35,7 @@ class LongReload(ConsumerCase):
     def reload(self):
         self.config(self.mosquitto.port, more=ENGINE + section("b"))
         self.manager.setblocking(False)
-        # Empty the queue of the manager's socket.
+        # Discard the notifications that the mock systemd has received so far.
         with self.assertRaises(BlockingIOError):
             while True:
                 self.manager.recv(64)

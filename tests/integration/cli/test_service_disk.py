@@ -116,8 +116,9 @@ class Restart(Service):
         self.mount("ext4", 32)
         self.drain_after_restart(())
 
-    def test_relay_names_reserved_blocks_and_sends_after_their_release(self):
-        # As on any large disk, the reserve is larger than the spare file.
+    def test_relay_says_if_the_only_free_blocks_are_reserved_for_root(self):
+        # As on any large disk, ext4 reserves more space for root than the
+        # relay's spare file holds.
         image = self.mount("ext4", 32, "-m", "40")
         self.queue(100)
         self.fill()
@@ -175,8 +176,8 @@ class Btrfs(Service):
         self.addCleanup(os.unlink, self.disk + "/filler")
         relay = self.start(self.nowhere())
         # The relay writes to the -shm file when it first reads a new commit,
-        # so it must be paused before this one. Take the write lock first, so
-        # that the paused relay cannot hold it.
+        # so keep it paused from before the commit until the disk is full. Take
+        # the write lock first, so that the paused relay cannot hold it.
         first.execute("BEGIN IMMEDIATE")
         relay.pause()
         first.execute(PUT)

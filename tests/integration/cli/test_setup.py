@@ -114,7 +114,7 @@ class File(SetupCase):
                       self.setup("--mqtt-version", "3.1.1"))
         self.assertEqual(options(self.text())["mqtt_version"], "4")
 
-    def test_relay_check_warns_of_an_unusable_password_file_or_ca_file(self):
+    def test_config_check_warns_of_an_unusable_password_file_or_ca_file(self):
         secret = self.write("secret", "x", 0o600)
         ca_file = self.write("ca.pem", "x")
         self.setup("--name=a", "--password-file", secret, "--ca-file", ca_file,
@@ -132,7 +132,7 @@ class File(SetupCase):
         self.assertIn(f"warning: ca_file: {ca_file}: is empty",
                       self.run_cli("relay", "--check", "-c", self.ini).err)
 
-    def test_relay_check_warns_if_the_filters_of_two_consumers_overlap(self):
+    def test_config_check_warns_if_the_filters_of_two_consumers_overlap(self):
         self.setup("--name", "gw1")
         for wanted, overlaps in (("gw/gw1/cmd/x", True), ("gw/+/cmd", True),
                                  ("#", True), ("$share/g/gw/+/+/x", True),
@@ -154,7 +154,7 @@ class File(SetupCase):
         self.assertIn("Receipts are on", out)
         self.assertIn("\nreceipt_topics = gw/gw1/#\n", self.text())
 
-    def test_the_file_suggests_keep_s_in_a_line_that_works_uncommented(self):
+    def test_commented_out_keep_s_option_is_valid_once_uncommented(self):
         self.setup("--name", "gw1", "--receipts")
         self.assertNotIn("keep_s", options(self.text()))
         text = self.text().replace("\n# keep_s = ", "\nkeep_s = ")

@@ -26,7 +26,7 @@ def access(path):
 
 
 class ServiceUserCase(RelayCase):
-    """The database belongs to a service user; the test is root."""
+    """The database belongs to a service user. The test runs as root."""
 
     def setUp(self):
         super().setUp()

@@ -140,7 +140,7 @@ class Lists(TerminalCase):
         self.assertEqual([columns_of(line.split("not auth")[0])
                           for line in lines], [head.index("ERROR")] * 3)
 
-    def test_columns_variable_or_80_is_used_if_the_width_is_unknown(self):
+    def test_unknown_width_falls_back_to_the_columns_variable_or_80(self):
         self.put(TOPICS[2], "x")
         for width, variable, wanted in ((50, "70", 50), (0, "70", 70),
                                         (0, "", 80), (0, "-5", 80)):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""test_calls.py Python|Node: connections, put and the checks of arguments."""
+"""Tests a client library's connections, its put function and its argument
+checks. The argument, Python or Node, selects the client."""
 import json
 import os
 import shutil
@@ -173,7 +174,7 @@ class Python(languages.Case):
                 postbag.put(self.own, "t", "x")
         self.assertEqual(self.count("outbox"), 0)
 
-    def test_applications_writes_are_rolled_back_if_the_outbox_is_full(self):
+    def test_full_outbox_rolls_back_the_writes_of_the_application(self):
         self.db.run("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
                     " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
         with self.assertRaises(postbag.OutboxFull):
