@@ -46,7 +46,7 @@ static uint64_t trials;
  * are only sampled, in growing steps. */
 static uint64_t all_up_to;
 static int is_small;
-/* To save time, each scenario is tried with only one in `one_in` kinds of fault. */
+/* To save time, each scenario is tried with only 1/one_in of the kinds of fault. */
 static size_t one_in = 1;
 static struct torture current;
 

@@ -17,7 +17,7 @@ struct change {
     int (*make)(struct torture *t);
     const char *query;
     int64_t before, after;
-    int in_parts; /* an error may leave a value between before and after */
+    int in_parts; /* an error may leave the change partly applied */
 };
 
 static const struct change *of(const struct torture *t)

@@ -337,10 +337,10 @@ static const struct request loop_requests[] = {
     {.topic = "cmd/loop", .payload = "{\"id\":1}"}, {0}};
 
 /* Each message that the handler puts comes back as a command, which forms a loop.
- * The first run starts the loop with a count of 0. Each later run repeats the
- * message that it received, which adds 8. The third run brings the count to 16,
- * above inbox_loop_limit, so its message becomes a dead command. The handler thus
- * runs three times. */
+ * The first run starts the loop with a count of 0. Each later run puts the same
+ * message that it received, and such a repeat adds 8 to the count (REPEAT_COST in
+ * loops.c). The third run brings the count to 16, above inbox_loop_limit, so its
+ * message becomes a dead command. The handler thus runs three times. */
 SCENARIO(feedback_loop, 0, .prepare = prepare_loop, .requests = loop_requests,
     .effects = "cmd/loop cmd/loop cmd/loop");
 

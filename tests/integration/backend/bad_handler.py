@@ -137,7 +137,7 @@ def segmentation_fault(db):
 
 
 def killed(db):
-    """This is how the kernel ends a process that exhausts the memory."""
+    """Sends SIGKILL, as the kernel does if a process exhausts the memory."""
     os.kill(os.getpid(), signal.SIGKILL)
 
 

@@ -15,7 +15,8 @@ def encoded(payload):
     return {"data_base64": base64.b64encode(payload).decode()}
 
 
-# The payload, its declared type, and the event's type and data.
+# Each row has a payload, its declared content type, the expected
+# `datacontenttype` of the event, and the expected data member of the event.
 PAYLOADS = (
     (b'{"a":[1]}', None, JSON, {"data": {"a": [1]}}),
     (b"42", None, JSON, {"data": 42}),
@@ -32,7 +33,8 @@ PAYLOADS = (
     (b"\0\1", None, OCTETS, encoded(b"\0\1")),
     (b"\xff\xfe", None, OCTETS, encoded(b"\xff\xfe")),
     (b"", None, None, {}))
-# The stored attributes, and members of the event. None means absent.
+# Each row has a message's stored attributes, and the expected members of its
+# event. None means that the member must be absent.
 ATTRIBUTES = (
     ({}, {"source": "/gateways/a", "type": "postbag.message", "time": None}),
     ({"time": "2026-11-29T21:46:30.125Z", "source": "urn:x:1"},

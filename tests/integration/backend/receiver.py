@@ -32,8 +32,10 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Receiver(ThreadingHTTPServer):
-    """`answer(request)` returns a status, or None if it has answered itself.
-    Each answer repeats the request's path and Authorization header."""
+    """An HTTP server whose responses a test chooses by setting `answer`.
+    `answer(request)` returns an HTTP status, or None if it has written the
+    response itself. For a status, the server's response repeats the request's
+    path and Authorization header."""
 
     def __init__(self, context=None):
         super().__init__(("127.0.0.1", 0), Handler)

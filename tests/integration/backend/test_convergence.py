@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Runs the settings examples against two shared workers on PostgreSQL, through
-a seeded mix of changes, absences, kills, resets and restores. Also runs them
-with the worker and clients of release 0.5.0, from the git history.
+"""Tests that gateways end up with the settings that the server has for them.
+The gateways run the settings examples, against two shared workers on
+PostgreSQL. A seeded random sequence changes settings, kills processes, and
+resets or restores databases. Another test uses the worker and clients of
+release 0.5.0, from the git history.
 
-The example for Node takes part if the clients' tests have installed its
+The example for Node takes part if the clients' tests have installed its SQLite
 driver."""
 import contextlib
 import json
@@ -84,7 +86,7 @@ class Gateway:
 
 
 class Mix(workers.Case):
-    source = backend.ROOT  # of the clients
+    source = backend.ROOT  # the source tree that provides the clients
 
     def change(self):
         gateway = self.random.choice(["*", *(g.name for g in self.gateways)])
@@ -118,7 +120,9 @@ class Mix(workers.Case):
         self.workers = [self.worker(), self.worker()]
 
     def have_all_converged(self):
-        """The fleet has a row for each name, so the table decides all."""
+        """Returns whether each gateway holds the values in postbag_setting,
+        and nothing waits to be sent. Each setting has a fleet-wide row, so
+        that table determines all values of a gateway."""
         rows = self.value("SELECT json_agg(s) FROM postbag_setting AS s")
         for gateway in self.gateways:
             wanted = {row["name"]: json.loads(row["value"])
@@ -142,9 +146,9 @@ class Mix(workers.Case):
         self.random.shuffle(events)
         for event in events:
             event()
-            time.sleep(self.random.uniform(0, 0.3))  # part of the scenario
+            time.sleep(self.random.uniform(0, 0.3))  # varies the timing
 
-    def test_worker_and_clients_of_release_050_still_work(self):
+    def test_settings_converge_with_the_worker_and_clients_of_0_5_0(self):
         archive = subprocess.run(["git", "archive", RELEASE_050, "port"],
                                  cwd=backend.ROOT, capture_output=True)
         if archive.returncode:
@@ -173,7 +177,7 @@ class Mix(workers.Case):
         self.assertEqual(self.count("postbag_setting_state WHERE cause > ''"),
                          0)
 
-    def test_server_wins_over_local_changes_and_local_names_stay(self):
+    def test_server_overwrites_only_the_local_settings_that_it_defines(self):
         self.worker("--alone")
         self.set("*", "interval_s", 60)
         self.gateways = [Gateway(self, f"gw{number}", kind, "5")
@@ -187,12 +191,13 @@ class Mix(workers.Case):
                 with contextlib.suppress(sqlite3.IntegrityError):
                     db.execute("REPLACE INTO setting VALUES ('label', 'x')")
             each.start()
-        wanted = {"interval_s": 60, "mine": 1}  # the label 5 is not valid
+        # The example deletes the invalid label 5 when it starts.
+        wanted = {"interval_s": 60, "mine": 1}
         for each in self.gateways:
             rig.wait_for(lambda each=each: each.held() == wanted,
                          f"{each.kind} holds the server's values", 30)
 
-    def test_every_gateway_ends_with_the_newest_document(self):
+    def test_every_gateway_ends_with_the_newest_settings(self):
         self.random = random.Random(rig.SEED)
         self.workers = [self.worker(), self.worker()]
         self.set("*", "interval_s", 60)
@@ -208,10 +213,13 @@ class Mix(workers.Case):
             each.back_up()
             events += [each.kill, each.reset, each.restore]
         self.mix([*events, self.kill_broker, self.restore_server])
-        for each in self.gateways:  # in place of the daily report
+        # Restart each gateway, so that it reports its settings. Otherwise the
+        # test would have to wait for the daily report.
+        for each in self.gateways:
             each.start()
         self.wait_converged()
-        # Changes need no report, and a refusal must not keep the fleet busy.
+        # Changes must reach the gateways without a new report. A setting that
+        # they refuse must not be sent again and again.
         self.mix([self.change] * 6 + [self.kill_worker])
         self.set("*", "future", [1.5, {"a": None}])
         rig.wait_for(lambda: self.count(
@@ -222,7 +230,7 @@ class Mix(workers.Case):
         sends = ("SELECT json_agg(id || sends ORDER BY id)"
                  " FROM postbag_command")
         before = self.value(sends)
-        time.sleep(3)  # twelve periods of each worker
+        time.sleep(3)  # twelve times the workers' PERIOD_S
         self.assertEqual((self.value(sends), len(before)), (before, 6))
         self.assertEqual(self.count("postbag_dead"), 0)
 

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""When the back end queues a gateway's settings, and what it shows of them, on
-a real SQLite and PostgreSQL. The gateways' traffic is hand-written."""
+"""Tests when the back end sends settings to a gateway, and how it shows them.
+
+A "document" is the set of values that one command sends to a gateway. In a
+"report", a gateway lists the values that it holds. The tests use a real SQLite
+and PostgreSQL, and hand-written messages from the gateways."""
 import contextlib
 import io
 import json
@@ -63,7 +66,8 @@ class Rules:
             sync.step(self.db)
 
     def sent(self, *publishes):
-        """Receives these, and returns the documents that are then sent."""
+        """Passes these MQTT messages to the back end. Returns the settings
+        documents that it then sends."""
         self.receive(*publishes)
         self.settle()
         due = commands.take_due(self.db, Topics(), 3600, True, lambda _: None)
@@ -83,7 +87,7 @@ class Rules:
         self.assertEqual(self.sent(self.reply({"n": 1})), [])
         self.assertEqual(self.difference(), (None, None))
 
-    def test_nothing_is_sent_without_a_value_or_a_report(self):
+    def test_document_needs_both_a_setting_and_a_gateway_report(self):
         self.assertEqual(self.sent(self.report(n=5), health(gateway="b")), [])
         self.call("set", "b", "n", "1")
         self.assertEqual(self.sent(self.report(n=6)), [])
@@ -91,7 +95,7 @@ class Rules:
     def test_changes_for_an_absent_gateway_make_one_command(self):
         self.converge()
         self.sql("INSERT INTO postbag_command(gateway, name, state)"
-                 " VALUES ('a', 'settings', 'answered')")  # the user's own
+                 " VALUES ('a', 'settings', 'answered')")  # a user's command
         self.receive(health("offline"))
         for value in "23456":
             self.call("set", "a", "n", value)
@@ -124,12 +128,12 @@ class Rules:
         self.call("set", "*", "n", "2")
         self.assertEqual(self.sent(), [{"n": 2}])
 
-    def test_name_that_the_document_lacks_is_not_shown_as_null(self):
+    def test_setting_that_the_document_lacks_is_not_shown_as_null(self):
         self.converge()
         self.sql("DELETE FROM postbag_setting")
         self.assertNotIn("null", self.call("settings", "a"))
 
-    def test_refusal_is_repeated_only_after_a_report(self):
+    def test_refused_document_is_resent_only_after_a_new_report(self):
         self.call("set", "*", "n", "1")
         self.sent(self.report())
         self.assertEqual(
@@ -142,7 +146,7 @@ class Rules:
         self.assertEqual(
             self.sql("SELECT differs_ms FROM postbag_setting_state"), since)
 
-    def test_failed_commands_cause_no_loop_but_an_unknown_one_is_renewed(self):
+    def test_document_is_requeued_after_no_reply_but_not_after_a_failure(self):
         self.call("set", "*", "n", "1")
         for payload, more, cause in (
                 (b"", {"status": "rejected"}, "failed"), (b"ok", {}, "failed"),
@@ -165,7 +169,7 @@ class Rules:
                  " resend_ms = {now} + 86400000")
         self.assertEqual(self.sent(self.report()), [{"n": 1}])
 
-    def test_equal_json_and_other_names_are_no_difference(self):
+    def test_equivalent_json_and_extra_settings_count_as_no_difference(self):
         self.sql(INSERT + "('*', 'a', '1.0'), ('*', 'b', ?), ('*', 'c', ?),"
                  " ('*', 'd', 'null')", '{"y": ["\\u6c34"], "x": true}',
                  str(2**64 + 1))
@@ -176,7 +180,7 @@ class Rules:
         self.sent(self.report(**held | {"a": True, "d": 0}))
         self.assertEqual(self.difference()[1], "it has not yet confirmed a, d")
 
-    def test_unset_falls_back_to_the_fleet_or_to_null(self):
+    def test_removed_setting_falls_back_to_the_fleet_value_or_to_null(self):
         self.converge()
         for words, values in (
                 ("set a n 2", {"n": 2}), ("unset a n", {"n": 1}),
@@ -193,7 +197,7 @@ class Rules:
              "problem": None})
 
     @mock.patch.object(sync, "STEP", 2)
-    def test_plain_sql_reaches_each_gateway_even_during_a_pass(self):
+    def test_sql_change_during_a_fleet_update_reaches_each_gateway(self):
         def queued():
             self.settle()
             return [json.loads(each)["values"]["n"] for each in self.sql(
@@ -212,7 +216,7 @@ class Rules:
         self.sql(self.EMPTY + " postbag_setting")
         self.assertEqual(queued(), [])
 
-    def test_set_refuses_bad_input_and_stores_nothing(self):
+    def test_set_subcommand_refuses_bad_input_and_stores_nothing(self):
         large = json.dumps("é" * 9000)
         self.call("set", "a", "own", large)
         for words in (
@@ -224,7 +228,7 @@ class Rules:
             self.call("set", *words, code=1)
         self.assertEqual(self.sql("SELECT name FROM postbag_setting"), ["own"])
 
-    def test_bad_rows_are_shown_and_the_others_go_on(self):
+    def test_invalid_settings_are_shown_and_do_not_block_valid_ones(self):
         self.sql(INSERT + "('*', 'n', '1'), ('*', 'm', '2'), ('a', 'n', 'x'),"
                  " ('b', 'n', ?)", json.dumps("x" * 40000))
         self.assertCountEqual(self.sent(*map(self.report, "abc")),
@@ -234,7 +238,7 @@ class Rules:
         self.assertRegex(status, "of b differ .*invalid: .* limit is 32768")
         self.assertIn("not JSON", self.call("settings"))
 
-    def test_reports_reach_no_handler_and_count_once_for_all_consumers(self):
+    def test_second_consumer_ignores_settings_reports_and_replies(self):
         self.call("set", "*", "n", "1")
         first, seen = self.report(), []
         self.sent(first)
@@ -246,7 +250,7 @@ class Rules:
         self.assertEqual((self.sent(), seen), ([], ["gw/a/settings"]))
         self.assertEqual(self.sql("SELECT 1 FROM postbag_message"), [])
 
-    def test_report_in_a_batch_counts_and_a_bad_one_is_a_dead_letter(self):
+    def test_bad_report_is_a_dead_letter_but_a_batched_one_is_accepted(self):
         self.call("set", "*", "n", "1")
         bad = b"", b"\xff", b"[]", b'{"values":1}', b"[" * 9000, b" " * 10**6
         self.assertEqual(self.sent(*(
@@ -257,7 +261,7 @@ class Rules:
                           subtopic="postbag/settings"))
         self.assertEqual(self.difference()[0], "waiting")
 
-    def test_reason_stays_text_in_status_pages_and_metrics(self):
+    def test_refusal_reason_is_escaped_in_status_web_pages_and_metrics(self):
         self.call("set", "*", "n", "1")
         self.sent(self.report())
         self.sent(self.reply({}, {"n": '<b>"\n\x1b' + "x" * 9000}))
@@ -292,7 +296,7 @@ class Postgresql(Rules, unittest.TestCase):
     def new_database(self):
         return backend.empty_postgresql().url()
 
-    def test_late_commit_of_a_role_with_rights_on_one_table_is_found(self):
+    def test_setting_committed_late_by_an_insert_only_role_is_sent(self):
         self.converge()
         self.sql("CREATE ROLE operator; GRANT USAGE ON SCHEMA public TO"
                  " operator; GRANT INSERT ON postbag_setting TO operator")

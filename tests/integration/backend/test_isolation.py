@@ -2,9 +2,10 @@
 """Tests that 40 bad messages of one gateway do not hold up another gateway,
 for each way in which a handler can fail, block or end the process.
 
-Most of the time is spent waiting, so the kinds of a test run side by side,
-each with its own worker, database and topics. A worker that ends is started
-again at once. The delay of each kind is printed.
+Most of the time is spent waiting, so a test runs several kinds of fault side
+by side, each with its own worker, database and topics. A worker that ends is
+started again at once. For each kind, the test prints how long the good
+gateway's messages were delayed.
 """
 import compileall
 import contextlib
@@ -65,7 +66,9 @@ class Run:
             "--handler=bad_handler:handle", f"--handler-timeout={LIMIT_S}"]))
 
     def feed(self, bad, good=5):
-        """The good messages come last, in time and in the alphabet."""
+        """Publishes `bad` messages from the gateway "bad", and then `good`
+        messages from the gateway "good". So the good ones come last, both by
+        arrival and by gateway name."""
         publishes = [samples.message(n, self.kind.encode(), "bad")
                      for n in range(bad)]
         publishes += [samples.message(n, gateway="good", id=f"good{n}")
@@ -88,7 +91,7 @@ class Kinds:
     def setUp(self):
         super().setUp()
         shutil.copy(Path(backend.__file__).with_name("bad_handler.py"), ".")
-        compileall.compile_dir("postbag_backend", quiet=1)  # for the restarts
+        compileall.compile_dir("postbag_backend", quiet=1)  # faster restarts
         self.enterContext(contextlib.closing(sqlite3.connect(
             "locked.db", isolation_level=None))).execute("BEGIN IMMEDIATE")
 
@@ -124,23 +127,25 @@ class Kinds:
                     " SELECT 1 FROM postbag_postponed")), bad)
         return runs
 
-    def test_handlers_that_fail_at_once(self):
+    def test_quickly_failing_handler_does_not_hold_up_other_gateways(self):
         for run in self.run_all(QUICK, 30):
-            # A loaded machine can make any failure slow, and so cause a pause.
+            # On a loaded machine, any failure can be slow. The worker then
+            # pauses the gateway, and postpones its messages without an
+            # attempt. So check only the messages that were attempted.
             tried = run.column(
                 "SELECT 'dead' FROM postbag_dead UNION SELECT 'postponed'"
                 " FROM postbag_postponed WHERE attempts > 0")
             self.assertEqual((run.ends, *tried), (
                 0, "postponed" if run.kind == "retry_later" else "dead"))
 
-    def test_handlers_that_block_or_fail_slowly(self):
+    def test_slow_or_blocked_handler_does_not_hold_up_other_gateways(self):
         for run in self.run_all(self.slow, 25):
             self.assertEqual(run.ends, 0, run.kind)
             self.assertGreater(len(run.column(
                 "SELECT 1 FROM postbag_postponed WHERE attempts = 0")),
                 BAD - 10, run.kind)
 
-    def test_handlers_that_end_the_process_or_cannot_be_interrupted(self):
+    def test_crashing_or_stuck_handler_does_not_hold_up_other_gateways(self):
         for run in self.run_all(FATAL + STUCK, 150):
             self.assertLessEqual(run.ends, 6, run.kind)
             self.assertRegex(
@@ -157,7 +162,7 @@ class Kinds:
             "SELECT 1 FROM effect"), "it is applied")
         self.assertEqual(run.ends, 3)
 
-    def test_retry_of_a_message_that_ends_the_process_ends_too(self):
+    def test_retried_dead_letter_that_kills_the_worker_is_dead_again(self):
         run, = self.run_all(["os_exit"], 30, bad=1)
         run.db.execute("UPDATE postbag_dead SET retry = true")
         rig.wait_for(lambda: run.has_good_messages() and run.column(

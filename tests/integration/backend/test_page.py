@@ -81,7 +81,7 @@ class Contents:
                 ("q=refused", ["pump-0077"]), ("q=p_mp", []), ("q='", [])):
             self.assertEqual(self.names(f"/?{query}"), names)
 
-    def test_page_says_each_problem_in_words_and_shows_a_reports_age(self):
+    def test_page_shows_problems_in_words_and_the_age_of_a_report(self):
         scene.ordinary(self.db)
         self.sql("UPDATE postbag_report SET reported_ms = {now} - 610000")
         for part in ("Its outbox or disk is nearly full.", "10 min ago",

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Tests the parts of `push`: its events, its requests and its decisions."""
+"""Tests the parts of `postbag-backend push`: how it encodes events, how it
+makes HTTP requests, and when it retries a message or gives up."""
 import json
 import logging
 import random
@@ -29,7 +30,7 @@ class Events(unittest.TestCase):
         return event.encode(
             Message("a", "gw/a/data", {"id": "1", **attributes}, payload), 1)
 
-    def test_each_kind_of_payload_is_unchanged(self):
+    def test_each_kind_of_payload_is_unchanged_in_its_event(self):
         for payload, declared, content_type, data in events.PAYLOADS:
             with self.subTest(payload[:20], declared=declared):
                 got = json.loads(self.encode(payload, events.typed(declared)))
@@ -85,7 +86,7 @@ class Requests(unittest.TestCase):
         self.assertNotIn("secret", repr(failure))
         return failure
 
-    def test_connection_is_reused_and_a_closed_one_is_no_failure(self):
+    def test_connection_is_reused_until_the_endpoint_closes_it(self):
         self.assertEqual([self.post(), self.post()], [None] * 2)
         self.assertEqual(self.receiver.connections, 1)
         for _ in range(3):
@@ -101,12 +102,12 @@ class Requests(unittest.TestCase):
         self.assertIn("without an answer", self.post(b"").reason)
         self.assertEqual(len(self.receiver.requests), 9)
 
-    def test_status_of_a_proxy_or_a_wrong_token_is_an_outage(self):
+    def test_http_401_and_502_to_504_count_as_an_outage(self):
         for status in 400, 401, 500, 502, 503, 504:
             self.receiver.answer = lambda _: status
             self.assertEqual(self.post().is_outage, status not in (400, 500))
 
-    def test_endless_answer_ends_the_request(self):
+    def test_request_ends_even_if_the_response_is_endless(self):
         self.assertIsNone(self.post(b"HTTP/1.1 200 \r\n\r\n", b"x" * 50000))
         self.assertIsNone(self.post(b"HTTP/1.1 200 \r\n\r\n", b"x"))
         self.assertTrue(self.post(b"HTTP/1.1 500 \r\n\r\n", b"x"))
@@ -115,7 +116,7 @@ class Requests(unittest.TestCase):
         self.assertIn("--timeout",
                       self.post(b"HTTP/1.1 200 \r\nA: ", b"x").reason)
 
-    def test_retry_after_is_seconds_or_a_date_and_at_most_an_hour(self):
+    def test_retry_after_header_gives_a_delay_of_at_most_an_hour(self):
         for text, seconds in (
                 ("70", 70), (formatdate(time.time() + 600, usegmt=True), 600),
                 ("9" * 5000, 3600), ("Fri, 31 Dec 9999 23:59:59 GMT", 3600),
@@ -124,7 +125,7 @@ class Requests(unittest.TestCase):
                 f"HTTP/1.1 429 \r\nRetry-After: {text}\r\n\r\n".encode()
             ).retry_after_s, seconds, delta=30)
 
-    def test_files_are_not_loaded_for_each_new_connection(self):
+    def test_headers_file_is_not_reread_for_each_new_connection(self):
         self.assertIsNone(self.post(b"HTTP/1.0 204 \r\n\r\n"))
         self.file.unlink()
         self.assertIsNone(self.post())
@@ -139,12 +140,12 @@ class Requests(unittest.TestCase):
         self.file.write_text("Authorization: new")
         self.assertIsNone(self.post())
 
-    def test_headers_file_is_read_as_users_save_it(self):
+    def test_headers_file_may_have_a_bom_crlf_comments_and_blanks(self):
         self.file.write_bytes(b"\xef\xbb\xbf# \xfc\r\n\r\nx-key: a: #b \r\n"
                               b"  B:c\r\n\xc2\xa0\r\n")
         self.assertEqual(headers.read(self.file), {"X-Key": "a: #b", "B": "c"})
 
-    def test_bad_file_or_url_is_refused_without_its_secret(self):
+    def test_error_for_a_bad_headers_file_or_url_shows_no_secret(self):
         for content in (b"secret", b"Bearer secret: x", b"A:\nsecret", b"",
                         b"A: secret\0", "A: “secret”".encode(),
                         "A: secret".encode("utf-16"), b"A: secret\na: 2",
@@ -162,8 +163,9 @@ class Requests(unittest.TestCase):
 
 
 class Decisions(unittest.TestCase):
-    """A Sender on SQLite, with a mock process and a simulated clock. Each
-    payload is a number, and `judge` gets those of one request."""
+    """Tests a Sender on SQLite, with a mock process and a simulated clock.
+    Each payload is a number. `judge` plays the endpoint: it gets the numbers
+    of one request, and returns a Failure to refuse them."""
 
     def setUp(self):
         self.db, self.now = sqlite.Sqlite(":memory:"), 0.0
@@ -230,7 +232,7 @@ class Decisions(unittest.TestCase):
                 self.assertEqual(self.accepted, list(range(100)))
         self.assertEqual(self.dead(), [])
 
-    def test_bad_messages_are_dead_and_are_retried_with_their_ids(self):
+    def test_refused_messages_become_dead_and_keep_their_ids_on_retry(self):
         for batch in 1, 50:
             bad = range(batch * 1000, batch * 1000 + 300, 20)
             self.sender, self.accepted = sender.Sender(self, batch), []
@@ -315,14 +317,14 @@ class Decisions(unittest.TestCase):
         self.run_for(200)
         self.assertCountEqual(self.accepted, range(500))
 
-    def test_no_request_is_made_before_retry_after(self):
+    def test_next_request_waits_as_long_as_the_retry_after_header_says(self):
         self.store(range(50))
         self.refuse(range(50), Failure("HTTP 429", True, 100))
         self.run_for(3000)
         self.assertGreaterEqual(min(
             b - a for a, b in zip(self.calls, self.calls[1:])), 100)
 
-    def test_array_that_is_too_large_is_halved(self):
+    def test_batch_that_the_endpoint_finds_too_large_is_split(self):
         self.sender = sender.Sender(self, 100)
         self.judge = lambda numbers: len(numbers) > 10 and Failure("HTTP 413")
         self.store(range(300))

@@ -75,9 +75,9 @@ class Case(workers.Case):
 
 
 class Both:
-    """These run on SQLite and on PostgreSQL."""
+    """Tests that run on both SQLite and PostgreSQL."""
 
-    def test_queue_outlasts_readers_and_shows_in_status_metrics_and_page(self):
+    def test_stalled_queue_is_reported_and_survives_deletion_of_messages(self):
         self.worker()
         self.feed("0")
         self.wait_count("postbag_message", 1)
@@ -105,7 +105,7 @@ class Both:
         self.assertNotIn("first start", self.pusher().err())
         self.wait_data(1, 2, 0)
 
-    def test_bad_message_is_dead_and_dead_retry_pushes_it_again(self):
+    def test_dead_retry_subcommand_pushes_a_refused_message_again(self):
         self.receiver.answer = lambda request: (
             500 if b'"bad"' in request.body else 200)
         pusher = self.pusher("--batch=10")
@@ -139,7 +139,7 @@ class Both:
         self.assertEqual(second.end(), 0)
         third.wait_err("is active", seconds=7)
 
-    def test_worker_of_0_5_0_runs_during_pushing_and_after_retire(self):
+    def test_worker_of_0_5_0_runs_while_push_is_on_and_once_it_is_off(self):
         pusher = self.pusher()
         url = self.old_url()
         worker = self.old_worker(url)
@@ -204,12 +204,12 @@ class Sqlite(Both, Case):
         self.wait_data(1)
         self.assertEqual(proxy.connections, 0)
 
-    def test_header_on_the_command_line_is_refused_without_its_secret(self):
+    def test_header_on_the_command_line_is_refused_and_not_printed(self):
         text = self.call("push", self.receiver.url, "-H", "A: secret", code=2)
         self.assertIn("--headers-file", text)
         self.assertNotIn("secret", text)
 
-    def test_stop_finishes_the_request_and_repeats_nothing(self):
+    def test_sigterm_lets_the_request_finish_so_nothing_is_repeated(self):
         pusher = self.pusher()
         self.receiver.answer = lambda _: (
             pusher.popen.terminate() or time.sleep(0.5) or 200)
@@ -219,7 +219,7 @@ class Sqlite(Both, Case):
         self.pusher()
         self.wait_data(1, 2)
 
-    def test_worker_pusher_and_status_warn_of_a_handler(self):
+    def test_worker_pusher_and_status_warn_that_a_handler_stores_nothing(self):
         pusher, warning = self.pusher(), "--handler stores nothing"
         worker = self.worker("--handler=app:store")
         self.assertIn(warning, worker.err())
@@ -293,7 +293,8 @@ class Postgresql(Both, Case):
         return psycopg.connect(self.url)
 
     def old_url(self):
-        """A role without rights on the tables of push."""
+        """Returns the database URL for a new role that has no rights on the
+        tables that `push` uses."""
         self.sql("DROP ROLE IF EXISTS limited; CREATE ROLE limited LOGIN;"
                  "GRANT USAGE ON SCHEMA public TO limited;"
                  "GRANT ALL ON ALL TABLES IN SCHEMA public TO limited;"
@@ -309,7 +310,7 @@ class Postgresql(Both, Case):
             self.wait_data(2)
         self.wait_data(2, 1)
 
-    def test_database_crash_during_a_call_repeats_nothing(self):
+    def test_database_crash_during_an_http_request_repeats_nothing(self):
         self.pusher()
         self.worker("--alone")
         states = []
@@ -329,7 +330,7 @@ class Postgresql(Both, Case):
         self.wait_data(1, 2)
         self.assertEqual(states, [0])
 
-    def test_first_start_needs_the_owner_and_later_ones_do_not(self):
+    def test_only_the_first_pusher_start_needs_the_owner_of_the_tables(self):
         self.command("init")
         url = self.old_url()
         self.sql("GRANT ALL ON ALL TABLES IN SCHEMA public TO limited")

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Tests that no setting silently destroys or doubles data, and that the back
-end's reports are true and readable."""
+"""Tests that no option of the back end silently destroys or duplicates data,
+and that the back end's output is true and readable."""
 import ast
 import contextlib
 import fcntl
@@ -101,7 +101,7 @@ class Short(Case):
         self.assertEqual(set(Path().iterdir()), before)
         self.call("init", "--db=./'a.db'")
 
-    def test_dead_show_prints_a_letters_attributes_and_payload(self):
+    def test_dead_show_subcommand_prints_the_attributes_and_payload(self):
         scene.receive(self.db, samples.message(1, b"21.5\x1b[2J"),
                       samples.message(2, b"\xff"), error=KeyError("level"))
         text = self.call("dead", "show", "1")
@@ -142,7 +142,7 @@ class Short(Case):
 
 
 class Long(Case):
-    def test_short_retention_is_spelled_out_and_the_first_purge_logged(self):
+    def test_worker_logs_a_short_retention_time_and_its_first_purge(self):
         for place in "backend.db", self.url:
             self.use(place)
             scene.receive(self.db, samples.message(1))
@@ -161,7 +161,7 @@ class Long(Case):
         self.assertNotIn("is only",
                          self.run_worker("--keep-messages=1d").err())
 
-    def test_handler_cannot_get_a_name_that_would_apply_messages_again(self):
+    def test_consumer_rename_that_would_reapply_messages_is_refused(self):
         for place in "backend.db", self.url:
             self.use(place)
             worker = self.run_worker(IGNORE)
@@ -169,20 +169,22 @@ class Long(Case):
             self.wait_rows("postbag_id")
             self.assertEqual(worker.end(), 0)
             rename = "run", self.mosquitto.uri(), IGNORE, "--consumer=levels"
-            for _ in range(2):  # before and after it is retired
+            for _ in range(2):  # before and after "default" is retired
                 refusal = self.result(*rename)
                 self.assertEqual(refusal.returncode, 1)
                 self.assertIn("keep --consumer default", refusal.stderr)
                 self.result("retire", "default")
 
-            # Another handler is welcome, but does not make the name safe.
+            # A different handler may start under a new consumer name. Renaming
+            # the first handler's consumer must be refused even then.
             audit = self.run_worker("--handler=app:other", "--consumer=audit")
             self.assertIn("keep --consumer default",
                           self.result(*rename).stderr)
             self.assertEqual(audit.end(), 0)
             self.assertEqual(self.result("retire", "audit").returncode, 0)
 
-            # Release 0.5.0 has not recorded the handler.
+            # Simulate a database of release 0.5.0, which does not record the
+            # handler of each consumer.
             self.sql("DELETE FROM postbag_setup")
             self.sql("INSERT INTO postbag_consumer VALUES ('default', 0)")
             self.assertIn("keep --consumer default",
@@ -193,7 +195,7 @@ class Long(Case):
                           self.result("retire", "default").stderr)
             self.assertEqual(self.result("retire", "levels").returncode, 0)
 
-    def test_stop_during_a_long_handler_is_no_crash(self):
+    def test_stop_during_a_long_handler_is_not_recorded_as_a_crash(self):
         worker = self.run_worker("--handler=app:slow")
         self.feed("x")
         rig.wait_for(Path("called").exists, "the handler runs")
@@ -201,7 +203,7 @@ class Long(Case):
         for table in "worker", "attempt", "postponed", "dead", "id":
             self.assertEqual(self.sql(f"SELECT 1 FROM postbag_{table}"), [])
 
-    def test_old_filter_that_overlaps_the_new_one_is_removed_too(self):
+    def test_old_topic_filter_is_removed_even_if_it_overlaps_the_new_one(self):
         self.assertEqual(self.run_worker().end(), 0)
         self.run_worker("--topics=gw/eu/{gateway}/#")
         for gateway in "ab":
@@ -237,7 +239,7 @@ class Long(Case):
             "send", "a", "n", "--structured", "-f-",
             input="\1" * 20000).stderr)
 
-    def test_old_filter_makes_no_dead_letters_after_topics_has_changed(self):
+    def test_changing_the_topics_option_causes_no_dead_letters(self):
         for place in "backend.db", self.url:
             self.use(place)
             self.assertEqual(self.run_worker().end(), 0)
@@ -258,7 +260,7 @@ class Long(Case):
             self.assertEqual(worker.end(), 0)
             self.assertEqual(worker.err().count("outside --topics"), 1)
 
-    def test_log_survives_the_applications_logging_configuration(self):
+    def test_log_survives_when_the_application_configures_logging(self):
         """Django passes its setting LOGGING to dictConfig."""
         console = {"handlers": {"h": {"class": "logging.StreamHandler"}},
                    "root": {"handlers": ["h"], "level": "ERROR"}}
@@ -287,7 +289,7 @@ class Long(Case):
     def test_status_shows_that_the_broker_refuses_receipts(self):
         def shows(expected):
             self.send(samples.question([1, 1]))
-            time.sleep(0.3)  # as a gateway does between its questions
+            time.sleep(0.3)  # a gateway also waits between receipt requests
             return expected == ("gw/a/receipts/answer"
                                 in self.result("status").stderr)
 
@@ -304,7 +306,7 @@ class Long(Case):
             rig.wait_for(lambda: shows(False), "the refusal has ended")
             self.assertEqual(worker.end(), 0)
 
-    def test_send_wait_ends_its_line_only_on_a_terminal(self):
+    def test_reply_is_printed_with_a_final_newline_only_on_a_terminal(self):
         send = "send", "a", "n", "--id=1"
         self.call(*send)
         self.sql("UPDATE postbag_command SET state = 'answered',"

@@ -255,12 +255,13 @@ class Rules:
                          [3, 8, 4, 5, 6, 7])
         self.assertEqual(self.count("postponed"), 0)
 
-    def test_text_with_any_character_stops_no_other_message(self):
+    def test_nul_character_in_a_message_blocks_no_other_message(self):
         self.assert_any_text_is_stored("\0")
 
     def assert_any_text_is_stored(self, text):
-        """Puts the text into each place of a message. Each message must be
-        stored or dead, and confirmed."""
+        """Puts `text` into each part of a message, such as its topic and
+        attributes. Each message must be confirmed, and must be either stored
+        or a dead letter."""
         def fail(db, given):
             raise (RetryLater if given.payload else ValueError)(text)
 
@@ -290,7 +291,7 @@ class Rules:
         beat.stall(text)
         beat.beat(self.db)
 
-    def test_messages_that_the_version_guard_ignores_are_counted(self):
+    def test_messages_that_the_in_order_decorator_ignores_are_counted(self):
         running = self.intake(in_order(lambda *_: None))
         logging.disable(logging.NOTSET)
         self.addCleanup(logging.disable)
@@ -304,14 +305,16 @@ class Rules:
         self.assertIn("worker_ignored_total 3\n", text)
         self.assertIn("worker_messages_total 1\n", text)
 
-    def test_upgrade_from_0_4_0_reports_no_loss_for_a_gateway_that_skips(self):
+    def test_seq_gaps_are_not_reported_as_loss_after_upgrade_from_0_4_0(self):
         self.receive(message(1), message(3), message(5))
         running = self.intake()
         for floor in 1, 5:
             running.commit(wire.decode(Topics(), question(floor=floor)))
         self.assertEqual(self.sql("SELECT lost FROM postbag_gap"), [False])
 
-        # In a rolling upgrade, a second worker starts after the first floor.
+        # Simulate a rolling upgrade from 0.4.0. A second worker starts after
+        # the gateway has sent its first `floor`, the seq up to which it needs
+        # no more receipts.
         self.sql("UPDATE postbag_name SET name = 'postbag-backend'")
         Heartbeat("default").beat(self.db)
         self.receive(*(message(n, gateway="b") for n in (1, 2, 4)),
@@ -696,7 +699,8 @@ class Postgresql(Rules, unittest.TestCase):
         return backend.empty_postgresql().url()
 
     def use_encoding(self, encoding):
-        """Switches to tables as an earlier release has created them."""
+        """Switches to a new database with this encoding. It bypasses the check
+        for UTF-8, to get tables such as an earlier release could create."""
         name = f"db{random.getrandbits(60)}"
         backend.postgresql().sql(
             f"CREATE DATABASE {name} ENCODING '{encoding}' LOCALE 'C'"
@@ -707,18 +711,18 @@ class Postgresql(Rules, unittest.TestCase):
                                create=True):
             schema.create(self.db)
 
-    def test_umlaut_stops_no_message_in_an_sql_ascii_database(self):
+    def test_non_ascii_text_blocks_no_message_in_an_sql_ascii_database(self):
         self.use_encoding("SQL_ASCII")
         self.assert_any_text_is_stored("\xfc\u6c34")
         self.assertEqual(self.count("message"), 6)
 
-    def test_any_character_stops_no_message_in_a_latin1_database(self):
+    def test_non_latin1_text_blocks_no_message_in_a_latin1_database(self):
         self.use_encoding("LATIN1")
         self.assert_any_text_is_stored("\xfc\u6c34")
         self.assertIn("gw/a/\xfc\\u6c34",
                       self.sql("SELECT topic FROM postbag_dead"))
 
-    def test_tables_are_not_created_in_another_encoding_than_utf8(self):
+    def test_tables_are_created_only_in_a_utf8_database(self):
         self.use_encoding("SQL_ASCII")
         logging.disable(logging.NOTSET)
         self.addCleanup(logging.disable)
@@ -729,9 +733,10 @@ class Postgresql(Rules, unittest.TestCase):
         with self.assertRaisesRegex(Error, "SQL_ASCII, not UTF-8"):
             schema.create(self.db)
 
-    def test_shared_workers_with_the_version_guard_do_not_deadlock(self):
-        """Each worker waits in its first handler until the other has got
-        there too, or waits for a lock."""
+    def test_shared_workers_with_the_in_order_decorator_do_not_deadlock(self):
+        """To provoke a deadlock, each worker waits in its first handler call.
+        It continues once the other worker is in its handler too, or is blocked
+        by a lock."""
         def work(db, first_seq, places):
             @in_order
             def handler(_db, given, last):

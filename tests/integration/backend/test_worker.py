@@ -72,7 +72,7 @@ class Short(workers.Case):
         self.wait_count("staging.postbag_message", 20)
         staging.end()
 
-    def test_commands_in_flight_never_exceed_the_brokers_receive_maximum(self):
+    def test_commands_in_flight_never_exceed_the_broker_receive_maximum(self):
         mock = self.fake_broker("recvmax=10", "hold=1")
         self.worker("--alone", uri=mock.uri())
         mock.tell("publish gw/a/data x")
@@ -298,7 +298,7 @@ class Long(workers.Case):
         self.assertEqual(self.value("SELECT name FROM postbag_name"),
                          "postbag-backend")
 
-    def test_rolling_upgrade_from_0_5_0_and_its_rollback_apply_each_once(self):
+    def test_upgrade_from_0_5_0_and_rollback_apply_each_message_once(self):
         def start_next():
             if len(running) == 1:
                 running.append(self.worker(STORE))
@@ -307,7 +307,8 @@ class Long(workers.Case):
 
         running = self.released_workers("0.5.0", 1)
         self.replace_during_traffic(running, start_next)
-        # Only the new version postpones a message without an attempt.
+        # The worker of 0.5.0 must also apply a message that was postponed
+        # without an attempt, although only the new version writes such rows.
         self.server.sql(
             "INSERT INTO postbag_postponed(consumer, gateway, topic,"
             " attributes, payload, error, malformed, attempts, due_ms)"
@@ -335,7 +336,9 @@ class Long(workers.Case):
         return started
 
     def replace_during_traffic(self, running, start_next):
-        """Ends each running worker after it has worked beside the next."""
+        """Replaces the workers in `running` one by one while a relay sends.
+        Each is ended after it has worked beside its successor, which
+        start_next() starts."""
         self.relay("a", self.mosquitto.uri(), [b"sleep 0.01"] * 600,
                    RECEIPTS + "\nreceipt_window = 20")
         for each in running:

@@ -17,7 +17,7 @@ static void on_cleanup(void)
     _exit(EXIT_FAILURE);
 }
 
-PLAIN_CASE(test_reading_a_certificate_turns_off_openssls_cleanup_at_exit)
+PLAIN_CASE(test_reading_a_certificate_turns_off_openssl_cleanup_at_exit)
 {
     char name[POSTBAG_PAHO_NAME_SIZE];
     int status = -1;

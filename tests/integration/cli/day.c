@@ -8,7 +8,8 @@
  *
  * FILE is the configuration. BACK_END is the word "confirms", "denies" or "absent".
  * The gateway puts a reading every READING_S seconds, and is checked every CHECK_S
- * seconds. It runs for RUN_S seconds, and is off for OFF_S seconds.
+ * seconds. It runs for RUN_S seconds. Each further pair of arguments switches it off
+ * for OFF_S seconds, and then runs it again.
  *
  * Each output line starts with the simulated second. Then comes either "check" and
  * its result, or a published topic. For a health message, the payload follows the

@@ -15,8 +15,9 @@ import pages
 BACKUP, RESTORE, REPLACE = pages.blocks(
     pages.section(pages.read("docs/operations.md"), "## Backups"), "sh run")
 BACKLOG = 3000
-# The application's own data.  Copying it must take many of the writer's
-# commits, or a method that starts again after each commit would pass too.
+# The size of the application's own data. The writer must commit many times
+# while this data is copied. Otherwise a backup method that starts again after
+# each commit would pass the test too.
 ARCHIVE_ROWS, ROW_BYTES = 6000, 4000
 
 
@@ -76,7 +77,7 @@ class Backup(harness.RelayCase):
                  f" UNION ALL SELECT i + 1 FROM n WHERE i < {ARCHIVE_ROWS})"
                  f" SELECT zeroblob({ROW_BYTES}) AS data FROM n")
         self.put_many(BACKLOG)
-        # At this rate, the drain lasts longer than a backup may take.
+        # With this bulk_rate, the drain outlasts the backup's time limit.
         self.write("gw.ini", harness.CONFIG.format(
             db=self.db, run_dir=self.run_dir, port=self.broker().port,
             client="gw", base_ms=50).replace(
@@ -113,20 +114,20 @@ class Backup(harness.RelayCase):
         last = f"SELECT id FROM outbox WHERE seq = {seq}"
         self.assertEqual([self.in_copy(last)], self.sql(last))
 
-    def test_next_backup_replaces_the_last_despite_an_interrupted_one(self):
+    def test_backup_succeeds_after_an_interrupted_backup(self):
         self.assertEqual(self.block(BACKUP), 0)
         self.write("backup.new", "an interrupted copy")
         self.put_many(2)
         self.assertEqual(self.block(BACKUP), 0)
         self.assertEqual(self.in_copy("SELECT count(*) FROM outbox"), (2,))
 
-    def test_failed_backup_keeps_the_last(self):
+    def test_failed_backup_keeps_the_previous_backup(self):
         self.put_many(2)
         self.assertEqual(self.block(BACKUP), 0)
         self.assertNotEqual(self.block(BACKUP.replace("gateway", "typo")), 0)
         self.assertEqual(self.in_copy("SELECT count(*) FROM outbox"), (2,))
 
-    def test_restore_beside_a_relay_sends_the_backups_messages_again(self):
+    def test_running_relay_resends_the_messages_of_a_restored_backup(self):
         self.put_many(3)
         self.assertEqual(self.block(BACKUP), 0)
         self.put_many(2)
@@ -138,7 +139,8 @@ class Backup(harness.RelayCase):
         self.ok("verify", self.db)
 
     def test_restore_of_a_missing_backup_changes_nothing(self):
-        # With other pages than SQLite's default, `.restore` fails by itself.
+        # Use SQLite's default page size. With any other, `.restore` would fail
+        # anyway, and the test would not check the manual's `verify` step.
         for name in glob.glob(self.db + "*"):
             os.unlink(name)
         self.init("--page-size", "4096")

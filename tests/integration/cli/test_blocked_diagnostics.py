@@ -79,7 +79,7 @@ class Blocked(RelayCase):
         self.delivers()
         self.stops(relay)
 
-    def test_relay_works_while_systemds_log_and_notify_sockets_are_full(self):
+    def test_relay_works_while_systemd_log_and_notify_sockets_are_full(self):
         journal, unread = socket.socketpair()
         with journal, unread, \
                 socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, \

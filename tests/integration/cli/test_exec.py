@@ -65,7 +65,7 @@ print("python did it", end="")
         self.assertEqual(json.loads(env["POSTBAG_HEADERS"])["note"], ODD)
         self.assertFalse(os.path.exists(self.path("pwned")))
 
-    def test_program_is_told_the_current_and_previous_version_of_its_key(self):
+    def test_program_gets_the_current_and_previous_version_of_its_key(self):
         self.start(section("a", self.script(
             "a", 'printf "$POSTBAG_KEY $POSTBAG_KEY_VERSION'
             ' ${POSTBAG_PREVIOUS_VERSION-unset}"')))
@@ -133,7 +133,7 @@ class Programs(ConsumerCase):
         self.assertEqual([r.payload for r in self.wait_for_replies(3)],
                          3 * [b""])
 
-    def test_rejection_reason_is_the_programs_first_line_of_output(self):
+    def test_first_output_line_of_a_program_is_the_rejection_reason(self):
         self.start("reply_dead = 1\n", section("a", self.script("a", """
             echo private >&2
             printf 'no %s here\\r\\nmore' "$POSTBAG_NAME"; exit "$(cat)"
