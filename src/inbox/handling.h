@@ -13,7 +13,8 @@
  * fails because of a storage error, the count is taken back.  To save syncs,
  * there is one exception.  Once a handler has run without a crash, the first
  * attempt of each further command is not counted in advance (see is_proven
- * below).
+ * below).  This exception does not apply to a consumer that has outside effects
+ * or its own max_attempts.
  *
  * Slow work.  A consumer may have a function `slow`, which runs before its handler
  * and outside any transaction.

@@ -154,9 +154,9 @@ static int64_t next_try(const struct link *l)
 /* Makes the next connection attempt due now, unless it is the very first one.
  *
  * The first attempt keeps its random delay, which spreads out devices that
- * regain power together.  This function is called when the network returns or
- * the clock is set, and such devices see these events at the same moment.
- * Without the delay, they would all connect at once. */
+ * regain power together.  Such devices also get their network and set their
+ * clocks at the same moment.  Both events lead to a call of this function.  If
+ * it ended the delay, the devices would all connect at once. */
 static void retry_now(struct link *l, int64_t now_us)
 {
     if (!l->is_first && l->next_us > now_us)

@@ -10,7 +10,7 @@
  * A *summary* only counts the drops for one reason.  These drops go straight into a
  * summary:
  * - rows that the coalescing trigger deletes;
- * - rows that the relay drops to free disk space (sender/eviction.h);
+ * - log rows that the relay drops to free disk space (sender/eviction.h);
  * - ranges of coalesced rows, if the lane has already had 15 such ranges since its
  *   cursor was last saved;
  * - messages that had been delivered before.

@@ -7,7 +7,7 @@
  *
  * After a gap, the rules can also defer the command.  It is released when the
  * missing version arrives, when too many commands wait, or when the wait times
- * out.  It is released in the same way if the consumer has meanwhile stopped
+ * out.  These events release it even if the consumer has meanwhile stopped
  * deferring new commands.
  *
  * A released command normally becomes due.  It gets a new arrival number, so
