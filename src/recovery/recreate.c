@@ -240,10 +240,11 @@ static int restore_options(struct db *db)
 /* clang-format off */
 
 /*
- * Selects (dest, lane, seq) for each seq that is mentioned in our tables other
- * than the log.  The result is used to restore lost destinations, lost cursors
- * and the end of the log.  Each result row shows that `lane` was settled up to
- * `seq`.  Lane -1 means all lanes.  Lane NULL shows only that the seq was used.
+ * Selects (dest, lane, seq) for seqs that are mentioned in our tables other
+ * than the log and the cursors.  The result is used to restore lost
+ * destinations, lost cursors and the end of the log.  Each result row shows
+ * that `lane` was settled up to `seq`.  Lane -1 means all lanes.  Lane NULL
+ * shows only that the seq was used.
  */
 #define MARKS \
     "SELECT dest, lane, seq FROM outbox_late" \

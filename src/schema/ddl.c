@@ -124,7 +124,7 @@ static const char outbox_tables[] =
     "INSERT INTO outbox_sum VALUES (0, 0);"
 
     /* Records when a lane's cursor moved to the seq `upto`.  The table is used
-     * only with the options keep_s and keep_rows. */
+     * only if the option keep_s or keep_rows is set. */
     "CREATE TABLE outbox_acks("
     " dest TEXT NOT NULL, lane INTEGER NOT NULL, upto INTEGER NOT NULL,"
     " at_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER,"

@@ -112,9 +112,9 @@ void postbag__bulk_limit_update(
 
     measure(b, slot->packet, delay_ms, now_us);
     fits = (int64_t)slot->flight * target_ms(b) / delay_ms;
-    /* A batch may be sent whenever the bytes in flight are below the limit.  So
-     * they overshoot the limit, on average by half a batch.  To make up for that,
-     * aim half a batch lower. */
+    /* The limit is checked before a batch is added to the bytes in flight.  So they
+     * overshoot the limit, on average by half a batch.  To make up for that, aim
+     * half a batch lower. */
     if (slot->more != 0)
         fits -= slot->packet / 2;
     if (delay_ms > QUEUE_MS)

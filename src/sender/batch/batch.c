@@ -16,8 +16,9 @@
 #include "sender/key_order.h"
 
 enum {
-    /* When a batch fails, it is split: its rows are sent again in batches with a
-     * quarter as many rows.  After this many splits, they are sent singly. */
+    /* When a batch fails, its rows are sent again in smaller batches.  Their row
+     * limit starts at batch_max, and each *split* divides it by four.  After this
+     * many splits, the rows are sent singly. */
     SPLITS_MAX = 3,
     /* The size limit of a batch never falls below this many KiB, because smaller
      * packets waste bytes on overhead. */

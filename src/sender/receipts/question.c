@@ -259,8 +259,8 @@ void postbag__question_send(struct question *q, int64_t floor, int64_t now_us)
         q->max_cost = q->cost / 4 > MIN_COST ? q->cost / 4 : MIN_COST;
     ranges = format_question(q, floor);
     if (ranges == 0) {
-        /* All rows of the question have been resent since it was opened, so nothing
-         * is left to ask. */
+        /* All rows of the question have been resent or given up since it was
+         * opened, so nothing is left to ask. */
         postbag__question_close(q);
         return;
     }

@@ -84,7 +84,8 @@ struct receipts {
          * are lost, and grows back to receipt_window. */
         uint32_t window;
         /* Set if a resend was refused or got no answer.  While it is set, the
-         * lane's lost rows are sent as held rows. */
+         * lane's lost rows are normally sent as held rows (see needs_retry_rules in
+         * resend.c). */
         int has_failed;
     } lanes[POSTBAG__LANES];
     /* A large row takes several places in the receipt window: one, plus one for

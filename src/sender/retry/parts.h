@@ -209,8 +209,8 @@ void postbag__probe_note_hang_up(
 /* Call when a message has become a suspect by ending connections. */
 void postbag__probe_note_suspect(struct retry *r, const struct slot *slot);
 /* Call when a suspect is about to become dead, although its topic may be the real
- * cause.  This resets the topic's count of suspects, so that its next message is
- * sent normally. */
+ * cause.  This resets the topic's count of suspects, so that a hang-up on its next
+ * message does not block the topic at once. */
 void postbag__probe_note_given_up(
     struct retry *r, const struct slot *slot, int may_return);
 void postbag__probe_link_up(struct retry *r);
