@@ -294,7 +294,7 @@ class Postgresql(Both, Case):
 
     def old_url(self):
         """Returns the database URL for a new role that has no rights on the
-        tables that `push` uses."""
+        three tables that were added for `push`."""
         self.sql("DROP ROLE IF EXISTS limited; CREATE ROLE limited LOGIN;"
                  "GRANT USAGE ON SCHEMA public TO limited;"
                  "GRANT ALL ON ALL TABLES IN SCHEMA public TO limited;"
