@@ -20,8 +20,9 @@ int endpoint_open(struct endpoint *e, struct bridge_context *ctx,
         .log_name = log_name,
         .filters.is_bridge = POSTBAG_TWO_WAY};
     /* The last argument of reader_open says whether to stay connected while
-     * incoming messages cannot be stored.  It is true for the remote broker, and
-     * for a local broker to which we may also publish. */
+     * incoming messages cannot be stored.  It is true for the remote broker.  For a
+     * local broker, it is true if we may also publish there, or if drop_qos0 is
+     * set. */
     return reader_open(&e->reader, &e->subscriptions,
         broker == NULL || broker->options.state_topic[LOCAL] != NULL ||
             broker->options.drop_qos0 ||

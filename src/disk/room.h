@@ -7,7 +7,8 @@
  *
  * The *room* (`bytes`) is the space that is left for messages.  It is at most the
  * file system's free space plus the database's free pages.  On a copy-on-write file
- * system the free pages do not count, because reusing a page takes new space.
+ * system, reusing a page takes new space.  There the room is the file system's free
+ * space minus a margin, and the free pages only reduce that margin.
  *
  * A put is accepted if
  *

@@ -168,9 +168,8 @@ static int check_seq(struct postbag_admin *a, const struct args *args,
         .dest = args->dest,
         .after_seq = (seq - SLACK) / 2};
 
-    /* Accept a number up to about twice the count of puts.  A valid seq can
-     * exceed that count, because the numbering may have gaps.  So also accept a
-     * number up to about twice the highest stored seq. */
+    /* Accept a number up to about twice the newest seq, which is s.put.  The list
+     * call also finds rows that were put after the status was read. */
     if (seq <= SLACK || postbag_admin_status(a, args->dest, &s) != POSTBAG_OK ||
         later.after_seq <= s.put ||
         postbag_admin_list(a, &later, stop_at_row, NULL) != POSTBAG_OK)

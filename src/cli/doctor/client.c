@@ -11,8 +11,8 @@
 enum { UP = 1, LOST = 2, SETTLED = 4, SUBSCRIBED = 8, ARRIVED = 16 };
 
 /* How long to wait for a silent broker.  The limit is QUIET_MS, or
- * SLOW_QUIET_MS if a round trip takes at least SLOW_ROUND_TRIP_MS.  The relay
- * waits just as long. */
+ * SLOW_QUIET_MS if a round trip takes at least SLOW_ROUND_TRIP_MS.  This
+ * approximates the relay's limit for a connection attempt (mqtt/timing.c). */
 enum { QUIET_MS = 13000, SLOW_QUIET_MS = 60000, SLOW_ROUND_TRIP_MS = 400 };
 enum { LONGEST_CONNECT_MS = 600000, CONNECT_TRIES = 3 };
 
