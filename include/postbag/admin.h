@@ -771,8 +771,8 @@ struct postbag_inbox_choice {
  * @param which      NULL: all dead commands
  * @param count_out  optional; number requeued
  * @return POSTBAG_OK, ENOTFOUND (the command selected by arrival or ID is
- *         missing, is done, is neither dead nor waiting for a retry, or has no
- *         stored payload), ESTATE (read-only), EVERSION
+ *         missing, is done, is neither dead nor waiting for a retry, is
+ *         damaged, or has no stored payload), ESTATE (read-only), EVERSION
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_requeue(
     struct postbag_admin *a, const struct postbag_inbox_choice *which,

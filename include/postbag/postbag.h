@@ -539,8 +539,9 @@ enum postbag_outcome {
  * Expiry Interval has passed.
  *
  * If the process dies in a handler, the handler's changes are rolled back.  The
- * crash counts as an attempt, like POSTBAG_RETRY, unless a storage failure caused
- * it.  Other commands then go first, and the command is dead after max_attempts.
+ * crash counts as an attempt, like POSTBAG_RETRY.  Other commands then go first,
+ * and the command is dead after max_attempts.  But a crash in a command's first
+ * attempt may not count if this process has already run the handler.
  * @param cmd  valid until you return
  * @param w    a writer on Postbag's own connection, which does not have your
  *             connection's foreign key setting, functions or attached files

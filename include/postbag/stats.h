@@ -44,8 +44,8 @@ struct postbag_pressure {
     int64_t rows_fill;
     int64_t bytes_fill;
     /** The age of the oldest pending message, or 0 if there is none.  It is
-        measured with the monotonic clock, or with the wall clock if the message
-        was put before the last reboot. */
+        measured by the monotonic clock if postbag_put() wrote the message in
+        this boot, and otherwise by the wall clock. */
     int64_t oldest_age_ms;
     /** The space for new rows, or -1 if unknown.  Normally this is the disk
         space that an unprivileged process may use, plus the database's free

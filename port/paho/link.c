@@ -258,8 +258,8 @@ static void refused_by(struct paho *t, int code, const char *where)
     if (code == CLIENT_ID_NOT_VALID || code == CLIENT_ID_REJECTED)
         keep_id(t, NULL);
     /* We may have lengthened the keep alive beyond what this broker allows.  MQTT
-     * 3.1.1 has no CONNACK code for that.  So after any refusal, go back to the
-     * original keep alive, and do not lengthen it again. */
+     * 3.1.1 has no CONNACK code for that.  So if we have lengthened it, any
+     * refusal makes us go back to the original keep alive for good. */
     if (!is_v5)
         (void)postbag__paho_adopt_keepalive(
             t, t->servers.list[t->server].keepalive_s);

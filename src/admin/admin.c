@@ -523,9 +523,9 @@ static int empty_wal(struct postbag_admin *a, struct db *second)
 }
 
 /* Purges up to `left` settled rows, in batches.  If disk space is short, it
- * checkpoints more often, and truncates the WAL at the end.  It then also deletes
- * the newest settled rows, which a purge normally leaves (see takes_newest in
- * purge_store.h). */
+ * checkpoints more often, and truncates the WAL at the end.  In that case it also
+ * deletes the newest settled rows, which a purge normally leaves (see takes_newest
+ * in purge_store.h). */
 static int purge_all(
     struct postbag_admin *a, struct db *second, int64_t left, int64_t *count)
 {
