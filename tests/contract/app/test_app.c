@@ -141,7 +141,7 @@ CASE(test_app_close_reports_an_unfinished_write_statement)
 
 /* A forked child lacks Paho's threads, so it could never connect.  That is why
    postbag_app_open must fail in the child. */
-CASE(test_app_open_fails_in_a_child_forked_while_an_engine_runs)
+CASE(test_forked_child_cannot_create_a_transport_or_close_the_app)
 {
     pid_t child;
     int status;

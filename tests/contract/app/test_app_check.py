@@ -45,7 +45,7 @@ class Check(RelayCase):
                     (relay.returncode, relay.err + relay.advice),
                     (firmware.returncode, firmware.stderr))]
 
-    def test_firmware_and_relay_reject_a_bad_config_in_the_same_way(self):
+    def test_firmware_and_relay_give_the_same_error_for_a_bad_config(self):
         for parts in (
                 {"postbag": "windw = 20"}, {"postbag": "window = 1"},
                 {"postbag": "overflow = never"}, {"postbag": "what"},

@@ -376,7 +376,7 @@ static void forbid_one_message_in_ten(
     assert_int_equal(dead(), 0);
     assert_int_equal(stats().forwards_blocked.count, 1);
     /* Each forbidden topic has an inbox row with the error BRIDGE_REFUSED.
-     * `postbag check` uses those rows to name the topics. */
+     * `postbag check` names the topic of one such row. */
     assert_int_equal(get("SELECT count(DISTINCT topic) FROM inbox"
                          " WHERE error GLOB '" BRIDGE_REFUSED "*'"),
         2);

@@ -22,7 +22,8 @@ struct tally {
     uint64_t episodes, steps, messages, publishes, commands;
     uint64_t committed_messages, sent_before_healed, waited_before_healed;
     /* The longest time that messages on allowed topics waited while the ACL was
-     * wrong. The index is an enum acl_denial_mode. */
+     * wrong, counted from the end of all other faults. The index is an enum
+     * acl_denial_mode. */
     int64_t allowed_wait_s[ACL_DENIAL_MODES];
     uint64_t count[SIM_EVENTS];
     /* A hash of the last episode's trace. Two runs of one seed must give the same

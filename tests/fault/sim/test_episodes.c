@@ -137,7 +137,7 @@ PLAIN_CASE(test_invariants_hold_when_the_acl_denies_topics)
     run_acl(__func__, tune_acl, 600001, 5);
 }
 
-PLAIN_CASE(test_invariants_hold_for_each_way_that_a_broker_denies_topics)
+PLAIN_CASE(test_invariants_hold_when_the_broker_denies_topics_in_random_ways)
 {
     run_acl(__func__, tune_all_denials, 800001, 5);
 }

@@ -2,7 +2,7 @@
 /* Tests the table outbox_late, which records when a held row was finally
  * delivered. Queries of the row's status report that time. It is recorded only
  * if the row is still in the log, and only if outbox_acks keeps delivery times
- * (keep_s). */
+ * (with keep_s or keep_rows). */
 #include "outbox/held_store.h"
 
 #include <stdlib.h>
