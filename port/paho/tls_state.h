@@ -78,8 +78,10 @@ SSL *postbag__paho_tls_client(struct paho *t, int fd);
 void postbag__paho_tls_record_errors(struct paho *t);
 
 /* tls_session.c.  These functions resume TLS sessions.  A connection attempt calls
- * them in the order in which they are declared.  The first one adds a credential to
- * the hash s->identity. */
+ * them in the order in which they are declared.
+ *
+ * A session is resumed only while our credentials are unchanged.  To detect a
+ * change, session_bind adds each credential to a hash, s->identity. */
 void postbag__paho_session_bind(struct tls *s, const void *data, size_t len);
 void postbag__paho_session_prepare(struct paho *t);
 void postbag__paho_session_offer(SSL *ssl, struct tls_session *kept);

@@ -160,9 +160,9 @@ int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why)
     unsigned has_provider = try_provider(a, &pin);
     unsigned has_engine = 0;
 #ifdef POSTBAG_WITH_ENGINE
-    /* libp11's ENGINE is only a fallback.  It is not tried once the provider
-     * has found the token in this process, as shown by a key, a PIN prompt or a
-     * PIN error. */
+    /* libp11's ENGINE is only a fallback.  It is not tried once the provider has
+     * found the token, at any time in this process.  The provider has found it if
+     * it returned a key, asked for a PIN, or reported a PIN error. */
     static unsigned has_reached;
     has_reached |= a->key != NULL || a->is_asked || pin != 0;
     if (!has_reached)

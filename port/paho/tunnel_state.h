@@ -52,10 +52,10 @@ struct tunnel {
     int wake; /* an eventfd that wakes the tunnel's thread to stop it */
     struct sockaddr_in local;
     char address[sizeof("127.0.0.1:65535")];
-    /* Set if Paho treats this tunnel as its HTTP proxy, so the tunnel must first
-     * answer Paho's proxy request.  We arrange that if the environment names a
-     * proxy, because Paho would otherwise connect to that proxy instead of the
-     * tunnel. */
+    /* Paho may take a proxy from the environment, and connect to it instead of the
+     * tunnel.  When it would do so, we give Paho the tunnel itself as its HTTP
+     * proxy, and set this flag.  The tunnel must then first answer Paho's proxy
+     * request. */
     unsigned is_paho_proxy;
 
     /* Only the tunnel's thread uses these. */

@@ -20,9 +20,11 @@ struct entry {
     const char *query;
 };
 
-/* Reports an invalid URI.  The message shows nothing after the first '?' in the
- * option, because a query may contain a secret token.  Later URIs in the list are
- * hidden too, on purpose: if the token contains a comma, the rest of the token
+/* Reports an invalid URI.  A URI's query may contain a secret token, so the message
+ * shows nothing after the first '?' in the option `uri`.
+ *
+ * That option is a list separated by commas, and its later URIs are hidden too.
+ * The reason is that a token may contain a comma, so that the rest of the token
  * looks like another URI. */
 static int bad_uri(
     const struct entry *entry, const char *what, struct postbag_fault *why)

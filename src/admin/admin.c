@@ -340,9 +340,10 @@ static int open_second(struct postbag_admin *a, struct db *second)
 }
 
 /*
- * Checkpoints before a write if the WAL has reached an eighth of the free space,
- * or SQLite's default of 1000 frames. The client libraries use the same rule. A
- * failed checkpoint is ignored, because the write may still fit.
+ * Checkpoints before a write if the WAL has grown to an eighth of the free disk
+ * space.  It also does so at 1000 frames, which is SQLite's default limit.  The
+ * client libraries use the same rule.  A failed checkpoint is ignored, because the
+ * write may still fit.  But if the write lock is busy, this returns EBUSY.
  */
 static int bound_wal_for_write(struct postbag_admin *a)
 {
@@ -522,10 +523,11 @@ static int empty_wal(struct postbag_admin *a, struct db *second)
                : postbag__pass(&a->db.fault, &second->fault);
 }
 
-/* Purges up to `left` settled rows, in batches.  If disk space is short, it
- * checkpoints more often, and truncates the WAL at the end.  In that case it also
- * deletes the newest settled rows, which a purge normally leaves (see takes_newest
- * in purge_store.h). */
+/* Purges up to `left` settled rows, in batches.  If disk space is short:
+ * - It checkpoints more often.
+ * - It also deletes the newest settled rows, which a purge normally leaves (see
+ *   takes_newest in purge_store.h).
+ * - It truncates the WAL at the end. */
 static int purge_all(
     struct postbag_admin *a, struct db *second, int64_t left, int64_t *count)
 {

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* Discards the messages of a topic.  This code drops held and dead rows itself.  It
- * does not drop the pending rows of a refused topic.  Instead it stores a discard
- * request (outbox/discard_store.h), and the relay drops those rows when it reaches
- * them. */
+/* Discards the messages of a topic.  This code drops held and dead rows itself.
+ *
+ * If the broker refuses the topic, its pending rows are discarded too.  But only
+ * the relay may settle rows of the log.  So this code stores a discard request
+ * (outbox/discard_store.h), and the relay drops those rows when it reaches them. */
 #include <string.h>
 
 #include "admin/admin.h"
@@ -45,11 +46,12 @@ static int store_requests(struct job *j)
 }
 
 /* Drops the held row with the seq j->after, if the row is dead or matches a stored
- * discard request.
+ * discard request.  A row cannot be dropped until the saved cursor has passed it.
+ * If that blocks a row that matches a request, the relay drops the row later.
  *
- * A row that matches a request is not added to j->count, because store_requests has
- * already counted it.  If such a row cannot be dropped yet, the relay drops it
- * later. */
+ * j->count is the number of discarded rows that the caller gets.  A row that
+ * matches a request is not added to it, because store_requests has already counted
+ * that row. */
 static int drop_row(struct job *j, int is_dead, int64_t wall_ms)
 {
     int is_requested = postbag__discard_is_requested(&j->dest, j->after);

@@ -125,9 +125,10 @@ static int check_new(
     return postbag__storage_check(port, to, why);
 }
 
-/* Copies the page size and the auto-vacuum mode, which cannot change once the
- * file is in WAL mode.  If the repair of a damaged table has suspended
- * auto-vacuum, the original mode is in outbox_meta. */
+/* Copies the page size and the auto-vacuum mode, which cannot change once the file
+ * is in WAL mode.  The repair of a damaged table switches auto-vacuum off, and
+ * saves the original mode in outbox_meta.  If `from` has such a saved mode, that is
+ * the one to copy. */
 static int copy_page_format(struct db *to, struct db *from)
 {
     char sql[96];

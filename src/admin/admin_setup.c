@@ -45,10 +45,10 @@ static int request_layout(struct db *db, const struct postbag_admin_config *c)
     return err == POSTBAG_OK ? postbag__exec(db, sql) : err;
 }
 
-/* Opens or creates the database.  If a page size or auto-vacuum is requested,
- * the connection `first` sets it beforehand.  `first` is closed only after `db`
- * is open, because closing the last connection would delete a preallocated
- * WAL. */
+/* Opens or creates the database.  If a page size or auto-vacuum is requested, a
+ * temporary connection sets it before `db` is opened.  That connection is closed
+ * only after `db` is open, because closing the last connection would delete a
+ * preallocated WAL. */
 static int open_new(struct db *db, const struct postbag_admin_config *c)
 {
     struct db first = {0};

@@ -21,8 +21,9 @@ struct output {
 };
 
 /*
- * Passes each row to the callback as one statement, and finishes the query.
- * `err` is the result of SQL_SELECT. Returns 1 if the callback stopped the
+ * Passes each row of the query `s` to the callback, and finishes the query.  Each
+ * row holds the text of one statement of the script.  `err` is the result of the
+ * SQL_SELECT that started the query.  Returns 1 if the callback stopped the
  * iteration.
  */
 static int emit(struct output *out, struct stmt *s, int err)

@@ -21,10 +21,10 @@ enum { STEP_BYTES = 128 * 1024, ROW_BYTES = 256 };
 
 /* ---- requeue ---- */
 
-/* A requeued row keeps its id and seq, so it keeps its place among the held rows of
- * its key.  Its due_boot becomes NULL, which means that it is due at once.  The
- * relay needs no signal, because it notices the commit.  Only a dead row has its
- * attempts reset. */
+/* SQL that requeues held rows.  A row keeps its id and seq, and thus its place
+ * among the held rows of its key.  Setting due_boot to NULL makes the row due at
+ * once.  Only a dead row has its attempts reset.  We need not wake the relay,
+ * because it notices the commit. */
 #define REQUEUE \
     "UPDATE outbox_held SET state = 'retry'," \
     " attempts = iif(state = 'dead', 0, attempts)," \
@@ -71,10 +71,12 @@ int postbag__requeue_dead(
 
 /* ---- discard ---- */
 
-/* Finds the held row to discard, by `id`, or by *seq if `id` is NULL.  Returns
- * EAGAIN if the saved cursor has not passed the row yet.  Such a row must not
- * be discarded, because a restarted relay would still send it from the log.
- * The message would then count both as dropped and as delivered. */
+/* Finds the held row to discard, by `id`, or by *seq if `id` is NULL.
+ *
+ * Returns EAGAIN if the cursor that is saved in the database has not passed the row
+ * yet.  A restarted relay resumes at that cursor, so it would still send the
+ * message from the log.  If we discarded the row, the message would then count both
+ * as dropped and as delivered. */
 static int find_discardable(
     struct db *db, const char *dest, const struct postbag_id *id, int64_t *seq)
 {

@@ -29,7 +29,8 @@ int postbag__fault_is_new(const struct postbag_fault *fault);
 
 /*
  * Keeps the most important error of a series of operations that all run even if one
- * fails.  Its fault is copied, because a later operation may overwrite it.
+ * fails.  The fault that describes this error is copied to `kept`, because a later
+ * operation may overwrite the original.
  *
  * EFENCED is the most important error, and EBUSY the least.  Among the other
  * errors, the first one is kept.

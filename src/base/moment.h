@@ -35,17 +35,20 @@ int postbag__moment_is_in(
 int64_t postbag__moment_wall_ms(
     const struct moment *then, const struct moment *now);
 
-/* Returns a lower bound for the age of `then`.  If `then` is from the current boot,
- * the age is measured by CLOCK_BOOTTIME.  If it is from an earlier boot, the age is
- * at least the current uptime.  In that case the wall clock is used too, provided
- * that it was set in both `then` and `now`. */
+/* Returns a lower bound for the age of `then`:
+ * - If `then` is from the current boot, the age is measured by CLOCK_BOOTTIME.
+ * - If it is from an earlier boot, the result is the current uptime, or the age by
+ *   the wall clock if that is greater.  The wall clock counts only if it was set in
+ *   both `then` and `now`. */
 int64_t postbag__moment_age_ms(
     const struct moment *then, const struct moment *now);
 
-/* Returns now_ms + most_ms, which is the latest plausible deadline.  No deadline is
- * set more than most_ms ahead.  So a deadline beyond the result must have been
- * stored before CLOCK_BOOTTIME restarted, and callers treat it as expired.  Such a
- * restart can happen in a container's time namespace. */
+/* Returns the latest plausible deadline, now_ms + most_ms.  most_ms is the longest
+ * delay with which the caller ever sets a deadline.
+ *
+ * CLOCK_BOOTTIME can restart, for example in a container's time namespace.  A
+ * deadline beyond the result must have been stored before such a restart, so
+ * callers treat it as expired. */
 int64_t postbag__moment_furthest(int64_t now_ms, int64_t most_ms);
 
 #endif

@@ -63,8 +63,8 @@ static int flush(struct paho *t)
      * the gain is not worth the extra packet. */
     if (sent > PUBACK_BYTES)
         acknowledge_segments_at_once(t->fd);
-    /* If send has failed with any other error than EAGAIN or EINTR, the connection
-     * is over, and Paho will notice that.  Discard the due PUBACKs in that case. */
+    /* If send has failed here, the connection is over, and Paho will notice that.
+     * In that case, discard the PUBACKs that we tried to send. */
     size_t gone = sent < 0 ? due : (size_t)sent;
     d->start += gone;
     d->allowed -= gone;

@@ -36,9 +36,11 @@ unsigned postbag__paho_keepalive_can_grow(const struct paho *t)
 }
 
 /* Chooses the next connection's keep alive.  It is lengthened if it was too short
- * for a transfer.  On a slow link, a keep alive that still has its original value
- * is lengthened as a precaution, because a ping can be stuck behind the traffic of
- * another connection. */
+ * for a transfer.
+ *
+ * On a slow link, a ping can also be stuck behind the traffic of another
+ * connection.  So on such a link the keep alive is lengthened as a precaution,
+ * unless it is already above its original value. */
 void postbag__paho_keepalive_plan(
     struct paho *t, unsigned has_backlog, unsigned was_short)
 {

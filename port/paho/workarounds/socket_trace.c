@@ -30,9 +30,9 @@ static _Thread_local void (*listener)(void);
 static pthread_mutex_t list_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct paho *traced; /* linked by next_traced */
 
-/* Checks whether this trace line shows that a transport has sent its CONNECT.  If
- * so, its TCP handshake is done, and this records the handshake's round trip.
- * Without TLS, we have no other sign that the handshake is done.
+/* Records the round trip of a transport's TCP handshake, if this trace line shows
+ * that the transport has sent its CONNECT.  Without TLS, that line is our only sign
+ * that the TCP handshake is done.
  *
  * The transport is found by the client ID in the line.  Two transports may share a
  * client ID, so the recorded round trip may be wrong.  It is therefore used only

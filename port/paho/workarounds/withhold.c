@@ -12,11 +12,8 @@
  * The broker thus still receives a packet when Paho believes that it has sent one.
  * There are two ways to make the replacement:
  * - With TLS and no tunnel, tls_write_guard.c replaces the bytes inside OpenSSL.
- * - Otherwise this file points Paho's descriptor at a local socket, which swallows
- *   the PUBACK.  Paho calls its trace callback right after that write.  If the
- *   local socket then holds exactly the PUBACK, the callback sends the PINGREQs and
- *   restores the descriptor.  If not, Paho reads an end of file and the connection
- *   ends.  In neither case does the PUBACK reach the broker.
+ * - Otherwise this file briefly points Paho's descriptor at a local socket, which
+ *   swallows the PUBACK.  end_diversion then sends the PINGREQs.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -55,11 +52,17 @@ static int has_only_puback(const struct diversion *d)
            memcmp(bytes, puback, PACKET_BYTES) == 0;
 }
 
-/* Ends the diversion.  If the local socket has received exactly the expected
- * PUBACK, this sends the broker two PINGREQs in its place, and points Paho's
- * descriptor at the broker again.  Paho may have closed the connection
- * meanwhile, and the descriptor numbers may have been reused.  So the socket's
- * inode is checked first. */
+/* Ends the diversion of Paho's descriptor to a local socket.  Paho calls its trace
+ * callback right after it has written the PUBACK, and that callback calls this.
+ *
+ * If the local socket holds exactly the expected PUBACK, this sends the broker two
+ * PINGREQs in its place.  It then points Paho's descriptor at the broker again.
+ * Otherwise Paho reads an end of file, and the connection ends.  In neither case
+ * does the PUBACK reach the broker.
+ *
+ * Paho may have closed the connection meanwhile, and the descriptor numbers may
+ * have been reused.  So we first check, by its inode, that Paho's descriptor is
+ * still the local socket. */
 static void end_diversion(void)
 {
     const struct diversion d = diversion;

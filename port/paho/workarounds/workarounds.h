@@ -101,10 +101,12 @@ struct resolver *postbag__paho_resolver_new(void);
 void postbag__paho_resolver_free(struct resolver *r);
 void postbag__paho_resolver_lock(struct resolver *r);
 void postbag__paho_resolver_unlock(struct resolver *r);
-/* Hold the resolver's lock for the next three functions.  resolver_busy returns
- * the host of a running lookup if that differs from `host`, and otherwise NULL.
- * Call resolver_ask only if resolver_busy returned NULL.  It starts a lookup, or
- * joins the running one.  resolver_forget cancels the callback. */
+/* Hold the resolver's lock for the next three functions:
+ * - resolver_busy checks whether a lookup is running for a name other than `host`.
+ *   It returns that name, or NULL if there is no such lookup.
+ * - resolver_ask starts a lookup of `host`, or joins the running one.  Call it only
+ *   if resolver_busy returned NULL.
+ * - resolver_forget cancels the call of the callback `answer`. */
 const char *postbag__paho_resolver_busy(
     const struct resolver *r, const char *host);
 int postbag__paho_resolver_ask(

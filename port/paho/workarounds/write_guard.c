@@ -37,9 +37,9 @@
 #define MARK SIGPIPE
 #define DIVERTED_MARK SIGTTOU
 
-/* postbag_paho_writev passes the writes to sockets with DIVERTED_MARK to this
- * function; see deferred_pubacks.c.  If it is NULL, no socket is diverted, which
- * saves a system call to read the mark. */
+/* The function that handles the writes on sockets with DIVERTED_MARK; see
+ * deferred_pubacks.c.  While it is NULL, no socket is diverted.
+ * postbag_paho_writev then skips the system call that checks for that mark. */
 static writev_function *_Atomic diversion;
 
 /* A special argument, for which postbag_paho_writev returns 0.  We pass it to
