@@ -49,9 +49,11 @@ struct postbag_pressure {
     int64_t oldest_age_ms;
     /** The space for new rows, or -1 if unknown.  Normally this is the disk
         space that an unprivileged process may use, plus the database's free
-        pages.  On a copy-on-write file system, it is that disk space minus a
-        safety margin.  Free pages then make the margin smaller, but are not
-        added as space. */
+        pages.
+
+        A copy-on-write file system needs disk space even to reuse a free page.
+        There, the value is the usable disk space minus a safety margin.  Each
+        free page only makes that margin smaller. */
     int64_t free_bytes;
     int64_t size_bytes; /**< the total size of the file system */
     /** The option min_free_bytes, as stored in the database. */
@@ -89,10 +91,13 @@ enum postbag_pressure_level {
 /* ---- The engine -------------------------------------------------------- */
 
 /**
- * Return how late the engine's thread is, for use in a watchdog.  During a
- * step, this is how long the step has been running.  Between steps, it is how
- * long the next step is overdue.  Only this call reveals a step that hangs on
- * storage.  A healthy step can be slow too, so use a threshold of minutes.
+ * Return how late the engine's thread is, for use in a watchdog.  The thread
+ * runs in steps, and each step does the work that is due.  During a step, the
+ * result is how long the step has been running.  Between steps, it is how long
+ * the next step is overdue.
+ *
+ * Only this call reveals a step that hangs on storage.  A healthy step can be
+ * slow too, so use a threshold of minutes.
  * @return seconds; 0 if the thread is on time, no thread runs, or p is NULL
  * @note Any thread.  Does not block.
  */
@@ -351,11 +356,14 @@ struct postbag_backlog {
     int64_t rows[POSTBAG_LANES]; /**< pending messages, by priority */
     /** Their topic and payload bytes, by priority. */
     int64_t bytes[POSTBAG_LANES];
-    /** How far the purge lags: the number of seqs from the oldest stored row up to
-        and including the cursor of priority 0.  These rows are still stored
-        because the purge has not reached them, or because keep_s, keep_rows or a
-        slower destination needs them.  The purge also leaves up to 255 of the
-        newest rows. */
+    /** How far the purge, which deletes old rows, lags behind sending.  This is
+        the number of seqs from the oldest stored row up to and including the
+        cursor of priority 0.  The cursor is the seq up to which every message
+        of that priority is settled.
+
+        Such a row stays until the purge reaches it.  It stays longer while the
+        option keep_s, the option keep_rows or a slower destination needs it.
+        The purge also leaves up to 255 of the newest rows. */
     int64_t purge_lag;
     /** The age of the oldest waiting message of priority 1 to 3, measured like
         postbag_status::oldest_age_ms. */
@@ -376,9 +384,10 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_backlog(
  * The totals include earlier runs of the relay.  An engine saves them within
  * about a minute of a loss.  The other fields of `out` are 0.
  *
- * To get the age of a loss, subtract last_s from the seconds since boot, as
- * uint32_t.  That also works for a loss before this boot, whose last_s has
- * wrapped around below 0.
+ * Each problem's `last_s` is the time of its last loss, in seconds since this
+ * boot.  For a loss before this boot, that time is negative and wraps around.
+ * In both cases, you get the age of the loss if you subtract `last_s` from the
+ * current seconds since boot, in uint32_t arithmetic.
  * @return POSTBAG_OK, EINVAL (NULL), EVERSION, EBUSY, EIO, ENOSPC, ENOMEM,
  *         ECORRUPT
  */
@@ -402,8 +411,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_consumers(struct postbag_admin *a,
 
 /**
  * Check whether a consumer is known.  It is known if it has inbox rows, or if
- * an engine registered it at its last start.  A start without any consumers is
- * ignored here.
+ * an engine has saved its name.  Each time an engine starts with consumers,
+ * their names replace those saved for its destination.  A start without any
+ * consumers leaves the saved names as they are.
  * @return POSTBAG_OK, ENOTFOUND (the fault lists the known ones), EINVAL
  *         (NULL), EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
  */

@@ -82,10 +82,13 @@ struct postbag_transport_events {
     /** A successful CONNACK arrived. */
     void (*up)(void *ctx, uint32_t generation, const struct postbag_link *l);
     /** The attempt or connection failed.  `err` is ELINK, EPROTO or EREFUSED.
-        With EREFUSED, `reason` is the CONNACK or DISCONNECT code.  Before the
-        event `up`, `err` may also be EAGAIN: the transport has adapted its
-        settings, so the engine should retry at once.  `text` is short and has
-        no credentials. */
+        With EREFUSED, `reason` is the CONNACK or DISCONNECT code.  `text` is
+        short and has no credentials.
+
+        Before the event `up`, `err` may also be EAGAIN, which asks the engine
+        to retry at once.  Use it if the transport has changed its own settings
+        for the next attempt, for example to the keep alive that the broker
+        requires. */
     void (*lost)(
         void *ctx, uint32_t generation, int err, int reason, const char *text);
     /** The send with this token ended.  err is POSTBAG_OK (PUBACK below 0x80),
@@ -139,13 +142,14 @@ struct postbag_subscription {
     int reason;
     void *transport_data; /**< for the transport's own use */
     unsigned qos0;        /**< 1: SUBSCRIBE with QoS 0 instead of QoS 1 */
-    /** Whether the subscription is for forwarding between brokers:
-        - 0: it is not.
-        - 1: set the MQTT 5 option Retain As Published.  Ask for retained messages
-          only if the subscription is new.
-        - POSTBAG_TWO_WAY: like 1, and also set No Local.  If your `arrived_filter`
-          can tell resent retained messages from new ones, ask for retained messages
-          at every SUBSCRIBE. */
+    /** Whether the subscription is for forwarding between brokers, and so which
+        MQTT 5 subscription options to set:
+        - 0: not for forwarding.
+        - 1: for forwarding.  Set Retain As Published.  Ask for retained
+          messages only if the subscription is new.
+        - POSTBAG_TWO_WAY: like 1, and also set No Local.  But ask for retained
+          messages at every SUBSCRIBE if your operation `arrived_filter` can
+          distinguish those resent messages from new ones. */
     unsigned is_bridge;
 };
 
@@ -196,10 +200,12 @@ struct postbag_profile;
  */
 struct postbag_transport_ops {
     size_t struct_size;
-    /** Start one connection attempt.  After returning POSTBAG_OK, report the
-        event `up` or `lost`.  After EINVAL, ENOMEM, ESTATE or ELINK, nothing
-        was started and no event follows.  The argument `up` holds the event
-        callbacks, and is borrowed until `disconnect`. */
+    /** Start one connection attempt.  If you return POSTBAG_OK, report the
+        event `up` or `lost` afterwards.  If you return EINVAL, ENOMEM, ESTATE
+        or ELINK, nothing was started and no event follows.
+
+        The argument `up` is the table of all event callbacks, not just the
+        event of that name.  It is borrowed until `disconnect`. */
     int (*connect)(struct postbag_transport *t, const struct postbag_connect *c,
         const struct postbag_transport_events *up);
     /** Copy a frame and publish it with QoS 1.  Errors: EAGAIN (no buffer space
@@ -222,13 +228,14 @@ struct postbag_transport_ops {
         a violation return EINVAL, and name the option and the rule in `why`. */
     int (*check)(struct postbag_transport *t, const struct postbag_profile *p,
         struct postbag_fault *why);
-    /** Report the progress of sending, so that the engine can tell a slow link from
-        a silent broker.  Must not block.
+    /** Report the progress of sending, so that the engine can distinguish a
+        slow link from a silent broker.  Must not block.
         - While bytes wait to be sent, return 1.  Set `*taken` to the number of
           bytes that the peer has accepted on this connection.
-        - While a large incoming message delays the PUBACKs, you may also return 1,
-          and add the received bytes to `*taken`.
-        - Otherwise, or if you cannot tell, return 0. */
+        - The broker's PUBACKs can be stuck behind a large incoming message.
+          While that message arrives, you may also return 1, and count the
+          received bytes in `*taken` too.
+        - Otherwise, or if you do not know, return 0. */
     int (*transfers)(struct postbag_transport *t, uint64_t *taken);
     /** Return 1 if the broker sees the transports `t` and `other` as one
         client, so that each would disconnect the other (MQTT 5, 3.1.4-3).
@@ -263,10 +270,11 @@ struct postbag_transport_ops {
         or else the requested one.  Called after the event `up`, for MQTT 5
         only. */
     uint32_t (*session_expiry)(struct postbag_transport *t);
-    /** Try to leave the current QoS 1 message unacknowledged without closing the
-        connection.  Called only from within the event `arrived`.
-        - Return 1 if you can.  You must then send no PUBACK, although `arrived`
-          will return POSTBAG_OK.
+    /** Called from within the event `arrived`, and only there, when the message
+        must not be acknowledged.  Try to leave out the PUBACK of this QoS 1
+        message, and still keep the connection open.
+        - Return 1 if you can.  `arrived` will then return POSTBAG_OK, but you
+          must send no PUBACK.
         - Return 0 if you cannot.  `arrived` will then return an error. */
     int (*withhold_puback)(struct postbag_transport *t);
     /** Return 1 if the transports `t` and `other` connect to different brokers,

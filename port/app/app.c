@@ -216,9 +216,10 @@ int postbag_app_open(struct postbag_app **out, const char *db_path,
     const struct postbag_app_config *config)
 {
     struct app_settings s = {0};
-    /* The default for the option `source`.  If the device's name is too long,
-     * this text is cut off.  That is harmless, because the engine still refuses
-     * the shortened text as too long. */
+    /* The default for the option `source`: "/gateways/" and the device's name.
+     * A very long name is cut off to fit this buffer.  That is harmless: the
+     * cut text still exceeds the length limit of `source`, so the engine
+     * refuses it. */
     char source[NAME_BYTES];
 
     if (out == NULL)

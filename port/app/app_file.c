@@ -114,13 +114,14 @@ int postbag_app_on(struct postbag_app *app, const char *consumer,
         consumer, names);
 }
 
-/* Subscribes to the topics of each [consumer] section that has no handler, so that
- * the firmware can pull that section's commands.
+/* Subscribes to the topics of each [consumer] section for which the firmware
+ * has not called postbag_app_on.  Their commands are then stored without a
+ * handler, and the firmware can pull them from the inbox.
  *
- * If the firmware has added consumers of its own with postbag_on, this function
- * subscribes to nothing, and logs a warning for each section without a handler.
- * The firmware's consumers probably handle the same commands already, so a
- * subscription would store second copies that nobody pulls. */
+ * The exception is a firmware that has added consumers directly with
+ * postbag_on.  Those consumers probably handle the same commands already, so a
+ * subscription would store second copies that nobody pulls.  In that case, this
+ * function only logs a warning for each unused section. */
 static int subscribe_rest(struct app *a)
 {
     const struct config *c = &a->file->config;

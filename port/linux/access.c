@@ -21,9 +21,9 @@
 #define WRITE_ALL (S_IWUSR | S_IWGRP | S_IWOTH)
 #define SEARCH_ALL (S_IXUSR | S_IXGRP | S_IXOTH)
 
-/* Tries to give the file `fd` the owner and group of `model`.  `now` is the
- * current status of `fd`.  Returns true if the same users can read both files,
- * once the caller has also copied the mode. */
+/* Tries to give the file `fd` the owner and group of another file, whose status
+ * is `model`.  `now` is the current status of `fd`.  Returns true if copying
+ * the mode is then enough to give both files the same readers. */
 static bool take_owner(int fd, const struct stat *now, const struct stat *model)
 {
     if (now->st_uid == model->st_uid && now->st_gid == model->st_gid)
@@ -44,9 +44,9 @@ void postbag__linux_copy_access(int fd, const struct stat *model)
      * someone else's file here, to trick root into changing that file's owner. */
     if (!S_ISDIR(now.st_mode) && (!S_ISREG(now.st_mode) || now.st_nlink != 1))
         return;
-    /* If the owner could not be copied, the mode of `model` alone might keep
-     * the readers of `model` from reading this file.  So also keep the read
-     * permissions that this file has. */
+    /* If this file keeps a different owner or group, the copied mode could lock
+     * out users who can read the file that `model` describes.  So in that case,
+     * also keep this file's current read permissions. */
     if (!take_owner(fd, &now, model))
         mode |= now.st_mode & READ_ALL;
     /* Let all users search a directory, because it may later also hold files for

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Checks a configuration without opening its database.  Only the library can
- * validate its options, so this code calls postbag_open with a port whose storage
- * check always fails.  postbag_open validates the options before that check, so
- * POSTBAG_ESTORAGE means that they are valid.
+ * Checks a configuration without opening its database.
+ *
+ * The library's options are validated by postbag_open, which then checks the
+ * storage and opens the database.  To stop it early, this code passes a port
+ * (struct postbag_port) whose storage check always fails.  So the result
+ * POSTBAG_ESTORAGE means that the options are valid.
  */
 #include "ini/check.h"
 
@@ -53,9 +55,10 @@ static int try_consumer(const struct config *c,
         why->code = POSTBAG_EINVAL;
         return 0;
     }
-    /* Only the engine can validate version rules.  So copy the consumer's rules
-     * into the engine's options of the same names, and let try_engine check
-     * them. */
+    /* A consumer's version rules say what to do if a command's version skips
+     * ahead, repeats or goes back.  Only the engine can validate them.  So copy
+     * them into the engine's options of the same names, and let try_engine
+     * check those. */
     engine.version_gap = keys->versions.gap;
     engine.version_repeat = keys->versions.repeat;
     engine.version_back = keys->versions.back;

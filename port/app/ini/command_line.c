@@ -51,9 +51,9 @@ struct span command_line_of(const char *rest)
     int is_quoted;
     struct span inside = ini_value(rest, 0, &is_quoted);
 
-    /* If the whole value is in quotes, remove them, as for other keys.  But keep
-     * them if they enclose the path of an existing file, so that the path stays one
-     * word. */
+    /* If the whole value is in quotes, remove the quotes, as for other keys.
+     * But keep them if they enclose the path of an existing file.  Without
+     * them, a path that contains blanks would be split into several words. */
     if (is_quoted && !is_file(inside))
         return inside;
     struct span left = {rest, strlen(rest)};
@@ -115,9 +115,10 @@ static char *copy_word(char *to, struct span word, const char *name)
 char **command_line_split(const char *line, const char *name)
 {
     struct span rest = {line, strlen(line)};
-    /* `most` is an upper limit for the number of words, and also for the number
-     * of %n placeholders.  A %n takes two bytes of the line.  A word and the
-     * blank after it take at least two. */
+    /* One allocation holds the pointers and the words, in which each %n grows
+     * to `name`.  `most` is an upper limit both for the number of words and for
+     * the number of %n.  It is about half the line's length, because a %n takes
+     * two bytes, and a word with its following blank takes at least two. */
     size_t most = rest.len / 2 + 2;
     char **words = (char **)calloc(
         1, most * (sizeof(*words) + strlen(name)) + rest.len + 1);

@@ -69,10 +69,11 @@ static int exists(struct span path)
     return result == 0;
 }
 
-/* Compares two readings of a value.  `literal` is the value as written.
- * `plain` lacks the quotes, a comment and any special spaces at its ends, such
- * as a no-break space.  Returns a warning that names the difference, or NULL if
- * there is none. */
+/* Returns a warning for a value that is taken as written, although the user may
+ * not have meant all of it.  `literal` is the value as written.  `plain` is the
+ * same value without quotes, a trailing comment, and special spaces (such as a
+ * no-break space) at its ends.  The warning names what only `literal` contains.
+ * Returns NULL if the two are equal. */
 static const char *surplus(
     struct span literal, struct span plain, int is_quoted)
 {

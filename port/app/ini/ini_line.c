@@ -55,9 +55,9 @@ struct span ini_literal(const char *rest)
     return (struct span){rest + start, end > start ? end - start : 0};
 }
 
-/* Returns the text between the quotes of a quoted value.  Only a comment may
- * follow the closing quote.  In any other case, the returned span's text is
- * NULL.  Backslash escapes are not supported. */
+/* Returns the text between the quotes of a quoted value.  Returns a span whose
+ * `text` is NULL if the value is not quoted, or if anything but blanks and a
+ * comment follows the closing quote.  Backslash escapes are not supported. */
 static struct span unquote(struct span all)
 {
     static const char *const pairs[][2] = {{"\"", "\""}, {"'", "'"},

@@ -23,9 +23,10 @@ const struct option_row option_rows[OPTION_COUNT] = {
     {"postbag", "db", 1, offsetof(struct postbag_config, db_path), 1, 4095, "",
         "", "the application's database; required"},
     POSTBAG_OPTION_MAP(ENGINE_ROW) POSTBAG_PAHO_OPTION_MAP(PAHO_ROW)
-    /* No public struct has this option.  `struct config` stores its value
-     * directly after the member `mqtt`.  Offsets in this section are relative
-     * to `mqtt`, so the offset is the size of that member. */
+    /* The offset of an [mqtt] option counts from the start of the member `mqtt`
+     * of `struct config`.  No public struct has inbound_client_id, so `struct
+     * config` stores it directly after `mqtt`.  Its offset is therefore the
+     * size of `mqtt`. */
     {"mqtt", "inbound_client_id", 1, sizeof(struct postbag_paho_config), 1, 255,
         "", "",
         "only in a file: client ID of the connection for commands; unset: "
@@ -97,9 +98,10 @@ const struct option_row *option_nearest_among(
         const char *known = rows[i].name;
         size_t d = distance(name, known);
 
-        /* Count related names as close.  If one name begins with the other, as with
-         * "user" for username or "db_path" for db, cap the distance at 2.  If the
-         * user has only left out a unit such as _ms, cap it at 1. */
+        /* `d` is the edit distance, which can be large even for related names.
+         * So if one name begins with the other, cap `d` at 2.  Examples are
+         * "user" for username, and "db_path" for db.  If the user has only left
+         * out a unit such as _ms, cap `d` at 1. */
         if (len > 2 && strncasecmp(name, known, least(len, strlen(known))) == 0)
             d = least(d, strlen(known) > len && known[len] == '_' &&
                                  strlen(known) - len <= strlen("_ms")

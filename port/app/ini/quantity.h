@@ -21,8 +21,9 @@ enum quantity {
  * kind, is negative, or exceeds int64_t. */
 int quantity_read(enum quantity kind, const char *text, int64_t *out);
 
-/* Returns the end of an error message, which lists the forms that this kind accepts
- * besides a bare number: ", or a size such as ...".  It may be empty. */
+/* Returns text to append to the error message for a bad value.  The text lists
+ * the forms that `kind` accepts besides a bare number, as in ", or a size such
+ * as 64K or 16M".  It may be empty. */
 const char *quantity_forms(enum quantity kind);
 
 #endif

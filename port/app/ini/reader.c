@@ -49,10 +49,10 @@ struct reading {
     /* The current [consumer NAME] or [forward NAME] section, or NULL. */
     struct section *named;
     struct variables *variables; /* NULL until [variables] is reached */
-    /* The number of the first line that contains "${" although no [variables]
-     * section has come yet, or 0.  Nothing is expanded in such a line.  A
-     * [variables] section after it is an error, whose message names this
-     * line. */
+    /* The [variables] section must come before any line that uses a variable,
+     * because "${" is not expanded until then.  This is the number of the first
+     * line that had such an unexpanded "${", or 0.  If [variables] follows, the
+     * error message names that line. */
     int literal_use_line;
     int has_secret;
     int has_no_will; /* the file says "will_topic = none" */
