@@ -244,7 +244,10 @@ static int has_word(const char *list, const char *word)
     return 0;
 }
 
-/* Two flags may share a name, such as --offline, if one takes a value and the
+/* Returns the next flag that `command` accepts, or NULL after the last.  Pass
+ * NULL as `previous` to get the first.
+ *
+ * Two flags may share a name, such as --offline, if one takes a value and the
  * other does not.  The table `meanings` then decides which of the two flags a
  * command accepts. */
 const struct flag *flag_next(
@@ -402,8 +405,9 @@ static int set_flag(struct args *out, const struct flag *f,
 }
 
 /* Whether the user omitted the DB argument of a read-only command.  The path
- * then comes from the default configuration file.  A single positional argument
- * is taken to be DB, unless it looks like a message's number or id. */
+ * then comes from the default configuration file.  `count` is the number of
+ * positional arguments, and `word` is the first.  A single one is taken to be
+ * DB, unless it looks like a message's number or id. */
 static int lacks_database(const struct args *args,
     const struct command *command, int count, const char *word)
 {
@@ -424,9 +428,9 @@ static int take_words(
     struct args *out, const struct command *command, int argc, char **argv)
 {
     int count = argc - optind;
-    /* --config FILE takes the place of the DB argument, and FILE is stored in
-     * words[0] until the database's path is known.  `postbag doctor` is the
-     * exception: it also accepts --config together with DB. */
+    /* `first` is 1 if --config FILE stands for the DB argument.  FILE is then
+     * stored in words[0] until the database's path is known.  Only `postbag
+     * doctor` accepts both --config and DB.  If it gets both, `first` is 0. */
     int first = out->config != NULL && strncmp(command->words, "DB", 2) == 0 &&
                 (count == 0 || strcmp(command->name, "doctor") != 0);
 

@@ -33,9 +33,9 @@ static int run(
         help_command(command);
     else
         code = command->run(&args);
-    /* A failed command has already printed its error, so return.  But a command
-     * that returns CLI_UNSOUND has printed its findings to stdout.  So go on,
-     * and check that this output was written. */
+    /* A failed command has already printed its error, so return.  The exception
+     * is CLI_UNSOUND, which means that verify or doctor found something wrong.
+     * Those findings go to stdout, so go on and check that they were written. */
     if (code != CLI_OK && code != CLI_UNSOUND)
         return code;
     if (fflush(stdout) != 0)

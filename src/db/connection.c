@@ -130,9 +130,10 @@ static int connect_reader(struct db *db, const char *path, const char *query)
 {
     int err;
 
-    /* With single_process, even a reader opens the file read-write.  That option
-     * relies on the VFS unix-excl, which locks other processes out and needs no
-     * -shm file.  The VFS does this only for a read-write handle. */
+    /* With single_process, even a reader opens the file read-write.  That
+     * option relies on the VFS unix-excl to lock other processes out and to
+     * work without a -shm file.  The VFS does so only if the file is open
+     * read-write. */
     err = open_name(db, path, query,
         (db->traits & DB_SINGLE) != 0 ? SQLITE_OPEN_READWRITE
                                       : SQLITE_OPEN_READONLY);
@@ -257,11 +258,10 @@ static int enter_wal(struct db *db, const struct postbag_port *port)
         "the database cannot be put into WAL mode");
 }
 
-/*
- * Takes a shared lock, as the first read would, and then allocates the -shm
- * file. The lock ensures that no -shm file is created while another process has
- * exclusive access.
- */
+/* Allocates the disk blocks of the -shm file, before the connection's first
+ * read.  It first takes a shared lock on the database, as that read would.  The
+ * lock ensures that no -shm file is created while another process has exclusive
+ * access. */
 static int join_wal(struct db *db, const struct postbag_port *port)
 {
     sqlite3_file *file = postbag__db_file(db);
@@ -414,17 +414,17 @@ static int explain_open(
     return err;
 }
 
-/* Shrinks the spare file, so that the database can be opened on a full disk.
- * Returns 1 if the file has shrunk.
+/* Shrinks the spare file by one step, so that the database can be opened on a
+ * full disk.  Returns 1 if the file has shrunk.
  *
  * Even an existing database may need space to open, for its -shm file.  SQLite
- * frees that file's blocks at the first open or the last close, and another program
- * may then take them.
+ * frees the -shm file's blocks at the first open or the last close, and another
+ * program may then take them.
  *
- * Many calls may be needed before the open succeeds, because file systems
- * reserve some blocks for root.  If those are used up, the freed space first
- * refills root's reserve.  If that reserve is larger than the spare file, only
- * root can open the database. */
+ * Many calls may be needed before the open succeeds.  File systems keep some
+ * free blocks that only root may use.  If those are used up, freed space
+ * refills that reserve before other users get any.  If the reserve is larger
+ * than the spare file, only root can open the database. */
 static int free_spare_space(struct db *db, const struct postbag_port *port)
 {
     const char *path;

@@ -141,9 +141,10 @@ int postbag__db_last(struct db *db)
 
 /* ---- which file failed, and why ---- */
 
-/* SQLite's error message names neither the file nor the reason, so the code below
- * works them out.  It cannot rely on sqlite3_system_errno, which some failures,
- * such as a failed COMMIT, do not set. */
+/* When a file operation fails, SQLite's error message names neither the file
+ * nor the operating system's reason.  The code below works out both.  It cannot
+ * rely on sqlite3_system_errno, because some failures, such as a failed COMMIT,
+ * do not set that value. */
 
 /* The size of a path buffer.  It is enough for any path that SQLite's unix VFS
  * accepts (512 bytes), plus a suffix such as "-wal". */

@@ -241,9 +241,10 @@ static int wait_and_retry(struct relay *r, int timeout_ms)
     return 0;
 }
 
-/* Switch to `plan`.  Stop the engines of the databases that it does not list,
- * and start or update the others.  Then wait until at least one engine runs.  If
- * a database fails to start, the cause is logged and the others go on. */
+/* Switch to `plan`, which is a configuration and its list of databases.  Stop
+ * the engines of the databases that are not in the list, and start or update
+ * the others.  Then wait until at least one engine runs.  If a database fails
+ * to start, the cause is logged and the others go on. */
 static int start(struct relay *r, struct plan *plan)
 {
     const struct databases *all = &plan->databases;

@@ -173,12 +173,15 @@ static int has_variable(int pid, const struct run *run)
     return found;
 }
 
-/* Records in `s` whether process `p` remains from the run.
+/* Records in `s` whether process `p` remains from the interrupted run.
  *
- * A matching session id is not enough, because the id can be reused after the run's
- * session has ended.  The session counts as the run's only if one of its processes
- * passes one of these tests:
- * - It has the run's RUN_VARIABLE in its environment.
+ * A process in another session belongs to the run if its environment has the
+ * run's id in POSTBAG_RUN.
+ *
+ * A process that has the run's session id may still be unrelated, because the
+ * kernel can reuse that id after the run's session has ended.  So the session
+ * counts as the run's only if at least one of its processes passes either test:
+ * - Its environment has the run's id in POSTBAG_RUN.
  * - It started before the run's timeout expired. */
 static void examine(struct search *s, const struct process *p)
 {
@@ -384,9 +387,9 @@ int run_lock_note_start(void *lock)
     return errno == 0 ? 0 : -1;
 }
 
-/* Clear the record of the run in the lock file.  If this write fails, the run
- * looks interrupted, so its background processes are killed before the next
- * run. */
+/* Clear the record of the run in the lock file.  If this write fails, the
+ * record stays, and the run looks interrupted.  Any background processes in its
+ * session are then killed before the next run. */
 void run_lock_note_exit(struct run_lock *l)
 {
     static const struct run none;

@@ -75,10 +75,10 @@ static int read_status(struct served *d, struct postbag_status *out)
     return CLI_OK;
 }
 
-/* Both this engine and the database count the delivered messages, and the higher
- * count is used.  The engine's count is more recent, but only the database's count
- * includes the deliveries of another relay.  After an error, the result of the
- * previous call is returned. */
+/* Return the progress of --once.  There are two counts of delivered messages,
+ * and the higher one is used.  This engine's count is more recent, but only the
+ * database's count includes the deliveries of another relay.  After an error,
+ * the result of the previous call is returned. */
 struct served_count served_count(struct served *d)
 {
     struct postbag_status s = {.struct_size = sizeof(s)};
@@ -119,11 +119,14 @@ static int count_untried(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/* Whether --once should wait for the messages that were already held when the
- * engine started.  Just after it connects, the engine sends the retries and
- * probes that are due.  So this returns 1 while a message is in flight.  It
- * also returns 1 until PROBE_WAIT_MS after the first connection or the latest
- * delivery. */
+/* Whether --once should still wait for the messages that were already held when
+ * the engine started.
+ *
+ * Just after it connects, the engine sends the retries and probes that are due.
+ * This function assumes that they are over once both of these are true:
+ * - No message is in flight.
+ * - PROBE_WAIT_MS have passed since the first connection, and since the latest
+ *   delivery. */
 static int is_retrying_held(struct served *d)
 {
     struct postbag_stats s = {.struct_size = sizeof(s)};
@@ -229,10 +232,10 @@ int served_outcome(struct served *d)
     /* Report an error if the destination is paused, since --once would wait for
      * ever.
      *
-     * With receipts, report it only after the engine's first try to connect.
-     * The database itself may have set the pause, to stop an older relay that
-     * does not support receipts.  This engine lifts such a pause before that
-     * first try. */
+     * One kind of pause ends by itself.  With receipts on, the database may
+     * pause the destination to stop an older relay that does not support them.
+     * This engine lifts such a pause before its first try to connect.  So with
+     * receipts on, report a pause only after that try. */
     int has_tried_to_connect = stats.connects > 0 || stats.lost_network > 0 ||
                                stats.lost_refused > 0 || stats.lost_timeout > 0;
     int may_resume_itself = s->receipts && !has_tried_to_connect;

@@ -54,10 +54,11 @@ static int is_read_as(
     return read.len == strlen(value) && memcmp(read.text, value, read.len) == 0;
 }
 
-/* Write the line "key = value".  The syntax has no escape for a quote.  So try
- * no quotes and then each kind of quotes, until the parser reads the value back
- * unchanged.  If none works, the line is written anyway, and file_try then
- * rejects it. */
+/* Write the line "key = value", with quotes if the value needs them.  The
+ * file's syntax has no escape for a quote inside a value.  So try the value
+ * without quotes, and then in each kind of quotes, until the parser reads it
+ * back unchanged.  If no form works, the line is written anyway, and file_try
+ * then rejects it. */
 static void put(FILE *to, const struct plan *p, const char *key,
     enum syntax syntax, const char *text)
 {

@@ -23,10 +23,10 @@ int storage_has_receipts(const char *db);
  * database's disk. */
 int storage_set_limits(struct plan *p);
 
-/* Creates the missing folders of the file `path`.  If `owner` is not NULL, it
- * becomes the owner of the innermost folder, provided that this folder is new.
- * It also becomes the owner if that folder is an empty /var/lib/postbag that
- * belongs to root. */
+/* Creates the missing folders of the file `path`.  If `owner` is not NULL, that
+ * user becomes the owner of the innermost folder in two cases:
+ * - The folder is new.
+ * - The folder is an empty /var/lib/postbag that belongs to root. */
 int storage_make_folders(const char *path, const struct owner *owner);
 
 /* Creates a database that only its owner can access, or adds Postbag's tables to

@@ -57,12 +57,13 @@ int64_t report_unsaved(const struct report *r)
 {
     const struct live *l = &r->live;
     int64_t put_since = r->reserved.new_bulk + r->reserved.new_urgent;
-    /* l->unsaved counts the messages that were delivered, but still pending in the
-     * database, when the relay wrote its state file.  The count is stale if the
-     * relay has saved those deliveries since then.  Two signs show that:
-     * - The time at which the relay planned to save has passed.
-     * - The count exceeds the number of pending messages that are older than the
-     *   state file. */
+    /* l->unsaved counts the messages that were delivered, but still pending in
+     * the database, when the relay wrote its state file.  The count is stale if
+     * the relay has saved those deliveries since then.  Either of these signs
+     * shows that:
+     * - The time at which the relay planned to save (save_ms) has passed.
+     * - Too few messages are still pending to account for the count.  Those put
+     *   after the state file was written (put_since) are left out. */
     int is_stale = when_boot_ms() >= l->save_ms ||
                    l->unsaved > r->status.pending - put_since;
 
@@ -119,17 +120,20 @@ static int waits_for_batch(const struct report *r)
         return 0;
     if (has_bulk_in_flight || has_unsent_urgent || !has_unsent_bulk)
         return 0;
-    /* Finally, check that no unsent bulk message is overdue.  due_age_ms says
-     * how long the oldest pending message has been due.  If it is 0, nothing is
-     * overdue.  Otherwise that message may already have been sent, and so does
-     * not count.  We assume so in two cases:
-     * - It seems to belong to the previous batch, whose delivery is not yet
-     *   saved.  The sign is that some unsaved deliveries are bulk, and every
-     *   pending message is reserved.
-     * - It seems to be urgent, and so was due as soon as it was put.  The sign
-     *   is that an urgent message is reserved, and no message has waited longer
-     *   than batch_wait_ms. */
+    /* Finally, check that no unsent bulk message is overdue.  due_age_ms is how
+     * long the oldest pending message has been due, so 0 means that none is
+     * overdue.
+     *
+     * A higher value does no harm if that oldest message has already been sent.
+     * The two variables below are the cases in which we assume that it has. */
+
+    /* The oldest message seems to belong to the previous batch, whose delivery
+     * is not yet saved.  The sign is that some unsaved deliveries are bulk, and
+     * every pending message is reserved. */
     int is_age_of_last_batch = unsaved > urgent && is_all_reserved(r);
+    /* The oldest message seems to be urgent, and so was due as soon as it was
+     * put.  The sign is that an urgent message is reserved, and no message has
+     * waited longer than batch_wait_ms. */
     int is_age_of_urgent =
         urgent + new_urgent > 0 && r->status.oldest_age_ms <= l->batch_wait_ms;
     return r->due_age_ms == 0 || is_age_of_last_batch || is_age_of_urgent;
@@ -165,14 +169,16 @@ struct postbag_status report_shown_status(const struct report *r)
 
     s.pending -= unsaved;
     s.delivered += unsaved;
-    /* s.oldest_ms may be the put time of a message whose delivery is not yet
-     * saved.  The code below corrects that.  Skip the correction if any message
-     * is held, because s.oldest_ms may then rightly be the put time of a held
-     * message. */
+    /* s.oldest_ms is the put time of the oldest waiting message.  That message
+     * may in fact be delivered, if the relay has not yet saved the delivery.
+     * The code below corrects s.oldest_ms for that.  Skip the correction if any
+     * message is held, because the oldest might be a held one, and s.oldest_ms
+     * would then be right. */
     if (unsaved == 0 || s.held > 0)
         return s;
-    /* The oldest pending message may already be delivered.  So show the put time of
-     * the oldest undelivered message instead, if that time is plausible. */
+    /* Show the put time of the oldest undelivered message instead
+     * (undelivered_ms), if it is plausible.  It must be later than s.oldest_ms,
+     * and must not make the age negative. */
     int is_plausible = s.oldest_ms > 0 && undelivered_ms > s.oldest_ms &&
                        undelivered_ms - s.oldest_ms <= s.oldest_age_ms;
     if (s.pending == 0) {
@@ -194,9 +200,10 @@ const char *report_waiting_for(const struct report *r)
         return "the start jitter";
     if (strcmp(l->link, "up") != 0)
         return "a connection";
-    /* needs_receipts means that a lane's receipt window is full.  Do not report
-     * that while receipts arrive and the backlog shrinks, because the full
-     * window then only slows the sending. */
+    /* needs_receipts means that a lane has reached its limit of unconfirmed
+     * messages.  While receipts arrive and the backlog shrinks, that limit only
+     * slows the sending.  So report it only if receipt requests are unanswered,
+     * or if there is no estimate of when the backlog will be empty. */
     if (l->needs_receipts &&
         (l->unanswered_ms != 0 || report_empty_in_ms(r) < 0))
         return "receipts";
@@ -322,9 +329,9 @@ static int read_due_ages(struct survey *s, struct report *r)
     r->unconfirmed_due_ms = r->status.unconfirmed_age_ms;
     if (!report_link_is_known(r))
         return POSTBAG_OK;
-    /* The 0 below says that bulk is not being held back.  The real value
-     * (bulk_waits) does not matter for an unconfirmed message, because that has
-     * already been sent. */
+    /* The argument 0 makes bulk_due_ms assume that bulk may be sent now.
+     * Whether bulk_hours really allows that does not matter for an unconfirmed
+     * message, which has already been sent. */
     r->unconfirmed_due_ms = bulk_due_ms(r->status.unconfirmed_age_ms,
         when_boot_ms(), l->stats.bulk_began_s, 0, l->batch_wait_ms);
     int64_t bulk_ms = bulk_due_ms(r->status.oldest_age_ms, when_boot_ms(),
@@ -466,11 +473,13 @@ struct reserved_rows {
  * which stops the iteration, if the list is full or the lane is invalid. */
 static int add_reserved(void *ctx, const struct postbag_row *row)
 {
-    /* The state file does not cover messages that were put after it was
-     * written.  Assume that such a message is sent if it is at most NEW_MS old.
+    /* The state file says nothing about a message that was put after the file
+     * was written.  Such a message is assumed to be sent if it is at most
+     * NEW_MS old.
+     *
      * The relay normally rewrites the file within a second, and NEW_MS adds a
-     * margin to that.  If the message is older, the relay is lagging and may
-     * not have sent it. */
+     * margin to that.  So if the file still lacks an older message, the relay
+     * is lagging and may not have sent it. */
     enum { NEW_MS = 3000 };
     struct reserved_rows *rows = ctx;
     struct reserved *out = &rows->report->reserved;
@@ -507,10 +516,11 @@ static void find_delivered(struct report *r, const struct reserved_rows *rows)
     int64_t delivered = report_unsaved(r);
     int64_t others = rows->count - delivered;
     int64_t in_flight = r->live.stats.in_flight;
-    /* Decide whether the state file's count of delivered messages can be trusted.
-     * While a backlog drains, that count goes out of date immediately.  So it is
-     * used in only two cases:
-     * - The undelivered messages (`others`) are few, and all of them are in flight.
+    /* Decide whether `delivered`, the count from the state file, can be
+     * trusted.  While a backlog drains, that count goes out of date
+     * immediately.  So it is used in only two cases:
+     * - The relay keeps up.  The reserved messages that are not delivered
+     *   (`others`) are few, and all of them are in flight.
      * - The undelivered messages wait for a fuller batch. */
     int has_bulk_backlog = !is_all_reserved(r) && r->reserved.bulk != 0;
     int keeps_up =
@@ -577,9 +587,10 @@ static int note_local_refusal(void *ctx, const struct postbag_inbox_row *row)
  * error. */
 static int read_report(struct survey *s, struct report *r)
 {
-    /* Used to find a forwarded message that the local broker has refused.  Such a
-     * message stays in the inbox, while accepted ones are finished.  So it is
-     * soon among the oldest due rows, and searching the first 1000 is enough. */
+    /* This filter is for finding a forwarded message that the local broker has
+     * refused.  A refused message stays due in the inbox, while accepted ones
+     * become done.  So a refused message is soon among the oldest due rows, and
+     * searching the first 1000 is enough. */
     const struct postbag_inbox_filter oldest_due = {
         .struct_size = sizeof(oldest_due), .state = "due", .limit = 1000};
 

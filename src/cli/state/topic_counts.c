@@ -38,10 +38,13 @@ static struct topic_count *find(
     return &t->topics[t->count++];
 }
 
-/* Count one message for its topic.  A waiting message counts as refused if its
- * stored error is a refusal or marks it as a suspect.  That error may be old,
- * because a dead message keeps it when it is requeued.  So a topic can be
- * marked as refused even though the broker now accepts it. */
+/* Count one message for its topic.  The topic is marked as refused if the
+ * message still waits, and its stored error says that it was refused or is a
+ * suspect.
+ *
+ * That error may be old, because a dead message keeps its error when it is
+ * requeued.  So a topic can be marked as refused even though the broker now
+ * accepts it. */
 static int add_row(void *ctx, const struct postbag_row *row)
 {
     struct topic_counts *t = ctx;
@@ -72,9 +75,10 @@ static int add_row(void *ctx, const struct postbag_row *row)
 int topic_counts_read(
     struct topic_counts *out, struct postbag_admin *a, const struct args *args)
 {
-    /* Read the states with dead and refused messages first, because only those
-     * messages add a topic to the list.  Any other message is counted only if its
-     * topic is already listed. */
+    /* The order of these states matters.  Only a dead or refused message adds
+     * its topic to the list.  Any other message is counted for its topic only
+     * if that is already listed.  So the states of dead and refused messages
+     * come first. */
     static const int states[] = {POSTBAG_ROW_DEAD, POSTBAG_ROW_SUSPECT,
         POSTBAG_ROW_RETRY, POSTBAG_ROW_BEHIND, POSTBAG_ROW_SENDING,
         POSTBAG_ROW_PENDING};
@@ -112,9 +116,10 @@ int refused_topics_read(struct refused_topics *out, struct postbag_admin *a,
     int64_t row_bytes =
         (s->pending_bytes + s->held_bytes) / greater(s->pending + s->held, 1);
     int64_t most = lesser(SCAN_ROWS, SCAN_BYTES / greater(row_bytes, 1) + 1);
-    /* If the backlog is large, read only the newest `most` rows of the outbox.
-     * The filter's `limit` would not bound the work.  It counts only matching
-     * rows, not the skipped rows of other lanes and destinations. */
+    /* If the backlog is large, skip all but the newest `most` rows of the
+     * outbox when listing the pending messages.  Setting the filter's `limit`
+     * instead would not bound the work.  That limit counts only matching rows,
+     * so the query could still scan many rows of other lanes and destinations. */
     int64_t after = s->pending > most ? s->put - most : 0;
     /* The state "retry" comes first, because its rows name the refused topics. */
     const struct postbag_row_filter filters[] = {
