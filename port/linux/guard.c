@@ -44,10 +44,12 @@ struct postbag_guard {
     /* The -shm file.  shm.fd is -1 if SQLite locks the database exclusively, and so
      * uses no -shm file. */
     struct descriptor shm;
-    /* The byte that this guard locks in SQLite's shared-lock range.  All guards
-     * of a process use the same descriptor, so if two locked the same byte,
-     * either one could unlock it for both.  Each guard therefore tries to pick
-     * a different byte.  Two can still pick the same one, so
+    /* The offset of the byte that this guard locks in the database file.  It lies
+     * in the range that SQLite uses for shared locks.
+     *
+     * All guards of a process use the same descriptor.  If two guards lock the same
+     * byte, either one can unlock it for both.  So each guard tries to pick a
+     * different byte.  In case two still pick the same one,
      * postbag__linux_guard_check locks the byte again at every call. */
     off_t byte;
     pid_t process;
@@ -166,11 +168,13 @@ static int has_write_lock(int fd, off_t at, pid_t process)
     return range.l_type == F_WRLCK && range.l_pid == process;
 }
 
-/* Takes SQLite's WAL write lock again after this process has lost it.  Unlike
- * the guard's own locks, it is taken as a POSIX lock, so that SQLite can
- * release it at the end of the transaction.  Returns EBUSY if another writer
- * holds the lock or has committed meanwhile.  A commit shows as a change of
- * *version. */
+/* Takes SQLite's WAL write lock again after this process has lost it.  Unlike the
+ * guard's own locks, it is taken as a POSIX lock, so that SQLite can release it at
+ * the end of the transaction.
+ *
+ * Returns EBUSY if another writer holds the lock or has committed meanwhile.
+ * *version is a number that changes with each commit.  `expected` is the value that
+ * it has if nobody has committed. */
 static int retake_write_lock(
     int fd, const volatile uint32_t *version, uint32_t expected)
 {
@@ -217,10 +221,12 @@ int postbag__linux_guard_check(void *ctx, struct postbag_guard *g,
                : POSTBAG_OK;
 }
 
-/* Releases the guard's locks and frees it.  All guards of the process share one
- * lock on the -shm file.  Any lock that remains on the database file may belong
- * to another guard.  In that case the -shm lock is kept, at most until SQLite
- * closes the -shm file. */
+/* Releases the guard's locks and frees it.
+ *
+ * All guards of the process share one lock on the -shm file, so only the last guard
+ * should release that lock.  Each guard also locks a byte of the database file.  So
+ * if a lock remains among those bytes, another guard may still exist.  The -shm
+ * lock is then kept, at most until SQLite closes the -shm file. */
 void postbag__linux_guard_free(void *ctx, struct postbag_guard *g)
 {
     struct flock others = {.l_type = F_WRLCK,

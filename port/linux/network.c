@@ -16,9 +16,10 @@
 #define SUSPEND_US 5000000
 #define READS_MAX 64
 
-/* Returns the total time that the system has been suspended since boot.  If
- * this thread is delayed between the two clock readings, the result is too low.
- * It is never too high, so a delay is not mistaken for a suspend. */
+/* Returns the total time that the system has been suspended since boot.  That is
+ * the difference between two clocks: the first runs during a suspend, and the
+ * second stops.  If this thread is delayed between the two readings, the result is
+ * too low.  It is never too high, so a delay is not mistaken for a suspend. */
 static int64_t suspended_us(void)
 {
     int64_t boot_us = postbag__linux_mono_us(NULL);

@@ -3,10 +3,11 @@
  * Decides whether a file system is in RAM.  Any thread may call this.
  *
  * The file system type from statfs is not enough, in two cases:
- * - An overlay hides the type of its upper layer, and reports only its sizes.
+ * - An overlay file system writes its files to another file system, its upper
+ *   layer.  statfs reports that layer's sizes, but not its type.
  * - A file system on zram has the same type as one on a disk.
- * So this code searches the mounts for one that is known to be in RAM and has
- * the same sizes as the file system in question.
+ * So this code searches the mounts for one that is known to be in RAM and has the
+ * same sizes as the file system in question.
  */
 #include <mntent.h>
 #include <stdatomic.h>

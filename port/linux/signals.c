@@ -88,10 +88,11 @@ static void read_proc(
     (void)close(fd);
 }
 
-/* If `thread` is in sigwait(), adds the signals that it waits for to
- * worker.reserved, so that our thread keeps them blocked.  During sigwait(), /proc
- * shows those signals as unblocked.  So they are read from the first argument of
- * the thread's system call instead. */
+/* Keeps our thread from taking signals that `thread` waits for in sigwait().  It
+ * adds them to worker.reserved, the set that our thread always blocks.
+ *
+ * During sigwait(), /proc shows those signals as unblocked.  So they are read from
+ * the first argument of the waiting thread's system call instead. */
 static void reserve_awaited(pid_t thread)
 {
     char text[48] = "";
@@ -198,9 +199,10 @@ void postbag__linux_worker_signals(pid_t starter, const sigset_t *inherited)
     worker.starter = starter;
     worker.reserved = *inherited;
     (void)sigfillset(&worker.mask);
-    /* A command that an earlier run has stored may be handled at once, while
-     * the application is still starting.  The thread that started us may yet
-     * block more signals.  So first wait until that thread sleeps, presumably
+    /* Our mask must include the signals that the application blocks, but the
+     * application may still be starting and may yet block more.  A handler can run
+     * that early, for a command that an earlier run has stored.  So first wait
+     * until `starter`, the thread that started us, sleeps.  It is then presumably
      * in its main loop. */
     for (int ms = 0; ms < START_WAIT_MS; ms++) {
         enum thread_state state = add_blocked(starter, &worker.mask);

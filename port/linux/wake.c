@@ -81,10 +81,11 @@ void postbag__linux_wake(void *ctx, struct postbag_wake *w)
 
 /* Clears a pending wake-up, and returns true if there was one.
  *
- * The eventfd must be read before has_rung is cleared.  In the opposite order, a
- * wake() between the two steps would set has_rung and write to the eventfd, and our
- * read would consume that write.  has_rung would stay set, so later calls of wake()
- * would not write, and would wake nobody. */
+ * wake() sets has_rung, and writes to the eventfd only if that flag was clear.  So
+ * the eventfd must be read before the flag is cleared.  In the opposite order, a
+ * wake() between the two steps would set the flag, and our read would consume its
+ * write.  The flag would stay set, so later calls of wake() would not write, and
+ * would wake nobody. */
 static bool silence(struct postbag_wake *w, bool is_readable)
 {
     uint64_t rings;

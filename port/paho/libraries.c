@@ -72,10 +72,11 @@ static const char *properties_library(void)
 
 /* Writes the warning for a process that mixes two Paho libraries.
  *
- * The advice --no-as-needed is for programs that link Postbag's shared
- * libraries.  Such a program may call no function of Paho's asynchronous
- * library itself.  Many linkers then drop that library from the link line, so
- * it is loaded after the synchronous one. */
+ * The warning advises linking Paho's asynchronous library first, with
+ * --no-as-needed.  That flag matters if a program links Postbag's shared libraries
+ * and calls no function of the asynchronous library itself.  Without the flag, many
+ * linkers drop the asynchronous library from the link line.  It is then loaded only
+ * after the synchronous one. */
 static void describe_mixture(void)
 {
     if (strcmp(async_library(), properties_library()) != 0)
@@ -99,10 +100,10 @@ int postbag__paho_libraries_check(
             "uri: ssl:// needs libpaho-mqtt3as, but Paho's functions come from "
             "%s, which has no TLS; link libpaho-mqtt3as instead, or first",
             async_library());
-    /* Refuse two different Paho libraries in one process if only the
-     * asynchronous one has Paho's heap tracking.  The other library would free
-     * the tracked blocks with plain free(), which is the wrong allocator for
-     * them. */
+    /* A Paho library can be built with heap tracking, which gives it its own
+     * allocator and the function Heap_get_info.  Refuse a mixture of two Paho
+     * libraries if only the asynchronous one is built that way.  The other library
+     * would free that allocator's blocks with plain free(). */
     if (postbag__paho_is_v5(t) && postbag__paho_mixture_warning() != NULL &&
         Heap_get_info != NULL &&
         strcmp(name_of((uintptr_t)Heap_get_info), async_library()) == 0)

@@ -211,10 +211,11 @@ static void on_connected5(void *ctx, MQTTAsync_successData5 *d)
 
 /* Returns a more helpful text for each of Paho's two generic failure messages.
  *
- * If the connection closes right after our CONNECT, the text suggests two causes:
+ * If the connection closes right after our CONNECT, the text suggests up to two
+ * causes:
  * - The port expects TLS.
- * - The broker lacks MQTT 5, as RabbitMQ 3.10 does.  Not all such brokers close the
- *   connection: some answer with a 3.1.1 CONNACK (Paho issue 1543). */
+ * - The broker does not support MQTT 5, like RabbitMQ 3.10.  (Some such brokers
+ *   answer with a 3.1.1 CONNACK instead of closing: Paho issue 1543.) */
 static const char *explain(const struct paho *t, const char *message)
 {
     if (message == NULL)
@@ -257,9 +258,10 @@ static void refused_by(struct paho *t, int code, const char *where)
     unsigned is_v5 = postbag__paho_is_v5(t);
     if (code == CLIENT_ID_NOT_VALID || code == CLIENT_ID_REJECTED)
         keep_id(t, NULL);
-    /* We may have lengthened the keep alive beyond what this broker allows.  MQTT
-     * 3.1.1 has no CONNACK code for that.  So if we have lengthened it, any
-     * refusal makes us go back to the original keep alive for good. */
+    /* On a slow link we lengthen the keep alive, perhaps beyond what this broker
+     * allows.  MQTT 3.1.1 has no CONNACK code for that, so any refusal could mean
+     * it.  If we have lengthened the keep alive, go back to the original one for
+     * good. */
     if (!is_v5)
         (void)postbag__paho_adopt_keepalive(
             t, t->servers.list[t->server].keepalive_s);
@@ -455,11 +457,12 @@ static void fill_v5(
     o->onFailure5 = on_failed5;
 }
 
-/* Sets the connect options that all MQTT versions share.  Paho's in-flight limit,
- * retries and reconnects stay off, because they have bugs.  The engine does those
- * tasks itself.  The bugs are:
- * - At its in-flight limit, Paho sends only that many messages a second (issue
- *   1457).
+/* Sets the connect options that all MQTT versions share.
+ *
+ * The engine itself retries, reconnects and limits the messages in flight.  Paho's
+ * features for those tasks stay off, because they have bugs:
+ * - Once its in-flight limit of N messages is reached, Paho sends only N messages a
+ *   second (issue 1457).
  * - Its automatic reconnect has a race (issue 496).
  * - With a list of servers, Paho gets stuck on the last URI (issue 1661).  Newer
  *   versions also print messages while they use the list. */

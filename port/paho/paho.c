@@ -207,10 +207,11 @@ static void end_connection(struct paho *t)
 }
 
 /* Ends the connection at process exit, so that it cannot use OpenSSL after
- * OpenSSL's cleanup.  This runs at most once in each phase of the exit
- * (tls_exit.c).  An attempt to connect is ended at once.  An established connection
- * is ended only when the cleanup begins.  The engine sees an ordinary loss of the
- * connection. */
+ * OpenSSL's cleanup.  The engine sees an ordinary loss of the connection.
+ *
+ * tls_exit.c runs this at most twice: when the exit begins, and when the cleanup
+ * begins.  An attempt to connect is ended at once.  An established connection is
+ * ended only when the cleanup begins. */
 static void *leave_openssl(void *transport)
 {
     struct paho *t = transport;

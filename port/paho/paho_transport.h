@@ -128,8 +128,8 @@ struct deferred_pubacks {
     unsigned char *bytes;
     size_t start, end, capacity;
     /* How many bytes of PUBACKs the engine has released for sending.  The engine
-     * may release a PUBACK before Paho has written it, so this number can exceed
-     * what `bytes` contains. */
+     * may release a PUBACK before Paho has produced it.  So this number can exceed
+     * the amount that waits in the buffer `bytes`. */
     size_t allowed;
     /* Paho has written only part of a packet, so no PUBACK may be sent now. */
     unsigned is_paho_midway;
@@ -151,8 +151,8 @@ struct at_exit {
  * such a message, so path.c infers its progress from TCP's byte counts. */
 struct download {
     /* The socket's bytes received minus its bytes sent, at the start of the
-     * message.  The growth of that difference estimates how much of the message has
-     * arrived. */
+     * message.  Only an incoming message makes that difference grow much.  So its
+     * growth estimates how much of the message has arrived. */
     int64_t base;
     /* The earliest time at which the message may have begun to arrive. */
     uint32_t since_ms;
@@ -244,17 +244,20 @@ struct paho {
     struct paho *next_traced;
     uint32_t max_packet; /* the broker's Maximum Packet Size, or 0 */
     unsigned is_retain_refused;
-    /* `round` numbers the calls that subscribe to two-way filters, whose topics are
-     * forwarded in both directions.  The number goes into the Subscription
-     * Identifiers, so that we can recognize messages from an earlier call's
-     * subscriptions.  round_state says whether the broker has answered the latest
-     * call.  `lock` guards both fields. */
+    /* A two-way filter is one whose topics are forwarded in both directions.  Each
+     * call that subscribes to such filters starts a new round.  `round` is the
+     * latest round's number.  It goes into the Subscription Identifiers, so that we
+     * can recognize messages from an earlier round's subscriptions.  round_state
+     * says whether the broker has answered the latest round.  `lock` guards both
+     * fields. */
     unsigned round;
     enum { ROUND_NONE, ROUND_SENT, ROUND_ANSWERED } round_state;
-    /* Remembers that a broker has lost our session, until we report that to the
-     * engine.  We may drop a connection right after its CONNACK, and the next
-     * CONNACK would hide the loss.  The value is the broker's index plus 1, or 0 if
-     * there is no loss to report. */
+    /* The index plus 1 of a broker that has lost our session, until we report that
+     * loss to the engine.  Otherwise 0.
+     *
+     * The loss must be remembered, because we may drop a connection right after its
+     * CONNACK.  The broker has created a new session by then, so its next CONNACK
+     * would say "session present". */
     unsigned sessionless_server;
     /* The broker supports Subscription Identifiers. */
     unsigned has_filter_ids;
@@ -274,10 +277,10 @@ struct paho {
      * login. */
     unsigned has_padded_password;
     struct tls *tls; /* this attempt's TLS state, or NULL */
-    /* The broker's IP address, with this attempt's number encoded in it, for
-     * example as leading zeros.  Paho uses it as the TLS server name (SNI).  By
-     * that name, tls_hook.c recognizes our handshake among the others in the
-     * process. */
+    /* A spelling of the broker's IP address that encodes this attempt's number, for
+     * example in leading zeros.  It lets tls_hook.c recognize our handshake among
+     * the others in the process.  We give it to Paho as the host, and Paho then
+     * uses it as the TLS server name (SNI), which tls_hook.c reads. */
     char tls_alias[ALIAS_BYTES];
     /* The next transport in tls_hook.c's list of those that await a TLS
      * handshake. */

@@ -167,13 +167,13 @@ static unsigned is_downloading(const struct paho *t, const struct sample *s)
            s->tcp.tcpi_last_data_recv < t->keepalive_s * 1000;
 }
 
-/* Records that a whole packet has arrived.  Also records whether its download
- * took so long that the broker will disconnect.
+/* Records that a whole packet has arrived.  Also records whether its download took
+ * so long that the broker will disconnect.
  *
- * During a long download, the PINGRESP is stuck behind the message, and Paho
- * sends no further ping.  The broker hears nothing from us and closes the
- * connection.  The rest of the message may still arrive, but our PUBACK is then
- * too late. */
+ * That happens because the broker's answer to our ping is stuck behind a long
+ * message.  Paho sends no further ping while it waits for that answer.  So the
+ * broker hears nothing from us and closes the connection.  The rest of the message
+ * may still arrive, but our PUBACK is then too late. */
 void postbag__paho_path_note_packet(struct paho *t)
 {
     struct sample s;
@@ -296,9 +296,11 @@ int postbag__paho_is_stranded(struct postbag_transport *base)
 }
 
 /* Returns 1 if a transfer is under way, and sets *taken to a counter that grows
- * with its progress.  The counter includes segments that the peer has received out
- * of order.  It also includes the bytes of an incoming message, because the PUBACKs
- * that we wait for can arrive only after that message. */
+ * with its progress.  The counter is the sum of:
+ * - the bytes that the peer has acknowledged;
+ * - the number of segments that the peer has received out of order;
+ * - the bytes so far of a large incoming message.  They count as progress, because
+ *   the PUBACKs that we wait for can arrive only after that message. */
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
 {
     struct paho *t = postbag__paho_of(base);

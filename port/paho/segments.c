@@ -25,12 +25,14 @@ static unsigned is_loopback(const char *address)
 }
 
 /* Chooses the next connection's TCP segment size, depending on how this connection
- * ended.  A smaller size may be chosen needlessly, because an outage or a hung
- * broker can look like a network that drops large packets.  So the more a size
- * costs, the less it is used:
+ * ended.
+ *
+ * A smaller size may be chosen needlessly, because an outage or a hung broker can
+ * look like a network that drops large packets.  Smaller segments need more
+ * headers, so the smallest size is used sparingly:
  * - STEP_SMALL adds less than 1 % of traffic, so later connections keep it.
- * - STEP_SMALLEST adds 6 %, so it is used only after a clear stall, and only
- *   for one connection. */
+ * - STEP_SMALLEST adds 6 %, so it is used only after a clear stall.  It is given up
+ *   again once a connection ends without signs of a stall. */
 void postbag__paho_segments_plan(struct paho *t, enum ending ending)
 {
     struct server *s = t->hop;

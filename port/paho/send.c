@@ -159,9 +159,10 @@ static int publish(struct paho *t, const struct publish *m)
 
 /* ---- properties ---------------------------------------------------------- */
 
-/* Builds the property list of a PUBLISH.  The list points into the caller's frame,
- * and MQTTAsync_send copies it.  MQTTProperties_add is avoided, because it would
- * make a second copy, under Paho's global heap lock. */
+/* Builds the property list of a PUBLISH.  The list only points to the strings of
+ * the message (struct postbag_frame), and MQTTAsync_send copies them.
+ * MQTTProperties_add is avoided, because it would make a second copy, under Paho's
+ * global heap lock. */
 struct builder {
     MQTTProperties list;
     int err;
@@ -423,17 +424,16 @@ static int check_size(const struct paho *t, const struct postbag_frame *f,
  *
  * It first polls the socket, so that no message is passed to Paho while the link is
  * stalled or dead.  Paho would queue the unwritten data without limit, and would
- * take a second to notice that it can write again (Paho issues 721, 1153).  During
- * a burst, messages wait in our own queue (struct cork).  The socket is then polled
- * only for the first of them, and again in flush().
+ * take a second to notice that it can write again (Paho issues 721, 1153).
  *
- * Before version 1.3.15, destroying the Paho handle leaks the topic and payload of
- * each message that is still in Paho's own queue.  The leak is at most
- * window_bytes.  In a test at full speed on loopback, Paho's queue held this many
- * messages on average:
- * - 17 with our own queue;
- * - 0.5 without our own queue, on two CPUs;
- * - 17 without our own queue, on one CPU.
+ * During a burst, messages wait in our own queue (struct cork).  The socket is then
+ * polled only for the first of them, and again in flush().
+ *
+ * Paho has a queue too, which leaks before version 1.3.15.  Destroying the Paho
+ * handle does not free the topic and payload of the messages in it.  The leak is at
+ * most window_bytes, the engine's limit on the bytes in flight.  In a test at full
+ * speed on loopback, Paho's queue held 17 messages on average.  Without our own
+ * queue, it held 17 on one CPU and 0.5 on two.
  */
 int postbag__paho_send(struct postbag_transport *base,
     const struct postbag_frame *f, uint32_t token)

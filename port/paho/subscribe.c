@@ -5,18 +5,13 @@
  * The engine may make a request while others are pending, and may do so from the
  * event `up`.  It gets the event `subscribed` once all requests are answered.
  *
- * A *two-way* filter needs extra care.  Its topics are forwarded in both directions
- * between two brokers.  It uses the option Retain As Published, so the RETAIN flag
- * does not show whether a message is new or a replay of a stored one.  To tell the
- * two apart, such a filter is subscribed twice:
- * - The first SUBSCRIBE asks for the replay, and has an odd Subscription
- *   Identifier.
- * - The second replaces the first subscription.  It asks for no replay, and has the
- *   next even identifier, which new messages then carry.
+ * A *two-way* filter is one whose topics are forwarded in both directions between
+ * two brokers.  Such a filter may be subscribed twice: see subscribe_twice().
  *
  * Each call that subscribes to two-way filters starts a new *round*.  The round's
- * number is in the upper bits of the identifiers.  So a message's identifier also
- * shows whether the message has waited in the session since an earlier round.
+ * number is in the upper bits of the Subscription Identifiers.  So a message's
+ * identifier shows whether the message has waited in the broker's session since an
+ * earlier round.
  */
 #include <stdio.h>
 #include <string.h>
@@ -152,10 +147,11 @@ unsigned postbag__paho_replay_hints(
     pthread_mutex_lock(&t->lock);
     if (t->round_state == ROUND_ANSWERED)
         hints |= POSTBAG_HINT_ANSWERED;
-    /* Flag a message whose Subscription Identifier is from an earlier round of
-     * subscribing.  Our rounds start at 1.  An identifier with round 0 was
-     * therefore chosen by an older release or by the broker, and is never
-     * flagged. */
+    /* Flag a message that comes from an earlier subscription.  Each call that
+     * subscribes to two-way filters is a numbered round, and that number is in the
+     * upper bits of the Subscription Identifier.  Our numbers start at 1.  So an
+     * identifier with round 0 was chosen by an older release or by the broker, and
+     * is never flagged. */
     unsigned round = t->arrived_filter_id / IDS_PER_ROUND;
     if (round != 0 && (round != t->round || t->round_state == ROUND_NONE))
         hints |= POSTBAG_HINT_OLD_ID;
@@ -182,11 +178,18 @@ static void on_first_granted(void *ctx, MQTTAsync_successData5 *d)
     note_answer(ctx);
 }
 
-/* Subscribes to the filter twice.  The first SUBSCRIBE asks for the stored retained
- * messages, and has an odd Subscription Identifier.  The second replaces that
- * subscription at once.  It asks for no stored messages, and has the next even
- * identifier.  So a retained message with an odd identifier is taken for a replay.
- * The engine gets only the second SUBACK. */
+/* Subscribes to a two-way filter so that a replay can be recognized.  A replay is a
+ * stored retained message that the broker sends after a SUBSCRIBE.  The filter uses
+ * the option Retain As Published, so a new message can have the RETAIN flag too.
+ *
+ * The filter is therefore subscribed twice:
+ * - The first SUBSCRIBE asks for the replay, and has an odd Subscription
+ *   Identifier.
+ * - The second replaces that subscription at once.  It asks for no replay, and has
+ *   the next even identifier, which new messages then carry.
+ *
+ * So a retained message with an odd identifier is taken for a replay.  The engine
+ * gets only the second SUBACK. */
 static int subscribe_twice(struct paho *t, const char *filter, int qos,
     MQTTAsync_responseOptions *second)
 {

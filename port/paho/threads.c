@@ -7,11 +7,11 @@
  * they also serve the application's own Paho clients.  So a helper thread, the
  * launcher, calls MQTTAsync_connect for the engine.
  *
- * The engine's thread must not create the launcher, because that thread may have a
- * low priority.  The launcher would inherit it, and could not raise it without
- * privileges.  So the thread that calls postbag_start creates the launcher, which
- * then lives as long as any engine runs.  If no engine runs, each connect starts a
- * launcher of its own.
+ * The launcher is created by the thread that calls postbag_start, and lives as long
+ * as any engine runs.  If the engine's thread created it, the launcher could
+ * inherit a low priority, and could not raise that without privileges.
+ *
+ * If no engine runs, each connect starts a launcher of its own.
  */
 #include <errno.h>
 #include <semaphore.h>

@@ -21,8 +21,9 @@ struct request {
     size_t size;       /* the size of `uri`, and of `attributes` */
     struct bytes file; /* contents of the pin-source file */
     const char *pin;   /* the PIN, or NULL if there is none */
-    /* Set if the URI comes from a PEM file.  We refuse module-* attributes in other
-     * URIs.  In a PEM file we ignore them, because pkcs11-provider does so too. */
+    /* Set if the URI comes from a PEM file.  This matters for the attributes
+     * module-*, which choose the PKCS#11 library.  Normally we refuse a URI that
+     * has them.  In a PEM file we ignore them, as pkcs11-provider does. */
     unsigned is_from_pem;
 };
 
