@@ -116,17 +116,17 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_init_sql(uint32_t max_payload,
  * that overwrite in place (ext4, xfs, tmpfs).  On copy-on-write ones (UBIFS,
  * F2FS, btrfs) it guarantees nothing: use option min_free_bytes.
  *
- * The call first checks the free space with the port's `room` function.  If the
- * disk fills all the same, the call gives the free pages back to the file
- * system, as postbag_admin_vacuum() does.  It skips that cleanup if the relay
- * has repaired damage since the last vacuum, because a vacuum could destroy
- * rows that the repair did not recover.  A table outbox_filler may then remain,
- * which the next call removes.
+ * Choose db_bytes large enough for your own tables plus a backlog of max_bytes.
+ * Puts then stay within that size.  But db_bytes is not a limit.  Other rows need
+ * space too, and can make the file grow: for example commands, held messages, and
+ * delivered messages that are still stored.
  *
- * Puts stay within db_bytes if that is enough for your own tables and for a
- * backlog of max_bytes.  db_bytes is not a limit: other rows, such as commands,
- * held messages, and delivered messages that are still stored, need space too
- * and can make the file grow.
+ * The call first checks the free space with the port's `room` function.  If the
+ * disk fills all the same, the call runs postbag_admin_vacuum() to give the space
+ * back to the file system.  It skips that vacuum if the relay has repaired damage
+ * since the last one, because a vacuum could destroy rows that the repair did not
+ * recover.  The table outbox_filler, which the call writes to grow the
+ * files, may then remain.  The next postbag_prepare() removes it.
  *
  * If one of your own connections is the last to close, SQLite deletes the
  * preallocated WAL and the -shm file.  So close your connections before
@@ -566,9 +566,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_requeue(struct postbag_admin *a,
     int64_t *count_out);
 
 /**
- * Drop a held or dead message for good, with an fsync.  You can also drop a
- * suspect.  That can be necessary, because the relay dead-letters a message
- * that seems to cause disconnects only after other messages have got through.
+ * Drop a held or dead message for good, with an fsync.
+ *
+ * This includes a *suspect*: a held message that seems to cause disconnects.  The
+ * relay makes a suspect dead only after other messages have got through.  If none
+ * does, you may have to drop the suspect yourself.
  *
  * outbox_lost records the reason "discarded".  Later messages with the same key
  * continue in order.  If the dropped message is in flight, it may still arrive.
@@ -583,11 +585,13 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_discard(struct postbag_admin *a,
 /**
  * Drop messages by topic for good, with the reason "discarded".
  *
- * This selects `topic` and the topics below it; a trailing slash is ignored.
- * Every selected topic loses its dead messages.  If the broker refuses a
- * selected topic, that topic also loses its held and pending messages.  A topic
- * counts as refused if one of its held messages was refused at its last try or
- * is a suspect.  Later puts and other destinations are unaffected.
+ * The call applies to `topic` and each topic below it; a trailing slash is
+ * ignored.  What it drops depends on whether the broker refuses the topic:
+ * - For a refused topic, it drops the dead, held and pending messages.
+ * - For any other topic, it drops only the dead messages.
+ *
+ * A topic counts as refused if one of its held messages was refused at its last
+ * try or is a suspect.  Later puts and other destinations are unaffected.
  *
  * The relay drops the pending messages when it reaches them, and until then
  * they count as pending.  A message that is in flight may still arrive.
@@ -621,8 +625,8 @@ struct postbag_replay {
  * messages are skipped.
  *
  * Each message is copied to outbox_held, with an fsync, and counted as
- * replayed.  The copy is an ordinary held message, but it is never coalesced,
- * and the original stays delivered whatever happens to it.
+ * replayed.  The copy is an ordinary held message, but it is never coalesced.
+ * Whatever happens to the copy, the original stays delivered.
  * @param count_out  optional; number queued
  * @param next_out   optional; the from_seq for the next call, or 0 if no
  *                   messages are left.  Preferably make that call after these
@@ -646,12 +650,16 @@ struct postbag_archive {
 };
 
 /**
- * Export a destination's messages that are not archived yet.  The export starts
- * at the oldest and stops before the first unsettled message.  Its position is
- * recorded after every 256 rows.  Dropped messages are skipped; held and dead
- * ones appear once, in that state.  After a crash the last rows may be exported
- * again.  The relay may purge messages before they are archived.  So set keep_s
- * or keep_rows high enough to keep them until the next export.
+ * Export a destination's messages that earlier calls have not exported.  The
+ * export starts at the oldest of them and stops before the first unsettled
+ * message.  Dropped messages are skipped.  A held or dead message is exported
+ * once, in that state.
+ *
+ * The call records its progress in the database after every 256 rows.  So after
+ * a crash, the last rows may be exported again.
+ *
+ * The relay may purge messages before they are exported.  So set keep_s or
+ * keep_rows high enough to keep them until the next export.
  * @param count_out  optional; rows exported and recorded
  * @param gone_out   optional; rows purged before they could be exported
  * @return POSTBAG_OK, ENOTFOUND (unknown destination), ESTATE (read-only),
@@ -765,9 +773,9 @@ struct postbag_inbox_choice {
  *   arrival or ID.  It keeps its attempts.
  * - An expired command dies again as soon as a worker picks it up.
  * - A command whose payload was too large to store stays dead.
- * - A command may be dead because the `version_*` options refused its version.
- *   If that version is above the last accepted one, it now counts as accepted.
- *   So the versions that follow it are no longer refused as a gap.
+ * - If the `version_*` options refused a command, requeuing it accepts its
+ *   version, provided that it is above the key's last accepted version.  So the
+ *   key's next version is not refused for skipping this one.
  * @param which      NULL: all dead commands
  * @param count_out  optional; number requeued
  * @return POSTBAG_OK, ENOTFOUND (the command selected by arrival or ID is
@@ -782,10 +790,12 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_requeue(
  * Discard dead commands, or a due or deferred one selected by arrival or ID,
  * with an fsync.  The payload is deleted.  The command stays in the inbox as
  * done, with the error "discarded", so a redelivery is recognized as a
- * duplicate.  Later commands of its key continue.  If the command was refused
- * or deferred because of its version, that version no longer counts as missing.
- * If the command's handler is running, the call waits and then finds the
- * command done.
+ * duplicate.  Later commands of its key continue.  If the command's handler is
+ * running, the call waits and then finds the command done.
+ *
+ * If the `version_*` options had refused or deferred the command, its version
+ * stops counting as missing, so it causes no gap for the key's later
+ * commands.
  * @param which      NULL: all dead commands
  * @param count_out  optional; number discarded
  * @return POSTBAG_OK, ENOTFOUND (the command selected by arrival or ID is
@@ -885,11 +895,14 @@ struct postbag_salvage {
     int (*table)(void *ctx, const char *name, int64_t rows, int64_t damaged,
         int64_t holes, const char *why);
     /** Called when the rows with rowids `lo` to `hi` are unreadable.  In the log,
-        rowids are seqs.  Some of these rows may never have existed.  `hi` is
-        INT64_MAX if the table's end is unknown.  Both are 0 if rows may be
-        missing but their range is unknown.  That happens if the table has no
-        rowids, or if its rows are out of order.  sqlite_schema, sqlite_sequence
-        and outbox_meta are reported only if they are damaged. */
+        rowids are seqs.  Some of these rows may never have existed.  The range
+        is not always known:
+        - `hi` is INT64_MAX if the table's end is unknown.
+        - `lo` and `hi` are both 0 if rows may be missing, but the table has no
+          rowids or its rows are out of order.
+
+        The tables sqlite_schema, sqlite_sequence and outbox_meta are reported
+        only if they are damaged. */
     int (*lost)(void *ctx, const char *table, int64_t lo, int64_t hi);
     /** Called for an object that was not recreated in the new database.  `kind`
         is "table", "index", "trigger" or "view", or "schema" for any other
@@ -902,18 +915,22 @@ struct postbag_salvage {
  * Copy what is readable from a damaged database into a new one, row by row, so
  * that a bad page loses only its own rows.  It copies:
  * - unsettled, held and dead messages, with their IDs, seqs and key order;
- * - destinations and cursors; if a cursor is lost, the delivered messages that
- *   are still stored are resent;
+ * - destinations and cursors;
  * - the inbox, so that duplicates still have no second effect;
- * - the application's tables, indexes, triggers and views.  A virtual table
- *   (FTS5, R*Tree) comes with its shadow tables; if those have lost rows, the
- *   virtual table is left out and they become plain tables.
+ * - the application's tables, indexes, triggers and views.
  *
- * Lost messages are recorded in outbox_lost as "damaged".  The ledger is
- * recomputed from the copied rows, and only its `delivered` count is carried
- * over.  So messages that were dropped before the salvage may count as
- * `passed`.  SQLite has no page checksums, so a text or blob that was altered
- * in place goes unnoticed.
+ * The damage can have these effects on the new database:
+ * - Lost messages are recorded in outbox_lost as "damaged".
+ * - If a cursor is lost, the delivered messages that are still stored are resent.
+ * - A virtual table (FTS5, R*Tree) is copied with the shadow tables that hold its
+ *   data.  If those have lost rows, they become plain tables, and the virtual
+ *   table is left out.
+ * - A text or blob that was altered in place goes unnoticed, because SQLite has
+ *   no page checksums.
+ *
+ * Only the ledger's `delivered` count is carried over.  Its other counts are
+ * recomputed from the copied rows.  So messages that were dropped before the
+ * salvage may count as `passed`.
  *
  * The new database is marked as unfinished until it is complete and on disk.
  * That mark survives a power cut or the loss of the WAL.  While it is marked,
@@ -934,8 +951,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_salvage(
 
 /**
  * The schema versions of a database and of the library.  The four numbers are
- * equal, unless an upgrade is under way or receipts are on, which raises the
- * database's version to 2.  An upgrade has three steps:
+ * normally equal.  They differ while receipts are on, because receipts raise the
+ * database's version to 2.  They also differ during an upgrade, which has three
+ * steps:
  * 1. Expand: postbag_open() or postbag_admin_init() adds what is new.  Until
  *    then, writers and admins of the new version get ESCHEMA.
  * 2. Backfill: new engines update old rows, a few at a time.

@@ -119,11 +119,14 @@ struct postbag_version_rules {
  * Set one consumer's version rules, after its postbag_on() and before
  * postbag_start() or the first postbag_step().  The last call wins.
  *
- * An accepted command reaches the handler with its enum postbag_order.
- * Deferring and refusing happen on arrival, without the handler.  Options
- * version_defer_ms and version_defer_rows apply to all consumers.  Commands
- * that are already deferred stay deferred, whatever the new rules say.  A new
- * command that is accepted despite a gap waits until those deferred commands
+ * The rules accept, defer or refuse a command when it arrives.  To defer it means
+ * to let it wait for the versions that it skipped.  Deferring and refusing do not
+ * involve the handler.  An accepted command reaches the handler with its enum
+ * postbag_order.  The limits on deferring, options version_defer_ms and
+ * version_defer_rows, apply to all consumers.
+ *
+ * Commands that are already deferred stay deferred.  If the new rules
+ * accept a new command despite a gap, it waits until those deferred commands
  * are released.
  * @param rules  copied
  * @return POSTBAG_OK, or with the rules unchanged: EINVAL (NULL, or an unknown
@@ -284,14 +287,15 @@ struct postbag_put_off {
  * transaction, so roll yours back first.  If how->reason is NULL, no reply is
  * sent, even with option reply_dead.
  *
- * You can also call this before you start on a command.  Do so if the command
- * might crash the process, or if several processes pull for one consumer:
- * - The attempt then counts even if the process crashes.  Without this call, a
- *   crash does not count as an attempt of a pulled command.  The call that
- *   reaches max_attempts makes the command dead, so the last attempt is counted
- *   but does not run.
- * - Until the retry time, nobody gets the command or later ones of its key.
- *   You can still finish it with postbag_inbox_done().
+ * You can also call this before you start on a command, and then finish the
+ * command with postbag_inbox_done() as usual.  That helps in two cases:
+ * - The command might crash the process.  A crash does not count as an attempt
+ *   of a pulled command, unless this call has counted the attempt in advance.
+ * - Several processes pull for one consumer.  Until the retry time, nobody gets
+ *   the command or later ones of its key.
+ *
+ * If you count attempts in advance, the last one does not run: the call that
+ * reaches max_attempts makes the command dead before you start on it.
  * @param how          copied; NULL: defaults
  * @param is_dead_out  optional; 1 if the command is now dead
  * @return POSTBAG_OK, ESTATE (a transaction is open), ENOTFOUND (not due),
@@ -395,16 +399,19 @@ struct postbag_claim {
  * (docs/commands.md).  Ask the external system what became of each, and finish
  * it.
  *
- * Commit even after DONE or IN_PROGRESS, so that the repeat is counted.  With
- * `synchronous` FULL, this also syncs the first request's commit, in case that
- * was not synced.  Below FULL, a power cut may undo the effect, the claim and
- * the result together, even after you have answered.
+ * Commit even if the request is a repeat (DONE or IN_PROGRESS), so that the
+ * repeat is counted.  With `synchronous` FULL, that commit also makes the
+ * original request's commit durable, in case it was not synced.  Below FULL, a
+ * power cut may undo the effect, the claim and the result together, even after
+ * you have answered.
  *
- * Unfinished claims and unfinished commands count against inbox_max_rows, which
- * is 100000 until an engine stores its own value.  At that limit, new claims
- * are refused but repeats are not.  A running relay deletes a finished claim
- * after inbox_keep_s.  If there are more than inbox_done_max_rows, it deletes
- * the oldest sooner.  A repeat of a deleted claim is NEW.
+ * Unfinished claims and unfinished commands count against option inbox_max_rows.
+ * At that limit, new claims are refused but repeats are not.  The limit is 100000
+ * until an engine stores its own setting in the database.
+ *
+ * A running relay deletes a finished claim after inbox_keep_s.  If there are more
+ * than inbox_done_max_rows, it deletes the oldest sooner.  A repeat of a deleted
+ * claim is NEW.
  * @param r  copied
  * @return POSTBAG_OK, or with nothing claimed: ENOTXN, EINVAL (the fault names
  *         the field), EFULL (the transaction stays open), EVERSION, EBUSY, EIO,

@@ -34,12 +34,13 @@
  * - Paho and Postbag must use the same copy of OpenSSL.  Otherwise no broker's
  *   certificate is trusted.
  *
- * A connection uses two descriptors: Paho's socket and a duplicate of it.  With
- * WebSocket or the option `proxy`, it also needs three more descriptors, a thread,
- * and a loopback connection without TLS.  Any other connection needs these too
- * if an earlier one stalled.  Postbag then suspects that the network path drops
- * large packets, and reduces the TCP segment size, which it cannot do on Paho's
- * own socket.
+ * A connection uses two descriptors: Paho's socket and a duplicate of it.  In the
+ * following cases, Postbag passes Paho's bytes through a socket of its own.  That
+ * takes three more descriptors, a thread, and a loopback connection without TLS.
+ * - The connection uses WebSocket or the option `proxy`.
+ * - An earlier connection stalled.  Postbag then suspects that the network path
+ *   drops large packets, and reduces the TCP segment size.  It cannot do that on
+ *   Paho's socket.
  *
  * Host names:
  * - Each connection attempt resolves the name on a temporary thread, so a hung

@@ -182,7 +182,8 @@ struct postbag_port {
         must get a different number. */
     int64_t (*process_id)(void *ctx);
     /** OPTIONAL, together with guard_check and guard_free.  They are for systems
-        where a process can lose SQLite's file locks.
+        where a process can lose SQLite's file locks.  Another process may then
+        take the database for unused, and delete its WAL.
 
         Create a *guard*, which keeps other processes from deleting the WAL of the
         database at `path`.  SQLite keeps that database open for as long as the
@@ -192,11 +193,13 @@ struct postbag_port {
     /** Called before each commit, to check that SQLite still has its files and
         locks.  Return POSTBAG_ESTORAGE if they are lost for good.
 
-        In a write transaction, `version` is not NULL, and points to a number that
-        changes with each commit.  Use that number if the write lock was lost:
-        - If `*version` equals `expected`, nobody has committed meanwhile, so take
-          the lock again.
-        - Otherwise return POSTBAG_EBUSY. */
+        A lost write lock can be taken again if nobody has committed meanwhile.
+        To detect such a commit, `version` points to a number that changes with
+        each commit.  `expected` is the value that this number had when the write
+        lock was taken.  Outside a write transaction, `version` is NULL.
+
+        If the write lock was lost, take it again if `*version` equals
+        `expected`, and otherwise return POSTBAG_EBUSY. */
     int (*guard_check)(void *ctx, struct postbag_guard *g,
         const volatile uint32_t *version, uint32_t expected);
     void (*guard_free)(void *ctx, struct postbag_guard *g);
@@ -222,7 +225,8 @@ struct postbag_port {
     /** OPTIONAL.  Called only if is_copy_on_write returns 1 for `path`.  Create the
         database's -shm file with copy-on-write turned off, if the file system
         allows that.  If the -shm file exists already, you may open and empty it
-        only if is_unused is nonzero. */
+        only if is_unused is nonzero, which means that no other connection uses
+        the file. */
     void (*prepare_shm)(void *ctx, const char *path, int is_unused);
 };
 

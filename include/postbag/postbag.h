@@ -239,12 +239,12 @@ POSTBAG_API void postbag_rollback(struct postbag_writer *w);
  * Unacknowledged messages are resent with the same ID after the next start;
  * acknowledged ones normally are not.
  *
- * An acknowledged message can be resent if it has overtaken older messages,
- * such as those that wait for their key.  To save the cursor beyond it, this
- * call must set the older messages aside as held.  That fails if they exceed
- * the `held_max_*` limits, or if one key has more than N of them.  Up to N
- * acknowledged messages per lane are then resent.  N is 4 x `window`, plus
- * 8 x batch_max if batch_max is above 1.
+ * One exception is an acknowledged message that has overtaken older ones, such as
+ * messages that wait for their key.  The cursor cannot move past those older
+ * messages until they are settled, so this call sets them aside as held.  That
+ * fails if they exceed the `held_max_*` limits, or if one key has more than N of
+ * them, where N is 4 x `window`, plus 8 x batch_max if batch_max is above 1.
+ * After such a failure, up to N acknowledged messages per lane are resent.
  * @param grace_ms  longest wait for PUBACKs
  * @return POSTBAG_OK, EAGAIN (messages were still in flight)
  * @note The thread that opened the engine.  Blocks for a little over grace_ms,
@@ -289,11 +289,12 @@ struct postbag_message {
         datacontenttype, data, data_base64. */
     const char *headers;
     const char *dest; /**< name of one destination; NULL: all */
-    /** While this message is unsent, a newer message with the same `coalesce`,
+    /** A name for messages of which only the newest matters, or NULL for none.
+        While this message is unsent, a newer message with the same `coalesce`,
         `key` and `priority` replaces it.  The newer one must go to the same
-        destination, or to all.  The drop is counted and recorded in
-        outbox_lost.  A message in flight is never replaced, and the newest is
-        sent last.  NULL means no coalescing. */
+        destination, or to all.  The replaced message is counted as dropped, and
+        recorded in outbox_lost.  A message in flight is never replaced, and the
+        newest is sent last. */
     const char *coalesce;
     /** The time to live, counted from the put; 0 means unlimited.  The remaining
         time, at least 1 s, is sent as the MQTT 5 Message Expiry Interval.
@@ -540,8 +541,11 @@ enum postbag_outcome {
  *
  * If the process dies in a handler, the handler's changes are rolled back.  The
  * crash counts as an attempt, like POSTBAG_RETRY.  Other commands then go first,
- * and the command is dead after max_attempts.  But a crash in a command's first
- * attempt may not count if this process has already run the handler.
+ * and the command is dead after max_attempts.
+ *
+ * Counting a crash takes a commit before the handler runs.  Once this process
+ * has run the handler without a crash, it may skip that commit for a command's
+ * first attempt.  A crash in that attempt is then not counted.
  * @param cmd  valid until you return
  * @param w    a writer on Postbag's own connection, which does not have your
  *             connection's foreign key setting, functions or attached files
@@ -727,13 +731,17 @@ POSTBAG_API void postbag_wake(struct postbag *p);
 /**
  * Report a change of network availability.  It applies to the connections for
  * sending and for receiving.
- * @param is_up  1: retry now, except during option start_jitter_ms.  If that
- *               fails, the backoff continues where it was.
- *               0: start no attempt until a call with 1 or a successful connect.
- *               This wait lasts at most reconnect_cap_ms from the last call with
- *               0, so that a missed call with 1 cannot keep the device offline.
- *               An open connection or a running attempt is not interrupted.  If
- *               it fails, the same wait applies to the next attempt.
+ *
+ * With is_up 1, a connection that waits for its next attempt retries now.  If
+ * that attempt fails, the backoff continues where it was.  The delay of option
+ * start_jitter_ms, before the first attempt, is not cut short.
+ *
+ * With is_up 0, no new attempt starts until you call with 1 or a connect
+ * succeeds.  This wait lasts at most reconnect_cap_ms from the last call with 0,
+ * so that a missed call with 1 cannot keep the device offline.  An open
+ * connection or a running attempt is not interrupted.  If either fails, the same
+ * wait applies to the next attempt.
+ * @param is_up  1: the network is available; 0: it is not
  * @note Any thread, and signal handlers if the port's wake allows it (on Linux
  *       it does, and may change errno).  Does not block.
  */
