@@ -430,8 +430,8 @@ static int check_size(const struct paho *t, const struct postbag_frame *f,
  * polled only for the first of them, and again in flush().
  *
  * Paho has a queue too, which leaks before version 1.3.15.  Destroying the Paho
- * handle does not free the topic and payload of the messages in it.  The leak is at
- * most window_bytes, the engine's limit on the bytes in flight.  In a test at full
+ * handle does not free the topic and payload of the messages in it.  Only messages
+ * in flight can leak, and the option window_bytes limits those.  In a test at full
  * speed on loopback, Paho's queue held 17 messages on average.  Without our own
  * queue, it held 17 on one CPU and 0.5 on two.
  */
