@@ -28,10 +28,12 @@ struct closing {
 };
 
 /*
- * Cuts the preallocated space off the database file.  Otherwise, once the WAL is
- * empty, SQLite would permanently count that space as database pages.  SQLite's
- * own checkpoint cannot be relied on for this, because it cuts the space off only
- * if it has a frame to copy.
+ * Truncates the database file to the size of its pages, which removes its
+ * preallocated space.  This must happen before the WAL is emptied.  With an
+ * empty WAL, SQLite would permanently count that space as database pages.
+ *
+ * SQLite's own checkpoint is not enough, because it truncates the file only if
+ * it has a frame to copy.
  */
 static void trim_database(const struct closing *c)
 {

@@ -9,10 +9,10 @@
 
 enum { MAX_FUNCTIONS = 1000 };
 
-/* A collation that makes every insert append to the B-tree.  It reports that the
- * new text (b) sorts after the stored text (a), unless the two are equal.  For a
- * descending index it reports the opposite, so that the new text still comes
- * last. */
+/* A collation that makes every insert append to the B-tree.  `a` is a stored
+ * text, and `b` is the new text.  Equal texts compare as equal.  Otherwise `b`
+ * compares as greater, so that it is stored last.  A descending index stores
+ * the smallest text last, so there `b` compares as smaller. */
 static int compare(
     void *is_descending, int a_len, const void *a, int b_len, const void *b)
 {

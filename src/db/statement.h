@@ -58,8 +58,8 @@ POSTBAG_CHECK int postbag__exec_all(
 /* Puts a statement into the cache before its first use. */
 POSTBAG_CHECK int postbag__precompile(struct db *db, const char *sql);
 /* Checks that `sql` compiles, without running it and without using the cache.
- * Success shows that the SQL and the schema are sound.  If running the statement
- * fails, the caller can therefore blame a damaged row. */
+ * Success shows that the SQL and the schema are sound.  So if the same SQL
+ * fails later when it runs, the caller can blame a damaged row. */
 POSTBAG_CHECK int postbag__check_compiles(struct db *db, const char *sql);
 /* Returns 1 if the table in "main" has this column, according to the schema that
  * the connection last loaded. */

@@ -6,9 +6,9 @@
 
 #include "db/handle.h"
 
-/* Transactions are always IMMEDIATE.  After a failed commit, no transaction is
- * open.  It was rolled back, unless the error is EIO: then it may or may not have
- * committed. */
+/* postbag__begin always runs BEGIN IMMEDIATE.  If postbag__commit fails, it
+ * leaves no transaction open.  After EIO, it is unknown whether the changes
+ * were committed.  After any other error, they were rolled back. */
 POSTBAG_CHECK int postbag__begin(struct db *db, enum db_sync sync);
 POSTBAG_CHECK int postbag__commit(struct db *db);
 void postbag__rollback(struct db *db);

@@ -189,9 +189,10 @@ static void allocate_file(
             SQLITE_OK ||
         size % chunk == 0)
         return;
-    /* The allocation failed, so turn chunks off.  Otherwise a checkpoint would
-     * extend the file to a whole chunk without allocating disk blocks.  That part
-     * of the file would look reserved, but would not be. */
+    /* The allocation failed, so stop SQLite from rounding the file's size up to
+     * a multiple of `chunk`.  Otherwise a checkpoint would extend the file to
+     * that size without allocating disk blocks.  The added part would look
+     * preallocated, but would have no disk space behind it. */
     set_chunk(file, 0);
 }
 
@@ -208,8 +209,11 @@ int64_t postbag__db_file_bytes(struct db *db)
 /* Returns the smallest size to which the database file may be truncated.
  *
  * Each commit records the database's size, and SQLite reports corruption if the
- * file is shorter than that.  The recorded size can exceed the pages in use: if the
- * database was once opened without a WAL, it can include preallocated space. */
+ * file is shorter than that.  So the result is that recorded size, not the size
+ * of the pages in use.  The recorded size can be the larger one: it can include
+ * preallocated space if the database was once opened without a WAL.
+ *
+ * If the WAL's index shows no commit, the result is the file's current size. */
 static int64_t least_size(struct db *db, int64_t page_size)
 {
     const volatile uint32_t *index = postbag__db_wal_index(db);
@@ -370,10 +374,14 @@ static int check_room(
     err = file_shortfall(db, page_size, wanted, &shortfall);
     if (err == POSTBAG_OK)
         err = postbag__wal_bytes(db, &wal);
-    /* Add up the space for three writes:
-     * - The WAL grows by all that the transaction has added.
+    /* `wanted` is the space for the new row, with a margin.  `shortfall` is how
+     * much the database file must grow to hold all its pages and that row.  Add
+     * up the space for three writes:
+     * - The WAL grows by all that the transaction has added.  That is estimated
+     *   as the larger of `shortfall` and `wanted`.
      * - The database file grows by `shortfall` at the checkpoint.
-     * - The WAL grows again if the row is updated before that checkpoint. */
+     * - The WAL grows by `wanted` again if the row is updated before that
+     *   checkpoint. */
     needed = shortfall + wanted + (shortfall > wanted ? shortfall : wanted);
     if (is_drain)
         needed = shortfall + (wanted > wal ? wanted - wal : 0);
@@ -520,9 +528,11 @@ static sqlite3_file *shm_owner(struct db *db)
                : NULL;
 }
 
-/* Fails with ENOSPC for the -shm file.  The error text mentions the blocks that
- * are reserved for root.  If those are used up, deleting files first refills
- * that reserve, and gives other users no space until it is full. */
+/* Reports ENOSPC because the -shm file has no room.
+ *
+ * The error text mentions root's reserved blocks, because they can explain why
+ * deleting files does not help.  If those blocks are used up, freed space
+ * refills them first.  Other users get space only after that. */
 static int no_space(struct db *db)
 {
     return postbag__fail_file(&db->fault, POSTBAG_ENOSPC,

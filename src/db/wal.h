@@ -102,9 +102,10 @@ void postbag__db_grow_to(struct db *db, int64_t bytes);
  * `keep` bytes, unless `keep` is 0.  Pass *keep_out if the checkpoint has copied
  * the whole WAL, and 0 otherwise.
  *
- * `db` must hold the write lock throughout.  Otherwise another writer could
- * enlarge the database beyond the size that is kept.  The checkpoint rounds the
- * file's size up to a multiple of that size, and so could double it.
+ * `db` must hold the write lock from the first call to the second.  The reason
+ * is that the first call makes SQLite round the file's size up to a multiple of
+ * the size to keep.  If another writer enlarged the database beyond that size,
+ * the checkpoint could therefore double the file.
  */
 POSTBAG_CHECK int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out);

@@ -18,13 +18,14 @@ void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms)
     w->db = db;
 }
 
-/* Schedules the next poll of PRAGMA data_version.  After a write to the -wal file,
- * polls are frequent until the commit becomes visible.
+/* Schedules the next poll of PRAGMA data_version.  After a write to the -wal
+ * file, polls are frequent until the commit becomes visible, but at most until
+ * w->until_us.
  *
- * If `moved` is set, the frequent polls end.  The caller sets it when
- * data_version has changed, unless the same step also saw a new write to the
- * -wal file.  That write may belong to a later commit, which is not visible
- * yet. */
+ * `moved` means that the commit has become visible, so the frequent polls end.
+ * The caller sets `moved` when data_version has changed, unless the port has
+ * just reported a new write to the -wal file.  That write may belong to a later
+ * commit, which is not visible yet. */
 static void plan(struct watch *w, int64_t now_us, int moved)
 {
     if (moved)

@@ -10,10 +10,13 @@
  * The parameter lock_ms limits each wait for another process during the turn.  With
  * 0, the connection's own timeout applies.
  *
- * If the engine finds the database locked, it tries again with backoff.  If other
- * connections have committed meanwhile, it polls the lock briefly, to get it
- * between two of their commits.  (The engine would need the lock less often if it
- * reserved more rows per turn.  But a crash would then cause more duplicates.)
+ * If the engine finds the database locked, it tries again with backoff.  Other
+ * connections may have committed meanwhile, which shows that the lock is free
+ * at times.  The engine then polls the lock briefly, to get it between two of
+ * their commits.
+ *
+ * The engine would need the lock less often if each turn reserved more rows for
+ * sending.  But a crash would then cause more duplicates.
  */
 #ifndef POSTBAG_SRC_DB_WRITE_TURN_H
 #define POSTBAG_SRC_DB_WRITE_TURN_H

@@ -2,11 +2,16 @@
 /*
  * The disk budget keeps a full disk from blocking the database permanently.
  *
- * A commit needs space twice: first in the WAL, and then in the database file, when
- * a checkpoint copies the WAL there.  If the WAL has filled the disk, the database
- * file cannot grow.  No checkpoint succeeds then, and every write fails until the
- * user frees space.  So the disk budget tries to leave the database file enough
- * space for all committed pages.  In the fields of struct room, that is
+ * A commit needs space twice: first in the WAL, and then in the database file,
+ * when a checkpoint copies the WAL there.  If the WAL has filled the disk, the
+ * database file cannot grow.  No checkpoint succeeds then, and every write
+ * fails until the user frees space.
+ *
+ * So the disk budget tries to leave the database file enough space for all
+ * committed pages.  In struct room, ahead_bytes is the file's size minus the
+ * size of those pages.  It is negative if a checkpoint must still grow the
+ * file.  That growth must fit into the free disk space plus the space of the
+ * spare file, a placeholder that can shrink:
  *
  *     ahead_bytes + spare_bytes + disk_free_bytes >= 0
  *
@@ -136,14 +141,14 @@ enum space_level {
 
 /* The state for resizing the spare file, a placeholder for disk space (spare.h). */
 struct spare {
-    /* Normally a part of the spare file, called its "share", keeps the space
-     * for the next checkpoint.  This flag is set while disk space is short.
-     * That space is then preallocated in the database file instead.
+    /* Set while disk space is short.  The space for the next checkpoint is then
+     * preallocated in the database file.  At other times, a part of the spare
+     * file keeps that space.  That part is called the "share".
      *
-     * The reason is the limit on inserts by plain SQL, which assumes that the
-     * space is usable even without a relay.  Space in the spare file might not
-     * be usable: if the relay crashed and the user went back to an older
-     * release, nothing would shrink that file. */
+     * The space moves because the limit on inserts by plain SQL counts on it,
+     * even when no relay runs.  Space in the spare file is usable only if some
+     * program shrinks that file.  None would, if the relay crashed and the user
+     * went back to an older release. */
     int has_no_share;
     /* Set while an operator's command runs.  If the database has filled the disk,
      * the spare file is then freed all at once.  Normally it is freed in parts. */

@@ -78,11 +78,12 @@ static int64_t least_wal_bytes(const struct disk_space *s)
  * that a checkpoint finds space to grow the file.  This amount is called the file's
  * share.  `ahead` is the amount that is preallocated now.
  *
- * The share is chosen from the variables below, in three steps:
- * 1. Start with the ideal share, `half`, but at most r->growth_bytes.
- * 2. Lower it to `unused`, because a larger share would take free space that puts
- *    need.  This step never lowers it below `floor`.
- * 3. Raise it to `least`, if it is smaller.
+ * The share is chosen in three steps:
+ * 1. Start with the ideal share (`half`), but do not exceed the limit on the
+ *    database's growth (r->growth_bytes).
+ * 2. Lower it to the space that puts do not need (`unused`).  This step stops
+ *    at `floor`, the share that is kept even if puts need the space.
+ * 3. Raise it to the smallest share (`least`), if it is below that.
  */
 static int64_t file_share(
     const struct disk_space *s, int64_t ahead, int64_t wal_bytes)
@@ -101,9 +102,10 @@ static int64_t file_share(
     /* The share that is kept even if puts need the space.  It is DB_AHEAD_BYTES,
      * plus enough to checkpoint a WAL of minimal size. */
     int64_t floor = DB_AHEAD_BYTES + lesser(least_wal_bytes(s), wal_bytes);
-    /* The smallest share.  Together with the file's free pages, it normally gives
-     * the file DB_AHEAD_BYTES to write into.  A very full disk may lack that space,
-     * so the value is capped at the larger of `half` and `ahead`. */
+    /* The smallest share.  The database file should have DB_AHEAD_BYTES to
+     * write into, and its free pages count towards that.  A very full disk may
+     * lack that space.  So ask for no more than the ideal share (`half`) or the
+     * current one (`ahead`), whichever is larger. */
     int64_t least =
         lesser(DB_AHEAD_BYTES - r->free_page_bytes, greater(half, ahead));
 
@@ -120,9 +122,9 @@ static void limit_wal(struct disk_space *s, int64_t capacity)
     const struct room *r = &s->room;
     int64_t bytes = least_wal_bytes(s);
 
-    /* Unless space is low, allow a larger WAL: up to half of the capacity above
-     * bulk_floor.  The WAL must leave bulk_floor bytes free, or bulk puts would
-     * be refused. */
+    /* Unless space is low, allow a larger WAL.  Bulk puts are refused when only
+     * bulk_floor bytes are left, so the WAL must leave that much of `capacity`
+     * free.  It may take up to half of the rest. */
     if (s->level < SPACE_LOW)
         bytes = greater(bytes, (capacity - r->bulk_floor) / 2 / r->databases);
     /* Checkpoint at half of the limit, which leaves space for further commits. */
@@ -168,10 +170,11 @@ static void divide_space(struct disk_space *s, int64_t now_us)
        takes new blocks. */
     if (!r->is_copy_on_write) {
         share = file_share(s, ahead, r->wal_bytes);
-        /* `share` is split between two files.  The spare file has
-         * r->spare_share of it, and the database file gets the rest.  Raise
-         * `share` if that rest is too small.  The rest must be at least
-         * SPARE_AHEAD_BYTES, or the result of file_share if that is less. */
+        /* `share` is the space to set aside for checkpoints.  The spare file
+         * already holds r->spare_share bytes of it, and the database file gets
+         * the rest.  Raise `share` if that would leave the database file too
+         * little.  That file must get at least SPARE_AHEAD_BYTES, or the whole
+         * result of file_share if that is less. */
         share = greater(
             share, r->spare_share + lesser(share, SPARE_AHEAD_BYTES(r)));
         /* Preallocate the rest of `share` in the database file.  Do not grow the

@@ -4,15 +4,20 @@
  * computes the sizes.  The housekeeper's checkpoints and maintenance/wal_file.h
  * apply them.  See disk.h for an overview.
  *
- * While space is short, the database file is preallocated to the size file_bytes.
- * The aim is that a checkpoint can copy the WAL even after the WAL has taken all
- * free space.  In the fields of struct room, that is
+ * While space is short, the database file is preallocated to a target size,
+ * file_bytes in struct disk_space.  The aim is that a checkpoint can copy the
+ * WAL even after the WAL has taken all free space.
+ *
+ * A checkpoint can use the preallocated space, a part of the spare file
+ * (spare.h), and the database's free pages.  So in the fields of struct room,
+ * the aim is
  *
  *     ahead_bytes + spare_share + free_page_bytes    (space for the checkpoint)
  *         >= disk_free_bytes + wal_bytes             (the largest possible WAL)
  *
  * The aim can be missed for these reasons:
- * - The preallocation is limited to growth_bytes.
+ * - The database may grow by at most growth_bytes, so that the WAL keeps space
+ *   for the largest message.  That also limits the preallocation.
  * - Preallocating lowers the free space.  If that would get puts refused sooner,
  *   only a minimum is preallocated.
  * - On a copy-on-write file system, nothing is preallocated.

@@ -75,10 +75,12 @@ int64_t postbag__room_last_spare(const struct room *r)
                      r->databases;
 }
 
-/* Measures the database's files.  Also raises bulk_floor, the free space that bulk
- * messages must leave, by the reserve for urgent messages.  The reserve grows with
- * the stored data.  It is 0 for a nearly empty database, so it cannot block the
- * first puts. */
+/* Measures the database's files, and computes the reserve: the space that bulk
+ * puts must leave for urgent messages.  The reserve is added to bulk_floor, the
+ * room at which bulk puts are refused.
+ *
+ * The reserve grows with the stored data.  It is 0 for a nearly empty database,
+ * so it cannot block the first puts. */
 static int measure_files(struct room *r)
 {
     int64_t pages = 0;
@@ -264,11 +266,13 @@ int postbag__room_check(
         (long long)bytes, (long long)r->disk_free_bytes);
 }
 
-/* Shrinks the spare file to free disk space.  Returns 1 if the file got smaller.
+/* Shrinks the spare file to free disk space.  Returns 1 if the file got
+ * smaller.
  *
- * Only the part r->spare_share may be freed.  Of that part, enough is kept for the
- * next checkpoint to grow the database file.  If the rest exceeds MARGIN_BYTES, one
- * call frees only half of the rest. */
+ * Only the part that is meant for checkpoints (r->spare_share) may be freed.  A
+ * negative ahead_bytes means that the next checkpoint must grow the database
+ * file, so that much is kept.  `unused` is what remains.  If it exceeds
+ * MARGIN_BYTES, one call frees only half of it. */
 int postbag__room_shrink_spare(struct room *r)
 {
     int64_t unused = r->spare_share + lesser(r->ahead_bytes, 0);

@@ -5,24 +5,23 @@
  * space for alarms.  And the relay needs space to drain the outbox, because
  * recording a delivery is a write too.  See disk.h for the whole disk budget.
  *
- * The *room* (`bytes`) is the space that is left for messages.  It is at most the
- * file system's free space plus the database's free pages.  On a copy-on-write file
- * system, reusing a page takes new space.  There the room is the file system's free
- * space minus a margin, and the free pages only reduce that margin.
+ * The *room* (the field `bytes` of struct room) is the space that is left for
+ * messages.  It is at most the file system's free space plus the database's
+ * free pages.  On a copy-on-write file system, reusing a page takes new space,
+ * so free pages count for less; see room_of in room.c.
  *
+ * The *reserve* is the space that is kept for urgent messages, at most 1 MiB.
  * A put is accepted if
  *
- *     bytes > min_free_bytes + reserve     for priority 0 (bulk)
- *     bytes > min_free_bytes               for priority 1 to 3
- *
- * The reserve is the space that is kept for urgent messages, at most 1 MiB.
+ *     room > min_free_bytes + reserve     for priority 0 (bulk)
+ *     room > min_free_bytes               for priority 1 to 3
  *
  * On a nearly full disk, two more rules apply:
  * - The message must fit into both the WAL and the database file.
- * - The message must be no larger than the field put_bytes.  That limit leaves the
- *   relay enough space to hold the largest message for a retry, which copies it to
- *   outbox_held.  On a tiny disk, the limit leaves a fixed fraction of the disk
- *   instead.  A copy-on-write file system has no such limit.
+ * - The message must leave space for the relay to hold the largest message for
+ *   a retry, which copies that message to outbox_held.  On a tiny disk, a fixed
+ *   fraction of the space is left instead.  The field put_bytes is the
+ *   resulting limit.  A copy-on-write file system has no such limit.
  *
  * Exceptions:
  * - The room is checked before the put, so the last put may take it below the

@@ -47,10 +47,10 @@ static int64_t usual_size(const struct spare *s, const struct room *r)
      * the database file, and need not be in the spare file. */
     int64_t half = (left + r->wal_bytes + r->ahead_bytes) / 2 / r->databases -
                    greater(r->ahead_bytes, SPARE_AHEAD_BYTES(r));
-    /* The most bytes that the spare file may have in addition to `last`.  A larger
-     * file would bring the free space too close to bulk_floor, below which bulk
-     * puts are refused.  `unused` is negative if even a file of `last` bytes would
-     * do that. */
+    /* The space that puts do not need.  The spare file may take at most this
+     * much, in addition to its `last` bytes for a DELETE.  Otherwise the free
+     * space would come too close to bulk_floor, where bulk puts are refused.
+     * The value is negative if even the `last` bytes take too much. */
     int64_t unused = left - r->bulk_floor - 2 * SPARE_AHEAD_BYTES(r);
     int64_t size =
         last +
@@ -185,17 +185,18 @@ int postbag__spare_step(struct spare *s, const struct room *r,
     return 0;
 }
 
-/* Limits the growth of the database, so that a checkpoint can still finish when the
- * WAL has reached SQLite's default length.
+/* Returns how much the database may grow, so that a checkpoint can still copy a
+ * WAL of SQLite's default length.
  *
- * `open` is all the space that the WAL could take.  That includes the space that is
- * preallocated in the database file (ahead_bytes), because a checkpoint by another
- * program releases preallocated space.  `wal` is the part of `open` that a WAL of
- * default length takes.
+ * `open` is all the space that the WAL could take.  It includes the database
+ * file's preallocated space (ahead_bytes), because another program's checkpoint
+ * releases that space.  `wal` is the size of a WAL of default length, but at
+ * most `open`.
  *
- * The checkpoint needs up to `wal` bytes.  If the spare file is at least that
- * large, no limit is needed.  Otherwise the limit is the spare file's size plus the
- * space that the WAL leaves free. */
+ * A checkpoint of that WAL grows the database file by up to `wal` bytes.  If
+ * the spare file is at least that large, it can supply the space.  The result
+ * is then 0, for "no limit".  Otherwise the database may grow only by the spare
+ * file's size, plus what the WAL leaves of `open`. */
 int64_t postbag__spare_growth_limit(const struct room *r)
 {
     int64_t open = r->disk_free_bytes + r->wal_bytes + r->ahead_bytes;

@@ -14,25 +14,20 @@
  * - The *DELETE part* (postbag__room_last_spare) makes room for a DELETE.  It is
  *   needed if the application's own tables have filled the disk.
  *
- * Growing the file must not cause a put to be refused.  Bulk puts are refused when
- * the free space falls below bulk_floor.  So the file grows only if the free space
- * stays at least 2 * SPARE_AHEAD_BYTES above bulk_floor.
+ * Growing the file must not cause a put to be refused.  Bulk puts are refused
+ * when the free space falls below bulk_floor (in struct room).  So the file
+ * grows only if the free space stays above that value, by a margin of at least
+ * 2 * SPARE_AHEAD_BYTES.
  *
  * The file shrinks in these cases:
  * - As the disk fills, the checkpoint part gets smaller.
  * - If a put finds no room, it frees the checkpoint part, except for what the next
  *   checkpoint needs.  A put never frees the DELETE part.
- * - If a checkpoint or the WAL runs out of space, postbag__spare_step can also free
- *   the DELETE part.
- * - If the database itself has filled the disk, postbag__spare_step shrinks the
- *   file in small steps, and keeps half of the DELETE part for `postbag purge`.  If
- *   the field releases_all is set, it frees the whole file at once instead.
+ * - If a checkpoint or the WAL runs out of space, or the database itself has
+ *   filled the disk, even the DELETE part can be freed.  See
+ *   postbag__spare_step below.
  * - If the -shm file has no room when the database is opened for writing,
  *   db/connection.c shrinks the spare file to make room.
- *
- * postbag__spare_step deletes the file on a copy-on-write file system, or if free
- * space is plentiful (ROOM_VAST_BYTES).  It does nothing if the free space is
- * unknown.
  *
  * A relay's housekeeper calls postbag__spare_step after it has measured the disk.
  * Without a relay, only admin calls such as setup and purge adjust the file, so its
@@ -51,7 +46,15 @@
 #define SPARE_AHEAD_BYTES(room) (DB_AHEAD_BYTES + 2 * (room)->max_payload)
 
 /* Resizes the spare file according to the measurement in *r.  Returns 1 if the
- * file's size has changed, 0 if not, or an error. */
+ * file's size has changed, 0 if not, or an error.  The special cases are:
+ * - If the database itself has filled the disk, the file shrinks in small
+ *   steps.  Half of the space for a DELETE is kept for `postbag purge`.  If
+ *   s->releases_all is set, the whole file is freed at once instead.
+ * - If a checkpoint or the WAL runs out of space, the space for a DELETE can be
+ *   freed too.
+ * - The file is deleted on a copy-on-write file system, or if free space is
+ *   plentiful (ROOM_VAST_BYTES).
+ * - If the free space is unknown, nothing is done. */
 POSTBAG_CHECK int postbag__spare_step(struct spare *s, const struct room *r,
     struct shared *shared, int64_t now_us);
 /* Returns how many bytes the database may grow by.  This limit leaves enough space

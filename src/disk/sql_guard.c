@@ -34,10 +34,11 @@ enum { SLACK_BYTES = 16 * 1024 };
     " FROM " PAGE_BOUNDS " CROSS JOIN outbox_meta" \
     " WHERE key IN ('" META_ROOM_SMALL "', '" META_ROOM_LARGE "'))"
 
-/* SQL: the size of a new row's text columns, other than topic and payload.
- * PAGE_BOUNDS assumes that these columns take at most 64 bytes per row.  If they
- * take more, the trigger subtracts their size from the allowance.  It does not do
- * so for every row, because the subtraction costs a write. */
+/* SQL: the size of a new row's text columns, other than topic and payload.  The
+ * space estimates in PAGE_BOUNDS already include 64 bytes per row for these
+ * columns.  If a row has more, the trigger subtracts this size from the
+ * allowance, the bytes that plain SQL may still insert.  Other rows skip that
+ * subtraction, because it costs a write. */
 #define EXTRA_BYTES \
     "length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key, '')" \
     " || ifnull(NEW.type, '') || ifnull(NEW.content_type, '')" \
@@ -105,10 +106,12 @@ static int is_metered(enum guard_state state)
     return state == GUARD_METERED || state == GUARD_URGENT;
 }
 
-/* Returns the allowance: how many bytes plain SQL may insert.  The allowance can
- * exceed the space for bulk rows by about one message of the maximum size.  The
- * last bulk row may therefore use some of the space that is kept for urgent
- * messages.  postbag_put permits that too. */
+/* Returns the allowance: how many bytes plain SQL may insert.  It is the
+ * smaller of two limits:
+ * - The space that is certain to be available (sure_bytes), minus a margin.
+ * - The space for bulk rows (bulk_bytes), plus about one message of the maximum
+ *   size.  So the last bulk row may use some of the space that is kept for
+ *   urgent messages, as it may with postbag_put. */
 static int64_t allowance(const struct disk_space *space)
 {
     return lesser(
@@ -116,15 +119,19 @@ static int64_t allowance(const struct disk_space *space)
         greater(space->bulk_bytes, 0) + space->room.max_payload + SLACK_BYTES);
 }
 
-/* Returns 1 if the allowance must be computed and stored anew, 0 if not, or an
- * error.  Such a renewal costs a write.  So it normally waits until half of the
- * allowance is used, or until a large message would be refused.
+/* Returns 1 if the allowance (the bytes that plain SQL may insert) must be
+ * computed and stored anew, 0 if not, or an error.  Such a renewal costs a
+ * write.  So it normally waits until half of the allowance is used, or until a
+ * large message would be refused.
  *
- * The allowance is stored twice, once for each of the PAGE_BOUNDS, `small` and
- * `large`.  The rule above looks at whichever has more left.  But large rows use up
- * the `small` allowance much sooner than the `large` one.  So a low `small`
- * allowance also causes a renewal.  Otherwise a batch of small rows could be
- * refused again and again. */
+ * There are two estimates of the space that rows take, one for small rows and
+ * one for large rows (PAGE_BOUNDS).  Each has its own stored allowance.  `left`
+ * is what remains of the allowance that has more left, and `small` is what
+ * remains of the one for small rows.
+ *
+ * Large rows use up `small` much sooner than `left`.  So a low `small` also
+ * causes a renewal.  Otherwise a batch of small rows could be refused again and
+ * again. */
 static int needs_renewal(const struct disk_space *space)
 {
     int64_t wanted = allowance(space);
@@ -163,12 +170,13 @@ static int write_state(
         err = postbag__exec(db, triggers[state]);
     if (err != POSTBAG_OK || !is_metered(state))
         return err;
-    /* Store the highest value that each of the PAGE_BOUNDS may reach.  That is its
-     * current value plus allowed_bytes.
+    /* PAGE_BOUNDS gives two estimates, `small` and `large`, of the space for
+     * all rows put so far.  Store the allowance as a limit for each estimate:
+     * its current value plus allowed_bytes.
      *
-     * The bound `large` gets only half of allowed_bytes if the pages are larger
-     * than usual.  Rows can then take up to twice as much space as that bound
-     * says. */
+     * If the pages are larger than usual, rows can take up to twice as much
+     * space as `large` says.  So only half of allowed_bytes is then added to
+     * `large`. */
     return SQL_RUN(db,
         "REPLACE INTO outbox_meta SELECT column1,"
         " iif(column1 = '" META_ROOM_SMALL "', ?1 + small, ?2 + large)"

@@ -17,12 +17,14 @@
  * The trigger never refuses a row from postbag_put.  Such a row is still charged
  * for its topic and payload.
  *
- * The allowance must be accurate.  If it were too large, rows would be committed to
- * the WAL, and no checkpoint would have space to copy them into the database file.
- * If it were too small, inserts that fit would be refused.  So a renewal holds the
- * write lock while it measures the disk, and ensures that
+ * The allowance must be accurate.  If it were too large, rows would be
+ * committed to the WAL, and no checkpoint would have space to copy them into
+ * the database file.  If it were too small, inserts that fit would be refused.
  *
- *     allowance <= sure_bytes - margin       (see struct disk_space)
+ * So a renewal holds the write lock while it measures how many bytes are
+ * certain to fit (sure_bytes in struct disk_space).  It ensures that
+ *
+ *     allowance <= sure_bytes - margin
  *
  * The margin is 16 KiB or four pages, whichever is more.  It leaves space for other
  * tables, and for the last admitted row, of which only the payload was checked.
