@@ -129,9 +129,10 @@ void replay_asked(struct replay *r, int64_t now_us)
     r->active_us = INT64_MAX;
 }
 
-/* Records that the SUBACK has arrived.  If has_filters is 0, we subscribed to
- * nothing, and no retained values will come.  In that case active_us is set to a
- * time in the past, so that the replay counts as over at once. */
+/* Records that the SUBACK has arrived.  The replay counts as over after a
+ * silence, which is measured from active_us.  If has_filters is 0, we
+ * subscribed to nothing, and no retained values will come.  active_us is then
+ * set so far in the past that the replay is over at once. */
 void replay_answered(struct replay *r, int64_t now_us, int has_filters)
 {
     r->round_trip_us = now_us - r->asked_us;
@@ -149,10 +150,11 @@ int64_t replay_end_us(const struct replay *r)
            (r->was_marked ? MARKED_QUIET_US : UNMARKED_QUIET_US);
 }
 
-/* Guesses the origin of a retained message that lacks POSTBAG_HINT_REPLAY.  Such a
- * message may be newly published, or may be an old value that the broker replays
- * after our SUBSCRIBE.  The guess relies on how this broker has behaved so far.
- * is_open is set while the replay may still be going on. */
+/* Guesses whether a retained message is newly published, or is an old value
+ * that the broker replays after our SUBSCRIBE.  It is called for a message that
+ * is not marked as replayed (POSTBAG_HINT_REPLAY).  The guess relies on how
+ * this broker has behaved so far.  is_open is set while the replay may still be
+ * going on. */
 static enum origin guess_unmarked(struct replay *r,
     const struct postbag_frame *f, unsigned hints, int is_open)
 {
@@ -192,10 +194,10 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     int is_old = (hints & POSTBAG_HINT_OLD_ID) != 0;
     int is_marked = (hints & POSTBAG_HINT_REPLAY) != 0;
     int has_id = (hints & POSTBAG_HINT_HAS_ID) != 0;
-    /* We count the retained messages on each topic, because any message beyond the
-     * expected number of replayed values must be new.  A message is counted only if
-     * it belongs to the current subscription, is not a redelivery, and came after
-     * the SUBACK. */
+    /* A replay has a limited number of messages on each topic.  We count each
+     * topic's retained messages, to notice those that exceed this number.  A
+     * message is counted only if it belongs to the current subscription, is not
+     * a redelivery, and came after the SUBACK. */
     int is_counted = !is_old && !f->dup && (hints & POSTBAG_HINT_ANSWERED) != 0;
 
     if (!f->retain || f->payload_len == 0)
@@ -213,10 +215,11 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     if (!is_marked && (is_surplus || (earlier == RULED_OUT && has_id)))
         return ORIGIN_NEW;
     r->was_marked |= is_marked;
-    /* All replayed values for this topic have already arrived.  So this message may
-     * be new, even if its Subscription Identifier marks it as replayed.  A new
-     * message gets that identifier if it is published between the two SUBSCRIBE
-     * packets that the transport sends for one subscription. */
+    /* All replayed values for this topic have already arrived.  So this message
+     * may be new, even if it is marked as replayed.  The transport subscribes
+     * twice: first with the Subscription Identifier that marks a replay, and
+     * then with another one.  A message that is published between the two gets
+     * the mark by mistake. */
     if (has_id && is_surplus)
         return ORIGIN_UNSURE;
     if (is_marked)
@@ -224,15 +227,16 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     return guess_unmarked(r, f, hints, is_open && !is_old);
 }
 
-/* Returns a time limit, counted from the SUBSCRIBE.  A replay ends after a
- * silence, and this message restarts the wait for that silence if it arrives
- * within the limit.  The limit is 0 for a message that never restarts the wait.
- *
+/* A replay counts as over after a silence, and some messages restart the wait
+ * for that silence:
  * - A replayed value restarts the wait.
  * - A message that was queued in the broker's session restarts it too, because
  *   the replayed values come only after the queued messages.
  * - A new message does not.  Otherwise steady traffic could prolong the replay
- *   for ever. */
+ *   for ever.
+ *
+ * Returns how long after the SUBSCRIBE a message of this kind can still restart
+ * the wait, or 0 if it never does. */
 static int64_t prolongs_us(
     const struct replay *r, unsigned hints, enum origin origin)
 {

@@ -6,17 +6,19 @@
  * topics.  It does no I/O.
  *
  * MQTT does not say which messages belong to a replay, or when a replay ends.
- * So the transport subscribes with a Subscription Identifier that marks the
- * replayed messages.  Some brokers omit or replace that identifier.  For those
- * we rely on two facts: a replay comes soon after the SUBACK, and it has at
- * most one message for each topic and matching filter.
+ * So the transport sends two SUBSCRIBE packets for a filter.  The first asks
+ * for the retained values, and its Subscription Identifier marks them as
+ * replayed.  The second sets another identifier for the later messages.
+ *
+ * Some brokers omit or replace the mark.  For those we rely on two facts: a
+ * replay comes soon after the SUBACK, and it has at most one message for each
+ * topic and matching filter.
  *
  * Two mistakes remain possible:
  * - A replayed message that is late or redelivered can be taken for a new one.
- * - A new message can be taken for a replayed one.  The transport subscribes
- *   with two SUBSCRIBE packets, and a message that reaches the broker between
- *   them gets the mark too.  We notice this only if the replay has already had
- *   a message on that topic.
+ * - A new message gets the mark if it reaches the broker between the two
+ *   SUBSCRIBE packets.  It is then taken for a replayed one, unless the replay
+ *   has already had a message on that topic.
  *
  * If an MQTT 5 broker does not support Subscription Identifiers, it sends a
  * replay only for a new subscription.  It may then send a value once for each

@@ -1,22 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Decides whether a retained value is forwarded to the other broker.  The rules are
- * the same in both directions.  This module does no I/O.
+ * Decides whether a retained value is forwarded from one broker, the source, to
+ * the other, the target.  The rules are the same in both directions.  This
+ * module does no I/O.
  *
  * A newly published message is always forwarded.
  *
- * After each SUBSCRIBE, a broker also repeats its retained values.  Such a message
- * is a *replay*.  For a replay, the first matching rule applies:
- * - If we are about to overwrite the value at that broker, it is not forwarded.
- * - If the value has changed since we last saw it, it is forwarded.
- * - Otherwise it is forwarded only if the other broker may lack it.  We first read
- *   the other broker's values, to be sure that it has no newer one.
+ * After each SUBSCRIBE, the source also repeats its retained values.  Such a
+ * message is a *replay*.  For a replay, the first matching rule applies:
+ * - It is not forwarded if a value of ours is on its way to the source, and
+ *   will overwrite it there.
+ * - It is forwarded if the value has changed since we last saw it.
+ * - Otherwise it is forwarded only if the target may lack it.  We first read
+ *   the target's values, to be sure that the target has no newer one.
  *
- * Sometimes we cannot tell whether a message is new or a replay.  We then treat it
- * as new, unless forwarding it could do one of these things:
+ * Sometimes we cannot know whether a message is new or a replay.  We then treat
+ * it as new, unless forwarding it could do one of these things:
  * - overwrite a newer value;
  * - send one of our own values back to where it came from;
- * - overflow the outbox or inbox again, as the last replay did.
+ * - overflow the outbox or inbox again, if the last replay did that.
  */
 #ifndef POSTBAG_SRC_BRIDGE_RETAINED_H
 #define POSTBAG_SRC_BRIDGE_RETAINED_H

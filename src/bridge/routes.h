@@ -57,9 +57,10 @@ enum match routes_map(const struct routes *all, const struct route *r,
 int routes_take(const struct routes *all, const struct route *r, enum side from,
     const char *topic);
 
-/* A condition that selects which rules routes_count counts.  That function
- * considers only rules that forward from the side `from`.  It searches the route
- * `r`, or all routes if `r` is NULL. */
+/* The conditions for routes_count, which is declared below.  That function
+ * counts the rules that forward from the side `from` and meet the condition.
+ * It searches the route `r`, or all routes if `r` is NULL.  Some conditions
+ * compare the rule with the function's argument `text`. */
 enum rule_test {
     RULE_ANY,
     RULE_DROPS, /* the rule has QoS 0, and drop_qos0 is set */

@@ -67,9 +67,10 @@ static const struct rule *find(
  * Returns 1 if the option `exclude` blocks this message, which comes from the
  * remote broker.
  *
- * An `in` rule ignores `exclude` if that option would block every topic of the
- * rule.  For example, a user can exclude "cmd/#" to keep commands out of a wide
- * `out` rule.  An `in` rule for "cmd/#" still receives them.
+ * There is one exception.  If `exclude` would block every topic of an `in`
+ * rule, it does not apply to that rule.  For example, a user can exclude
+ * "cmd/#" so that an `out` rule for "#" does not send commands out.  An `in`
+ * rule for "cmd/#" then still brings commands in.
  */
 static int is_excluded_on_way_in(const struct rules *r, const struct rule *rule,
     const char *topic, const struct mapping *to)

@@ -30,9 +30,10 @@ struct store {
     struct postbag_writer *writer;
     struct postbag_wake *nap; /* never signalled; waiting on it is a sleep */
     struct store_options options;
-    /* A hash of the remote broker's URI.  The record of each forwarded retained
-     * value depends on this hash.  So after the URI changes, the old records do not
-     * match the new broker. */
+    /* A hash of the remote broker's URI.  When we record that a retained value
+     * was forwarded to that broker, we mix this hash into the record.  So after
+     * the URI changes, the old records do not count as forwarded to the new
+     * broker. */
     uint64_t remote_broker;
     char stream[STREAM_DIGITS + 1]; /* the outbox's stream id, in hex */
 };

@@ -95,9 +95,13 @@ static int add_recorded(struct subscriptions *s, const char *text,
         postbag__filters_forget_stale(&s->filters);
         return POSTBAG_OK;
     }
-    /* Our own messages may come back if release 0.2.0 has used this session.  That
-     * release subscribed without the option No Local, and mosquitto 2.0 keeps the
-     * old options when we subscribe again. */
+    /* Our own messages may come back if release 0.2.0 has used this session.
+     * That release subscribed without the option No Local, and mosquitto 2.0
+     * keeps the old options when we subscribe again.
+     *
+     * `legacy` is the filter under the key that 0.2.0 uses.  We store our first
+     * filter there too, so a different value shows that 0.2.0 has run.  text[0]
+     * is the saved value of may_echo. */
     peer_of(s->ctx, s->broker)->may_echo |=
         text[0] == '1' || (legacy != NULL && strcmp(legacy, s->earlier) != 0);
     if (legacy != NULL && legacy[0] != '\0')

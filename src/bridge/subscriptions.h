@@ -30,9 +30,9 @@ struct subscriptions {
 };
 
 /* Builds the session's list of filters, and saves it in the database.  Call it
- * after the CONNACK, with store_lock held.  `session` is the name to save it
- * under.  Returns 1 if the broker has lost the session, and otherwise 0 or an
- * error. */
+ * after the CONNACK, with store_lock held.  `session` is the name to save the
+ * list under.  `is_present` is the CONNACK's flag Session Present.  Returns 1
+ * if the broker has lost the session, and otherwise 0 or an error. */
 int subscriptions_prepare(
     struct subscriptions *s, const char *session, unsigned is_present);
 /* Returns 1 if two of the filters in s->earlier match this topic, or if those

@@ -57,9 +57,10 @@ static void set_options(struct uplink *u, struct link_options *o)
         o->will_topic = u->state_topic;
         o->will_payload = "0";
     }
-    /* If all subscriptions of the link are for forwarding, start sending without
-     * waiting for their SUBACKs.  Waiting would delay urgent messages, because the
-     * broker may first send the session's backlog and the retained messages. */
+    /* If the link subscribes only for forwarding, let the relay publish without
+     * waiting for the SUBACKs.  Those can be slow, because the broker may first
+     * send the session's backlog and the retained messages.  Waiting would
+     * therefore delay urgent messages. */
     u->engine->out.link.sends_early = u->engine->out.receive == NULL &&
                                       u->engine->out.listener.deliver == NULL;
     /* If this connection also receives commands, keep the session options that
@@ -79,10 +80,11 @@ static void observe(void *arg, enum link_phase phase)
 
     if (phase == LINK_OPENING)
         set_options(u, &c->link.options);
-    /* In this branch, a reload has changed the rules since the connection was
+    /* In this branch, the configuration was reloaded after the connection was
      * opened.  The new rules need a broker session, but the connection may have
-     * none.  So u->endpoint must not record a session in the database.  Setting
-     * `prepared` makes it skip that step. */
+     * none.  So no session must be recorded in the database.  To prevent that,
+     * set `prepared`, which makes u->endpoint assume that it has already
+     * recorded this connection's session. */
     else if (!u->current.has_session && read_needs(u, NULL).has_session)
         u->endpoint.prepared = c->link.generation;
     /* Defer PUBACKs only if the connection receives no commands, because a command
@@ -92,9 +94,10 @@ static void observe(void *arg, enum link_phase phase)
             &u->endpoint, phase, u->current.has_way_in && c->receive == NULL);
     if (phase == LINK_OPENED && u->state_topic[0] != '\0')
         (void)endpoint_send_state(&u->endpoint, u->state_topic, 1);
-    /* If this connection receives no commands, mark the link as already subscribed.
-     * Otherwise the link would take the SUBACKs for the forwarding rules to be
-     * about commands, and would log them as such. */
+    /* Until is_subscribed is set, the link takes a SUBACK to be about the
+     * subscription for commands, and logs it as such.  If this connection
+     * receives no commands, that would be wrong for the SUBACKs of the
+     * forwarding rules.  So set the flag in advance. */
     c->link.is_subscribed |= u->current.has_session && c->receive == NULL;
     ctx->remote.is_up = phase == LINK_OPENED;
     ctx->remote.is_refetching &= phase != LINK_OPENED;
@@ -137,9 +140,10 @@ static int64_t step(void *arg, int64_t now_us)
     const struct reader *r = &u->endpoint.reader;
     int is_up = l->state == LINK_UP && !l->is_leaving;
 
-    /* is_refetching means that we are reconnecting on purpose, so that the broker
-     * resends messages that we could not store.  If the link has failed since that
-     * began, this is now an ordinary outage, so clear the flag. */
+    /* is_refetching means that we are reconnecting on purpose, so that the
+     * broker resends messages that we could not store.  l->ends counts failed
+     * attempts and lost connections.  If it has changed since that reconnect
+     * began, we are in an ordinary outage, so clear the flag. */
     if (l->ends != u->refetch_ends)
         u->ctx->remote.is_refetching = 0;
     if ((atomic_exchange(&u->may_differ, 0) ||

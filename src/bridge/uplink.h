@@ -31,10 +31,10 @@ struct uplink {
     atomic_int may_differ;
 
     struct uplink_needs current;
-    /* The value of the link's counter `ends` at our last deliberate reconnect,
-     * which makes the broker resend messages that we could not store.  If the
-     * counter changes afterwards, a connection has failed, so the deliberate
-     * reconnect has become an ordinary outage. */
+    /* We sometimes reconnect on purpose, so that the broker resends messages
+     * that we could not store.  This is the link's count of failed and lost
+     * connections (`ends`) when we last did so.  If the count has changed
+     * since, that reconnect has become an ordinary outage. */
     uint32_t refetch_ends;
     char state_topic[4096];
 };

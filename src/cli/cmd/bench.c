@@ -163,8 +163,9 @@ static int commit(struct bench *b, const struct postbag_message *m)
 }
 
 /* Let the relay send the message and handle its PUBACK.  Then advance the
- * simulated clock to the time of the next commit.  That time matters: at a lower
- * message rate, fewer messages share one write of the cursor. */
+ * simulated clock to the time of the next commit.  The pause between commits
+ * affects the wear, because the relay saves its cursor after a delay.  With
+ * longer pauses, fewer messages share one such write. */
 static int step_relay(struct bench *b)
 {
     int64_t then_us = b->sink.now_us + INT64_C(86400000000) / b->per_day;

@@ -226,12 +226,13 @@ static void check_dest(struct check *c, const struct report *r)
 }
 
 /*
- * Returns 1 if the database is on a RAM file system, apparently by mistake.  It
- * counts as intended if the user wrote a path in /tmp, /run or /dev/shm.
+ * Returns 1 if the database is on a RAM file system, apparently by mistake.
  *
- * Two paths are checked: the one given to this command, and the one that a
- * running relay uses.  They may differ if the relay runs in a container.  If
- * the given path is relative, the current folder ($PWD) is checked instead.
+ * RAM counts as intended if either of these paths is in /tmp, /run or /dev/shm:
+ * - The path given to this command.  If it is relative, the current folder
+ *   ($PWD) is checked instead.
+ * - The path that a running relay uses.  It may be a different one if the relay
+ *   runs in a container.
  */
 static int is_in_ram_by_mistake(const struct report *r)
 {

@@ -225,9 +225,9 @@ int cli_replay(const struct args *args)
 
 /* ---- purge -------------------------------------------------------------- */
 
-/* Purge in batches, so that the progress bar can advance.  The bar's total is the
- * estimate b.purge_lag.  If that estimate cannot be read, the bar is shown without
- * a total. */
+/* Purge in batches, so that the progress bar can advance.  The bar's total is
+ * purge_lag, an estimate of how many rows wait to be purged.  If that estimate
+ * cannot be read, the bar is shown without a total. */
 int cli_purge(const struct args *args)
 {
     enum { PART = 8192 };

@@ -131,9 +131,9 @@ struct tail {
     int read; /* rows read in this page */
 };
 
-/* Add a row to the output if its topic matches --topic.  Sequence numbers are
- * consecutive, so a gap before the row is the number of messages that were
- * missed. */
+/* Add a row to the output if its topic matches --topic.  Also count the
+ * messages that were deleted before we could read them.  Sequence numbers are
+ * consecutive, so those messages show as a gap before this row. */
 static int add_new_row(void *ctx, const struct postbag_row *row)
 {
     struct tail *t = ctx;

@@ -134,8 +134,9 @@ static struct computed compute(const struct report *r)
     c.session_expiry_s = l->session_expiry_s;
     c.stalled = r->is_hung || l->stalled[0] != '\0';
     /* Report how long ago this relay took over the lease.  A count of takeovers
-     * would be useless for alerts.  Each relay counts only its own takeovers, so
-     * the count would be 1 both before and after another relay took over. */
+     * would be useless for alerts, because each relay counts only its own.  If
+     * relay A took over once and relay B then takes over, the count stays at
+     * 1. */
     if (l->stats.takeovers != 0)
         c.takeover_age_s = when_boot_ms() / 1000 - l->stats.takeover_s;
     return c;
@@ -505,8 +506,10 @@ static int add_consumer(void *ctx, const struct postbag_consumer *c)
     int i = m->consumer_count;
     struct postbag_consumer *sum;
 
-    /* Add this consumer's counts to the previous entry in two cases: the array
-     * is full, or the two names are equal once they are cut to fit m->names. */
+    /* A consumer normally gets its own entry.  In two cases, its counts are
+     * added to the previous entry instead:
+     * - The array is full.
+     * - Its name equals that entry's name, once it is cut to fit m->names. */
     if (i > CONSUMERS || (i > 0 && strncmp(m->names[i - 1], c->name,
                                        sizeof(m->names[0]) - 1) == 0))
         i--;

@@ -17,8 +17,9 @@ int cli_open(
     struct postbag_admin **out, const struct args *args, unsigned writable);
 
 /* Close `a` after a library call that returned `err`, and return an exit code.
- * A failure is reported with cli_undone(what, hint, ...).  Pass a NULL `hint` if
- * the call wrote nothing. */
+ * A failure is reported with cli_undone(what, hint, ...).  `hint` is advice for
+ * the user in case an I/O error leaves it unknown whether a write was
+ * committed.  Pass a NULL `hint` if the call wrote nothing. */
 int cli_finish(
     struct postbag_admin *a, int err, const char *what, const char *hint);
 

@@ -104,9 +104,9 @@ static int feeds(const struct config *c, struct placed a, struct placed b)
     return 0;
 }
 
-/* Whether the rule `out` forwards nothing to the remote topics that `filter`
- * matches, because its section's option `exclude` covers all the corresponding
- * local topics. */
+/* Whether the option `exclude` keeps the rule `out` from forwarding to any
+ * remote topic that `filter` matches.  `exclude` names local topics, so
+ * `filter` is first translated with the rule's prefixes. */
 static int spares_remote(struct placed out, const char *filter)
 {
     char local[2 * FORWARD_TOPIC_MAX + 1];
@@ -119,10 +119,11 @@ static int spares_remote(struct placed out, const char *filter)
     return rules_exclude(&out.in->rules, local);
 }
 
-/* Find a broker that would echo messages: one of the two rules forwards a message
- * to it, and it sends that message back for the other rule to forward.  Returns
- * "local", "remote", or NULL if there is no such broker.  Echoes happen only with
- * MQTT 3.1.1, which lacks the No Local subscription option. */
+/* Find a broker at which the rules `out` and `in` would cause an echo.  In an
+ * echo, one rule forwards a message to the broker, and the broker sends it back
+ * because the other rule subscribes to its topic.  Echoes happen only with MQTT
+ * 3.1.1, which lacks the No Local subscription option.  Returns "local",
+ * "remote", or NULL if there is no such broker. */
 static const char *echoing_broker(
     const struct config *c, struct placed out, struct placed in)
 {

@@ -43,9 +43,10 @@ static struct postbag_connect outbound_options(const struct config *c)
         .timeout_ms = c->engine.connect_timeout_ms};
 
     /* Keep the broker's session if the relay may use it.  A clean start would
-     * delete the messages that the broker keeps for the relay.  A configuration
-     * file without a [consumer] section does not prove that the session is
-     * unused, since firmware can add consumers in its code. */
+     * delete the messages that the broker keeps for the relay.  The relay may
+     * use the session for forwarding, or for commands that arrive on this
+     * connection.  We cannot rule out commands just because the configuration
+     * has no [consumer] section: firmware can add consumers in its code. */
     if (forwards_keep_session(c) ||
         (config_has_single_connection(c) && c->mqtt.client_id != NULL))
         options.session_expiry_s = config_session_expiry_s(&c->engine);
