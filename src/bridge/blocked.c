@@ -153,9 +153,10 @@ void blocked_end_scan(struct blocked *b)
     for (size_t i = 0; i < b->count; i++) {
         struct blocked_topic *t = &b->topics[i];
 
-        /* If a second probe is still planned, this scan found no later row to use
-         * for it.  Cancel that probe, and reset `tried`, so that the next round
-         * starts again with the topic's oldest rows. */
+        /* A second probe needs a row above `tried`, the topic's newest refused
+         * row.  If that probe is still planned, this scan found no such row.
+         * Cancel the probe, and reset `tried`, so that the next round starts
+         * again with the topic's oldest rows. */
         if (t->second_until_ms != 0)
             t->second_until_ms = t->tried = 0;
         if (t->is_blocked && !(t->needs_probe && b->is_probing))

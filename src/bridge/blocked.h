@@ -39,9 +39,12 @@ struct blocked_topic {
      * Only then may this topic's rows be made dead to free space in a full
      * inbox. */
     uint64_t accepts;
-    /* Set if the last refusal was only a lost connection, and the broker had
-     * accepted no row since this topic became blocked.  An outage looks the same,
-     * so no row of this topic may be made dead to free space. */
+    /* Set if the refusals of this topic could equally be an outage of the
+     * broker.  That is so if both of these are true:
+     * - The last refusal was only a lost connection.
+     * - The broker had accepted no row since this topic became blocked.
+     *
+     * While this is set, no row of the topic may be made dead to free space. */
     int may_be_outage;
 };
 

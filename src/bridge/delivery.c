@@ -390,10 +390,12 @@ static int64_t send_next(struct delivery *d)
     return wait_ms;
 }
 
-/* Returns the pause between two rounds of probes.  has_hung_up means that the
- * broker refused a message by disconnecting, so each probe costs a reconnect.  The
- * pause then has no jitter, starts at 16 times retry_base_ms, and grows eightfold
- * with each round. */
+/* Returns the pause between two rounds of probes.  It is normally an
+ * exponential backoff with jitter.
+ *
+ * has_hung_up means that the broker refused a message by disconnecting.  Each
+ * probe then costs a reconnect, so the pause is longer.  It starts at 16 times
+ * retry_base_ms, grows eightfold with each round, and has no jitter. */
 static int64_t backoff_ms(struct delivery *d, int has_hung_up)
 {
     const struct postbag_port *port = d->ctx->host.port;
@@ -494,9 +496,11 @@ void delivery_connected(struct delivery *d, struct postbag_transport *t,
 
 /* Returns 1 if the broker disconnected because it refused a message.
  *
- * A disconnect does not say which message was refused, so the unanswered rows are
- * resent one at a time.  Only a row that was alone in flight can be blamed:
- * - A probe is blamed at once.
+ * A disconnect does not say which message was refused, so the unanswered rows
+ * are resent one at a time.  A row can be blamed only if it was alone in
+ * flight.  The first of these rules that fits then applies:
+ * - If the row's topic is already blocked, the row is a probe.  It is blamed at
+ *   once.
  * - If the broker's DISCONNECT gave a reason, the row is blamed only if it had
  *   already been resent.  The first DISCONNECT may only mean that the login has
  *   expired.

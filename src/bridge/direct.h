@@ -15,10 +15,11 @@
 #include "bridge/lock.h"
 #include "postbag/transport.h"
 
-/* Each send from this queue gets a transport token from one of two ranges, which
- * have DIRECT_WINDOW tokens each.  Messages for a state_topic use the range that
- * starts at DIRECT_STATE_TOKEN.  All other messages use the range that starts at
- * DIRECT_TOKEN.  Only messages for a state_topic are retained. */
+/* A token is the number by which the transport reports the result of a send.
+ * This queue uses two ranges of DIRECT_WINDOW tokens each:
+ * - Messages for a state_topic use the range that starts at DIRECT_STATE_TOKEN.
+ *   They are the only retained messages in the queue.
+ * - All other messages use the range that starts at DIRECT_TOKEN. */
 enum { DIRECT_WINDOW = 32, DIRECT_TOKEN = 0x1000, DIRECT_STATE_TOKEN = 0x1800 };
 
 struct direct {

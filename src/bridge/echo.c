@@ -66,10 +66,11 @@ int echo_returns(struct bridge_context *ctx, const struct postbag_frame *f,
         if (routes_map(&ctx->routes, r, LOCAL, local, &to) == MATCH_CROSSES &&
             mapping_equals(&to, f->topic))
             return 1;
-    /* No current rule maps the topic `local` to the topic of `f`.  But we may have
-     * sent `f` under a rule that was removed since.  So count `f` as our own
-     * message if it equals our outbox row, and no current rule can send to its
-     * topic. */
+    /* The current rules do not show that we sent `f`.  But we may have sent it
+     * under a rule that has since been removed.  So count `f` as our own
+     * message if both of these are true:
+     * - It equals the outbox row that its attribute `sequence` names.
+     * - No current rule can send to its topic. */
     return is_same == 1 &&
            routes_count(&ctx->routes, NULL, LOCAL, RULE_REACHES, f->topic) == 0;
 }

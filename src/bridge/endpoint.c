@@ -191,13 +191,14 @@ static void subscribe(struct endpoint *e, struct peer *peer, int64_t now_us)
 /* Returns 1 if the SUBSCRIBE should wait until the retained values that we are
  * forwarding have reached this broker.
  *
- * If we subscribed sooner, the broker would replay its outdated values.  Unless it
- * marks them as replays, we would mistake them for new changes.  While we wait, new
- * messages still arrive through the session's existing subscriptions.
+ * If we subscribed sooner, the broker would answer with its outdated retained
+ * values.  We would mistake those for new changes, unless the broker marks them
+ * with our Subscription Identifier.  While we wait, new messages still arrive
+ * through the session's existing subscriptions.
  *
  * With the option drop_qos0 we never wait.  That option drops messages that the
- * broker queued while we were disconnected, and it needs the SUBSCRIBE to
- * distinguish them from new ones. */
+ * broker queued while we were disconnected.  It needs the SUBSCRIBE to
+ * distinguish those messages from new ones. */
 static int sends_first(struct endpoint *e, const struct peer *peer)
 {
     const struct subscriptions *s = &e->subscriptions;

@@ -7,10 +7,12 @@
 #include "base/jsonobject.h"
 #include "postbag/transport.h"
 
-/* We normally recognise a forwarded message as our own by its attribute `sequence`.
- * But some messages have no `sequence`, such as those that bring their own id.  VIA
- * is the name of a user property that serves this purpose instead.  Its value is
- * the start of our stream id. */
+/* VIA is the name of a user property by which we recognise a message that we
+ * forwarded to the remote broker.  Its value is the start of our stream id.
+ *
+ * Normally the attribute `sequence` is enough, because it begins with the
+ * stream id too.  VIA is for messages that get no `sequence`, such as those
+ * that already had an id when we received them. */
 #define VIA "postbagvia"
 enum { VIA_DIGITS = 12 };
 

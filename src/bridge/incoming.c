@@ -33,12 +33,14 @@ static char *make_headers(
 
 /*
  * Adds the message to the inbox.  Set is_replay for a retained value that the
- * broker sent in response to a SUBSCRIBE.
+ * remote broker sent in response to a SUBSCRIBE.
  *
- * We may have forwarded that value to the remote broker ourselves.  It then has a
- * user property that marks it as our own message.  The inbox row omits this
- * property.  Otherwise echo_has_looped would take the local copy for a loop, and we
- * could never forward it to the remote broker again.
+ * Such a value may be one that we forwarded to the remote broker earlier.  It
+ * then has a user property that marks it as our own message.  The inbox row
+ * omits this property, so the copy that we publish at the local broker lacks it
+ * too.  Otherwise, when the local broker sent us that copy, echo_has_looped
+ * would take it for a loop.  We could then never forward the value to the
+ * remote broker again.
  */
 static int add_row(
     struct store *s, const struct crossing *c, int is_replay, int retain)
@@ -292,10 +294,13 @@ int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
 
     *out = NULL;
     (void)port->boot_id(port->ctx, boot);
-    /* The last two columns are the time until the row's retry and until its
-     * expiry.  ?4 is the time since boot, and ?5 the wall clock.  A wall-clock
-     * time below ?6 means that the clock was not set; the row's age then counts as
-     * 0. */
+    /* The last two columns are the time until the row's retry, and the time
+     * until its expiry.
+     *
+     * The second of these depends on the row's age.  If the row arrived during
+     * this boot (?3), its age comes from the time since boot (?4).  Otherwise
+     * it comes from the wall clock (?5).  An arrival time below ?6 means that
+     * the wall clock was not set, and the age then counts as 0. */
     int result = SQL_SELECT(&ctx->store.db, &row,
         "SELECT arrival, topic, payload, content_type, response_topic,"
         " correlation_data, iif(json_valid(headers), headers, '{}'), attempts,"

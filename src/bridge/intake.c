@@ -12,10 +12,12 @@ enum {
      * - No message has arrived for GAP_US. */
     GROUP_US = 15000,
     GAP_US = 3000,
-    /* After a large group, both waits are longer.  If that group had n messages,
-     * they last n * GROUP_US_EACH and n * GAP_US_EACH, up to the LONGEST_* limits.
-     * GAP_US_EACH is small, because a gap may mean that the broker is waiting for
-     * our PUBACKs, which we send only after the group is stored. */
+    /* After a large group, both waits are longer.  If that group had n
+     * messages, n * GROUP_US_EACH replaces GROUP_US, and n * GAP_US_EACH
+     * replaces GAP_US.  The LONGEST_* values are the upper limits.
+     *
+     * GAP_US_EACH is small, because a broker that has stopped sending may be
+     * waiting for our PUBACKs.  We send those only after the group is stored. */
     GROUP_US_EACH = 2000,
     GAP_US_EACH = 250,
     LONGEST_GROUP_US = 100000,

@@ -131,9 +131,11 @@ static int convert(struct store *s, const struct route_options *r,
         .is_text = f->is_text,
     };
     m->headers = out->headers = make_headers(s, f, has_own_id(s, f, out));
-    /* With the option `coalesce`, the topic serves as the coalesce value.  But a
-     * message without RETAIN must not replace a retained one.  So a retained
-     * message's coalesce value gets the prefix "#", which no topic can contain. */
+    /* A new message can replace a waiting one that has the same m->coalesce.
+     * With the option `coalesce`, that field is set to the topic.  But a
+     * message without RETAIN must not replace a retained one.  So for a
+     * retained message, the field gets the prefix "#", which no topic can
+     * contain. */
     if (r->coalesce)
         m->coalesce = out->coalesce =
             mapping_topic(&(struct mapping){m->retain ? "#" : "", out->topic});
@@ -198,10 +200,14 @@ static int queue(struct bridge_context *ctx, const struct crossing *c,
     return err == POSTBAG_OK ? result : store_end(&ctx->store, err);
 }
 
-/* Returns 1 if a retained value that came from the remote broker may be sent back,
- * to restore it there.  That is allowed only if both conditions hold:
+/* Returns 1 if a retained value that came from the remote broker may be sent
+ * back, to restore it there.  That is allowed only if both conditions hold:
  * - The local broker has sent us the value in answer to a SUBSCRIBE.
- * - The value would return to the remote topic that it came from. */
+ * - The value would return to the remote topic that it came from.
+ *
+ * A value that we restored at the local broker also counts as coming from the
+ * remote broker.  So a rule that is added later does not forward it to another
+ * topic. */
 static int may_restore(struct bridge_context *ctx, const struct crossing *c,
     const struct retained_facts *facts)
 {
@@ -246,9 +252,10 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
     /* We published this message at the local broker ourselves, so do not send
      * it back to the remote broker.
      *
-     * If the message is retained, another [forward] section may have published
-     * it.  In that case the current section has no record of the value, so
-     * record that the local broker has it. */
+     * A retained message may still need a record.  If no rule of this [forward]
+     * section publishes on the topic, another section published the message.
+     * Each section keeps its own records of the local broker's values, so
+     * record the value for this section too. */
     if (facts.is_own && !may_restore(ctx, c, &facts))
         return f->retain && routes_count(&ctx->routes, c->route, REMOTE,
                                 RULE_REACHES, f->topic) == 0

@@ -100,16 +100,18 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
 }
 
 /*
- * Records that we have stored the backlog and the retained values of `broker`.
- * `broker` is NULL for the remote broker.
+ * Call this once we have stored the backlog and the retained values of
+ * `broker`, which is NULL for the remote broker.  It records that we know which
+ * retained values that broker has.
  *
- * While the values of `broker` were unknown, we could not compare the retained
- * values of other brokers with them, and may have skipped some.  Each broker
- * whose values were skipped is asked to resend them.
+ * Until this point, a retained value meant for `broker` could not be
+ * compared with the value there, and may have been skipped.  This function asks
+ * each broker whose values were skipped to resend them.
  *
  * If `broker` is the remote one, all local brokers are asked to resend their
- * retained values in two more cases: after a reconnect, and if the outbox has
- * dropped messages.
+ * retained values in two more cases:
+ * - This connection is a reconnect.
+ * - The outbox has dropped messages.
  */
 static void mark_read(struct bridge_context *ctx, struct route *broker)
 {
@@ -161,10 +163,10 @@ static int64_t step_replay(struct reader *r, int64_t now_us)
     peer->is_read &= !r->intake.is_refusing;
     if (r->intake.is_refusing || end_us == INT64_MAX)
         return INT64_MAX;
-    /* The retained values are complete only once all messages that arrived before
-     * end_us are stored.  If end_us is in the future, ask to be called then.
-     * Otherwise no timer is needed, because storing the queued messages causes
-     * another call. */
+    /* The broker counts as having sent all its retained values at end_us.  Wait
+     * until every message that arrived before then is stored.  If end_us is in
+     * the future, ask to be called then.  Otherwise no timer is needed, because
+     * storing the queued messages causes another call. */
     if (stored_us < end_us)
         return end_us > now_us ? end_us : INT64_MAX;
     if (!atomic_exchange(&r->is_replay_over, 1)) {

@@ -41,8 +41,10 @@ struct key {
 };
 
 /* What we know of one broker's retained value on one topic.  It is stored in
- * outbox_meta as text: `payload` and `way` in 8 hex digits each, then `carrier` in
- * decimal, and then `replaced` in hex if there is an earlier value. */
+ * outbox_meta as text, with these parts in order:
+ * - `payload` and `way`, in 8 hex digits each;
+ * - `carrier`, in decimal;
+ * - `replaced`, in hex, but only if there is an earlier value. */
 struct record {
     int exists;
     /* The hash of the payload.  Some records written by release 0.3.0 have 0
@@ -161,18 +163,24 @@ static int goes_to(const struct route *broker, int64_t carrier)
     return broker != NULL ? carrier < 0 : carrier > 0;
 }
 
-/* Returns 1 if the retained value was first published at this broker, and 0 if we
- * forwarded it there.  A value that no row has forwarded (`carrier` is 0) counts
- * as first published at the remote broker. */
+/* Returns 1 if a retained value was first published at `broker`, and 0 if we
+ * forwarded it there.  `broker` is NULL for the remote broker.
+ *
+ * `carrier` is the row that forwards the value.  It is positive for an outbox
+ * row, so the value came from a local broker.  It is negative for an inbox row,
+ * so the value came from the remote broker.  It is 0 if there is no row, and
+ * the value then counts as first published at the remote broker. */
 static int originates_at(const struct route *broker, int64_t carrier)
 {
     return broker != NULL ? carrier > 0 : carrier <= 0;
 }
 
-/* Stores the record of a broker's retained value.  An empty value clears the
- * retained value, so it deletes the record.  The exception is an empty value
- * that we are forwarding to this broker.  Its record is stored, and
- * records_sweep deletes it once the value has arrived. */
+/* Stores the record of a broker's retained value.
+ *
+ * An empty payload clears a retained value in MQTT, so for such a payload the
+ * record is deleted instead.  But if we are forwarding the empty payload to
+ * this broker, the record is stored.  records_sweep deletes it once that
+ * message has arrived. */
 static int save(struct bridge_context *ctx, struct route *broker,
     const char *topic, const struct record *r)
 {
@@ -225,9 +233,11 @@ static int carrier_state(
 /* ---- comparing ---- */
 
 /* Loads the record of a broker's retained value into *out.  Returns an enum
- * carrier_state, or an error.  If the value's carrier is an outbox row, the result
- * is the state of that row at our last SUBSCRIBE to the remote broker.  For any
- * other value, the result is ARRIVED. */
+ * carrier_state, or an error.
+ *
+ * If an outbox row forwards the value, the result is the state that this row
+ * had at our last SUBSCRIBE to the remote broker.  For any other value, the
+ * result is ARRIVED. */
 static int load_with_state(struct bridge_context *ctx,
     const struct route *broker, const char *topic, struct record *out)
 {
@@ -282,8 +292,9 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
         f->is_awaited = found;
     }
     int has_own_value = r.exists && originates_at(target, r.carrier);
-    /* With the option retain = no, local values are forwarded without RETAIN.
-     * So the two brokers can have different retained values. */
+    /* With the option retain = no, for example, a local value is forwarded
+     * without RETAIN.  The two brokers can then have different retained values.
+     * The local broker keeps its value until the remote value changes. */
     int stays_local = to == LOCAL && !c->route->options.retain;
     int may_conflict = f->value == VALUE_SAME || has_own_value || stays_local;
     if (!may_conflict || !routes_take(&ctx->routes, c->route, to, c->topic[to]))
@@ -315,15 +326,20 @@ static void compare_earlier(struct bridge_context *ctx,
     struct route *broker = broker_at(c, c->from);
     const struct replay *replay = &peer_of(ctx, broker)->replay;
     /* The message may be the old retained value that the broker had before we
-     * sent ours.  We normally recognize such a value by its hash in
-     * r->replaced, or by the Subscription Identifier with which the broker
-     * marks replayed values.  Without either clue, we must assume that the
-     * message is the old value. */
+     * sent ours.  Two clues normally reveal such a value:
+     * - Its hash is in r->replaced, which has the hashes of earlier payloads.
+     * - The broker marks it with our Subscription Identifier, as a replayed
+     *   value.
+     *
+     * If we have no earlier hash and this broker gives no identifiers, we must
+     * assume that the message is the old value, unless it has the DUP flag. */
     int may_be_replaced = r->replaced[0] == 0 && !replay->has_ids &&
                           !replay->was_marked && !c->frame->dup;
-    /* Our value may not have reached the remote broker when we subscribed, even
-     * if the cursor had passed its outbox row.  The row may have been held, and
-     * a cursor passes held rows before they are delivered. */
+    /* Had the value that we forwarded reached the remote broker when we
+     * subscribed?  The outbox's cursor cannot always show that, because it
+     * passes held rows before they are delivered.  first_held is the seq of the
+     * oldest row that was held then.  Any row from that seq on may have been
+     * held too. */
     int may_be_held = broker == NULL && r->carrier > 0 &&
                       r->carrier / LANES >= ctx->remote.first_held;
 
@@ -334,9 +350,10 @@ static void compare_earlier(struct bridge_context *ctx,
     if (may_be_held && facts->value == VALUE_CHANGED &&
         (facts->is_own || facts->is_replaced))
         facts->is_awaited = 1;
-    /* Leave may_be_ours unset if a local broker had no earlier session for us.
-     * In a new session we subscribe before we publish anything.  Our own value
-     * was still waiting to be sent at that time, so this message cannot be that
+    /* The code below decides whether this message may be a value that we sent.
+     * Skip it if a local broker has begun a new session for us, and our value
+     * was still unsent when we subscribed (is_awaited).  In a new session we
+     * subscribe before we publish anything, so this message cannot be that
      * value. */
     if (broker != NULL && facts->is_awaited && !replay->has_session)
         return;
@@ -366,21 +383,25 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
 
     if (state < 0)
         return state;
-    /* The record `r` is void if both of these are true:
-     * - The outbox dropped the value's row, so the remote broker never got it.
-     * - The value is marked to be forwarded again (`way` is 0).
+    /* A record of the remote broker's value is *void* if both of these are
+     * true:
+     * - The outbox dropped the row with that value, so the broker never got it.
+     * - The record is marked as not yet forwarded (`way` is 0).
      *
-     * If the record is void, the incoming message counts as VALUE_SAME,
-     * whatever its payload. */
+     * A void record cannot show whether the broker's value has changed.  So the
+     * incoming message counts as unchanged (VALUE_SAME), whatever its payload. */
     int is_void = broker == NULL && state == LOST && r.way == 0;
     int is_same = r.payload == now.payload || r.payload == 0 || is_void;
     if (r.exists)
         facts->value = is_same ? VALUE_SAME : VALUE_CHANGED;
     facts->expects_ours = r.exists && !originates_at(broker, r.carrier);
     /* is_awaited means that the value which we forward to this broker had not
-     * arrived there when we subscribed.  For a local broker, that is so if
-     * `carrier` is still negative, because records_prepare sets the `carrier` of
-     * each delivered value to 0 before a SUBSCRIBE. */
+     * arrived there when we subscribed.
+     *
+     * For a local broker, `carrier` shows this.  It is negative when an inbox
+     * row forwards the value.  Before each SUBSCRIBE, records_prepare sets it
+     * to 0 if that row has been delivered.  So a negative `carrier` means that
+     * the value had not arrived. */
     facts->is_awaited =
         broker != NULL ? r.carrier < 0 : state != ARRIVED && !is_void;
     compare_earlier(ctx, c, &r, now.payload, facts);
@@ -447,12 +468,12 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker)
 
 /* ---- recording forwarded values ---- */
 
-/* Returns the enum carrier_state of the row `carrier`, or an error.  Normally
- * this is the current state.
+/* Returns the enum carrier_state of `carrier`, a row that forwards a retained
+ * value to `broker`, or an error.  Normally this is the row's current state.
  *
- * During a replay, the result is the row's state at our SUBSCRIBE, because the
- * broker replays the values that it had at that time.  During a local broker's
- * replay, that state is assumed to be UNDER_WAY. */
+ * But the broker may be in a replay: it is still sending the retained values
+ * that it had at our SUBSCRIBE.  The result is then the row's state at that
+ * SUBSCRIBE.  For a local broker, that state is assumed to be UNDER_WAY. */
 static int state_for_replay(
     struct bridge_context *ctx, struct route *broker, int64_t carrier)
 {
@@ -510,10 +531,13 @@ static int note_sent(
     "(SELECT 1 FROM inbox WHERE consumer = ?3" \
     " AND state = 'dead' AND arrival <= value)"
 /* The start of a DELETE that removes a few obsolete entries from outbox_meta.
+ * Each of these entries names a topic's newest row with RETAIN.  The DELETE
+ * runs whenever such an entry is written, so the obsolete ones disappear
+ * gradually.
+ *
  * It examines only the four keys after `key`.  Keys are hashes, so these four
- * are a random sample.  The caller appends the condition that matches an
- * obsolete entry.  The DELETE runs whenever an entry is written, so obsolete
- * entries disappear gradually. */
+ * are a random sample.  The caller appends the condition for an obsolete entry:
+ * OUT_ENDED or IN_ENDED. */
 #define DELETE_AFTER(key, end) \
     "DELETE FROM outbox_meta WHERE key IN (SELECT key FROM outbox_meta" \
     " WHERE key > " key " AND key < " end " ORDER BY key LIMIT 4)"
@@ -523,13 +547,10 @@ static int note_sent(
  * note_newest_out records an outbox row, and note_newest_in an inbox row.
  *
  * A row with an older value of the same topic may be travelling in the opposite
- * direction, and waiting for a retry.  That row must not replace the new
+ * direction, and waiting for a retry.  That older row must not replace the new
  * retained value.  So both functions also arrange that it is sent without
- * RETAIN.
- *
- * An inbox row waits for a retry if its column `attempts` is above 0.  But that
- * column stays 0 if the local broker refuses the row's topic.  So while that
- * broker refuses any topic, every inbox row is treated as waiting for a retry.
+ * RETAIN.  They do so by changing the topic's entry for the opposite direction,
+ * so that it points beyond all existing rows.
  */
 static int note_newest_out(
     struct store *s, const struct crossing *c, int64_t seq)
@@ -544,6 +565,10 @@ static int note_newest_out(
             HASH(c->topic[REMOTE]));
     if (err != POSTBAG_OK)
         return err;
+    /* An inbox row waits for a retry if its column `attempts` is above 0.  But
+     * that column stays 0 if the local broker refuses the row's topic.  So
+     * while that broker refuses any topic (?3), every inbox row is treated as
+     * waiting for a retry. */
     return SQL_RUN(&s->db,
         "UPDATE outbox_meta SET value ="
         " (SELECT ifnull(max(arrival), 0) + 1 FROM inbox)"
@@ -613,10 +638,11 @@ int records_note_seen(struct bridge_context *ctx, struct route *broker,
 }
 
 /* The inbox row `arrival` counts as overtaken if its topic has a newer row with
- * RETAIN that may have been published first.  That is possible in two cases:
+ * RETAIN that may have been published first.  Rows are normally published in
+ * order, so that is possible in two cases:
  * - The row `arrival` is being retried.
- * - The newer row is no longer due.  This happens, for example, if the row
- *   `arrival` was requeued. */
+ * - The newer row has stopped waiting: it is gone, or its state is not `due`.
+ *   This happens, for example, if the row `arrival` was dead and then requeued. */
 int records_is_overtaken(struct store *s, const struct route *r,
     const char *topic, int64_t arrival, int is_retry)
 {
@@ -671,8 +697,11 @@ static int end_change(struct store *s, int how, int err)
     } while (0)
 
 /* If more than RECORDS_MAX keys of outbox_meta have this prefix, deletes all of
- * them.  Losing the records of a broker's retained values does little harm:
- * those values are only forwarded again. */
+ * them.  What that costs depends on the kind of record (see records.h):
+ * - Losing a broker's value records does little harm.  Its retained values are
+ *   only forwarded again.
+ * - Losing the order records of one direction breaks invariant 4 for the rows
+ *   that are waiting.  Such a row may then replace a newer retained value. */
 static int enforce_limit(struct store *s, const char *prefix)
 {
     int found = SQL_FIND(&s->db,
@@ -847,9 +876,10 @@ int records_sweep_orphans(struct bridge_context *ctx)
     struct store *s = &ctx->store;
 
     assert(!postbag__in_transaction(&s->db));
-    /* Delete nothing if this relay has never forwarded and there are other
-     * destinations.  The records may belong to another relay that has not yet
-     * stored its list of brokers. */
+    /* Each relay stores a list of its brokers, and the code below deletes the
+     * records of brokers that are on no list.  But another destination's relay
+     * may not have stored its list yet.  So delete nothing if this relay has
+     * never forwarded and there are other destinations. */
     int may_sweep =
         ctx->routes.first != NULL
             ? 1
