@@ -124,12 +124,12 @@ static int64_t settled_to(struct lane *l, int even_after_crash)
 /* The broker has accepted the retained row in `slot`.  Returns 1 if another lane
  * may still send an older retained row of the same topic, 0 if not, or an error.
  *
- * A crash can also cause such a send, because the relay then resends the log from
- * the saved cursors.  Whether that matters depends on the row in `slot`:
- * - If it is a row of the log, it would be resent too.  So the search ignores
- *   crashes.
- * - If it is a held row, it would not be resent, and the older value would replace
- *   it at the broker.  So the search starts at the saved cursors. */
+ * Even an older row that was already sent may be sent again after a crash, because
+ * the relay then resends the log from the saved cursors.  Whether that matters
+ * depends on where the accepted row came from:
+ * - A row of the log would be resent too.  So the search ignores crashes.
+ * - A held row would not be resent, and the older value would replace it at the
+ *   broker.  So the search starts at the saved cursors. */
 static int may_have_overtaken(struct cursor *c, const struct slot *slot)
 {
     int64_t from = slot->seq;

@@ -165,9 +165,10 @@ void postbag__sender_close(struct sender *s)
 
 /* ---- the lease and the database ---- */
 
-/* An error is returned only if it has ended the transaction.  Other errors are
- * ignored here.  They are not lost, because postbag__sender_load makes the same
- * calls again and reports their errors. */
+/* This runs in the transaction that acquires the lease.  It returns an error only
+ * if that error has ended the transaction.  Other errors are ignored here.  They
+ * are not lost, because postbag__sender_load makes the same calls again and reports
+ * their errors. */
 int postbag__sender_store_source(void *sender)
 {
     struct sender *s = sender;

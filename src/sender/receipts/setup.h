@@ -19,7 +19,10 @@
 
 /* Call this after acquiring the lease.  Returns 1 if receipts are in use, 0 if not,
  * or an error.  They are in use if they are on in the configuration, or still on in
- * the database.  In that case, this function fills `streams` and `confirmed`. */
+ * the database.
+ *
+ * If they are in use, `streams` receives the destination's streams, and `confirmed`
+ * receives the seq up to which each lane is confirmed. */
 POSTBAG_CHECK int postbag__receipt_setup_begin(struct sender_context *ctx,
     struct streams *streams, int64_t confirmed[POSTBAG__LANES]);
 /* Does one transaction of the change from the stored receipt options to the

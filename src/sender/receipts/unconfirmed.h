@@ -55,9 +55,9 @@ struct receipt {
 };
 
 struct lane_receipts {
-    /* The next four fields measure groups of the lane's unconfirmed rows.  Each
-     * field is the sum of the rows' `weight`.  `all` covers every unconfirmed row,
-     * and `lost` covers the rows in RECEIPT_LOST. */
+    /* The next four fields say how much of receipt_window is taken by groups of the
+     * lane's unconfirmed rows.  Each field is the sum of the rows' `weight`.  `all`
+     * covers every unconfirmed row, and `lost` covers the rows in RECEIPT_LOST. */
     uint32_t all;
     uint32_t lost;
     /* The weight of the resent rows that are in RECEIPT_MISSING again.  They wait

@@ -3,14 +3,15 @@
  * Decides whether the broker has ended a connection because it refuses a topic.  If
  * so, the topic waits for a probe (probe.c).
  *
- * Some brokers hang up without a reason.  A forbidden topic then looks like one bad
- * message at first, and that message becomes a suspect (poison.c).  So if the
- * broker hangs up on another message of a suspect's topic, the topic is blocked.
- * The suspect itself waits for a probe, until the broker accepts a later message of
- * that topic.
+ * Some brokers hang up without giving a reason.  A forbidden topic then looks like
+ * one bad message at first, and that message becomes a suspect (poison.c).  If the
+ * broker also hangs up on another message of the same topic, the topic is blocked.
+ * Because its topic may be at fault, the suspect itself waits for a probe.  That
+ * wait ends when the broker accepts a later message of the topic.
  *
- * This does not apply to a message that may be too large.  Its size is the likely
- * cause, and it would be costly to send as a probe.
+ * The topic is not blamed in this way for a message that may be too large.  The
+ * size is then the likely cause, and the message would be costly to send as a
+ * probe.
  */
 #include "sender/retry/retry.h"
 
@@ -86,13 +87,17 @@ static int park_lost(struct retry *r, int reason)
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* Looks at the messages that wait after a suspect in its lane.
- * - *has_witness is set if one of them has the suspect's topic, but not its key.
- *   That message need not wait for the suspect, and the broker's answer to it will
- *   show whether the topic is allowed.
- * - *keeps_order is set if the suspect has no key, or if the key's next message has
- *   the same topic.  If the topic is refused, no later message of the key can then
- *   be delivered.  So a requeue of the suspect would keep the key's order. */
+/* Looks at the messages that wait after a suspect in its lane, to answer two
+ * questions.
+ *
+ * Can another message show whether the suspect's topic is allowed?  If so,
+ * *has_witness is set.  That message must have the same topic.  It must not have
+ * the suspect's key, or it would have to wait for the suspect.
+ *
+ * If the suspect becomes dead, can it be requeued later without breaking the order
+ * of its key?  If so, *keeps_order is set.  That is the case if the suspect has no
+ * key.  It is also the case if the key's next message has the same topic, because a
+ * refusal of the topic then stops all later messages of the key. */
 static int look_behind(struct retry *r, const struct slot *slot,
     int64_t *has_witness, int64_t *keeps_order)
 {

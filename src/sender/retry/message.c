@@ -100,11 +100,12 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
             r, postbag__held_queue_add(r->held, lane, e, HOLD_PARKED, error));
     }
     /* After repeated crashes, we look for the row that causes them.  So every row
-     * that may have been in flight is sent without batching.
+     * that may have been in flight at the last crash is sent without batching.
+     * These are the rows up to the seq `upto`.
      *
-     * postbag__flow_isolates is true only for as many rows as the send window has
-     * slots.  With batches, more rows than that may have been in flight.  So
-     * batching also stays off for all rows up to the last seq of the crash mark. */
+     * Checking postbag__flow_isolates is not enough.  It is true only for as many
+     * rows as the send window has slots.  With batches, more rows than that may
+     * have been in flight. */
     *may_batch = r->ctx->config->batch_max > 1 && admission == MAY_SEND &&
                  !postbag__flow_isolates(r->flow) &&
                  !(marks->did_isolate && e->seq <= marks->marks[lane].upto);
@@ -112,11 +113,11 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
     return postbag__poison_mark(r, lane, e->seq, &against);
 }
 
-/* Parks a due held row if the broker keeps refusing its topic.  The row then waits
- * for a probe instead of being sent.
+/* Keeps a held row from being sent while the broker keeps refusing its topic.  The
+ * row is parked, which means that it waits for a probe.
  *
- * Such a row is not always parked already.  It may have been waiting behind an
- * older row of its key, and have become due when that row left the held queue. */
+ * For example, a row may have waited behind an older row of its key.  It becomes
+ * due when that row leaves the held queue, even if its topic is refused. */
 static int check_topic(struct retry *r, int lane, const struct row *row)
 {
     uint32_t topic = postbag__outbox_hash(row->topic);

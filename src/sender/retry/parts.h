@@ -84,9 +84,10 @@ struct probe {
     int is_refusing;
     /* The broker ended the last connection because it refuses a topic. */
     int has_hung_up;
-    /* The values of flow->delivered at the last two such hang-ups, the last one
-     * first.  If they differ, messages were delivered in between.  So another
-     * hang-up would probably interrupt deliveries. */
+    /* The count of delivered messages (flow->delivered) at the last two hang-ups
+     * that concerned a topic.  delivered[0] belongs to the later one.  If the
+     * counts differ, messages were delivered in between, so another hang-up would
+     * probably interrupt deliveries. */
     uint32_t delivered[2];
     uint32_t renewals; /* link->renewals when the connection came up */
     /* When the refusals may be forgotten.  After this time, the table `topics` is
@@ -122,9 +123,9 @@ struct passing {
      * risen since, a topic may have been unblocked, so each lane restarts its
      * search for a row to send. */
     uint32_t changes;
-    /* Used to notice that is_filling is out of date.  This is the sum of the
+    /* Shows when is_filling, below, must be computed again.  This is the sum of the
      * counters held->refreshes and cursor->saves when is_filling was last computed.
-     * When the sum changes, is_filling is computed again. */
+     * If the sum has changed since, is_filling is out of date. */
     uint32_t refreshes;
     /* Set if the backlog has reached half of max_rows or max_bytes.  Waiting rows
      * may then be moved to the held queue, so that the log keeps room for new

@@ -5,26 +5,15 @@
  *
  * The cursor cannot skip an unsettled row.  So a waiting row must be copied to the
  * held queue before the cursor can pass it.  A copy takes more than twice the space
- * of the original, so rows are copied only when necessary.
+ * of the original, so rows are copied only when necessary.  The waiting rows in a
+ * lane's look-ahead are copied in groups, with one commit per group.
  *
- * The waiting rows in a lane's look-ahead are copied in groups, with one commit per
- * group.  A row is copied only for one of these reasons:
- * - A later row of the look-ahead is delivered or held.
- * - A later row of the look-ahead must be dropped, and the next rows of its key
- *   must wait until it is.
- * - The broker has refused this very row, or a later row of the look-ahead.
- * - The backlog has reached half of max_rows or max_bytes.
+ * There are three reasons to copy:
+ * - The cursor should get past a certain row of the look-ahead, such as one that is
+ *   already delivered (justifies_copies).
+ * - The backlog has reached half of max_rows or max_bytes (must_all_leave).
  * - The look-ahead is full, and a row beyond it could be sent.  The first such row
- *   is called the *candidate*.  postbag__retry_save searches for it.
- *
- * Copying rows for a candidate is useless if the broker then refuses the candidate
- * too.  So rows are copied freely only while the held queue is far from full
- * (held_limit.h).  After that, postbag__retry_end_sends first sends the candidate
- * out of turn, as a probe.  The candidate is sent again when the cursor reaches it.
- *
- * If the broker accepts that probe, the held queue may grow until it fills the disk
- * space that is allowed for held rows.  Beyond that, dead messages are dropped
- * first.  Then the oldest held messages are dropped, starting with bulk.
+ *   is called the *candidate* (find_candidate).
  */
 #include "sender/retry/retry.h"
 
@@ -337,9 +326,18 @@ void postbag__pass_note_puback(struct retry *r, const struct slot *slot)
         r->passing.lanes[slot->lane].accepted = slot->seq;
 }
 
-/* Sends each lane's candidate (see the top of this file) as a probe, provided
- * that nothing is in flight.  If the broker accepts the candidate, it is worth
- * copying the waiting rows before it to the held queue. */
+/* Tests whether it is worth copying a lane's waiting rows to the held queue.  The
+ * copies would clear the way for the *candidate*, the first row beyond the
+ * look-ahead that need not wait.  They are useless if the broker then refuses the
+ * candidate too.
+ *
+ * So the candidate is first sent out of turn, as a probe, when nothing is in
+ * flight.  It is sent again when the cursor reaches it.  No probe is needed if
+ * is_worth_passing is already true, as it is while the held queue is far from full
+ * (held_limit.h).
+ *
+ * If the broker accepts the probe, the held queue may grow until it fills the disk
+ * space that is allowed for held rows.  postbag__retry_save drops the excess. */
 int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 {
     int first_lane = r->held->pauses->bulk_waits ? 1 : 0;
@@ -369,8 +367,11 @@ int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 /* ---- when to copy ---- */
 
 /* Returns 1 if the cursor should get past the row `e`, even though the waiting rows
- * up to `e` must be copied to the held queue for that.  The top of this file lists
- * the reasons. */
+ * up to `e` must be copied to the held queue for that.  That is so if `e` is
+ * delivered.  If may_copy is true, it is also so in these cases:
+ * - `e` is held.
+ * - `e` must be dropped, and the next rows of its key must wait for that.
+ * - The broker has refused `e` itself, and not just other rows of its topic. */
 static int justifies_copies(const struct retry *r, const struct entry *e)
 {
     int blocks_its_key = e->awaits_drop && e->key != 0;
@@ -490,12 +491,13 @@ int postbag__retry_save(struct retry *r, int64_t now_us, int force)
     r->passing.due_us = INT64_MAX;
     /*
      * If the held rows take more disk space than they are allowed, drop the excess.
-     * Do so only if the broker refuses some messages and accepts others.
+     * Do so only if the broker refuses some messages and accepts others.  Dead
+     * messages are dropped first.  Then the oldest held messages are dropped,
+     * starting with bulk.
      *
-     * The flag drops_excess turns off the default held_max_* limits.  It is set as
-     * soon as the broker refuses messages, without waiting for an accepted one.
-     * Otherwise those limits could stop all sends, and we would never learn that
-     * the broker accepts other messages.
+     * To learn that the broker accepts other messages, we must keep sending.  But
+     * the default held_max_* limits could stop all sends.  So as soon as the broker
+     * refuses messages, we set the flag drops_excess, which turns those limits off.
      */
     postbag__held_queue_set_drops_excess(r->held, is_refusing);
     if (r->held->limit.excess > 0 && is_refusing && r->probe.accepts)

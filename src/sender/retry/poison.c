@@ -213,10 +213,11 @@ static void reconnect_sooner(struct retry *r, int is_refused, int64_t age_us)
     int was_stable = p->suspicion.was_acked &&
                      age_us >= (int64_t)r->ctx->config->stable_ms * 1000;
 
-    /* Stop shortening the backoff if many suspects have failed in a row.  A suspect
-     * may wait for YOUNG_US before it is sent, and a connection of that age resets
-     * hang_ups below.  Without this check, suspects of many topics could end one
-     * connection after another, and the backoff would never grow. */
+    /* Stop shortening the backoff if many suspects have failed in a row.  Without
+     * this check, suspects of many topics could end one connection after another,
+     * and the backoff would never grow.  The reason is that the backoff grows with
+     * the count hang_ups, which is reset once a connection has lasted YOUNG_US.  A
+     * suspect may wait that long before it is sent. */
     if (is_refused && r->flow->is_alone && age_us < INT64_C(2) * YOUNG_US &&
         ++p->failed_suspects > QUICK_SUSPECTS)
         return;
@@ -307,9 +308,9 @@ int postbag__poison_check_held(
         return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
     }
     if (out->is_suspect && !may_try_suspect(r, age_us)) {
-        /* The suspect must wait.  If it stayed parked, it would lose its only
-         * chance in this round of probes.  So a parked suspect is made due now
-         * instead. */
+        /* The suspect must wait.  A parked row gets only one chance to be sent in
+         * each round of probes, and a parked suspect would miss that chance.  So
+         * give it a retry time instead, and make it due at once. */
         const struct due now = sender_due_in(r->ctx, 0);
         int err = out->is_parked ? postbag__held_queue_reschedule(
                                        r->held, seq, &now, NULL, ATTEMPTS_KEEP)

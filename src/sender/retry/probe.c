@@ -414,13 +414,15 @@ int postbag__probe_is_waiting(struct retry *r, const struct slot *slot)
 
 /* Decides whether a row is sent normally, is sent as a probe, or waits.
  *
- * `known` is the entry of the row's topic, or NULL if the topic has none.  A row
- * without an entry is usually sent normally.  But in two cases further refusals
- * would be costly (is_dear), so the row is treated as if its topic were blocked:
- * - The row is parked, and no sweep of the parked rows has begun.
- * - The row is not parked, but the broker seems to refuse everything: a topic is
- *   blocked, and no message was accepted since.  This case applies only if space
- *   for held rows is scarce. */
+ * `known` is the entry of the row's topic in the table of topics, or NULL.  Without
+ * an entry, the row is usually sent normally.  But if another refusal would be
+ * costly (is_dear), the row is treated as if its topic were blocked.  That is so in
+ * two cases:
+ * - The row is parked, and the relay has not begun a sweep.  A sweep sends all
+ *   parked rows after a successful probe.
+ * - The row is not parked, space for held rows is scarce, and the broker seems to
+ *   refuse everything.  It seems so if a topic is blocked and no message was
+ *   accepted since. */
 static enum admission admission_of(
     struct retry *r, int lane, const struct topic *known, int is_parked)
 {
@@ -472,13 +474,15 @@ int postbag__probe_take(struct retry *r, int lane)
 
 /* ---- rounds ---- */
 
-/* Allows the lane to probe each topic once more.  The exception is a topic on which
- * the broker hangs up.  Only one such topic is probed per round, so it is not
- * probed again until every blocked topic has had its turn.
+/* Allows the lane to probe each topic once more.
  *
- * Also unblocks each topic that has had no refusal for many rounds.  The messages
- * of such a topic may be too deep in the backlog to be chosen as probes, so it
- * could otherwise stay blocked for ever. */
+ * The exception is a topic that the broker refuses by hanging up.  A round probes
+ * only one such topic, so these topics must take turns.  Such a topic is therefore
+ * not probed again until every blocked topic has been probed.
+ *
+ * Also unblocks each topic that has had no refusal for many rounds.  Its messages
+ * may be too deep in the backlog to be chosen as probes, so the topic could
+ * otherwise stay blocked for ever. */
 static void renew_topics(struct probe *p, int lane)
 {
     int forgets = p->rounds[lane].number % IDLE_ROUNDS == 0;

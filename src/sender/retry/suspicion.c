@@ -78,18 +78,18 @@ static void count_disconnect(
         s->disconnects = SUSPICION_DISCONNECTS;
     if (s->disconnects >= SUSPICION_DISCONNECTS && s->to_isolate < lost)
         s->to_isolate = lost;
-    /* This message has already made us send one message at a time, yet it has
-     * failed again with others in flight.  So that phase (to_isolate rows) was
-     * spent on rows of other lanes, and ended before this message was sent.  Make
-     * the phase longer this time. */
+    /* The oldest message has already made us send to_isolate rows one at a time,
+     * yet it has failed again with others in flight.  So those rows came from other
+     * lanes, and this message's turn did not come.  Send more rows one at a time
+     * than before. */
     if (shared > SUSPICION_FAILURES)
         s->to_isolate = lost + OTHER_LANES_ROWS;
 }
 
 /* Counts a failure of the oldest message in flight.  After SUSPICION_FAILURES
- * failures, it tells the caller to set the message aside.  The count is not reset
- * then, because the caller may fail to do that.  The next failure thus gives the
- * same verdict again. */
+ * failures, it returns SUSPICION_SET_ASIDE, and the caller should hold the message
+ * as a suspect.  Holding it may fail, so the count is not reset.  The message's
+ * next failure then gives the same verdict again. */
 static enum suspicion_verdict count_failure(struct suspicion *s)
 {
     if (++record_of(s, s->oldest)->failures < SUSPICION_FAILURES)
