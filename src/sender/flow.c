@@ -105,9 +105,10 @@ void postbag__flow_note_more(struct flow *f)
 /* Returns 1 if this send must leave part of the send window free for urgent
  * messages: one slot, and an eighth of the bytes.
  *
- * This applies only to bulk, and there is one exception (is_owed).  The option
- * lane_share guarantees bulk an occasional turn, during which urgent messages wait.
- * Bulk may then use the whole window, so that its turn ends sooner. */
+ * Only bulk must leave that room.  But the option lane_share gives bulk an
+ * occasional turn ahead of waiting urgent messages (t->is_owed).  In such a
+ * turn, bulk may use the whole window, so that the urgent messages wait
+ * less. */
 static int leaves_room(const struct turn *t)
 {
     return t->lane == 0 && !t->is_owed;
@@ -130,9 +131,10 @@ int postbag__flow_has_bytes(
     return fits(f, t, f->window.bytes + bytes, f->ctx->config->window_bytes);
 }
 
-/* Records that a message must wait because the messages in flight leave no room for
- * it.  If the broker is throttling us, the throttling is the real cause of the
- * wait, so is_blocking is cleared instead. */
+/* Call this when a message must wait for room in the send window.  Sets
+ * is_blocking, which says that the messages in flight are delaying another one.
+ * While the broker throttles us, the throttling is the real cause of the wait,
+ * so the flag is cleared instead. */
 static void note_no_room(struct flow *f)
 {
     f->is_blocking = !postbag__flow_is_throttled(f);
@@ -325,10 +327,12 @@ void postbag__flow_back_off(struct flow *f, int64_t now_us)
     f->retry_us = now_us + STORAGE_RETRY_US;
 }
 
-/* Returns 1 if an alarm seems to be in flight.  Corking (flow.h) must not delay an
- * alarm.  An alarm here means a few urgent messages amid bulk: there are no more
- * urgent than bulk messages in flight.  If the urgent ones are the majority, they
- * are taken for a backlog. */
+/* Returns 1 if an alarm seems to be in flight.  The transport must then not
+ * collect packets to write them together ("corking"), since that would delay
+ * the alarm.
+ *
+ * Urgent messages in flight count as an alarm unless they outnumber the bulk
+ * messages in flight.  If they do, they count as a backlog. */
 static int has_alarm(const struct flow *f)
 {
     uint32_t urgent = f->window.used - f->bulk.in_flight;

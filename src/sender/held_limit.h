@@ -7,8 +7,9 @@
  *
  * Otherwise the queue may fill a *share* of the disk:
  * - The share is three quarters of the space that the queue could use, which is its
- *   own size plus the free space.  Delivered messages that keep_s or keep_rows
- *   keeps count as free, because a full disk deletes them first.
+ *   own size plus the free space.
+ * - The options keep_s and keep_rows keep delivered messages.  Their space counts
+ *   as free, because they are deleted first when the disk is full.
  * - Even on a nearly full disk, the share is at least 16 MiB.  If an eighth of the
  *   disk is less than that, the minimum is that eighth.
  * - The options max_rows and max_bytes also limit the queue, but never to less than
@@ -20,9 +21,9 @@
  * instead if the whole queue has a fixed limit, or if the user has set
  * dead_max_rows or dead_max_bytes.
  *
- * When the other held rows alone exceed the share, refused messages are dropped
- * (retry/pass.c).  If dropping is not allowed, the defaults of held_max_rows and
- * held_max_bytes act as a fixed limit instead.
+ * If the queue exceeds its share even without the dead letters, refused messages
+ * are dropped (retry/pass.c).  If dropping is not allowed, see
+ * postbag__held_limit_update.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_LIMIT_H
 #define POSTBAG_SRC_SENDER_HELD_LIMIT_H
@@ -65,10 +66,12 @@ struct held_limit {
     int64_t measured_rows;
 };
 
-/* Recomputes the limits.  `drops_excess` says whether the caller drops rows when
- * the held queue exceeds its share of the disk.  If the caller does not, the queue
- * would keep growing.  So the defaults of held_max_rows and held_max_bytes then
- * limit a queue that exceeds its share. */
+/* Recomputes the limits.  `drops_excess` says whether the caller drops rows
+ * when the held queue exceeds its share of the disk.
+ *
+ * If the caller drops none, something else must stop the queue from growing.
+ * So the defaults of held_max_rows and held_max_bytes then act as a fixed limit
+ * while the queue exceeds its share. */
 POSTBAG_CHECK int postbag__held_limit_update(struct held_limit *l,
     struct sender_context *ctx, const struct held_stats *held,
     int drops_excess);

@@ -151,11 +151,13 @@ void postbag__held_queue_invalidate(struct held_queue *h)
     h->is_stale = 1;
 }
 
-/* The relay renews its lease only while it has work, and an unsaved cursor counts
- * as work.  The reason is that a standby sees only the saved cursors, so to the
- * standby the messages still seem to wait.  If ack_delay_ms is longer than
- * lease_ms, the lease could run out before the save.  The standby would then
- * conclude that this relay hangs. */
+/* The relay renews its lease only while it has work.
+ *
+ * An unsaved cursor must count as work.  A standby sees only the saved cursors,
+ * so it believes that messages are waiting until the save.  The save can be
+ * delayed by ack_delay_ms, which may be longer than lease_ms.  Without a
+ * renewal, the lease would then run out, and the standby would conclude that
+ * this relay hangs. */
 int postbag__held_queue_has_work(const struct held_queue *h)
 {
     return h->stats.live > 0 || h->cursor->unsaved_us != 0 ||
@@ -193,13 +195,14 @@ static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
     return rows;
 }
 
-/* Rows in flight count against the held queue's limit, because they may be refused
- * and then be held.
+/* Rows in flight count against the held queue's limit, because they may be
+ * refused and then be held.
  *
- * A lane's first row is allowed even if the queue is full, provided that nothing is
- * in flight and all held rows are waiting for the cursor to pass them.  Without
- * this exception, the lane would be stuck.  The held rows cannot be retried until
- * the cursor moves, and the cursor cannot move until that first row is settled. */
+ * A full queue could block a lane for ever.  A held row cannot be retried until
+ * the cursor has passed it.  But the cursor cannot move until the lane's first
+ * row is settled, which may need room in the queue.  So that first row is
+ * allowed beyond the limit if nothing is in flight and all held rows wait for
+ * the cursor. */
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e)
 {
@@ -521,9 +524,11 @@ int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
 }
 
 /* Returns 1 if there are too many dead letters, and it is worth trying to drop
- * some.  A dead letter can be dropped only after the saved cursor has passed
- * it, so a try may drop nothing.  After such a try, this returns 0 until the
- * cursor is saved again or may_trim is set. */
+ * some.
+ *
+ * A dead letter can be dropped only after the saved cursor has passed it, so a
+ * try may drop nothing.  The next try then waits until the cursor is saved
+ * again, or until a held or unconfirmed row becomes dead (may_trim). */
 int postbag__held_queue_must_trim(const struct held_queue *h)
 {
     return (h->may_trim || h->trim_saves != h->cursor->saves) &&
@@ -560,9 +565,11 @@ int postbag__held_queue_trim(struct held_queue *h)
     return dropped < 0 ? dropped : POSTBAG_OK;
 }
 
-/* Drops some rows because the held queue exceeds its share of the disk.  Dead rows
- * go first, then bulk rows, then urgent rows.  A bulk or urgent row is never
- * dropped in place of a dead row, even if the dead row cannot be dropped yet.
+/* Drops some rows because the held queue exceeds its share of the disk.  Dead
+ * rows go first, then bulk rows, then urgent rows.
+ *
+ * A dead row cannot be dropped until the saved cursor has passed it.  No bulk
+ * or urgent row is dropped in its place meanwhile.
  *
  * These bulk and urgent rows are always kept:
  * - delivered messages that were queued again (column `replay`);

@@ -18,9 +18,9 @@ struct pauses {
 };
 
 POSTBAG_CHECK int postbag__pauses_refresh(struct pauses *p);
-/* Updates bulk_waits.  Returns 1 if the bulk window has just opened or closed.
- * This is called every poll_ms.  So the window needs no timer of its own, and it
- * follows a jump of the wall clock. */
+/* Updates bulk_waits.  Returns 1 if the time in which bulk may be sent has just
+ * begun or ended.  This is called every poll_ms, so the schedule needs no timer
+ * of its own, and follows a jump of the wall clock. */
 int postbag__pauses_follow_schedule(struct pauses *p, int64_t now_us);
 
 #endif

@@ -46,9 +46,9 @@ static void set_time(
     postbag__rfc3339(put_ms, out->when);
     out->time = put_ms == 0 ? NULL : out->when;
     out->time_quality = put_ms == 0 ? "unset" : NULL;
-    /* "unsynced" means that the time was read from a clock that was set but not
-     * synchronized.  If the clock was not set at the put, the time was not read
-     * then, but computed later.  Such a time is not marked "unsynced". */
+    /* "unsynced" marks a time that was read from a clock that was set but not
+     * synchronized.  A row that was put before the clock was set does not get
+     * this mark, because its time is computed afterwards. */
     if (row->is_unsynced && row->created_ms >= POSTBAG_CLOCK_IS_SET_MS)
         out->time_quality = "unsynced";
 }

@@ -76,9 +76,9 @@ struct envelope {
         ptrdiff_t name, value;
     } pending[ENVELOPE_PROPERTIES_MAX];
     struct postbag_property properties[ENVELOPE_PROPERTIES_MAX];
-    /* The history of the option `source`, which says which value each seq is
-     * sent with.  Once it is loaded, it is used instead of the field
-     * `source`. */
+    /* Records which value of the option `source` applies to each seq, since the
+     * option can change between runs.  Until this history is loaded, all rows
+     * use the field `source` of this struct. */
     struct sources sources;
     struct pack pack;
 };
@@ -130,9 +130,11 @@ void postbag__envelope_use_options(
  * caller must hold the lease. */
 POSTBAG_CHECK int postbag__envelope_load_sources(
     struct envelope *e, struct lease *lease);
-/* Sets the stream id that the attribute `sequence` begins with.  Without
- * receipts, that id is `stream`, the log's id.  With receipts, pass the list
- * `streams`, which is borrowed.  Each row's id then comes from that list. */
+/* Sets the stream id with which each row's attribute `sequence` begins.
+ * - Without receipts, pass NULL for `streams`.  All rows then use `stream`,
+ *   which is the id of the log.
+ * - With receipts, the id depends on the row's seq, and is looked up in
+ *   `streams`.  That list is borrowed, not copied. */
 void postbag__envelope_use_streams(
     struct envelope *e, const char *stream, const struct streams *streams);
 void postbag__envelope_close(struct envelope *e);

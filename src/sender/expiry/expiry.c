@@ -259,12 +259,14 @@ static void add_mark(struct expiry *x, int64_t newest, int64_t now_us)
  * write. */
 static int update_seen(struct expiry *x, int64_t now_us)
 {
-    /* live.settled is the seq up to which first-seen times are no longer needed.
-     * - Without receipts, it comes from the cursors in memory, because a settled
-     *   row is never sent again.
-     * - With receipts, it comes from the saved cursors.  A settled row may be
-     *   unconfirmed, and its age is then needed for a resend.  The query below
-     *   finds such a row only after the saved cursor has passed it. */
+    /* live.settled is the seq up to which log rows will not be sent again, and
+     * so need no first-seen time.
+     * - Without receipts, a settled row is never sent again.  So the seq comes
+     *   from the cursors in memory.
+     * - With receipts, an unconfirmed row may be resent, so
+     *   postbag__ttl_unstamped lowers the seq to below such rows.  But it sees
+     *   only those that the saved cursors have passed.  So the seq must start
+     *   from the saved cursors. */
     struct live_rows live = {.settled = postbag__cursor_passed(
                                  x->cursor, sender_uses_receipts(x->ctx))};
     int64_t newest = 0;
@@ -272,9 +274,9 @@ static int update_seen(struct expiry *x, int64_t now_us)
 
     if (err != POSTBAG_OK)
         return err;
-    /* Forget the first-seen marks that are no longer needed.  If that includes the
-     * newest mark, nothing is left to save, because all older marks were saved
-     * already. */
+    /* Forget the first-seen marks that are no longer needed.  The call returns
+     * 1 if it forgets the newest mark.  Only that mark can be unsaved, so
+     * nothing is then left to save. */
     if (postbag__first_seen_forget(&x->seen, &live))
         x->is_seen_unsaved = 0;
     if (x->is_seen_unsaved)

@@ -89,10 +89,10 @@ static int is_of_use(
         return 1;
     if (live->first_held == 0 || mark->seq < live->first_held)
         return 0;
-    /* All rows up to this mark are settled, so the mark could only be needed to
-     * date a held row.  But a row is dated by the oldest mark that includes it.  So
-     * this mark is not needed if an earlier mark of the same boot already includes
-     * all held rows. */
+    /* A mark records when the relay first saw the rows up to its seq.  This
+     * mark's rows are all settled, so only a held row could need it.  A row's
+     * age counts from the oldest mark that includes the row.  So this mark is
+     * not needed if an earlier mark of the same boot includes all held rows. */
     for (int j = 0; j < i; j++)
         if (s->list[j].seq >= live->last_held &&
             is_of_boot(&s->list[j].at, &mark->at))

@@ -62,10 +62,11 @@ int postbag__ttl_held(const struct dest *d, int64_t after, struct ageing *out)
 
 /* ---- first-seen times ---- */
 
-/* *live describes the rows that may still be sent.  This function adds the
- * unconfirmed rows to it, because they may be resent.  It lowers live->settled to
- * include those in the log.  It widens the range of held rows to include those in
- * outbox_owed. */
+/* Adds the unconfirmed rows to *live, which describes the rows that may still
+ * be sent.  An unconfirmed row belongs there because it may be resent.
+ * - For such rows in the log, live->settled is lowered to below them.
+ * - For such rows in outbox_owed, the range from live->first_held to
+ *   live->last_held is widened to include them. */
 static int add_unconfirmed(const struct dest *d, struct live_rows *live)
 {
     int err = SQL_FIND(d->db,

@@ -408,9 +408,10 @@ static int mark_confirmed(struct question *q, const char *text)
 
         for (; i < u->count && u->rows[i].seq <= high; i++) {
             u->rows[i].is_confirmed = u->rows[i].is_asked;
-            /* Only an earlier, longer version of the question can have listed a row
-             * above q->upto.  The back end has answered that version, so it was not
-             * too large after all.  Remove the size limit. */
+            /* An unanswered question is repeated with fewer rows, in case it
+             * was too large.  The latest version lists no row above q->upto.
+             * So if the answer confirms such a row, a longer version got
+             * through, and the size limit can be removed. */
             if (u->rows[i].is_asked && u->rows[i].seq > q->upto)
                 q->max_cost = 0;
         }

@@ -64,11 +64,12 @@ static uint32_t first_sends_in_flight(const struct receipts *r, int lane)
     return weight;
 }
 
-/* Returns 1 if the lane has room for another unconfirmed row.  Two limits apply:
+/* Returns 1 if the lane has room for another unconfirmed row.  Two limits
+ * apply:
  * - The option receipt_window limits all unconfirmed rows of the lane.
- * - The lane's adaptive window is a limit that shrinks when rows are lost.  It
- *   ignores the rows that are still missing after a resend (`resting`).  If it
- *   counted them, a few rows that never reach the back end could stop the lane. */
+ * - The lane's own `window` shrinks when rows are lost.  Rows that are still
+ *   missing after a resend (`resting`) do not count against it.  Otherwise a
+ *   few rows that never reach the back end could stop the lane. */
 static int has_room(const struct receipts *r, int lane, uint32_t unsent)
 {
     const struct lane_receipts *sums = &r->list.lanes[lane];
@@ -317,9 +318,10 @@ static void note_missing(
     row->due_us = now_us + lesser(wait_us, interval_us(r));
 }
 
-/* Adapts the lane's limit on unconfirmed rows (`window`) after an answer:
- * - If rows were lost, the limit shrinks by their total weight (`lost`), but at
- *   most by half.
+/* Adapts the lane's limit on unconfirmed rows (`window`) after an answer.
+ * `confirmed` and `lost` count places in that window; a large row takes
+ * several.
+ * - If rows were lost, the limit shrinks by `lost`, but at most by half.
  * - If no row was lost, the limit grows.
  * - If the lane has no backlog, the limit returns to receipt_window.  Earlier
  *   losses then say nothing about the broker's present state. */
@@ -500,10 +502,11 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
     if (may_adopt(r))
         err = adopt_options(r);
     else
-        /* A change of the receipt options may have been interrupted.  Make it check
-         * outbox_owed from the first row when it resumes.  Its earlier checks may
-         * be outdated by then: a save may add rows to that table, and a reconnect
-         * may change the MQTT version. */
+        /* A change of the receipt options checks the rows of outbox_owed in
+         * several steps, and owed_after is its position.  If the change is
+         * interrupted, it must start again from the first row, because its
+         * checks may become outdated.  A save may add rows to that table, and a
+         * reconnect may change the MQTT version. */
         r->change.owed_after = 0;
     if (err >= 0 && !may_adopt(r))
         err = read_log(r);
@@ -557,12 +560,13 @@ static int64_t new_confirmed(const struct receipts *r, int lane)
     return lesser(reach(r, lane), r->list.lanes[lane].oldest - 1);
 }
 
-/* Returns 1 if this unconfirmed row must be copied to outbox_owed.
+/* Returns 1 if this unconfirmed row must be copied to outbox_owed, so that it
+ * does not hold up the purge of the log.
  *
- * The purge of the log stops at an unconfirmed row, unless that row has such a
- * copy.  So later rows stay in the log even if they are no longer needed, for
- * example because they have expired.  The row is copied once these unneeded rows
- * clearly outnumber the unconfirmed ones. */
+ * The purge stops at an unconfirmed row that has no such copy.  All later rows
+ * then stay in the log, even those that are not needed, such as expired ones.
+ * The row is copied once these unneeded rows clearly outnumber the unconfirmed
+ * ones. */
 static int must_leave_log(const struct receipts *r, const struct receipt *row)
 {
     const struct lane_receipts *sums = &r->list.lanes[row->lane];
