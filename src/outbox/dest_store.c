@@ -44,10 +44,12 @@ int postbag__dest_from(const char *word, enum postbag_from *out)
 /* ---- adding ---- */
 
 /*
- * Adds a destination that gets only future messages.  Its ledger must account
- * for every message ever put, so all earlier rows and bytes are counted as
- * passed.  Seqs are consecutive, so the newest seq is the number of those rows.
- * The whole count is stored in the bulk lane, since only the sum over the lanes
+ * Adds a destination that gets only future messages.  Its ledger must still account
+ * for every message ever put.  So all earlier rows and bytes go into the counters
+ * as skipped ("passed").
+ *
+ * Seqs are consecutive, so the newest seq equals the number of earlier rows.  The
+ * whole count is stored in the bulk lane, since only the sum over the lanes
  * matters.
  */
 static int add_from_now(struct db *db, const char *name)

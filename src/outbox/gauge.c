@@ -16,8 +16,10 @@ int64_t postbag__bulk_part(int64_t limit)
 }
 
 /* Returns how full the outbox is, in thousandths.  `waits` is the size of the
- * backlog.  Bulk messages may use only a part of `limit`, and 1000 means that
- * this part is full.  Below 1000, `limit` causes no put to be refused. */
+ * backlog and `limit` is its maximum, both in rows or both in bytes.
+ *
+ * Bulk messages may use only a part of `limit`.  A result of 1000 means that this
+ * part is full.  While the result is below 1000, this limit refuses no put. */
 static int64_t fill(int64_t waits, int64_t limit)
 {
     return limit == 0 ? 0 : waits * 1000 / postbag__bulk_part(limit);

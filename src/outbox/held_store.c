@@ -196,10 +196,13 @@ int postbag__held_dead_letter(const struct dest *d, int64_t seq,
     return err;
 }
 
-/* Records in outbox_late the time at which a held row was delivered.  Nothing is
- * recorded in three cases, because no query could use that time:
+/* Records when a held row was delivered.  The table outbox_acks only says when the
+ * cursor passed a row, and a held row is delivered later than that.  So its time
+ * goes into the table outbox_late.
+ *
+ * Nothing is recorded in three cases, because no query could use that time:
  * - the row is no longer in the log;
- * - no entry of outbox_acks covers the row;
+ * - outbox_acks has no record that the cursor has reached the row;
  * - the row had already been delivered once. */
 static int note_late(const struct dest *d, int64_t seq, int64_t wall_ms)
 {

@@ -143,11 +143,13 @@ struct entry *postbag__lane_overtaken(struct lane *l);
  * the cursor l->acked moves past them. */
 void postbag__lane_settle(
     struct lane *l, struct entry *e, enum outcome outcome);
-/* Checks whether the entry can be dropped for the reason `why`.  Returns:
- *    1  if it can be dropped now;
+/* Checks whether the entry can be dropped for the reason `why`.
+ *
+ * Between two saves of its cursor, a lane can record only one range of consecutive
+ * dropped rows, all with the same reason.  Returns:
+ *    1  if the entry can be dropped now;
  *    0  if older rows must be settled first;
- *   -1  if the cursor must be saved first.  Between two saves, a lane can record
- *       only one range of dropped rows, with one reason. */
+ *   -1  if the entry cannot join that range, so the cursor must be saved first. */
 int postbag__lane_can_drop(
     struct lane *l, const struct entry *e, enum outcome why);
 /* Changes every ENTRY_REFUSED entry to ENTRY_READY, so that the sender checks

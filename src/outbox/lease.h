@@ -3,14 +3,14 @@
  * The lease ensures that only one relay per destination sends.  That relay is the
  * owner, and the others stand by.  These functions run on the engine's thread.
  *
- * The table outbox_dest stores the owner, its epoch and the time at which its lease
- * expires.  To spare the flash, the owner renews the lease only while messages wait
- * and a standby exists.
+ * The table outbox_dest stores the owner, the time at which its lease expires, and
+ * the epoch, a number that rises at each takeover.  To spare the flash, the owner
+ * renews the lease only while messages wait and a standby exists.
  *
  * A standby takes over in two cases:
- * - The owner is dead.  The lock files show that at once (lease_locks.h).  If they
- *   cannot be used, the owner counts as dead only if outbox_dest names no owner, or
- *   an owner from another boot.
+ * - The owner is dead.  A live owner keeps a file locked, so its death shows at
+ *   once (lease_locks.h).  If lock files cannot be used, the owner counts as dead
+ *   only if outbox_dest names no owner, or an owner from another boot.
  * - The owner is alive but hung.  That is so if its lease has expired, and messages
  *   have waited for lease_ms while no cursor has moved.
  *

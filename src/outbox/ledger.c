@@ -103,9 +103,12 @@ static int64_t positive(int64_t n)
     return n > 0 ? n : 0;
 }
 
-/* Adds the deficit to the counters, so that the ledger balances.  Missing rows
- * count as dropped.  If a cursor was moved back, the rows that will be sent again
- * count as `replayed`. */
+/* Balances the ledger by adding `d`, the rows and bytes that its counters do not
+ * account for.  Missing rows count as dropped.
+ *
+ * If a cursor was moved back, rows that were already counted will be sent again.
+ * They are added to `replayed`, the counter of messages that count a second
+ * time. */
 static int count(const struct dest *dest, const struct deficit *d)
 {
     return SQL_RUN(dest->db,

@@ -10,14 +10,16 @@
 #define ALL_ROWS ROWS_PUT("")
 #define ALL_BYTES POSTBAG__BYTES_PUT("")
 
-/* Returns how much of another destination's backlog to drop.  `lag` is how far
- * that destination is behind this relay's own, according to the saved counters.
- * `bulk` is the part of `limit` that bulk messages may use.
+/* Returns how much of another destination's `backlog` to drop, in rows or in bytes.
+ * `lag` is how far that destination is behind ours, according to the saved
+ * counters.
  *
- * Nothing is dropped until the backlog reaches 7/8 of `bulk`.  The backlog is then
- * cut a little further, to 13/16 of `bulk`, so that the next drop is not needed
- * soon.  A destination that lags by less than half of `bulk` loses nothing, because
- * it may be draining the same backlog as ours. */
+ * The thresholds are fractions of the bulk limit, which is the part of `limit` that
+ * bulk messages may use:
+ * - Nothing is dropped until the backlog reaches 7/8 of the bulk limit.
+ * - The backlog is then cut to 13/16, so that the next drop is not needed soon.
+ * - Nothing is dropped if `lag` is less than half of the bulk limit.  The other
+ *   destination may then just be draining the same backlog as ours. */
 static int64_t excess(int64_t lag, int64_t backlog, uint32_t limit)
 {
     int64_t bulk = postbag__bulk_part(limit);

@@ -88,12 +88,14 @@
  * SQL that drops the log rows which match the condition `rows`, and records them in
  * outbox_lost.
  *
- * If possible, it adds no entry to outbox_lost.  Instead it extends the seq
- * range of the newest entry that has the reason 'limit'.  The extended range
- * must not include a row that may have been sent.  So the entry is extended
- * only if its range already ends above the highest bulk seq that is reserved
- * for sending.  Each row in the added part of the range is then either dropped,
- * or belongs to another lane or destination.
+ * outbox_lost records the rows as a range of seqs.  If possible, this SQL adds no
+ * entry.  Instead it extends the newest entry with the reason 'limit' up to the
+ * dropped rows.
+ *
+ * The added seqs must not include a row that may have been sent.  A bulk row can
+ * have been sent only if it was reserved.  So the entry is extended only if it
+ * already ends above the highest reserved bulk seq.  Each added seq then belongs to
+ * a dropped row, or to a row of another lane or destination.
  */
 #define DROP_FOR_LIMIT(rows) \
     DROP_COUNT(rows, "0") \
@@ -145,12 +147,13 @@
 /* ---- how this release finds the rows to drop ---- */
 
 /*
- * The search for bulk rows to drop begins above the seq SEARCH_START.
+ * SEARCH_START is the seq above which the search for bulk rows to drop begins.  Its
+ * purpose is to skip urgent rows.  They are never dropped, so they pile up at the
+ * old end of the log, and no index lets the search skip them.
  *
- * Urgent rows are never dropped, so they pile up at the old end of the log.  No
- * index lets the search skip them.  So SKIP_URGENT stores a range of seqs that has
- * no bulk rows, and SEARCH_START skips that range.  The range stays free of bulk
- * rows, because later puts get higher seqs.
+ * The statement SKIP_URGENT stores a range of seqs that has no bulk rows, and
+ * SEARCH_START skips that range.  The range stays free of bulk rows, because later
+ * puts get higher seqs.
  *
  * The range LO < seq <= HI is stored as the text "HI LO", under the key no_bulk in
  * outbox_meta.  To save writes, it is updated only if the search can then skip at

@@ -20,17 +20,20 @@
 
 #define FROM_EXACT " FROM outbox_lost WHERE dest = ?1 AND exact"
 #define OLDEST " ORDER BY hi, lo, reason LIMIT 1"
-/* When outbox_lost is full, entries with these reasons are merged into the summary
- * first, since their seqs matter least.  Rows dropped for a limit are no longer
- * stored, and a coalesced row has a newer row in its place. */
+/* SQL condition: this entry's seqs matter least.  A row that was dropped for a
+ * limit is gone from the log, and a coalesced row has a newer row in its place.  So
+ * when outbox_lost is full, these entries are the first to be merged into a
+ * summary, which only counts the drops. */
 #define IS_EXPENDABLE "reason IN ('limit', 'coalesced')"
 #define KEY "dest, hi, lo, reason, exact"
 
 /* Returns 1 if the next insert into outbox_lost would lose seqs that are still
- * needed.  When the table is full, each insert makes a trigger merge the oldest
- * entry into a summary, which lists no seqs.  A dropped row can still be in the
- * log, and its seq is needed for that time.  If no entry listed the seq, the
- * row would be shown as published. */
+ * needed.
+ *
+ * A dropped row can stay in the log for a while.  During that time, an entry must
+ * list its seq, or the row would be shown as published.  But when outbox_lost is
+ * full, each insert makes a trigger merge the oldest entry into a summary, which
+ * lists no seqs. */
 static int is_needed_entry_next(const struct dest *d)
 {
     return SQL_FIND(d->db,

@@ -11,14 +11,13 @@
  * summary:
  * - rows that the coalescing trigger deletes;
  * - log rows that the relay drops to free disk space (sender/eviction.h);
- * - ranges of coalesced rows, if the lane has already had 15 such ranges since its
- *   cursor was last saved;
+ * - coalesced rows for which the lane had no range left (lane_gain in lane.h);
  * - messages that had been delivered before.
  *
  * A *cover* is for dropped rows that are still in the log, but whose seqs are
- * unknown.  With only a summary, the view outbox_status would show them as
- * published.  A cover is stored like an exact entry.  Its range is wide enough to
- * include the dropped rows, and so includes other rows too.
+ * unknown.  If only a summary counted these rows, the view outbox_status would show
+ * them as published.  So a cover lists a range, like an exact entry.  The range is
+ * wide enough to include the dropped rows, and so includes other rows too.
  *
  * Listings show every row in a cover's range as dropped.  Resending, receipts and
  * the archive ignore that range.

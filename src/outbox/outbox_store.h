@@ -44,13 +44,14 @@ POSTBAG_CHECK int postbag__outbox_check_jump(
  * error. */
 POSTBAG_CHECK int postbag__outbox_fetch(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out);
-/* Clears row->retain if a newer retained message on the same topic may already have
- * been sent, so that this row cannot replace the newer value at the broker.  The
- * newer message can have overtaken this row if their priorities differ, or if this
- * row is being retried.
+/* Keeps an old row from replacing a newer retained value at the broker.  Clears
+ * row->retain if a newer retained message on the same topic may already have been
+ * sent.  The newer message can have overtaken this row if their priorities differ,
+ * or if this row is being retried.
  *
- * The check finds the newer message only if that message was forwarded, because
- * only forwarding records each topic's newest message in outbox_meta. */
+ * The check finds only newer messages that were forwarded from another broker.  It
+ * looks up the topic's newest message in outbox_meta, and only forwarding records
+ * it there. */
 POSTBAG_CHECK int postbag__outbox_clear_stale_retain(
     const struct dest *d, struct row *row, int is_retry);
 /* Reads the four cursors, and restarts each lane from its cursor. */

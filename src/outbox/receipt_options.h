@@ -23,9 +23,9 @@ enum {
     RECEIPT_OPTIONS_CURRENT
 };
 
-/* SQL that finds which `source` a relay of release 0.3.0 used for destination ?1.
- * That release does not record its source in the history of sources (sources.h),
- * but it does store it with its receipt options.
+/* SQL for the value of the option `source` that a relay of release 0.3.0 used for
+ * destination ?1.  Later releases keep a history of that option (sources.h), but
+ * 0.3.0 does not.  So the query reads the value from the stored receipt options.
  *
  * The query yields no row if a later release has stored the options.  It also
  * yields none if ?3 is false, which means that receipts are not in use. */
@@ -41,9 +41,10 @@ POSTBAG_CHECK int postbag__receipt_options_read(struct db *db, const char *dest,
 /* Stores the options.  Call it after postbag__receipt_on, in a transaction from
  * postbag__lease_begin.
  *
- * If is_current is 0, a later read returns RECEIPT_OPTIONS_STALE.  Even such
- * options are worth storing, because a relay with the option receipt_inherit takes
- * its receipt settings from the database. */
+ * Set is_current to 0 if the unconfirmed rows may have been sent with other
+ * options.  A later read then returns RECEIPT_OPTIONS_STALE.  Stale options are
+ * still useful, because a relay with the option receipt_inherit takes its receipt
+ * settings from the database. */
 POSTBAG_CHECK int postbag__receipt_options_write(struct db *db,
     const char *dest, const struct receipt_options *o, int is_current);
 

@@ -256,10 +256,12 @@ int postbag__receipt_forget(const struct dest *d, int64_t seq)
         SQL_INT(seq));
 }
 
-/* Drops an unconfirmed message.  The ledger has already counted it as delivered, so
- * adding 1 only to `dropped` would unbalance the ledger.  Therefore `replayed`
- * grows by 1 too.  The entry in outbox_lost keeps the relay from asking the back
- * end about this message again. */
+/* Drops an unconfirmed message.  The ledger has already counted it as delivered,
+ * and also counts it as dropped here.  To keep the ledger balanced, 1 is added to
+ * `replayed`, the counter of messages that count a second time.
+ *
+ * The entry in outbox_lost keeps the relay from asking the back end about this
+ * message again. */
 int postbag__receipt_drop(
     const struct dest *d, int64_t seq, const char *reason, int64_t wall_ms)
 {
@@ -279,12 +281,12 @@ int postbag__receipt_drop(
 }
 
 /*
- * Copies the message to outbox_held.  The ledger has already counted the message
- * as delivered, so the counter `replayed` grows by 1 to keep the ledger balanced.
+ * Copies the message to outbox_held.  The ledger has already counted it as
+ * delivered.  To keep the ledger balanced, 1 is added to `replayed`, the counter of
+ * messages that count a second time.
  *
- * The copy is sent late, and must not overwrite a newer value.  So it loses
- * RETAIN.  It also gets the flag `revived`, which lets a newer row replace it by
- * coalescing.
+ * The copy is sent late, and must not overwrite a newer value.  So it loses RETAIN.
+ * It also gets the flag `revived`, which lets a newer row replace it by coalescing.
  */
 int postbag__receipt_requeue(
     const struct dest *d, int64_t seq, int is_dead, int64_t wall_ms)
@@ -328,8 +330,9 @@ int postbag__receipt_load(
  * - Flag each row of outbox_owed that a newer log row replaces by coalescing.  This
  *   must come first, because the newer row may be deleted after the next step.
  * - Store `confirmed` in outbox_receipt.
- * - Delete the log rows that are now confirmed, if an earlier purge had to skip
- *   them.  The column purge_upto has the highest seq that was skipped. */
+ * - Delete the newly confirmed log rows that an older release tried to purge while
+ *   they were unconfirmed.  A trigger kept those rows, and noted the highest of
+ *   their seqs in the column purge_upto. */
 int postbag__receipt_save(const struct dest *d, int lane, int64_t confirmed)
 {
     int64_t skipped_after = 0;
@@ -440,9 +443,11 @@ int postbag__receipt_on(const struct dest *d, int64_t confirmed[POSTBAG__LANES])
     if (err == POSTBAG_OK)
         err = postbag__has_receipts(d->db) ? resume(d)
                                            : postbag__receipt_schema_add(d->db);
-    /* Create each lane's row, or update it if it exists.  `confirmed` must never be
-     * above `acked`, and a repair may have moved `acked` back.  So an existing
-     * `confirmed` is lowered to `acked` if necessary. */
+    /* Create each lane's row in outbox_receipt, or update it if it exists.
+     *
+     * Only settled rows can be confirmed, so `confirmed` must never be above the
+     * lane's cursor, `acked`.  A repair may have moved that cursor back.  So an
+     * existing `confirmed` is lowered to `acked` if necessary. */
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         err = SQL_GET(d->db,
             "INSERT INTO outbox_receipt(dest, lane, confirmed, epoch)"
