@@ -35,10 +35,13 @@ struct row {
     int is_damaged; /* it has values that no put could have stored */
 };
 
-/* Resets the arena, and copies the current row of s into *out and the arena.
- * seq and is_replay are not set.  May return ENOMEM.  Returns ECORRUPT and sets
- * is_damaged if a column has the wrong type, or the id or priority is invalid.
- * The fault then names the column. */
+/* Copies the current row of `s` into *out.  The columns ROW_COLUMNS must start
+ * at the index `first`.  The arena is reset, and then holds the row's strings
+ * and payload.  out->seq and out->is_replay are not read from the row.
+ *
+ * Returns ECORRUPT if a column has the wrong type, or the id or priority is
+ * invalid.  out->is_damaged is then set, and the database's fault names the
+ * column.  May also return ENOMEM. */
 POSTBAG_CHECK int postbag__row_read(
     struct stmt *s, int first, struct arena *arena, struct row *out);
 

@@ -48,10 +48,10 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
         last = parse(old, &since);
     else
         len = 0;
-    /* If the last relay was release 0.3.0, `unlisted` is the source that it was
-     * configured with.  That release ignored the history, and resent all rows with
-     * this source.  So this source was the last one used, whatever the history
-     * says. */
+    /* A relay of release 0.3.0 ignores the history, and resends all rows with
+     * the source that it is configured with.  If the last relay was of that
+     * release, `unlisted` holds its source.  That source was then the last one
+     * used, whatever the history says. */
     if (unlisted[0] != '\0')
         last = unlisted;
     int64_t upto = strcmp(last, source) != 0 && since < sent ? sent : since;
@@ -73,12 +73,13 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
 
 /* Selects the four columns that compose() needs:
  * 0. The stored history of sources.
- * 1. The highest seq that may have been sent.  This is normally sent_hi.  But
- *    sent_hi is not synced, so it may be too low after a crash.  The newest seq
- *    is used then.
+ * 1. The highest seq that may have been sent.
  * 2. The newest seq.
- * 3. The source of the last relay, if that relay was release 0.3.0 with
- *    receipts on. */
+ * 3. The last relay's source, if that relay was release 0.3.0 with receipts on.
+ *
+ * Column 1 normally comes from sent_hi, the seq up to which the relay has
+ * reserved rows for sending.  But sent_hi is not synced to disk, so it may be
+ * too low after a crash.  The newest seq is used then. */
 static int select_state(struct lease *lease, struct stmt *s, int has_receipts)
 {
     return SQL_SELECT(lease->db, s,

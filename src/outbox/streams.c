@@ -8,9 +8,9 @@
 #include "db/db.h"
 #include "schema/meta_keys.h"
 
-/* The database has a stream id of its own, from which the ids in the list are
- * derived.  They all share its first PREFIX_BYTES bytes, by which the relay
- * recognizes its own messages. */
+/* Each database stores one stream id of its own.  The ids of a destination's
+ * streams are derived from that id, and keep its first PREFIX_BYTES bytes.  The
+ * relay recognizes its own messages by this prefix. */
 enum { PREFIX_BYTES = 6 };
 
 _Static_assert(sizeof(struct stream) == 24, "stored without padding");

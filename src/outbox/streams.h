@@ -41,9 +41,11 @@ struct streams {
 /* Starts a new stream for this run of the relay.  Call it in a transaction with
  * synchronous = FULL.
  *
- * Set is_unbroken if, since the previous stream began, only a relay that used
- * that stream has moved the cursors.  The previous stream is then kept, and
- * ends at the highest saved cursor.  Otherwise it is forgotten. */
+ * If is_unbroken is set, the previous stream is kept, and ends at the highest
+ * saved cursor.  Otherwise the previous stream is forgotten.
+ *
+ * Set is_unbroken if every cursor move since the previous stream began was made
+ * by a relay that used that stream. */
 POSTBAG_CHECK int postbag__streams_renew(struct db *db, const char *dest,
     int is_unbroken, const uint8_t random[STREAM_RANDOM_BYTES],
     struct streams *out);

@@ -6,10 +6,12 @@
 
 #include "base/topicfilter.h"
 
-/* The text with which the column `headers` starts if the message was forwarded from
- * a local broker.  The header postbag.forwarded has the value "own id" or "no id".
- * The message's user properties follow it, as headers named "N:name", where N is
- * the property's position. */
+/* If a message was forwarded from a local broker, its column `headers` starts
+ * with this text.  The value that follows is "own id" if the message has an id
+ * of its own or is a CloudEvent, and otherwise "no id".
+ *
+ * The message's user properties come next.  Each is a header named "N:name",
+ * where N is the property's position. */
 #define FORWARDED "{\"postbag.forwarded\":"
 
 /* If `text` begins with `start`, returns the rest of `text`.  Otherwise returns

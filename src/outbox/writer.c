@@ -155,10 +155,10 @@ int postbag_begin(struct postbag_writer *w)
 int postbag__writer_check_transaction(
     struct postbag_writer *w, const char *call)
 {
-    /* Check that it is safe to commit on this connection (db/guard.h).  In a
-     * transaction from postbag_begin, the full check is needed only until the first
-     * put.  After that put, it is enough to check that the process has not
-     * forked. */
+    /* Check that it is safe to commit on this connection (db/guard.h).  The
+     * full check can be skipped if postbag_begin began the transaction
+     * (holds_gate), and a message has already been put in it (newest != 0).  It
+     * is then enough to check that the process has not forked. */
     int err = w->holds_gate && w->newest != 0
                   ? postbag__guard_check_process(&w->db)
                   : postbag__guard_check(&w->db);
@@ -292,9 +292,9 @@ int postbag_end(struct postbag_writer *w, int failed)
         err = find_cause(w, failed);
         postbag_rollback(w);
     }
-    /* Mark the fault as old, so that find_cause does not report it for the next
-     * transaction.  postbag_begin marks it too, but the application may begin that
-     * transaction with plain SQL. */
+    /* Mark the fault as old, so that find_cause does not blame it for a failure
+     * of the next transaction.  This cannot be left to postbag_begin, because
+     * the application may begin the next transaction with plain SQL. */
     postbag__fault_set_old(&w->db.fault);
     return err;
 }

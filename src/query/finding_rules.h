@@ -71,15 +71,16 @@ static inline int database_is_short_of_room(const struct postbag_database *d)
 }
 
 /* Returns how long a bulk message of this age has been due for sending.  Two
- * intended waits do not count: the wait for a fuller batch, and the wait for the
- * next *window*, which here means a period in which bulk may be sent.
+ * intended waits do not count:
+ * - the wait for a fuller batch;
+ * - the wait for the next window.  A "window" here is a period in which bulk
+ *   may be sent.
  *
- * Between two windows (is_closed), the result is normally 0.  The exception is a
- * message that was queued before the last window opened, and so should have been
- * sent in that window.
+ * is_closed is set between two windows.  The result is then 0, unless the
+ * message has missed a window: it was already queued when the last one opened.
  *
- * opened_s is when the last window opened, or 0 if there has been none.  now_ms and
- * opened_s count from boot. */
+ * opened_s is when the last window opened, or 0 if there has been none.  now_ms
+ * and opened_s count from boot. */
 static inline int64_t bulk_due_ms(int64_t age_ms, int64_t now_ms,
     uint32_t opened_s, int is_closed, int64_t batch_wait_ms)
 {

@@ -13,10 +13,12 @@
 
 /* ---- the file ---- */
 
-/* Each condition below has a partial index, so its rows are cheap to count.
- * Done and claimed commands need no condition.  The number of done commands is
- * in the table inbox_sum.  The number of claimed commands is
- * inbox_sum.open_rows minus the number of UNFINISHED rows. */
+/* These clauses select commands by state.  Each has a partial index, so its
+ * rows are cheap to count.
+ *
+ * The numbers of done and claimed commands come from the totals in the table
+ * inbox_sum.  Its column open_rows counts the commands that are neither done
+ * nor dead.  Subtracting the UNFINISHED ones leaves the claimed ones. */
 #define UNFINISHED " FROM inbox WHERE state IN ('due', 'deferred')"
 #define DEFERRED " FROM inbox WHERE state = 'deferred'"
 #define DEAD " FROM inbox WHERE state = 'dead'"

@@ -144,11 +144,11 @@ static int read_held(
         SQL_TO(&out->dead_bytes));
 }
 
-/* Counts the messages that are suspected of crashing the relay (deaths > 0).  Such
- * a message is recorded in one of two places:
- * - in outbox_held;
- * - in the column `tried` of its lane's cursor, as a seq.  That seq counts only
- *   until the cursor has passed it. */
+/* Counts the messages that are suspected of crashing the relay.  The column
+ * `deaths` has the number of such crashes.  It exists in two tables:
+ * - In outbox_held, it refers to the held message itself.
+ * - In outbox_cursor, it refers to the message whose seq is in the column
+ *   `tried`.  That message counts only until the cursor has passed it. */
 static int read_trial(
     struct db *db, const char *dest, struct postbag_status *out)
 {
@@ -161,8 +161,11 @@ static int read_trial(
 }
 
 /* Queries for one lane.  OLDEST selects the oldest row above the cursor, and
- * RESERVED counts the rows that the relay has reserved.  SQLite uses the partial
- * index of urgent rows only if the query has the literal "priority > 0". */
+ * RESERVED counts the rows that the relay has reserved.  Their argument is BULK
+ * or URGENT.
+ *
+ * "priority > 0" in URGENT looks redundant, but without it SQLite would not use
+ * the partial index of urgent rows. */
 #define BULK " AND priority = ?2"
 #define URGENT " AND priority = ?2 AND priority > 0"
 #define CURSOR(column) \

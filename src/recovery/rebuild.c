@@ -165,10 +165,12 @@ static int copy_row(struct copy *c, int64_t rowid)
 
 /*
  * Chooses the next rowid to try after the rowid `failed` was unreadable.  Near
- * the last copied row, that is simply failed + 1.  Further away, trying every
- * rowid would take too long, so a whole range is skipped.  The range is first
- * searched backwards from its end, and is not skipped if that search finds a
- * row in it.
+ * the last copied row, that is simply failed + 1.
+ *
+ * Further away, trying every rowid would take too long.  So this function
+ * considers skipping a whole range of rowids after `failed`.  It searches
+ * backwards from the end of that range, and skips the range unless it finds a
+ * row there.
  */
 static int step_over(struct copy *c, int64_t failed, int64_t *next)
 {

@@ -196,10 +196,12 @@ static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
 }
 
 /* Records in outbox_lost that unconfirmed messages of this destination were
- * lost.  The ledger has already counted them as delivered, and this function
- * also counts them as `dropped`.  That double count alone would unbalance the
- * ledger.  So they are added to `replayed` too, as if they had been queued a
- * second time. */
+ * lost.
+ *
+ * The ledger must stay balanced: the messages put or `replayed` must equal the
+ * sum of the messages in all states.  The lost messages already count as
+ * delivered, and this function also counts them as `dropped`.  So it adds them
+ * to `replayed` too, as if they had been queued a second time. */
 static int record_unconfirmed(
     struct job *j, const char *dest, struct ledger_fix *fix)
 {

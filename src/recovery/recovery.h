@@ -39,9 +39,10 @@ struct recovered {
 };
 
 void postbag__recovery_suspect(struct recovery *r, int64_t now_us);
-/* Notes that the engine has dropped a damaged row (has_dropped), or that rows are
- * missing (is_unbalanced).  `r` keeps both flags until the next check.  If either
- * flag is set in `r`, a check is scheduled. */
+/* Records signs of damage.  Pass has_dropped if the engine has dropped a
+ * damaged row, and is_unbalanced if rows are missing.  `r` remembers both flags
+ * until the next check for damage.  If either is set in `r`, this function
+ * schedules that check. */
 void postbag__recovery_note(
     struct recovery *r, int has_dropped, int is_unbalanced, int64_t now_us);
 void postbag__recovery_postpone(struct recovery *r, int64_t due_us);

@@ -44,11 +44,13 @@ static int is_recreated(const struct job *j, const char *table)
 
 /* ---- detecting dropped objects ---- */
 
-/* Call this for a database that has none of our tables.  Returns 1 if it once had
- * an outbox, 0 if not, or an error.  The evidence is the "-witness" file that a
- * relay creates beside the database.  But that file could be left from a deleted
- * database of the same name.  So PRAGMA schema_version must also be high enough
- * for an outbox to have been created. */
+/* Call this for a database that has none of our tables.  Returns 1 if it once
+ * had an outbox, 0 if not, or an error.
+ *
+ * The evidence is the "-witness" file that a relay creates beside the database.
+ * But that file could be left from a deleted database of the same name.  So
+ * this also checks PRAGMA schema_version, which counts schema changes.  There
+ * must have been enough of them to create an outbox. */
 static int had_outbox(struct job *j)
 {
     char path[4096];
@@ -240,11 +242,12 @@ static int restore_options(struct db *db)
 /* clang-format off */
 
 /*
- * Selects (dest, lane, seq) for seqs that are mentioned in our tables other
- * than the log and the cursors.  The result is used to restore lost
- * destinations, lost cursors and the end of the log.  Each result row shows
- * that `lane` was settled up to `seq`.  Lane -1 means all lanes.  Lane NULL
- * shows only that the seq was used.
+ * Lost destinations, lost cursors and the end of the log are restored from
+ * traces in our other tables.  This query selects those traces as rows of
+ * (dest, lane, seq).  The meaning of a row depends on `lane`:
+ * - 0 to 3: that lane was settled up to `seq`.
+ * - -1: all lanes were settled up to `seq`.
+ * - NULL: all we know is that `seq` was used.
  */
 #define MARKS \
     "SELECT dest, lane, seq FROM outbox_late" \

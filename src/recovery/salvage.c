@@ -263,12 +263,16 @@ static int sweep(struct salvage *s)
 }
 
 /*
- * Keeps new messages from wrongly losing their RETAIN flag.  A message loses it if
- * outbox_overtaken has a higher seq for its topic.  If the log has lost its last
- * rows, new rows reuse their seqs, so this step lowers the entries that point
- * beyond the log's end.
+ * Keeps new messages from wrongly losing their RETAIN flag.
  *
- * It must run after postbag__salvage_application, which copies outbox_overtaken.
+ * The table outbox_overtaken records retained messages that have overtaken
+ * older ones of their topic.  A message loses RETAIN if the entry for its topic
+ * has a higher seq.  If the log has lost its last rows, their seqs are reused,
+ * so a new message could look older than an entry.  This step therefore lowers
+ * each seq in that table that lies beyond the log's end.
+ *
+ * It must run after postbag__salvage_application, which copies
+ * outbox_overtaken.
  */
 static int limit_overtaken(struct salvage *s)
 {

@@ -2,15 +2,16 @@
 /*
  * Makes Postbag's salvaged tables consistent with each other.
  *
- * The ledger's counters are recomputed from the salvaged rows.  A settled row is
- * counted in the first of these ways that applies:
+ * The ledger's counters are recomputed from the salvaged rows.  A settled row
+ * is counted in the first of these ways that applies:
  * - as held, if it is in outbox_held;
  * - as dropped, if the new outbox_lost records it;
- * - as delivered, until the old database's count of deliveries is used up;
- * - as passed.  This can include rows that had in fact been dropped.
+ * - as delivered, but no more rows than the old database counted as delivered;
+ * - as passed.  This takes all the rest, even rows that had in fact been
+ *   dropped.
  *
- * If a cursor is lost, it restarts at the destination's first row.  Messages may
- * then be sent again, with the same ids.
+ * If a cursor is lost, it restarts at the destination's first row.  Messages
+ * may then be sent again, with the same ids.
  */
 #include "recovery/salvage_ledger.h"
 
@@ -253,9 +254,11 @@ static int read_known(struct salvage *s)
 /* Finds the rows that the log has lost, and adds their seq ranges to temp.gone.
  * Seqs are consecutive, so each gap is a loss, with two exceptions:
  * - Seqs that the old database had recorded as dropped.
- * - Seqs up to `floor` in the query, which may have been settled and purged.
- *   `floor` is computed from the cursors.  If a cursor is lost, `floor` is at
- *   least the log's first stored seq. */
+ * - Seqs so old that their rows may have been settled and purged.
+ *
+ * The query calls the highest of those old seqs `floor`, and computes it from
+ * the cursors.  If a cursor is lost, `floor` is at least the log's first stored
+ * seq. */
 static int find_gaps(struct salvage *s)
 {
     int err = read_known(s);
@@ -343,9 +346,9 @@ static int note_lost_log_rows(struct salvage *s, const struct dest *d)
 }
 
 /*
- * Records the held and dead rows that were lost.  Their seqs are unknown,
- * because the old cursors only count them.  So they are added to the summary
- * entry of outbox_lost, which has only totals.
+ * Records the held and dead rows that were lost.  The old cursors show how many
+ * such rows there were, but not their seqs.  So the loss goes into a "summary",
+ * which is an entry of outbox_lost that only counts rows.
  */
 static int note_lost_held_rows(struct salvage *s, const struct dest *d)
 {

@@ -12,9 +12,9 @@
 #define STAGE "`postbag stage`"
 /* An empty table whose B-tree becomes the new index. */
 #define TREE "postbag tree"
-/* An "imposter table" in SQLite's terms: a second table definition for the B-tree
- * of TREE.  We insert the index entries through this table.  The entries may
- * contain NULL. */
+/* The table through which we insert the index entries into the B-tree of TREE.
+ * It is what SQLite calls an "imposter table": a second table definition for an
+ * existing B-tree.  The entries may contain NULL. */
 #define ENTRIES "`postbag entries`"
 /* An imposter table on the B-tree of the indexed table.  It shows only the rows'
  * keys, to check which index entries belong to an existing row. */
@@ -79,10 +79,11 @@ static int plan_of_table(struct db *from, struct stmt *plan, const char *name)
 
 /*
  * Plans the copy of a WITHOUT ROWID table whose key uses one of the
- * application's own collations.  The new table uses a substitute collation,
- * which sorts each new key last and so cannot detect duplicates.  In a damaged
- * file, a misplaced page can repeat keys.  So the plan removes duplicates with
- * GROUP BY.
+ * application's own collations.  We lack that collation, so the new table uses
+ * a substitute that sorts each new key last.  This keeps the old order.
+ *
+ * In a damaged file, a misplaced page can repeat keys.  The substitute cannot
+ * detect such duplicates, so the plan removes them with GROUP BY.
  */
 static int plan_of_ordered_table(
     struct db *from, struct stmt *plan, const char *name)
@@ -216,8 +217,11 @@ int postbag__salvage_is_opaque(struct salvage *s, const char *name)
 
 /* Reads the old B-tree into the staging table, and stops at an unreadable page.
  * `which` is READ_UP to start at the first entry, or READ_DOWN to start at the
- * last.  The rowids in the staging table keep the B-tree's order: READ_UP counts up
- * from INT64_MIN, and READ_DOWN counts down from just below 0. */
+ * last.
+ *
+ * Each entry gets a rowid in the staging table, chosen so that sorting by rowid
+ * gives the B-tree's order.  READ_UP assigns rowids upwards from INT64_MIN, and
+ * READ_DOWN assigns negative rowids downwards from near 0. */
 static int scan(struct job *j, int which)
 {
     struct db *from = j->s->from;

@@ -209,9 +209,12 @@ static int make_plan(struct salvage_sql *q)
 /* ---- the state of a copy ---- */
 
 /*
- * Limits on the search for readable rows.  If one end of the table is
- * unreadable, GUESS rowids beyond the last known one are searched.  After SEEKS
- * ranges have been tried, the remaining ranges count as lost.
+ * Limits on the search for readable rows.
+ *
+ * If one end of the table is unreadable, we do not know where its rowids end.
+ * The search then goes GUESS rowids beyond the last known one.
+ *
+ * The search tries at most SEEKS ranges of rowids.  The rest count as lost.
  */
 enum { GUESS = 1 << 16, SEEKS = 1 << 18 };
 
@@ -300,8 +303,9 @@ struct stretch {
 };
 
 /* Reports to the `lost` callback a row that was readable, but that the new
- * table rejected.  Such a row counts in t->damaged, not in t->holes.  If both
- * the upward and the downward scan read the row, it may be reported twice.
+ * table rejected.  Such a row counts as invalid (t->damaged), and not as a lost
+ * range (t->holes).  If both the upward and the downward scan read the row, it
+ * may be reported twice.
  *
  * A row with rowid 0 is not reported, because the callback would take 0 to mean
  * an unknown range. */
@@ -511,11 +515,12 @@ static int search(struct walk *w, int64_t lo, int64_t hi)
 
 /* Returns the lowest rowid to search in the gap between the upward and the
  * downward scan.  Normally that is the last rowid that the upward scan read.
- * If the upward scan read nothing, the result depends on the last rowid of the
- * downward scan:
- * - If that rowid is above GUESS, the result is that rowid minus GUESS.
- * - If it is below 1, the result is INT64_MIN.
- * - Otherwise, or if that scan read nothing either, the result is 1. */
+ *
+ * If the upward scan read nothing, the table's first rowid is unknown.  The
+ * search then starts GUESS rowids below the point where the downward scan
+ * stopped, but not below 1.  There are two special cases:
+ * - If the downward scan read nothing either, the search starts at 1.
+ * - If it stopped at a rowid below 1, the search starts at INT64_MIN. */
 static int64_t first_of(const struct stretch *up, const struct stretch *down)
 {
     if (up->taken)
