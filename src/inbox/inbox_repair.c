@@ -45,11 +45,13 @@ static int count_changes(struct db *db, int err, int64_t *count_out)
     return *count_out > 0 ? postbag__bookmarks_reset(db) : err;
 }
 
-/* Raises each key's last accepted version (in inbox_key) to that of the
- * commands to be requeued.  Otherwise later commands with the same key would be
- * refused for ever.  Only commands that were refused on arrival need this,
- * because their versions were never recorded.  The query recognises them by
- * their NULL processed_ms. */
+/* Records the versions of the commands that are about to be requeued.  The
+ * table inbox_key holds the last accepted version of each key.  This function
+ * raises it to the highest requeued version.  Otherwise later commands with the
+ * same key would be refused for ever.
+ *
+ * Only commands that were refused on arrival need this, because their versions
+ * were never recorded.  The query recognises them by their NULL processed_ms. */
 static int take_versions(
     struct db *db, const struct postbag_inbox_choice *which)
 {

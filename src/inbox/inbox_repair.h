@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Lets an operator requeue or discard commands.  Any thread may call these
- * functions, on its own connection.  Call them in a transaction that was begun with
- * DB_FULL.
+ * functions, on its own connection.  Call them in a transaction that was begun
+ * with DB_FULL, so that the commit survives a power cut.
  */
 #ifndef POSTBAG_SRC_INBOX_REPAIR_H
 #define POSTBAG_SRC_INBOX_REPAIR_H

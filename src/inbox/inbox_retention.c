@@ -229,13 +229,14 @@ int postbag__inbox_cap_dead(
 }
 
 /*
- * ENDED is the SQL for the number of commands that are dead or deleted.  It
- * usually saves counting the dead commands, which is slow.
+ * Counting the dead commands is slow, so ENDED is used to avoid most counts.
+ * It is the SQL for the number of commands that are dead or deleted.  That
+ * number is quick to compute: it is all arrivals minus the unfinished and the
+ * done commands.
  *
- * ENDED is quick to compute: it is all arrivals minus the unfinished and the
- * done commands.  Each new dead command raises it by one.  So the dead commands
- * need to be counted only when ENDED has risen so much that they could exceed
- * dead_max_rows.
+ * Each new dead command raises ENDED by one.  So the dead commands need to be
+ * counted again only if their last count, plus the rise of ENDED since then,
+ * exceeds dead_max_rows.  They are also counted again if ENDED has fallen.
  */
 #define ENDED \
     "(SELECT max(arrival) FROM main.inbox) - total(open_rows + done_rows)" \

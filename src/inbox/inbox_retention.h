@@ -45,10 +45,10 @@ struct inbox_retention {
      * exceeded. */
     int is_due;
     struct inbox_sweep sweep;
-    /* Counting the dead commands is slow, so `dead` caches the last count.  `ended`
-     * is how many commands were dead or deleted at that time, which is quick to
-     * read.  If that number has since risen by n, at most n more commands are
-     * dead. */
+    /* Counting the dead commands is slow, so `dead` caches the last count.  A
+     * related number is quick to read: how many commands are either dead or
+     * deleted.  `ended` is that number at the time of the last count.  If the
+     * number has since risen by n, at most n more commands are dead. */
     int64_t dead, ended;
     int has_logged_forgotten;
     int64_t discarded; /* dead commands discarded and not yet logged */

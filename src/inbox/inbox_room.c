@@ -10,8 +10,9 @@ enum {
     FEW_ROWS = 256,
     FEW_BYTES = 64 * 1024,
     /* A done command leaves a row with its id, to detect duplicates.  If the
-       inbox has at most this many such ids, they do not count as a backlog.
-       The purge always keeps that many (INBOX_KEEP_NEWEST). */
+     * inbox has at most this many such ids, they do not count as a backlog.
+     * The purge of old done commands always keeps that many
+     * (INBOX_KEEP_NEWEST). */
     FEW_IDS = 1000,
     /* Marking a command as done may need this much disk space, in addition to the
      * size of its row. */
@@ -24,24 +25,29 @@ static int is_backlog(const struct inbox_fill *f)
 }
 
 /*
- * The reserve is the space just above min_free_bytes that bulk puts leave for
- * alarms and commands (disk/room.h).  A backlog in the inbox may use the upper
- * half of it.  The lower half stays for alarms:
+ * Returns 1 if the inbox is about to use the space that is kept for alarms.
+ *
+ * Bulk puts stop when the free space falls to bulk_floor.  The space between
+ * min_free_bytes and bulk_floor is the *reserve* for alarms and commands
+ * (disk/room.h).  A backlog in the inbox may use the upper half of the reserve.
+ * The lower half stays for alarms:
  *
  *     0 ... min_free_bytes ... alarms only ... inbox too ... bulk_floor
  *                          |<----------- the reserve ---------->|
  *
- * Returns 1 if no more than `headroom` bytes are free above that lower half.
+ * "About to" means that at most `headroom` bytes are free above that lower
+ * half.
  */
 static int reaches_alarm_space(const struct room *r, int64_t headroom)
 {
     int64_t reserve = room_reserve(r);
     int64_t inbox_half = reserve / 2;
     /* The relay releases preallocated space as the disk fills, so count that
-     * space as free.  It comes from the spare file and from the database file.
-     * But the database file keeps about 2 * DB_AHEAD_BYTES even on a full disk:
-     * one DB_AHEAD_BYTES as usual, and the rest to checkpoint a small WAL (see
-     * file_share in disk/disk_space.c). */
+     * space as free.  It is in the spare file (spare_share) and in the database
+     * file (ahead_bytes).  But the database file keeps about 2 * DB_AHEAD_BYTES
+     * even on a full disk.  Half of that is its usual preallocation, and the
+     * rest is needed to checkpoint a small WAL (see file_share in
+     * disk/disk_space.c). */
     int64_t file_surplus = r->ahead_bytes - (int64_t)2 * DB_AHEAD_BYTES;
     int64_t releasable = r->spare_share + greater(file_surplus, 0);
 
@@ -50,19 +56,20 @@ static int reaches_alarm_space(const struct room *r, int64_t headroom)
      * files must have filled it, and limiting the inbox would not help. */
     if (reserve < lesser(r->max_payload, DB_AHEAD_BYTES))
         return 0;
-    /* The space for alarms ends inbox_half bytes below bulk_floor.  Check
-     * whether the room, including the releasable bytes, is at most `headroom`
-     * above that level. */
+    /* Check whether the room, including the releasable bytes, is at most
+     * `headroom` above the space for alarms.  That space ends inbox_half bytes
+     * below bulk_floor.  The function below adds bulk_floor to its argument. */
     return postbag__room_is_below(r, headroom - inbox_half - releasable);
 }
 
 /*
- * Returns 1 if there is space to store a row of this size, and also to mark it as
- * done later.
+ * Returns 1 if there is space to store a row of this size, and also to mark it
+ * as done later.
  *
- * Marking the row as done needs space in the WAL.  The database file can grow
- * by up to r->growth_bytes and still leave the WAL that space.  So the row must
- * fit into the database's free pages plus r->growth_bytes.
+ * Marking the row as done needs space in the WAL, so the database file must not
+ * take the whole disk.  r->growth_bytes is how much that file can grow and
+ * still leave the WAL that space.  So the row must fit into the database's free
+ * pages plus r->growth_bytes.
  */
 static int can_finish(const struct room *r, int64_t bytes)
 {

@@ -173,7 +173,9 @@ POSTBAG_CHECK int postbag__inbox_next(struct db *db, struct stmt *s,
     const char *consumer, int64_t from, const struct inbox_now *now,
     struct inbox_row *row);
 /* Selects *row again in a later transaction.  The row must still be due.  It
- * must also be the oldest due command of its key, unless row->has_acted is set.
+ * must also be the oldest due command of its key, unless the current attempt
+ * has already had an effect outside the database (row->has_acted).
+ *
  * Returns 1, 0 if the row does not qualify, or an error.  *row borrows its
  * strings from `s`; finish `s` in every case. */
 POSTBAG_CHECK int postbag__inbox_reload(
@@ -197,8 +199,12 @@ void postbag__inbox_count_stale(struct shared *shared, int is_loop);
 POSTBAG_CHECK int postbag__inbox_earliest(struct db *db, const char *consumer,
     const struct inbox_now *now, int64_t *mono_ms_out);
 
-/* The next three functions record the outcome of an attempt.  They return ENOTFOUND
- * if the row is not due.  add_attempts is added to the row's count of attempts:
+/* The next three functions record the outcome of an attempt.  They return
+ * ENOTFOUND if the row is not due.
+ *
+ * An attempt may have been counted in advance, in case its handler crashes
+ * (handling.h).  So the caller says in add_attempts what to add to the row's
+ * count of attempts:
  * - 1 is the normal value.
  * - 0 is for an attempt that does not count, or was counted in advance.
  * - -1 takes back an attempt that was counted in advance. */

@@ -8,10 +8,12 @@
 
 enum { LOG_US = 600 * 1000 * 1000 };
 
-/* Deletes the stored reply of a done command.  For a request from
- * postbag_inbox_claim, it deletes the whole row.  If that row stayed without
- * its result, a repeat of the request would be answered as "done" with an empty
- * result, which is wrong. */
+/* Deletes the stored reply of a done command.
+ *
+ * A row from postbag_inbox_claim holds the result of a request that did not
+ * come by MQTT.  Such a row is deleted whole, unless it is the inbox's newest
+ * row.  Deleting only its result would be wrong: a repeat of the request would
+ * be answered as "done" with an empty result. */
 static int delete_result(const struct inbox_retention *with, int64_t arrival)
 {
     struct db *db = with->db;

@@ -43,16 +43,17 @@ static int is_header_text(const void *bytes, size_t len)
 }
 
 /*
- * Merges the reply's own headers with those that it inherits from the command.  If
- * both have a header, the reply's value wins.  Headers with a null value are
- * dropped (RFC 7396).
+ * Merges the reply's own headers with those that it inherits from the command.
+ * If a header is in both sets, the reply's value wins.  Headers with a null
+ * value are dropped (RFC 7396).
  *
  * The correlation data and the command's id are added as headers too.  Each is
  * written as text if it is valid in a header, and otherwise in hex.
  *
- * On entry, *headers points to the reply's own headers.  On return it points to the
- * result, which is valid until the caller finishes the statement `merge`.  The
- * caller can read the header `status` from column 1 of that statement.
+ * On entry, *headers points to the reply's own headers.  On return it points to
+ * the merged headers.  This function starts the statement `merge`, and the
+ * merged headers are valid until the caller finishes it.  The caller can read
+ * the header `status` from column 1 of that statement.
  */
 static int merge_headers(struct db *db, struct stmt *merge,
     const struct postbag_command *cmd, const char *status, const char **headers)

@@ -91,9 +91,10 @@ static int visit(struct reply_queue *q, struct batch *b, struct reply_row *r)
     }
     result = offer(q, b, r);
     if (result == 1 && !b->is_bulk_full && r->n >= b->bulk_upto)
-        /* This reply will be deleted, which may empty the table.  SQLite would then
-         * reuse the row numbers, and the search for urgent replies would skip new
-         * rows below bulk_upto.  So restart that search. */
+        /* The search for urgent replies skips the row numbers up to bulk_upto,
+         * because it has found only bulk replies there.  But deleting this
+         * reply may empty the table, and SQLite would then reuse those numbers
+         * for new rows.  So restart that search. */
         b->bulk_upto = 0;
     if (result != 0)
         return result;

@@ -108,9 +108,10 @@ int postbag__kept_add(struct postbag_writer *w,
         SQL_BLOB(now.boot, sizeof(now.boot)), SQL_INT(now.mono_ms));
 }
 
-/* The column `reply` is a JSON object.  Its member `headers` must be a string that
- * contains JSON, not a nested object.  So the query concatenates the headers with
- * '', which makes json_object treat them as plain text. */
+/* The column `reply` is a JSON object.  Its member `headers` must be a string
+ * that contains JSON.  But json_object would store the result of json_patch as
+ * a nested object.  So the query concatenates that result with '', which turns
+ * it into plain text. */
 int postbag__kept_add_dead(struct postbag_writer *w, int64_t arrival,
     const char *status, const char *reason)
 {

@@ -210,9 +210,10 @@ static void read_response_topic(struct postbag_frame *f)
         f->response_topic = topic;
 }
 
-/* Could the payload be a structured CloudEvent?  A frame with the user property
- * specversion is normally in binary mode.  Its payload is then only data, even if
- * it looks like an event. */
+/* Could the payload be a structured CloudEvent, that is, JSON that holds the
+ * event's attributes?  A frame with the user property specversion normally has
+ * its attributes in user properties instead ("binary mode").  Its payload is
+ * then only data, even if it looks like an event. */
 static int may_be_structured(const struct postbag_frame *f)
 {
     return postbag__frame_is_structured(f) ||

@@ -18,18 +18,14 @@
  *   query:NAME   a parameter of the URL query that ends the topic
  *   {...}/{...}  several of these, as a template (inbox/template.h)
  *
- * A consumer can have its own list, which replaces the option.  For a consumer
- * without its own list, a cloud service's rule can add one location.  That
- * location is searched first if the option has its default value, and otherwise
- * last.
+ * A consumer or a cloud service can change the list; see
+ * postbag__identifier_set_rules.  Trace ids and `correlationid` are never used,
+ * because many commands share them.
  *
- * If no id is found, the search is repeated.  This time, the attributes of a
- * structured event count as user properties too (event.h).  The first search
- * leaves them out for compatibility: a command must get the same id as in an
- * earlier release, which may have stored it.  Trace ids and `correlationid` are
- * never used, because many commands share them.
+ * If no id is found in a structured CloudEvent, the search is repeated with the
+ * event's attributes as user properties (event.h).
  *
- * If there is still no id, the option no_identity decides:
+ * If a command has no id, the option no_identity decides:
  *   dead         The id is a hash of topic and payload, so that a redelivery
  *                adds no second row.  `found` in struct identity is 0.
  *   hash         The id is that same hash, but `found` is 1.
@@ -38,16 +34,6 @@
  * If the id came from the payload, the source is the payload's member `source`.
  * If the id came from elsewhere or that member is missing, the source is the
  * user property `source`, or else "".
- *
- * The *content hash* covers topic, payload and content type.  If the id is the
- * correlation data, it also covers the response topic, because two requesters may
- * use the same correlation data.
- *
- * The inbox stores a variant of the content hash, the *stable hash*.  It omits:
- * - for a structured event with an id, the attributes that change between
- *   deliveries;
- * - any parts that a cloud service's rule excludes.
- * Release 0.1.0 stored the content hash instead.
  *
  * Only one thread at a time may use a struct identifier.
  */
@@ -85,15 +71,29 @@ POSTBAG_CHECK int postbag__identifier_open(struct identifier **out,
 void postbag__identifier_close(struct identifier *i);
 /* Returns 1 if the option `identity` has its default value. */
 int postbag__identifier_is_default(const struct identifier *i);
-/* Sets the rules for later calls of postbag__identify.  `rule` is the request
- * rule of the broker's cloud service.  `identity` and `no_identity` are a
- * consumer's own options, and must be valid.  Each of these three arguments may
- * be NULL. */
+/* Sets the rules for later calls of postbag__identify.  Each of the last three
+ * arguments may be NULL.
+ * - `identity` and `no_identity` are a consumer's own options, and must be
+ *   valid.  They replace the options that the identifier was opened with.
+ * - `rule` describes the commands of the broker's cloud service.  If `identity`
+ *   is NULL, the rule can add one location to search for the id.  That location
+ *   is searched first if the identifier was opened with the default list of
+ *   locations, and otherwise last. */
 void postbag__identifier_set_rules(struct identifier *i,
     const struct request_rule *rule, const char *identity,
     const char *no_identity);
-/* Finds the source, id and content hashes of a frame.  Returns OK, or an error of
- * SQLite or the port.  *out does not point into the frame. */
+/* Finds the source, id and content hashes of a frame.  Returns OK, or an error
+ * of SQLite or the port.  *out does not point into the frame.
+ *
+ * The *content hash* covers topic, payload and content type.  If the id is the
+ * correlation data, the hash also covers the response topic, because two
+ * requesters may use the same correlation data.
+ *
+ * The inbox stores a variant of the content hash, the *stable hash*.  (Release
+ * 0.1.0 stored the content hash.)  The stable hash omits:
+ * - for a structured CloudEvent with an id, the attributes that change between
+ *   deliveries;
+ * - any parts that a cloud service's rule excludes. */
 POSTBAG_CHECK int postbag__identify(
     struct identifier *i, const struct postbag_frame *f, struct identity *out);
 

@@ -504,10 +504,13 @@ int postbag__identify(
     i->requester = NULL;
     if (err == POSTBAG_OK)
         err = search_all(i, f, out);
-    /* If the frame is a structured CloudEvent and no id was found, search a second
-     * time.  This time the event's attributes count as user properties.  If the
-     * second search finds no id either, *out keeps the `source` from the first
-     * search. */
+    /* If the frame is a structured CloudEvent and no id was found, search a
+     * second time.  This time the event's attributes count as user properties
+     * (event.h).  The first search leaves them out for compatibility: a command
+     * must get the same id as in an earlier release, which may have stored it.
+     *
+     * If the second search finds no id either, *out keeps the `source` from the
+     * first search. */
     if (err == POSTBAG_OK && !out->found && i->event.stable != NULL) {
         struct identity other = *out;
 

@@ -135,9 +135,12 @@ void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
  * whether the payload contains "specversion". */
 static int find_echo(struct db *db, struct stmt *command, struct echo *out)
 {
-    /* A command is normally matched by its id.  It is also matched by its payload
-     * in two cases: it has no id, or its payload is a CloudEvent.  A CloudEvent
-     * that was sent with the raw envelope may carry its own id instead of ours. */
+    /* A command is normally matched to a recorded echo by its id.  It is also
+     * matched by its payload in two cases:
+     * - The command has no id.
+     * - Its payload is a CloudEvent.  If such an event was sent with the raw
+     *   envelope, the command may have the id from the payload, and not the
+     *   message's id that we recorded. */
     int may_match_payload =
         postbag__col_is_null(command, 3) || postbag__col_i64(command, 4);
     uint8_t payload[SHA256_BYTES];
@@ -197,9 +200,10 @@ int postbag__loops_next_seq(struct db *db, int64_t *out)
         db, "SELECT ifnull(max(seq), 0) + 1 FROM main.outbox", SQL_TO(out));
 }
 
-/* Gets the serial number for a new echo.  Once in every TRIM_EVERY calls, it also
- * cleans up.  It deletes old echoes, and the step counters of old chains that have
- * no echo left. */
+/* Gets the serial number for a new echo (see loops.h for the terms).  Once in
+ * every TRIM_EVERY calls, it also deletes old records from outbox_meta:
+ * - old echoes;
+ * - the counts that spend_budget keeps, for old chains that have no echo left. */
 static int next_serial(struct db *db, int64_t *out)
 {
     int err = SQL_RUN(db,
@@ -241,9 +245,13 @@ static int spend_budget(struct db *db, const struct echo *cause,
  * a message. */
 enum { CONSUMER, FILTER, BUDGET, TOPIC, MESSAGE_ID, PAYLOAD };
 
-/* Records that a message is expected to come back as a command.  The calls for
- * one command share *spent, so that the command counts only once towards the loop
- * limit, however many messages it puts. */
+/* Records that a message is expected to come back as a command.  `pair` holds
+ * the message and the consumer that will receive it.  `cause` is the command
+ * whose handler put the message.
+ *
+ * That command counts only once towards the loop limit, however many messages
+ * its handler puts.  So pass the same *spent in all calls for one command.  It
+ * is 0 until the command is counted, and then holds the loop's new count. */
 static int record_echo(
     struct db *db, struct stmt *pair, const struct echo *cause, int64_t *spent)
 {

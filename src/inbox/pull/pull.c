@@ -57,9 +57,10 @@ struct mark {
        retry, or for an older command of their key. */
     int64_t from;
     int64_t repairs, since_ms, until_ms;
-    /* The database's data version when this writer last found or changed a
-     * command.  If the version is still the same, nothing was committed since.
-     * The open transaction may then hold an uncommitted change to that
+    /* Used to find out whether a search may have seen uncommitted changes.  It
+     * is the database's data version when this writer last found or changed a
+     * command.  A commit changes the data version.  So while it is still the
+     * same, the open transaction may hold an uncommitted change to that
      * command. */
     unsigned version;
 };
@@ -147,8 +148,10 @@ static int select_next(struct postbag_writer *w, struct stmt *s,
     if (found < 0)
         return found;
     /* Advance the search position only if this search cannot have seen
-     * uncommitted changes.  Otherwise the position could move past a command that
-     * a rollback makes due again. */
+     * uncommitted changes.  Otherwise the position could move past a command
+     * that a rollback makes due again.  It is safe outside a transaction.  It
+     * is also safe if there was a commit since this writer last found or
+     * changed a command, which a different data version shows. */
     if (is_valid && (!postbag__in_transaction(&w->db) ||
                         m->version != postbag__db_data_version(&w->db)))
         m->from = found ? row->arrival : newest;
@@ -387,8 +390,9 @@ int postbag_inbox_put_off(struct postbag_writer *w, int64_t arrival,
     if (err == POSTBAG_OK)
         err = postbag_begin(w);
     /* If a transaction was already open, postbag_begin has failed and set
-     * is_nested, for postbag_end to clear.  This function never calls postbag_end,
-     * so it clears the flag itself. */
+     * is_nested.  That flag stops the matching postbag_end from rolling back
+     * the open transaction, and postbag_end then clears it.  This function
+     * never calls postbag_end, so it clears the flag itself. */
     w->is_nested = 0;
     if (err == POSTBAG_OK)
         err = end_own(w, 1, put_off(w, arrival, &mine, &is_dead));
