@@ -195,9 +195,9 @@ void postbag__connection_attach_inbound(
 void postbag__connection_listen(struct connection *c, const char *filter,
     connection_listener *deliver, void *arg)
 {
-    /* Subscribe with QoS 0.  With QoS 1, the listener's messages would pile up in a
-     * persistent session.  They would also have to wait whenever an earlier command
-     * cannot be stored. */
+    /* Subscribe to the receipts with QoS 0.  With QoS 1, receipts would pile up
+     * in a persistent session.  A receipt would also have to wait whenever a
+     * command that arrived before it cannot be stored. */
     c->listener = (struct listener){.deliver = deliver,
         .arg = arg,
         .request = {.filter = filter, .qos0 = 1}};
@@ -210,10 +210,12 @@ static void log_refusal(const struct connection *c, const char *why)
         c->link.options.name, c->listener.request.filter, why);
 }
 
-/* Sends the listener's SUBSCRIBE.  Some brokers refuse a topic filter by
- * disconnecting.  If we always subscribed, no connection would then last long
- * enough to publish.  So after UNANSWERED_MAX unanswered SUBSCRIBEs in a row, the
- * next connection skips the SUBSCRIBE. */
+/* Sends the listener's SUBSCRIBE, which asks for the back end's receipts.
+ *
+ * Some brokers refuse a topic filter by disconnecting.  If we subscribed after
+ * every connect, such a broker would end each connection before we could
+ * publish.  So after UNANSWERED_MAX unanswered SUBSCRIBEs in a row, the next
+ * connection skips the SUBSCRIBE. */
 static void request(struct connection *c, int64_t now_us)
 {
     struct listener *l = &c->listener;

@@ -98,8 +98,9 @@ void postbag__connection_attach_outbound(struct connection *c,
 /* Ask for a persistent session, and pass incoming messages to `receive`. */
 void postbag__connection_attach_inbound(
     struct connection *c, connection_receiver *receive, void *arg);
-/* Sets up the listener.  After each connect, it subscribes to `filter`, and passes
- * the matching messages to `deliver`.  `filter` is borrowed.  Call this before the
+/* Sets up the listener, an extra subscription for the back end's receipts.
+ * After each connect, the listener subscribes to `filter`, and passes the
+ * matching messages to `deliver`.  `filter` is borrowed.  Call this before the
  * link starts. */
 void postbag__connection_listen(struct connection *c, const char *filter,
     connection_listener *deliver, void *arg);

@@ -57,9 +57,11 @@ static int make_room(struct engine *e)
                : err;
 }
 
-/* Frees space if the disk is full when the engine starts, because the later stages
- * of the start may need to write.  We cannot rely on the setup of the tables to
- * detect a full disk, because that setup may write nothing. */
+/* Frees space if the disk is full when the engine starts, because the later
+ * stages of the start may need to write.
+ *
+ * This function checks the free space itself.  Setting up the tables may write
+ * nothing, so that stage can succeed even on a full disk. */
 static void make_room_if_full(struct engine *e)
 {
     if (postbag__db_check_room(&e->db, e->ctx.port, 0) != POSTBAG_ENOSPC)
@@ -408,9 +410,10 @@ static int poll_links(struct engine *e, int64_t now_us)
     assert(!postbag__in_transaction(&e->db));
     postbag__worst_note(&worst, postbag__outbound_poll(&e->outbound, now_us));
     postbag__inbound_poll(&e->inbound, now_us);
-    /* postbag__inbound_poll may have put a message into the outbox.  The engine
-     * learns of new messages from e->watch, which detects only commits of other
-     * connections.  So force e->watch to report a change. */
+    /* If has_put is set, postbag__inbound_poll has put a message into the
+     * outbox on the engine's own database connection.  The engine learns of new
+     * messages from e->watch, which detects only commits of other connections.
+     * So force e->watch to report a change. */
     if (e->inbound.polling.has_put)
         postbag__watch_forget(&e->watch, now_us);
     e->inbound.polling.has_put = 0;

@@ -37,12 +37,15 @@ void postbag__findings_take_stats(
 
 /* ---- from the database ---- */
 
-/* Grades the age of the backlog and the number of refused messages.
+/* Grades two findings: the age of the backlog, and the number of refused
+ * messages.
  *
- * Options such as batch_wait_ms delay bulk messages on purpose, so that delay is
- * subtracted from the backlog's age.  Urgent messages are never delayed on purpose,
- * and the subtraction could hide an old one.  So if bulk may have been delayed, the
- * age of the oldest urgent message is read too, and the higher age is graded. */
+ * Options such as batch_wait_ms delay bulk messages on purpose.  That delay is
+ * no fault, so it is subtracted from the backlog's age.
+ *
+ * But the subtraction could hide an old urgent message, which is never delayed
+ * on purpose.  So if bulk may have been delayed, the age of the oldest urgent
+ * message is read too.  The higher of the two ages is graded. */
 static int read_outbox(struct findings *f, const struct engine_context *ctx,
     const struct moment *now, struct postbag_status *s)
 {
@@ -61,8 +64,9 @@ static int read_outbox(struct findings *f, const struct engine_context *ctx,
     return err;
 }
 
-/* Grades the number of dead commands and the age of the oldest due command.  If no
- * command is due, the query returns a time in the future, whose age is 0. */
+/* Grades two findings: the number of dead commands, and the age of the oldest
+ * due command.  If no command is due, the query returns 1 << 62 as the time of
+ * arrival.  That time is in the future, so the age comes out as 0. */
 static int read_inbox(
     struct findings *f, struct db *db, const struct moment *now)
 {

@@ -113,13 +113,16 @@ void postbag__health_settle(
         h->is_refused = result->err == POSTBAG_EREFUSED;
     if (result->err == POSTBAG_OK)
         h->accepted = h->link->generation;
-    /* If the connection was lost, the health message may be the cause.  Record that
-     * in h->cut, so that no outbox message is blamed and becomes a suspect.
+    /* If the connection was lost, the health message may be the cause.  Store
+     * the connection's number in h->cut, so that no outbox message becomes a
+     * suspect because of this disconnect.
      *
-     * The exception is when outbox messages are the likelier cause.  That is so if
-     * both of these are true:
-     * - The broker accepted an earlier health message on this connection.
-     * - Outbox messages were in flight ahead of this health message. */
+     * Do not do so if outbox messages are the likelier cause.  They are if both
+     * of these are true:
+     * - The broker accepted an earlier health message on this connection
+     *   (h->accepted is this connection's number).
+     * - Outbox messages were in flight ahead of this health message (h->behind
+     *   is not 0). */
     if (result->err == POSTBAG_ELINK &&
         (h->behind == 0 || h->accepted != h->link->generation))
         h->cut = h->link->generation;

@@ -55,10 +55,10 @@ struct health {
     int64_t rest_us;
     /* PUBACK deadline; 0 if no health message is in flight */
     int64_t answer_us;
-    /* The serial number of the last send before the health message.  Once all sends
-     * up to that one are acknowledged, this field becomes 0 and the PUBACK timeout
-     * starts.  So the health message cannot time out while it is queued behind
-     * outbox messages. */
+    /* Keeps the health message from timing out while it is queued behind outbox
+     * messages.  This is the serial number of the last send before the health
+     * message.  Once all sends up to that one are acknowledged, the field
+     * becomes 0 and the health message's PUBACK timeout starts. */
     uint64_t behind;
     uint32_t failures; /* consecutive failures */
     /* Identifies the last connection whose loss a health message may have caused,

@@ -60,8 +60,10 @@ struct live {
     int64_t rate_us;    /* when the current measurement of the rate began */
     int64_t rate_milli; /* messages per 1000 s; -1 until measured */
     int is_off;
-    /* The longest time between two engine steps.  The state file uses it to tell
-     * readers how late a heartbeat may be.  Set it after postbag__live_open. */
+    /* The longest time between two engine steps.  A heartbeat, the regular
+     * rewrite of the state file, has to wait for a step.  So this time is added
+     * to the heartbeat interval that the file announces to its readers.  Set it
+     * after postbag__live_open. */
     uint32_t poll_ms;
     int64_t heartbeat_us; /* when to rewrite the file even if nothing changed */
 

@@ -13,10 +13,13 @@ static const struct meter_problem *meter_of(const struct losses *l, int kind)
         (enum postbag_problem_id)postbag__loss_ids[kind]);
 }
 
-/* Sets *total to the stored total for this kind of loss, plus the losses that are
- * not saved yet.  Returns the current value of this kind's counter in the metrics.
- * After a save, the caller keeps that value in l->saved, so that the same losses
- * are not added again. */
+/* Sets *total to the stored total for this kind of loss, plus the losses that
+ * are not saved yet.
+ *
+ * The metrics count this run's losses, and l->saved[kind] says how many of
+ * those the stored total already includes.  Returns the current count in the
+ * metrics.  After a save, the caller copies that count to l->saved[kind], so
+ * that the same losses are not added again. */
 static uint32_t add_unsaved(
     const struct losses *l, int kind, struct postbag_problem *total)
 {
@@ -95,22 +98,23 @@ static void save(struct losses *l, const struct moment *now, uint32_t now_s)
     memcpy(l->stored, totals, sizeof(totals));
     memcpy(l->saved, counts, sizeof(counts));
     /* Each total is saved with the age of its last loss.  The real age keeps
-     * growing, so schedule another save to update the saved age.  That save comes
-     * when the uptime has doubled, but at most MAX_AGE_S from now.
+     * growing, so the saved age falls behind.  Schedule another save to update
+     * it.  That save is due when the uptime (now_s) has doubled, or after
+     * MAX_AGE_S if that is sooner.
      *
-     * After a power cut, the saved age of a recent loss is thus too low by at most
-     * half of the uptime.  That bound does not hold in the first MIN_AGE_S of
-     * uptime, when must_save skips these updates. */
+     * So at a power cut, the saved age of a recent loss is behind by at most
+     * half of the uptime.  The exception is the first MIN_AGE_S of uptime,
+     * during which must_save skips these updates. */
     l->age_s = now_s + (now_s < MAX_AGE_S ? now_s : MAX_AGE_S);
 }
 
-/* Returns 1 if a save is due.  A save is needed after a new loss, and from time to
- * time to update the stored age of a recent loss.
+/* Returns 1 if a save is due.  A save is needed after a new loss, and from time
+ * to time to update the stored age of a recent loss.
  *
- * A loss raises an alarm until it is POSTBAG_LOSS_RECENT_S old.  The stored age
- * lags behind the real age.  So after a reboot, an old loss could look recent and
- * raise its alarm again.  To prevent that, the updates continue for a while after
- * the alarm has ended. */
+ * A loss raises an alarm until it is POSTBAG_LOSS_RECENT_S old.  If the updates
+ * stopped at that moment, the stored age could stay just below that limit.
+ * After a reboot, the loss could then look recent and raise its alarm again.
+ * So the updates continue for a while after the alarm has ended. */
 static int must_save(const struct losses *l, uint32_t now_s, int is_last)
 {
     int is_age_due = l->ctx->lease->is_owner &&

@@ -31,10 +31,12 @@ void postbag__outbound_close(struct outbound *o)
 
 /* Records the queued send results, and returns the first error.
  *
- * If the database cannot record a result now, that result and all later ones wait
- * for the next step.  If the result were dropped instead, the relay would send its
- * message again and again.  But if the connection has ended (has_ended is set), a
- * result that cannot be recorded is dropped. */
+ * If the database cannot record a result now, that result and all later ones
+ * wait for the next step.  Dropping the result instead would make the relay
+ * send the same message again and again.
+ *
+ * has_ended means that the broker connection has ended.  In that case nothing
+ * waits, and a result that cannot be recorded is dropped. */
 static int record_results(struct outbound *o, int64_t now_us, int has_ended)
 {
     int first = POSTBAG_OK;
@@ -193,9 +195,10 @@ int postbag__outbound_send(
     postbag__device_name_step(&o->name, o->ctx, &o->connection->link);
     postbag__health_step(&o->health, now_us, stall_reason);
     err = postbag__sender_step(o->sender, now_us);
-    /* The broker may have refused our subscription to the receipt topic.  So retry
-     * that subscription whenever we send a request for receipts, except for the
-     * very first request. */
+    /* `questions` is how many times the unanswered request for receipts has
+     * been sent.  The answer may be missing because the broker refused our
+     * subscription to the receipt topic.  So retry that subscription whenever
+     * the request is repeated. */
     if (questions > 0 &&
         postbag__sender_status(o->sender).questions > questions)
         postbag__connection_listen_again(o->connection);

@@ -31,9 +31,10 @@ static int drop(struct inbound *in, const struct postbag_frame *f,
             "the service rejects our message: %s %s", raw, text);
         return POSTBAG_OK;
     }
-    /* Some cloud services refuse narrow topic filters.  Our subscription must then
-     * match more topics than the consumers want.  Unwanted messages are normal in
-     * that case, and are not counted as a problem. */
+    /* is_only_filter marks a cloud service that refuses narrower topic filters.
+     * Our subscription must then match more topics than the consumers want.
+     * Unwanted messages are normal in that case, so they are not counted in
+     * commands_unmatched. */
     if (rule->is_only_filter)
         return postbag__connection_drop(
             in->connection, f, ", which no consumer wants");

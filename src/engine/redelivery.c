@@ -20,9 +20,10 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
     struct postbag_transport *t = r->connection->link.transport;
 
     if (err == POSTBAG_OK) {
-        /* If the disk was full before, storing this command may have used up the
-         * WAL's space again.  The command's handler will need space for its own
-         * writes, so ask for a checkpoint, which lets the WAL be reused. */
+        /* If an earlier command failed on a full disk, space may still be
+         * short.  Storing this command may have used up the free part of the
+         * WAL, but its handler needs to write too.  So ask for a checkpoint,
+         * which lets SQLite reuse the WAL. */
         if (r->failures > 0 && r->err == POSTBAG_ENOSPC)
             postbag__note_full(ctx->shared);
         r->failures = 0;
@@ -47,12 +48,12 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
     return POSTBAG_OK;
 }
 
-/* Returns whether the disk has space for the command that could not be stored.  If
- * the free space is unknown, the answer is yes.
+/* Returns whether the disk has space for the command that could not be stored.
+ * If the free space is unknown, the answer is yes.
  *
- * After repeated failures, the command must fit into the disk's free space alone.
- * Space inside the WAL no longer counts then, because a long read transaction may
- * be keeping SQLite from reusing it. */
+ * Normally, space that SQLite can reuse inside the WAL counts too.  But a long
+ * read transaction can prevent that reuse.  So after repeated failures, the
+ * command must fit into the disk's free space alone. */
 static int has_disk_room(const struct redelivery *r)
 {
     const struct engine_context *ctx = r->connection->ctx;

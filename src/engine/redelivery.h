@@ -27,9 +27,10 @@ struct redelivery {
     /* Identifies the last connection that withheld a PUBACK.  Each connection has a
      * number, called its generation. */
     atomic_uint generation;
-    /* Set when a command arrives.  It is cleared when we reconnect to get a command
-     * that did not fit on the disk.  The WAL is then kept empty to leave space for
-     * that command, until this field is set again or expected_us is reached. */
+    /* Ends the wait for a command that did not fit on the disk.  The field is
+     * cleared when we reconnect to get that command again, and set when any
+     * command arrives.  While it is clear, the WAL is kept empty to leave space
+     * for the command, but only until expected_us. */
     atomic_int has_arrived;
     /* The generation of the last connection on which a command was stored.  It is
      * used to set was_interrupted. */

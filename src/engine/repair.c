@@ -42,8 +42,9 @@ static void log_change(struct repair *r, int64_t now_us)
 }
 
 /*
- * Clears the lease's owner in the database.  Otherwise, when the relay acquires the
- * lease again, it would conclude that the stored owner had crashed.
+ * Clears the lease's owner in a database that was restored or edited.  The
+ * relay is about to acquire the lease again.  If it found an owner still
+ * stored, it would conclude that this owner had crashed.
  *
  * The owner is cleared in two cases:
  * - The owner is this relay.
@@ -86,10 +87,10 @@ static int adopt_database(struct repair *r)
             postbag__witness_recheck(r->witness, anchor->change == ANCHOR_LOG);
     if (err != POSTBAG_OK)
         return err;
-    /* The database now has a new stream id if it needed one.  If a step below
-     * fails, this function runs again, and must not replace the stream id a second
-     * time.  So set the recorded change to ANCHOR_CURSORS, which needs no new
-     * stream id. */
+    /* The database has got a new stream id above, if it needed one.  If a step
+     * below fails, this function runs again, and must not replace the stream id
+     * a second time.  So lower anchor->change to ANCHOR_CURSORS.  That value
+     * means that only the cursors differ, which needs no new stream id. */
     postbag__anchor_set_change(anchor, ANCHOR_CURSORS);
     err = postbag__settings_restore(r->settings);
     return err == POSTBAG_OK ? fix_tables(r) : err;
@@ -147,14 +148,17 @@ static int is_unbalanced(const struct lease *lease)
 }
 
 /*
- * Looks for outbox rows that have vanished.  Each seq that the lanes have scanned
- * should belong to a settled or a waiting message.  If there are fewer such
- * messages than seqs, the difference is called a gap, and r->has_gap is set.
+ * Looks for outbox rows that have vanished.  Each seq that the lanes have
+ * scanned should belong to a settled or a waiting message.  If there are fewer
+ * such messages than seqs, the difference is called a gap, and r->has_gap is
+ * set.
  *
- * A gap can be a false alarm.  When another connection drops rows, our copy of the
- * ledger misses those drops until we next save the cursors.  So the function
- * returns 1 only if the gap is still there after the cursors have moved past it,
- * and one of them has been saved.
+ * A gap can be a false alarm, because the count of settled messages comes from
+ * our copy of the ledger.  If another connection drops rows, that copy misses
+ * the drops until we next save the cursors.  So the function returns 1 only if
+ * the gap remains after both of these have happened:
+ * - Every lane's cursor has moved past the gap.
+ * - At least one cursor has been saved at such a position.
  */
 static int check_for_gap(struct repair *r)
 {
@@ -196,9 +200,10 @@ static void after_rebuild(struct repair *r, const struct recovered *done)
     postbag__storage_note_rebuild(r->storage);
     if (!done->is_end_lost)
         return;
-    /* The newest rows are lost, so new messages will reuse their seqs.  The lost
-     * rows may already have been sent under those seqs.  Force a new stream id, so
-     * that the back end can tell the old and new messages apart. */
+    /* The newest rows are lost, so new messages will reuse their seqs.  The
+     * lost rows may already have been sent under those seqs, and the back end
+     * must not confuse them with the new messages.  So record the change as at
+     * least ANCHOR_LOG, which forces a new stream id. */
     if (r->ctx->lease->anchor.change < ANCHOR_LOG)
         postbag__anchor_set_change(&r->ctx->lease->anchor, ANCHOR_LOG);
     r->is_reload_logged = 1;
@@ -248,9 +253,10 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
         log_discarded(r, done.lost);
     }
     postbag__sender_refresh_after_commit(r->sender);
-    /* The ledger is correct by now.  If it counts unsettled messages although the
-     * lanes have nothing to send, the lanes have missed rows.  Make the relay
-     * reload them. */
+    /* The ledger is correct after postbag__recovery_run.  If it counts
+     * unsettled messages although the lanes have nothing to send, the lanes
+     * have missed rows.  Recording ANCHOR_CURSORS makes the relay reload its
+     * lanes from the database. */
     if (r->ctx->lease->anchor.change == ANCHOR_SAME &&
         is_unbalanced(r->ctx->lease))
         postbag__anchor_set_change(&r->ctx->lease->anchor, ANCHOR_CURSORS);

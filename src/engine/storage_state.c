@@ -80,9 +80,10 @@ int postbag__storage_test_writes(struct storage_state *s, int64_t now_us,
     int was_failing = write_error(s) != POSTBAG_OK;
     int has_failed = 0;
 
-    /* If the database has changed, some commit has succeeded.  That commit may have
-     * had no fsync, so it does not prove that the error is gone.  Instead of
-     * clearing the error, repeat the test commit soon. */
+    /* If the database has changed, some commit has succeeded, so an earlier
+     * failure of our test commit may be over.  But the successful commit may
+     * have had no fsync, so it is no proof.  Keep the error, and repeat the
+     * test commit soon. */
     if (has_changed)
         s->commit_test_us = 0;
     if (now_us < s->write_test_us)
@@ -162,9 +163,9 @@ void postbag__storage_note_rebuild(struct storage_state *s)
     s->damage_us = 0;
 }
 
-/* Returns 1 if corruption was seen in the last LOG_DAMAGE_US.  Corruption that was
- * last seen before that counts as gone.  Failed reads are retried, so lasting
- * corruption is seen again and again. */
+/* Returns 1 if corruption was seen in the last LOG_DAMAGE_US.  Older corruption
+ * counts as gone.  That is safe because failed reads are retried, so corruption
+ * that still exists would have been seen again. */
 int postbag__storage_is_damaged(const struct storage_state *s, int64_t now_us)
 {
     return s->damage_us != 0 && now_us - s->damage_us < LOG_DAMAGE_US;

@@ -62,9 +62,12 @@ int postbag__consumers_save(struct lease *lease, const struct consumers *c)
     return save_if_changed(lease, META_CONSUMERS, &kinds);
 }
 
-/* The query returns no row if the name is known, and otherwise a list of the
- * known names.  Its recursive part, `stored`, finds the names in the inbox with
- * one index lookup each instead of a scan. */
+/* Fails with ENOTFOUND if `name` is not a known consumer.  A name is known if
+ * it is saved in outbox_meta or occurs in the inbox.
+ *
+ * The query returns no row for a known name.  Otherwise it returns a list of
+ * known names for the error text.  Its recursive part, `stored`, finds the
+ * names in the inbox with one index lookup each instead of a scan. */
 int postbag__consumer_check_known(struct db *db, const char *name)
 {
     char known[160];

@@ -11,9 +11,10 @@
 #include "outbox/lease.h"
 #include "schema/meta_keys.h"
 
-/* A FROM clause over the saved consumers of all destinations.  j.key is a
- * consumer's name.  j.value is its kind or its reply priority, depending on
- * `prefix`. */
+/* A FROM clause with one row for each saved consumer of each destination.  It
+ * reads the JSON objects in outbox_meta whose keys lie between `prefix` and
+ * `end`.  j.key is a consumer's name.  j.value is the consumer's kind or its
+ * reply priority, depending on `prefix`. */
 #define CONSUMER_MEMBERS(prefix, end) \
     " FROM main.outbox_meta AS m," \
     " json_each(iif(json_valid(m.value), m.value, NULL)) AS j" \

@@ -83,10 +83,12 @@ static int count_duplicate(struct db *db, const struct inbox_arrival *a)
             a->correlation_len > 0, a->correlation, a->correlation_len));
 }
 
-/* Stores a command that has a known id but different content.  It is stored as a
- * dead command, under a new id that is derived from the original one.  If the
- * original id is text, the dead row's error message includes that id.  Otherwise an
- * operator can find the original command by the correlation data. */
+/* Stores a command that has a known id but different content.  It is stored as
+ * a dead command, under a new id that is derived from the known one.
+ *
+ * An operator needs to find the earlier command that has the known id.  If that
+ * id is text, the dead row's error message includes it.  If it is not text, the
+ * operator can search by the correlation data. */
 static int store_conflict(struct db *db, struct inbox_arrival a,
     const struct identity *identity, enum inbox_accepted *out)
 {

@@ -34,13 +34,14 @@ POSTBAG_CHECK int postbag__store_unless_duplicate(struct db *db,
     const struct identity *identity, enum inbox_accepted *out);
 
 /*
- * The first step of postbag__store_unless_duplicate.  It inserts the row, or counts
- * a duplicate in the column `seen`.  If the id is known but the content differs,
- * nothing is written.
+ * The first step of postbag__store_unless_duplicate.  It inserts the row, or
+ * counts a duplicate in the column `seen`.  If the id is known but the content
+ * differs, nothing is written.
  *
- * A duplicate may be acknowledged only once the first copy is on disk, so the
- * duplicate's commit must sync.  SQLite does not sync a commit that has changed
- * nothing.  Counting the duplicate is the change that forces the sync.
+ * Counting a duplicate also serves to force a sync.  A duplicate may be
+ * acknowledged only once the first copy is safely on disk, so the duplicate's
+ * commit must sync.  But SQLite syncs a commit only if it has changed
+ * something.
  */
 POSTBAG_CHECK int postbag__inbox_accept(
     struct db *db, const struct inbox_arrival *a, enum inbox_accepted *out);

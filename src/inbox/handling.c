@@ -106,10 +106,11 @@ static int abandon(struct handling *h, int err)
     return err;
 }
 
-/* Ends the transaction.  It rolls back if `err` is an error, or if a commit would
- * leave too little disk space to drain the outbox.  Otherwise it commits.  Even a
- * small update can need much space, because SQLite writes a second copy of the
- * whole row. */
+/* Commits the transaction, or rolls it back if `err` is an error.
+ *
+ * It also rolls back if a commit would leave too little disk space to drain the
+ * outbox, unless h->may_use_reserve is set.  Even a small update needs this
+ * check, because SQLite writes a second copy of the whole row. */
 static int end(struct handling *h, int err)
 {
     if (err == POSTBAG_OK && !h->may_use_reserve)
@@ -389,10 +390,11 @@ static int handle(struct handling *h, const struct consumer *consumer,
         postbag__log(&h->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the handler of consumer %s left a statement open: reset",
             row->command.consumer);
-    /* The handler may have failed on a storage error or a size limit, after `slow`
-     * had an effect outside the database.  `slow` must then not run again.  So
-     * return the error: the caller then keeps the result of `slow`, and retries
-     * only the handler. */
+    /* Here is_uncounted means that the handler failed on a storage error or a
+     * size limit.  has_acted means that the consumer's `slow` function has
+     * already had an effect outside the database.  If both are set, an ordinary
+     * retry would repeat that effect.  So return the error.  The caller then
+     * keeps the result of `slow`, and retries only the handler. */
     if (o.is_uncounted && row->has_acted)
         return abandon(h, postbag__pass(&h->db.fault, &o.why));
     if (o.is == POSTBAG_DONE) {
@@ -455,19 +457,21 @@ static int record_outside_effect(struct handling *h)
 }
 
 /*
- * Runs the consumer's `slow` function, and then its handler.  The `slow` function
- * runs between two transactions, on a copy of the command, so it holds no lock and
- * no snapshot.
+ * Runs the consumer's `slow` function, and then its handler.  The `slow`
+ * function runs between two transactions, on a copy of the command, so it holds
+ * no lock and no snapshot.
  *
- * The row is not marked as running meanwhile, because a crash would leave that mark
- * behind.  Instead the row is read again afterwards, under the write lock.  The
- * handler is then skipped in two cases:
+ * The row is not marked as running meanwhile, because a crash would leave that
+ * mark behind.  Instead the row is read again afterwards, under the write lock.
+ * The handler is then skipped in two cases:
  * - An operator or another process has finished the command.
- * - An older command with the same key has been requeued.
+ * - An older command with the same key has been requeued.  This case does not
+ *   apply if `slow` has an effect outside the database.
  *
- * Expiry is not checked again, since `slow` has already done the work.  If
- * has_outside_effect is set, the result of `slow` stays in memory until it is
- * committed.
+ * Expiry is not checked again, since `slow` has already done the work.
+ *
+ * If `slow` has an effect outside the database, its result stays in memory
+ * until it is committed.  A failed commit then does not make `slow` run again.
  */
 static int handle_slow(
     struct handling *h, const struct consumer *consumer, struct inbox_row *row)
@@ -501,24 +505,24 @@ static int handle_slow(
 /* ---- commands that crash the process ----------------------------------- */
 
 /*
- * Records an attempt on disk before the handler runs, so that the attempt counts
- * even if the handler crashes the process.  The attempt is stored as a failed one,
- * with a retry time.  So after a crash, other commands go first, and max_attempts
- * limits the number of crashes.
+ * Records an attempt on disk before the handler runs, so that the attempt
+ * counts even if the handler crashes the process.  The attempt is stored as a
+ * failed one, with a retry time.  So after a crash, other commands go first,
+ * and max_attempts limits the number of crashes.
  *
  * The function commits, begins a new transaction, and reads the row again.  It
- * returns 1 if the handler may run, 0 if another process has finished the command
- * meanwhile, or an error.
+ * returns 1 if the handler may run, 0 if another process has finished the
+ * command meanwhile, or an error.
  *
- * That commit costs a sync.  It is therefore skipped for a command's first attempt
- * if is_proven is set.  is_proven means that this process has already run the
- * handler on a new command without a crash.  It is never set for a consumer that
- * has outside effects or its own max_attempts.
+ * That commit costs a sync, so a command's first attempt is not recorded if
+ * is_proven is set.  is_proven means that this process has already run the
+ * handler on a new command without a crash.  The flag is never set for a
+ * consumer that has effects outside the database or its own max_attempts.
  *
- * If an unrecorded attempt crashes the process, a later attempt is still counted.
- * Each new process starts with is_proven clear, so it records its attempt on the
- * oldest untried command.  Sooner or later, that is the command that caused the
- * crash.
+ * A command could thus crash the process in an attempt that was not recorded.
+ * That cannot repeat forever.  Each new process starts with is_proven clear, so
+ * it records its attempt on the oldest command that has no recorded attempt.
+ * Sooner or later, that is the command that caused the crash.
  */
 static int count_attempt_first(
     struct handling *h, struct inbox_row *row, int is_proven)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Runs the handler of one command in one write transaction.  Each worker thread has
- * its own struct handling, with its own database connection.  The command is chosen
- * under the write lock, so two workers never run the same one.
+ * Runs the handler of one command in one write transaction.  Each worker thread
+ * has its own struct handling, with its own database connection.  The command
+ * is chosen under the write lock, so two workers never run the same one.
  *
  * Storage errors.  A storage error can make SQLite end the transaction early.
  * Each further statement of the handler would then commit on its own.  A commit
@@ -11,20 +11,14 @@
  * Crashes.  A handler that crashes cannot record its attempt.  So the attempt
  * is counted before the handler runs, in a synced commit.  If the attempt then
  * fails because of a storage error, the count is taken back.  To save syncs,
- * there is one exception.  Once a handler has run without a crash, the first
- * attempt of each further command is not counted in advance (see is_proven
- * below).  This exception does not apply to a consumer that has outside effects
- * or its own max_attempts.
+ * some first attempts are not counted in advance.  count_attempt_first in
+ * handling.c says which.
  *
- * Slow work.  A consumer may have a function `slow`, which runs before its handler
- * and outside any transaction.
- * - `slow` gets a copy of the command.  Using the row itself would keep a statement
- *   open, and SQLite could not restart the WAL meanwhile.
- * - The command is not marked as running, because a crash would leave that mark
- *   behind.  Instead, the worker checks afterwards that the command is still due.
- * - The command cannot expire after `slow` has run, since the work is already done.
- * - If `slow` has an effect outside the database, every attempt is counted in
- *   advance.  The result of `slow` stays in memory until it is committed.
+ * Slow work.  A consumer may have a function `slow`, which runs before its
+ * handler and outside any transaction.  `slow` gets a copy of the command.
+ * Using the row itself would keep a statement open, and SQLite could not
+ * restart the WAL meanwhile.  handle_slow in handling.c describes what happens
+ * after `slow` returns.
  */
 #ifndef POSTBAG_SRC_HANDLING_H
 #define POSTBAG_SRC_HANDLING_H
@@ -88,9 +82,10 @@ struct handling {
     int64_t open_attempt;
     uint32_t max_attempts; /* of the current consumer */
     struct unrecorded unrecorded;
-    /* If set, a command's result is committed even if that leaves too little disk
-     * space to drain the outbox.  It is set only during the last try to commit the
-     * result in `unrecorded`. */
+    /* If set, a command's result is committed even if that leaves too little
+     * disk space to drain the outbox.  It is set only during the last try to
+     * commit the result of a `slow` function, which waits in `unrecorded`.  If
+     * that try fails, the result is lost. */
     int may_use_reserve;
 };
 
