@@ -273,9 +273,10 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     /* Find out whether we have received this message before.  If it equals the
      * topic's previous retained message, it is a repeat.
      *
-     * Otherwise it was published after that previous message.  So search the purged
-     * commands and the inbox only for arrivals after t.arrival.  An earlier arrival
-     * is a different command, even if it has the same content. */
+     * Otherwise it was published after that previous message.  t.arrival was
+     * the inbox's newest arrival number when the previous message was recorded.
+     * So only commands with a higher number can be this message.  An earlier
+     * command is a different one, even if it has the same content. */
     found = t.is_same ? 1 : was_purged(db, consumer, identity, t.arrival);
     if (found == 0 && identity->is_random)
         found = index_contents(db, port, t.arrival);

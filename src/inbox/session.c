@@ -62,10 +62,12 @@ static int write_list(
     return postbag__lease_end(lease, err);
 }
 
-/* Reads the filters that earlier runs subscribed to into s->stored.  If no consumer
- * wants such a filter now, it is added to s->filters as stale, so that we
- * unsubscribe from it.  s->stored.bytes is NULL if the database has no list of
- * filters, or if the list cannot be read. */
+/* Reads into s->stored the filters that earlier runs subscribed to.  Each one
+ * that no consumer wants any more is added to s->filters as stale, so that we
+ * unsubscribe from it.
+ *
+ * s->stored.bytes is NULL if the database has no list of filters, or if the
+ * list cannot be read. */
 static int load(struct session *s)
 {
     struct stmt row;
@@ -174,9 +176,9 @@ static void take_suback(struct session *s, struct session_filter *f, int reason)
     int was_refused = filter_is_refused(f);
 
     if (reason == 0 && rule != NULL && rule->is_sent_once)
-        /* The broker has granted QoS 0, which normally causes a warning.  But this
-         * cloud service offers nothing better, so treat the grant as a full
-         * success. */
+        /* The broker has granted QoS 0, which normally causes a warning.  But
+         * the filter's rule says that the cloud service sends these commands
+         * only with QoS 0.  So treat the grant as a full success. */
         reason = FILTER_GRANTED;
     if (reason >= FILTER_FIRST_ERROR && reason != f->reason)
         log_filter(s, POSTBAG_LOG_ERROR, f,

@@ -66,9 +66,9 @@ struct worker_pool {
 
 /* ---- one worker -------------------------------------------------------- */
 
-/* Releases the lock that the consumer's try_lock took.  But if a command has done
- * work outside the database, the lock is kept until the result of that work is
- * committed. */
+/* Releases the application's optional lock around a command, which was taken
+ * with consumer->try_lock.  The lock is kept if a command has done work outside
+ * the database, and the result of that work is not yet committed. */
 static void unlock(const struct worker *w, const struct consumer *consumer)
 {
     if (consumer->unlock != NULL && w->handling.unrecorded.consumer == NULL)
@@ -140,8 +140,10 @@ const struct postbag_fault *postbag__worker_fault(const struct worker *w)
     return &w->handling.db.fault;
 }
 
-/* Handles the consumer's next command, if one is due and the consumer's try_lock
- * succeeds.  try_lock is called only after a due command was found. */
+/* Handles the consumer's next command, if one is due.  The application may
+ * supply a lock to hold around each command (try_lock).  The command then runs
+ * only if that lock can be taken.  The lock is tried only after a due command
+ * was found. */
 static int run_consumer(struct worker *w, size_t index, int *did_out)
 {
     const struct consumer *consumer = &w->consumers->list[index];
@@ -186,8 +188,9 @@ static int run_next(struct worker *w, int *did_out)
 }
 
 /* Sets *next_us to the time at which the worker must wake up.  That is the next
- * retry time of any command, but at most IDLE_MS from now.  After a failed
- * try_lock, it is at most LOCKED_MS from now. */
+ * retry time of any command, but at most IDLE_MS from now.  If a due command
+ * could not run because the application's lock (try_lock) was busy, the limit
+ * is LOCKED_MS instead. */
 static int find_wakeup(struct worker *w, int64_t *next_us)
 {
     const struct consumers *c = w->consumers;

@@ -257,12 +257,14 @@ static int pass_rows(struct jump *j, int lane)
     return err < 0 ? err : record(j);
 }
 
-/* Moves the other destination's cursor forward in one lane.
+/* Moves the slow destination's cursor forward in one lane, so that the purge
+ * can delete the rows that are skipped.
  *
- * Before the move, the lane's unconfirmed messages become dead letters, because
- * they would keep the purge from deleting the lane's rows.  Afterwards, the
- * time of the move is recorded in outbox_acks, so that the purge can delete
- * those rows keep_s later. */
+ * Messages that still await a receipt would keep the purge from deleting the
+ * lane's rows.  So they become dead letters before the move.
+ *
+ * The purge keeps settled rows for keep_s seconds.  So the time of the move is
+ * recorded in outbox_acks, and those seconds count from then. */
 static int jump_lane(struct jump *j, int lane)
 {
     struct lane *l = &j->lanes[lane];
@@ -365,14 +367,16 @@ static int detach_some(struct detach *d, int is_partial, int64_t now_us)
     return result;
 }
 
-/* With overflow = drop_oldest, drops the oldest bulk rows of a destination that
- * lags far behind ours.
+/* With overflow = drop_oldest, checks whether another destination's backlog
+ * nearly fills the outbox.  If so, it drops that destination's oldest bulk
+ * rows.
  *
  * The check runs after each put and each of our commits, when the relay is
  * awake anyway.  A timer alone would be too slow, because fast puts could fill
- * the outbox between two checks.  The check is also repeated after CHECK_US,
- * but only to notice new limits and destinations.  That timer does not wake an
- * idle relay. */
+ * the outbox between two checks.
+ *
+ * The check is also repeated after CHECK_US, but only to notice new limits and
+ * destinations.  An idle relay is not woken for that repeat. */
 static int follow_limits(struct detach *d, int64_t now_us)
 {
     int64_t changes = d->lease->anchor.newest + d->db->commits;

@@ -35,9 +35,9 @@ struct detach {
     int64_t next_us;
     struct limit_lag lag;
     /* These fields schedule the check for a slow destination that fills the
-     * outbox.  The next check is at lag_us.  It comes earlier if the count of
-     * puts and commits has changed from lag_changes, its value at the last
-     * check. */
+     * outbox.  lag_us is the time of the next check.  lag_changes is the count
+     * of puts and commits at the last check.  If that count changes while
+     * lag.can_occur is set, the check runs without waiting for lag_us. */
     int64_t lag_us, lag_changes;
     int is_lag_due; /* set if the relay must wake up for that check */
     /* Set while a detach is in progress, which can take several steps.  The detach

@@ -75,10 +75,13 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     return err;
 }
 
-/* Called when the relay stops.  Frees the space that is preallocated in the
- * database file, and reserves it in the spare file instead.  Without a running
- * relay, another program's checkpoint would truncate the database file, and the
- * WAL could then take that space. */
+/* Keeps disk space reserved while no relay runs.  It is called when the relay
+ * stops.
+ *
+ * Space that is preallocated in the database file is not safe without a relay.
+ * Another program's checkpoint would truncate that file, and the WAL could then
+ * take the space.  So this function frees the space, and grows the spare file
+ * (the placeholder <db>-reserved-space) to occupy it. */
 static int move_share_to_spare(struct housekeeper *h)
 {
     int err = postbag__turn_take(h->db, h->shared, TURN_GATE_MS, TURN_POLL_MS);

@@ -85,9 +85,13 @@ struct housekeeper {
 POSTBAG_CHECK int postbag__housekeeper_open(struct housekeeper *h,
     struct db *db, struct shared *shared, const struct log *log,
     const struct housekeeper_options *options);
-/* Call this at a clean stop.  On a small disk, it keeps the reserved space safe
- * while no relay runs: it moves that space to the spare file, and updates the
- * allowance for plain SQL.  Work that fails is left to the next housekeeper. */
+/* Call this at a clean stop.  It prepares a small disk for the time when no
+ * relay runs:
+ * - Space that is reserved inside the database file moves to the spare file
+ *   (disk/spare.h), where another program's checkpoint cannot release it.
+ * - It updates the allowance, the bytes that plain SQL may add to the outbox.
+ *
+ * Work that fails is left to the next housekeeper. */
 POSTBAG_CHECK int postbag__housekeeper_shut(struct housekeeper *h);
 void postbag__housekeeper_close(struct housekeeper *h);
 

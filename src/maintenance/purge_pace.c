@@ -10,10 +10,11 @@ enum {
     LONG_WAL_FRAMES = 500
 };
 
-/* Each newly put row gives the purge credit to delete two rows at full speed.
- * So the purge keeps up with any writer.  During an outage, rows are put but
- * none can be purged.  The credit is capped while there is nothing to purge, so
- * that it does not pile up. */
+/* A slowed purge must still keep up with any writer.  So each newly put row
+ * adds two to p->credit, the number of rows that may be purged without a pause.
+ *
+ * During an outage, rows are put but none can be purged, so the credit would
+ * pile up.  It is therefore capped while there is nothing to purge. */
 void postbag__purge_pace_note_commit(
     struct purge_pace *p, int64_t now_us, int64_t newest)
 {
@@ -55,16 +56,18 @@ void postbag__purge_pace_note_step(
         p->next_us = now_us + STEP_US;
 }
 
-/* Returns the number of WAL frames at which a checkpoint is due.  `frames` is the
- * usual number.
+/* Returns the WAL length, in frames, at which a checkpoint is due.  The
+ * argument `frames` is the usual length.
  *
- * A checkpoint delays commits, and its duration depends on the number of distinct
- * pages in the WAL.  Most distinct pages come from the purge, because other writers
- * mostly rewrite the same few pages.
+ * A checkpoint delays commits, and its duration depends on the number of
+ * distinct pages in the WAL.  Most distinct pages come from the purge, because
+ * other writers mostly rewrite the same few pages.
  *
- * So while the purge is slowed, a checkpoint is due once the purge itself has
- * written CHECKPOINT_FRAMES frames.  Until then, the checkpoint is put off by
- * doubling `frames`, if that is below LONG_WAL_FRAMES. */
+ * So while the purge is slowed, its own writes decide.  Once it has written
+ * CHECKPOINT_FRAMES frames and another connection commits, the result is 0,
+ * which asks for a checkpoint at once.  Until then, the result is twice the
+ * usual length, to put off the checkpoint.  A usual length of LONG_WAL_FRAMES
+ * or more is not doubled. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames)
 {

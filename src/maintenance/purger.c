@@ -31,9 +31,11 @@ void postbag__purger_rewind(struct purger *p)
 
 /* ---- when to purge ---- */
 
-/* Adds the newly settled rows and bytes to p->rows and p->bytes.  It reads them
- * from the database, because relays in other processes settle rows too.  A fall
- * in the totals, as when a destination is removed, is ignored. */
+/* Updates p->rows and p->bytes, the estimate of what is settled but not yet
+ * purged.  Relays in other processes settle rows too.  So this function reads
+ * the totals of all destinations from the database, and adds their increase
+ * since the last call.  A fall in the totals, as when a destination is removed,
+ * is ignored. */
 static int count_settled(struct purger *p)
 {
     int64_t rows = 0;

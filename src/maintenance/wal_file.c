@@ -16,13 +16,16 @@ enum {
     SHORT_RETRY_US = 100 * 1000
 };
 
-/* Initialises `w`.  This includes usual_bytes, the size that the WAL file may keep
- * without being truncated.  A WAL that postbag_prepare has allocated must not be
- * truncated, so:
- * - usual_bytes is at least postbag_prepare's default WAL size, even if the
- *   database records no prepared size.  Release 0.1.0 did not record that size.
- * - An eighth is added, since postbag_prepare allocates a little more than
- *   requested. */
+/* Initialises `w`, and computes usual_bytes: the size that the WAL file may
+ * keep without being truncated.
+ *
+ * postbag_prepare allocates the WAL file in advance, and such a file must not
+ * be truncated.  So:
+ * - usual_bytes is at least the prepared size that the database records.
+ * - It is also at least postbag_prepare's default WAL size, because release
+ *   0.1.0 did not record the size.
+ * - It is then raised by an eighth, because postbag_prepare allocates a little
+ *   more than requested. */
 void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
     const struct disk_space *space, uint32_t checkpoint_frames)
 {

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Detects a database that was restored from a backup, copied or cloned.  Such a
- * database may use a seq a second time.  It therefore gets a new stream id, so that
- * no value of the `sequence` attribute names two messages.  Nothing else in it is
- * changed.
+ * database may use a seq a second time.  It therefore gets a new stream id, so
+ * that no value of the `sequence` attribute names two messages.  Nothing else
+ * in it is changed.
  *
  * There are two checks:
  * - The database's stream id and newest seq are compared with those in a
  *   separate file, <db>-witness.  A database that is older than that file
- *   counts as restored.  The file is written only after a WAL sync, so that a
- *   power cut cannot have the same effect.
+ *   counts as restored.  A power cut must not look like a restore, so the file
+ *   is written only after a WAL sync.
  * - The current machine id and file id (inode number) are compared with the
  *   recorded ones.  A new file id at the same path does not count as a copy,
  *   because some file systems renumber inodes at each mount.
@@ -60,9 +60,10 @@ struct file_witness {
     struct witness_note current;
     int64_t next_us; /* earliest time to write that file again */
     int is_failure_logged;
-    /* The seq that <db>-witness had at the last check, or 0 if that file did
-     * not match the database.  No lower seq is written to the file, because a
-     * damaged log can report a newest seq that is too low. */
+    /* The lowest value that may be written to <db>-witness as the newest seq.
+     * This limit is needed because a damaged log can report a seq that is too
+     * low.  It is the seq that the file had at the last check for a restore, or
+     * 0 if the file did not match the database. */
     int64_t noted;
     /* Set if the check at opening found that the database had lost rows.  It is
      * cleared when that loss is reported. */

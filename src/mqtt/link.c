@@ -151,12 +151,13 @@ static int64_t next_try(const struct link *l)
     return at_us > l->hold_us ? at_us : l->hold_us;
 }
 
-/* Makes the next connection attempt due now, unless it is the very first one.
+/* Ends the wait for the next connection attempt, for example when the network
+ * is back or the clock has been set.
  *
- * The first attempt keeps its random delay, which spreads out devices that
- * regain power together.  Such devices also get their network and set their
- * clocks at the same moment.  Both events lead to a call of this function.  If
- * it ended the delay, the devices would all connect at once. */
+ * The wait before the very first attempt is never cut short.  Its random length
+ * spreads out devices that regain power together.  Such devices also get their
+ * network and set their clocks at the same moment.  If those events ended the
+ * wait, the devices would all connect at once. */
 static void retry_now(struct link *l, int64_t now_us)
 {
     if (!l->is_first && l->next_us > now_us)
@@ -213,9 +214,12 @@ static void follow_clock(struct link *l, int64_t now_us)
 
 /* ---- backing off ---- */
 
-/* Is the connection stable enough to reset the backoff?  It must have lasted for
- * stable_ms.  If it has sent anything, it must also have had an acknowledgement,
- * since a broker may take messages and never answer. */
+/* Is the connection stable enough to reset the backoff?  It must have lasted
+ * for stable_ms.  If it has sent anything, it must also have had an
+ * acknowledgement, since a broker may take messages and never answer.
+ *
+ * An idle connection needs no acknowledgement.  Otherwise a device that sends
+ * nothing would back off further with each outage. */
 static int is_stable(const struct link *l, int64_t now_us)
 {
     return l->state == LINK_UP && (l->proved || !l->was_used) &&
@@ -245,7 +249,8 @@ static uint32_t draw_delay(struct link *l)
 }
 
 /* Schedules the next attempt after a failure.  After a stable connection, the
- * same server is tried again.  Otherwise the next server is tried. */
+ * same server is normally tried again, because the fault is probably local.
+ * Otherwise the next server is normally tried. */
 static void back_off(struct link *l, int64_t now_us)
 {
     int is_taken = l->verdict == LINK_TAKEN_OVER;
@@ -584,9 +589,9 @@ static const char *take_news(struct link *l, int64_t now_us)
     if (POSTBAG__TRANSPORT_HAS(ops, is_stranded) &&
         ops->is_stranded(l->transport))
         return "the network has changed";
-    /* A network change normally allows early reconnect attempts.  Cancel those if
-     * the link is up: the connection has survived the change, so a later disconnect
-     * must have another cause. */
+    /* After a network change, a few connection attempts may skip the backoff
+     * (l->early).  Cancel those if the link is up.  The connection has survived
+     * the change, so a later disconnect must have another cause. */
     if (l->state == LINK_UP)
         l->early.left = 0;
     postbag__link_inspect(l, now_us);

@@ -7,33 +7,20 @@
  *        ^                      |              |
  *        +---- lost, timeout, fail, leave -----+
  *
- * Any thread may report a transport event or a network hint, which only sets a
- * flag.  Everything else runs on the engine thread.  Each connection attempt has a
- * number, its generation, so that late events of an earlier attempt can be ignored.
+ * Any thread may report a transport event, or a hint that the network is gone
+ * or back.  Such a report only sets a flag.  Everything else runs on the engine
+ * thread.
  *
- * The backoff is a random time below a limit that doubles with each failure.
- * Without the randomness, a whole fleet would retry at the same moments after a
- * power cut.
+ * Each connection attempt has a number, its generation, so that late events of
+ * an earlier attempt can be ignored.
  *
- * A *stable* connection resets the backoff.  It must have lasted for stable_ms.
- * If it has sent anything, it must also have had an acknowledgement.  An idle
- * connection needs no acknowledgement.  Otherwise a device that sends nothing
- * would back off further with each outage.
+ * After a failure, the link waits for a backoff: a random time below a limit
+ * that doubles with each failure.  Without the randomness, a whole fleet would
+ * retry at the same moments after a power cut.  A connection that proves stable
+ * resets the backoff.
  *
- * Special cases:
- * - A redirect is followed at once, but a second one in a row waits for the
- *   backoff.
- * - If a stable connection breaks, the same server is tried again, because the
- *   fault is probably local.
- * - After "Session taken over", the link keeps its server, and the backoff is not
- *   reset.
- * - A network hint or a clock change ends a wait early.  The first wait after the
- *   start is an exception: after a power cut, a whole fleet gets these events at
- *   the same time, and would connect all at once.
- * - A hint that the network is gone stops attempts for reconnect_cap_ms at most,
- *   because the hint that it is back may get lost.
- * - A planned reconnect first waits for outstanding PUBACKs.  It does not count as
- *   a failure.
+ * The details and exceptions are in link.c, at is_stable, back_off, retry_now
+ * and pause_attempts.
  */
 #ifndef POSTBAG_SRC_LINK_H
 #define POSTBAG_SRC_LINK_H
@@ -98,9 +85,10 @@ struct link {
     /* Set if the last redirect was followed without delay.  The next one must then
      * wait for a backoff, because redirects may form a loop. */
     int is_hasty;
-    /* Set if the last attempt ended with EAGAIN, which means that the transport
-     * has adapted its settings.  The link then retries at once.  A second EAGAIN
-     * in a row counts as a normal failure. */
+    /* Set if the last attempt ended with EAGAIN.  That error means that the
+     * transport has changed its own settings, for example to the keep alive
+     * that the broker requires.  The link then retries at once.  A second
+     * EAGAIN in a row counts as a normal failure. */
     int has_learned;
     int is_leaving; /* planned disconnect: send nothing new */
     /* Set if the link reconnects in order to log in again.  It then stays with
@@ -207,9 +195,10 @@ void postbag__link_ease(
  * Some brokers read a client's rights only at login, so this starts a planned
  * reconnect if the connection is at least an hour old. */
 void postbag__link_note_denial(struct link *l, int64_t now_us);
-/* Completes a planned disconnect.  Call it when nothing is in flight any more,
- * or when the deadline l->next_us has passed.  When it returns, the transport
- * has reported a result for every send. */
+/* Completes a planned disconnect, which does not count as a failure.  Such a
+ * disconnect first waits for outstanding PUBACKs.  So call this when nothing is
+ * in flight any more, or when the deadline l->next_us has passed.  When it
+ * returns, the transport has reported a result for every send. */
 void postbag__link_leave(struct link *l, int64_t now_us);
 /* Subscribe on a new connection and start the SUBACK timer. */
 void postbag__link_subscribe(

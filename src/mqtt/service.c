@@ -25,10 +25,12 @@ static const struct request_rule requests[] = {
                        "/response/json"},
     {"aws", EXECUTION "response/accepted/#", .is_receipt = 1},
     {"aws", EXECUTION "response/rejected/#", .is_rejection = 1},
-    /* The command's id includes queuedAt, because the name of a deleted job can be
-     * used again.  A redelivery is recognized by its id alone (MATCH_ID).  Its
-     * content is no help, because a job's times, status and presigned URLs change
-     * from one delivery to the next. */
+    /* The command's id includes queuedAt, the time at which the job was queued.
+     * The jobId is not enough, because that of a deleted job can be used again.
+     *
+     * A redelivery is recognized by its id alone (MATCH_ID).  Its content is no
+     * help, because a job's times, status and presigned URLs change from one
+     * delivery to the next. */
     {"aws", JOBS "notify-next",
         .identity = JOB_ID "/{json:$.execution.queuedAt}," JOB_ID,
         .reply_topic =

@@ -46,8 +46,9 @@ struct request_rule {
      * last level replaced by this text. */
     const char *poll;
     /* Set for the topic on which the service answers a poll.  The answer is
-     * handled like a command.  That command's topic is the answer's topic, with
-     * the last two levels replaced by this text. */
+     * handled like a command that came on another topic.  This text replaces
+     * the last two levels of the answer's topic to give that other topic.  For
+     * example, .../start-next/accepted becomes .../notify-next. */
     const char *alias;
 };
 

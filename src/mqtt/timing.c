@@ -6,9 +6,10 @@ enum {
     /* How long a connection attempt waits for a packet before it gives up.  That is
      * long enough for a link with a round trip of 10 s. */
     QUIET_MS = 13000,
-    /* A round of connection attempts tries each of the server's addresses.  In
-     * every other round, an attempt waits this long instead of QUIET_MS, in
-     * case the modem's radio is slow to wake up. */
+    /* The longer wait for a packet, in case the modem's radio is slow to wake
+     * up.  Connection attempts come in rounds, and one round tries each of the
+     * server's addresses.  The rounds alternate between QUIET_MS and this
+     * value. */
     QUIET_AGAIN_MS = 30000,
     QUIET_MAX_MS = 120000,
     /* On a slow link, a connection attempt waits for a packet for this many

@@ -108,10 +108,12 @@ static enum anchor_change compare(
                                                      : ANCHOR_SAME;
 }
 
-/* Detects a corrupt log.  The query in read_and_compare reads the newest row's
- * id twice: from the log's last row, and by looking up the seq a->newest.  If
- * the log still ends at that seq, both must be the same row.  Returns 1 if the
- * two ids differ. */
+/* Returns 1 if the log is corrupt, in that two ways of reading its newest row
+ * give different ids.
+ *
+ * `s` has both ids.  NEWEST_ID comes from the log's last row.  KNOWN_ID comes
+ * from looking up a->newest, the seq that we remember as the newest.  If the
+ * log still ends at that seq, the two ids must be equal. */
 static int has_two_newest(struct anchor *a, struct stmt *s)
 {
     uint8_t scanned[16];

@@ -120,9 +120,12 @@ static int release_row(struct db *db, const char *consumer, const char *key,
     return record_version(db, consumer, key, row->version, arrival);
 }
 
-/* Ends the wait of the key's deferred commands, lowest version first.  It skips
- * at most `gaps` gaps in the versions.  The commands after any further gap stay
- * deferred.  The option version_gap has no effect here. */
+/* Ends the wait of the key's deferred commands, lowest version first.
+ *
+ * A gap is a place where one or more versions are missing.  This function
+ * passes over at most `gaps` of them, and the commands after the next gap stay
+ * deferred.  A command is never refused here because of a gap, whatever the
+ * option version_gap says. */
 static int release_key(struct db *db, const struct consumer *who,
     const char *key, int64_t wall_ms, int64_t gaps)
 {
@@ -180,8 +183,10 @@ static int defer_behind_lower(struct db *db, const struct consumer *who,
         SQL_TO(is_deferred));
 }
 
-/* Releases the deferred commands of the new row's key, in two cases:
- * - The consumer has more than defer_rows deferred commands.
+/* Limits the number of commands that wait for a missing version.  `a` is the
+ * command that was just stored.  The deferred commands with its key stop
+ * waiting in either of these cases:
+ * - The consumer has more deferred commands than the option defer_rows allows.
  * - The inbox is full.  Waiting is useless then, because there is no room to
  *   store the missing version. */
 static int enforce_row_limit(
