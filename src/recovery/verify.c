@@ -314,9 +314,10 @@ static const struct verify_rule rules[] = {
         "  FROM (SELECT seq, bytes, lag(seq) OVER w AS was,"
         "   lag(bytes) OVER w AS had FROM outbox_sum"
         "   WINDOW w AS (ORDER BY seq)) s WHERE was IS NOT NULL)"
-        /* The bytes of the rows between two running totals must equal the
-         * difference of those totals.  If some of the rows were deleted, the totals
-         * may still include them, so a smaller sum is allowed. */
+        /* `got` is the size of the n stored rows between two running totals.  It
+         * must equal bytes - had, the difference of those totals.  But the totals
+         * may still include deleted rows.  So if some rows are missing, `got` may
+         * be smaller. */
         " WHERE got > bytes - had OR (n = seq - was AND got <> bytes - had)"},
     {"total",
         "SELECT NULL, printf('of the totals at each 256th row from %lld to"

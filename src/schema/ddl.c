@@ -73,10 +73,11 @@ static const char outbox_tables[] =
      *                   relay, and the number of those crashes
      *   settled_*       totals of the delivered, held, dropped and passed rows
      *   held_*, dead_*  totals of the held and dead rows in outbox_held
-     *   replayed        copies queued by a replay, and unconfirmed messages
-     *                   that became held, dead or dropped
-     *   losses          in lane 0 only: the number of the destination's
-     *                   entries in outbox_lost that have `exact` set
+     *   replayed        messages that the ledger counts a second time: copies
+     *                   queued by a replay, and unconfirmed messages that
+     *                   became held, dead or dropped
+     *   losses          in lane 0 only: how many of the destination's entries
+     *                   in outbox_lost name a range of seqs (`exact` is set)
      */
     "CREATE TABLE outbox_cursor("
     " dest TEXT NOT NULL,"
@@ -146,8 +147,8 @@ static const char outbox_triggers[] =
      * small rows after the last entry.
      *
      * It also refuses an insert that sets seq to -1.  The BEFORE trigger
-     * outbox_check cannot do that, because it also sees -1 if the insert omits
-     * seq. */
+     * outbox_check cannot do that.  In a BEFORE trigger, NEW.seq is also -1 for a
+     * normal insert, which leaves the seq for SQLite to assign. */
     "CREATE TRIGGER outbox_total AFTER INSERT ON outbox"
     " WHEN NEW.seq % 256 = 0 OR length(NEW.payload) > 4096"
     "  OR NEW.seq < 1 BEGIN"
@@ -668,10 +669,11 @@ int postbag__schema_add_dest(struct db *db, const char *dest)
     if (err != POSTBAG_OK || postbag__changes(db) == 0)
         return err;
     /* Rows that were purged before the destination was added must count as settled
-     * for it.  They are counted as passed, in lane 0.  Their number is the newest
-     * seq minus the number of stored rows.  The oldest stored seq would not give
-     * that number, because purging leaves gaps: an urgent row may be purged before
-     * an older row. */
+     * for it.  They are counted as passed, in lane 0.
+     *
+     * Their number, `gone`, is the newest seq minus the number of stored rows.
+     * Counting only the seqs below the oldest stored row would miss some, because
+     * an urgent row may be purged before an older row. */
     return SQL_RUN(db,
         "INSERT INTO outbox_cursor(dest, lane, acked, sent_hi, settled_rows,"
         "  settled_bytes, passed)"

@@ -27,10 +27,11 @@
 /*
  * Counts the dropped rows as settled in each destination's cursor for `lane`.
  *
- * A row's bytes are counted as settled only if a running total in outbox_sum
- * includes the row.  A newer row is part of the total of bytes put only while
- * it is in the log (POSTBAG__BYTES_PUT).  Deleting it already lowers that
- * total, so also counting its bytes as settled would unbalance the ledger.
+ * The bytes of the newest rows need care, to keep the ledger balanced.  The total
+ * of bytes put (POSTBAG__BYTES_PUT) is the last running total in outbox_sum, plus
+ * the size of the stored rows after that entry.  Deleting one of those later rows
+ * lowers the total of bytes put.  So the bytes of such a row must not also be
+ * counted as settled.
  */
 #define DROP_COUNT(rows, lane) \
     "UPDATE outbox_cursor SET" \

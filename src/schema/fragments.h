@@ -99,10 +99,6 @@ enum { POSTBAG__LOST_MOST = 1000 };
  * - Entries that are not `exact`.  They hold only totals.
  * - Entries with the reason "limit".  Rows dropped for that reason are deleted at
  *   once, so a row that is still stored cannot be one of them.
- *
- * The view outbox_status uses POSTBAG__LOST_NAMES_ROW_IN_VIEW instead.  In that
- * macro, a "limit" entry does match a bulk row, so the view could wrongly show
- * the row as dropped.  postbag__lost_correct repairs such entries.
  */
 #define POSTBAG__LOST_COVERS_ROW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact AND l.reason <> 'limit')"
@@ -113,6 +109,11 @@ enum { POSTBAG__LOST_MOST = 1000 };
  */
 #define POSTBAG__LOST_NAMES_ROW \
     "(" POSTBAG__LOST_COVERS_ROW " AND l.n > l.hi - l.lo)"
+/* The condition by which the view outbox_status decides that the row `o` was
+ * dropped.  Unlike the two macros above, it lets an entry with the reason "limit"
+ * match a bulk row.  If that entry's range includes a row that was not dropped, the
+ * view could wrongly show the row as dropped.  postbag__lost_correct repairs such
+ * entries. */
 #define POSTBAG__LOST_NAMES_ROW_IN_VIEW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact" \
     " AND (o.priority = 0 OR l.reason <> 'limit'))"

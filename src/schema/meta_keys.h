@@ -78,10 +78,10 @@
 /* ---- sending ---- */
 
 /*
- * Records which `source` applies to which seqs, so that a resent message keeps
- * its source after the option has changed.  The key ends in the destination's
- * name.  The value is the `list` of a struct sources, as a blob.  See
- * outbox/sources.c.
+ * The history of the option `source`: which value applies to which seqs.  It lets a
+ * resent message keep its old value after the option has changed.  The key ends in
+ * the destination's name.  The value is the field `list` of a struct sources, as a
+ * blob.  See outbox/sources.c.
  */
 #define META_SOURCES "sources/"
 /*
@@ -98,11 +98,12 @@
 #define META_RECEIPTS "receipts/"
 /*
  * A destination's totals of lost messages and commands.  The key ends in the
- * destination's name.  The value is a JSON array of:
- * - the time when it was saved, as wall-clock time, time since boot, and the first
- *   bytes of the boot id;
- * - for each kind of loss in POSTBAG_LOSS_MAP, a count and an age in seconds.
- * See query/loss_store.c.
+ * destination's name.
+ *
+ * The value is a flat JSON array of numbers.  The first three say when it was
+ * saved: the wall-clock time, the time since boot, and the first bytes of the boot
+ * id.  Then each kind of loss in POSTBAG_LOSS_MAP has two numbers: its count, and
+ * the age in seconds of its latest loss.  See query/loss_store.c.
  */
 #define META_LOSSES "losses/"
 /*
@@ -157,17 +158,21 @@
  */
 #define META_INBOX_REPAIRS "inbox_repairs"
 /*
- * The last command with RETAIN that a consumer received on a topic, kept to
- * recognize it when the broker sends it again.  The key ends in a hash for the
- * topic, in hex.  The value is a text with an arrival number, a hash of the
- * message and a random part.  See inbox/retained.c.
+ * Identifies the last command with RETAIN that a consumer received on a topic, so
+ * that it is recognized when the broker sends it again.  The key ends in a hash for
+ * the topic, in hex.  The value is a text with three parts:
+ * - the highest inbox.arrival at the time when the value was written;
+ * - a hash of the message;
+ * - random bytes, which make every write differ.
+ * See inbox/retained.c.
  */
 #define META_RETAINED "retained:"
 #define META_RETAINED_END "retained;"
 /*
- * The hashes of a block of commands that were purged from the inbox, as a blob.
- * They identify an old retained command when the broker sends it again.  The
- * key ends in an arrival number, in hex.  See inbox/retained.c.
+ * The hashes of commands that were purged from the inbox.  They identify an old
+ * retained command when the broker sends it again.  Each value is a blob that
+ * covers a block of consecutive arrival numbers (inbox.arrival).  The key ends in
+ * the block's first arrival number, in hex.  See inbox/retained.c.
  */
 #define META_PURGED "purged:"
 #define META_PURGED_END "purged;"

@@ -26,13 +26,13 @@ static const char add[] =
     " PRIMARY KEY(dest, seq)"
     ") STRICT;"
 
-    /* The purge of an older release knows nothing of receipts.  This trigger
-     * keeps it from deleting unconfirmed rows.  The trigger skips the DELETE
-     * silently, because an error would make the old purge retry at every step.
+    /* The purge of an older release knows nothing of receipts.  This trigger keeps
+     * it from deleting unconfirmed rows.  The trigger skips the DELETE silently,
+     * because an error would make the old purge retry at every step.
      *
-     * The old purge never comes back to a skipped row.  So the trigger records
-     * the row's seq in purge_upto, and the row is deleted when its receipt is
-     * saved. */
+     * The old purge never comes back to a skipped row.  So the trigger records the
+     * highest skipped seq in the column purge_upto.  A skipped row is then deleted
+     * when its receipt is saved. */
     "CREATE TRIGGER outbox_receipt_keep BEFORE DELETE ON outbox BEGIN"
     " UPDATE outbox_receipt SET purge_upto = max(purge_upto, OLD.seq)"
     " WHERE lane = OLD.priority AND confirmed < OLD.seq AND OLD.seq <="
@@ -52,15 +52,16 @@ static const char add[] =
     " END;"
 
     /*
-     * The next two triggers keep a relay that does not use receipts from
-     * filling the disk.  The rows that such a relay settles stay unconfirmed,
-     * so they are not purged, and no size limit counts them.  The first trigger
-     * counts those rows.  The second pauses the destination when they reach
-     * max_rows or max_bytes.
+     * The next two triggers keep a relay that does not use receipts from filling
+     * the disk.  The rows that such a relay settles stay unconfirmed, so they are
+     * not purged, and no size limit counts them.  The first trigger counts those
+     * rows.  The second pauses the destination when they reach max_rows or
+     * max_bytes.
      *
-     * Such a relay does not update the epoch in outbox_receipt.  So the first
-     * trigger counts only while that epoch differs from the lease's epoch in
-     * outbox_dest.
+     * The first trigger recognizes such a relay by its epoch.  Every relay raises
+     * the epoch in outbox_dest when it takes the lease.  Only a relay that uses
+     * receipts also stores that epoch in outbox_receipt.  So the trigger counts
+     * rows only while the two epochs differ.
      */
     "CREATE TRIGGER outbox_receipt_extra AFTER UPDATE OF acked ON outbox_cursor"
     " BEGIN UPDATE outbox_receipt SET"

@@ -113,11 +113,12 @@ int postbag__schema_explain_missing(struct db *db, const char *taken)
         " not an attached one); postbag init makes it");
 }
 
-/* Returns the error for a database without Postbag's tables.  If the
- * application has its own table named "outbox" or "inbox", the error reports
- * that name clash.  Postbag's other names are not checked, because their list
- * is in names.c.  Using it here would link that file even into programs that
- * only put messages. */
+/* Returns the error for a database without Postbag's tables.  If the application
+ * has its own table named "outbox" or "inbox", the error reports that name clash.
+ *
+ * A clash with one of Postbag's other names is not detected here.  That check would
+ * need the list in names.c, and would link that file even into programs that only
+ * put messages. */
 static int missing_outbox(struct db *db)
 {
     const char *name =

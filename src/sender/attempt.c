@@ -22,9 +22,13 @@ static int restart_lane(struct sender *s, int err)
 
 /* ---- a row of the log: coalescing and key order ---- */
 
-/* Drops the older held rows that the row `e` replaces by coalescing.  A held row
- * cannot be dropped while it is in flight, or before the saved cursor has passed
- * it.  In that case `e` must wait.  Returns an attempt_result or an error. */
+/* Drops the older held rows that the row `e` replaces by coalescing.  Returns an
+ * attempt_result or an error.
+ *
+ * `e` must wait if such a held row cannot be dropped yet.  That has two causes:
+ * - The held row was sent, and its result is not stored yet.
+ * - The saved cursor has not passed the held row.  After a crash, the relay would
+ *   find that row in the log again, and would count it twice. */
 static int drop_older_held(struct sender *s, int lane, const struct entry *e)
 {
     struct row row;
@@ -135,8 +139,9 @@ static int send_log_row(
     return err;
 }
 
-/* Reads the row into *out.  Also reads ahead as many rows as the send window has
- * room for.  With batches on, batch.c reads the further rows instead. */
+/* Reads the row into *out.  Also reads the following rows in advance, as many as
+ * the send window has room for.  If batching is on, it reads only this row, because
+ * batch.c reads the following ones. */
 static int fetch(struct sender *s, int lane, int64_t seq, struct row *out)
 {
     int64_t room = (int64_t)s->flow.allowed - s->flow.window.used;

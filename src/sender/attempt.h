@@ -10,8 +10,8 @@
  *      older row of its key is held.
  *   4. Set the row aside if it is a suspect.
  *   5. Read the row, and drop it if it is damaged or expired.
- *   6. Wait if a newer retained value of its topic is in flight, or if the receipt
- *      window is full.
+ *   6. Wait if a newer retained value of its topic is in flight, or if too many
+ *      messages are unconfirmed (option receipt_window).
  *   7. Wait if the broker keeps refusing its topic (retry/retry.h).
  *   8. Make sure that the row is on disk, and transmit it, alone or in a batch.
  */

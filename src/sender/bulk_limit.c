@@ -59,8 +59,9 @@ static void measure(
  * - one more if the broker uses Nagle's algorithm, as mosquitto does;
  * - two more to repair a lost TCP segment.
  *
- * On a slow link such as GPRS, this function deliberately returns less.  The bulk
- * limit is then lower, so alarms wait less.  Little throughput is lost. */
+ * On a slow link such as GPRS, the result is deliberately less than four round
+ * trips.  A lower result allows fewer bulk bytes in flight, so an alarm has less to
+ * queue behind.  Little throughput is lost. */
 static uint32_t unqueued_ms(uint32_t path_ms)
 {
     uint32_t ms = 4 * path_ms;
@@ -112,9 +113,9 @@ void postbag__bulk_limit_update(
 
     measure(b, slot->packet, delay_ms, now_us);
     fits = (int64_t)slot->flight * target_ms(b) / delay_ms;
-    /* The limit is checked before a batch is added to the bytes in flight.  So they
-     * overshoot the limit, on average by half a batch.  To make up for that, aim
-     * half a batch lower. */
+    /* `fits` is how many bytes can be in flight at the target delay.  With batches,
+     * aim half a batch lower.  The limit is checked before a batch is added, so the
+     * bytes in flight exceed the limit by half a batch on average. */
     if (slot->more != 0)
         fits -= slot->packet / 2;
     if (delay_ms > QUEUE_MS)

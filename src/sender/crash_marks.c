@@ -12,9 +12,10 @@ void postbag__marks_begin(struct crash_marks *m, uint32_t window)
     m->syncs_cursor = m->did_isolate = postbag__marks_isolate(m);
 }
 
-/* Returns 1 if rows must be sent one at a time because of crashes.  The loop skips
- * MARK_HELD, the crash mark for held rows.  That is because each held row has its
- * own crash count, which decides whether that row is sent alone. */
+/* Returns 1 if rows must be sent one at a time because of crashes.  The loop checks
+ * only the crash marks of the lanes, and skips the mark for held rows (MARK_HELD).
+ * Each held row has its own crash count, which decides whether that row is sent
+ * alone. */
 int postbag__marks_isolate(const struct crash_marks *m)
 {
     for (int i = 0; i < MARK_HELD; i++)

@@ -45,10 +45,10 @@ struct crash_mark {
      * advance for the current send. */
     int is_flying;
     int is_unsaved; /* the mark must be committed before the next send */
-    /* Normally a row gets a crash mark only after two crashes.  While this flag is
-     * set, the first row that is resent gets one after a single crash, if its seq
-     * is at most `upto`.  The flag is set at the restart, and cleared when the
-     * broker first answers a row of this lane. */
+    /* Set from the restart after a crash until the broker first answers a row of
+     * this lane.  During that time, one crash is enough to mark a row: the first
+     * row that is sent gets the mark, if its seq is at most `upto`.  Otherwise a
+     * row is marked only after two crashes. */
     int is_open;
 };
 
@@ -77,9 +77,10 @@ int postbag__marks_crashes(const struct crash_marks *m, int which, int64_t seq);
  * the row, or 0 if a crash would prove nothing. */
 void postbag__marks_note_send(
     struct crash_marks *m, int which, int64_t seq, int crashes, int counts);
-/* Call before sending a row while nothing else is in flight.  A crash now could not
- * be the fault of any other row.  So if a crash was counted in advance against
- * another row, this function takes that count back. */
+/* Call before sending the row `seq` while nothing else is in flight.  Another row's
+ * mark may still include a crash that was counted in advance, when that row was
+ * sent.  This function takes that count back, because a crash now could not be the
+ * other row's fault. */
 void postbag__marks_note_alone(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_answer(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_disconnect(struct crash_marks *m);

@@ -90,9 +90,11 @@ int postbag__cursor_begin(struct cursor *c)
 {
     int err;
 
-    /* Loading has set `begun` from the previous relay's reservation, which may
-     * reach beyond the end of the log.  Rows that do not exist cannot have been
-     * sent, so limit `begun` to the newest seq. */
+    /* `begun` is the highest seq of a lane that may have been sent.
+     * postbag__cursor_load has set it to the end of the previous relay's
+     * reservation.  But a relay reserves seqs in advance, even beyond the end of
+     * the log.  Rows that do not exist cannot have been sent, so limit `begun` to
+     * the newest seq. */
     for (int i = 0; i < POSTBAG__LANES; i++)
         c->lanes[i].begun = lesser(c->lanes[i].begun, c->newest);
     c->is_offline = 1;
@@ -165,9 +167,10 @@ static int is_idle(const struct cursor *c, int lane)
            (c->pauses->is_paused && c->flow->window.used == 0);
 }
 
-/* Returns the seq up to which the lane's rows are to be reserved.  That is two
- * send windows ahead, so that the next regular save extends the reservation
- * before it runs out.  An idle lane reserves no rows in advance. */
+/* Returns the seq up to which the lane's rows are to be reserved for sending.  The
+ * reservation must reach the cursor and the seq `wanted`.  Unless the lane is idle,
+ * it reaches two send windows further, so that the next regular save extends it
+ * before it runs out. */
 static int64_t reservation(const struct cursor *c, int lane, int64_t wanted)
 {
     int64_t from = greater(wanted, c->lanes[lane].acked);
@@ -516,9 +519,10 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
     struct lane *l = &c->lanes[lane];
     uint32_t limit = l->size - l->count;
     uint32_t rows = 0;
-    /* The seq of the row at which the scan has stopped early, or 0.  The cursor may
-     * pass only reserved rows, and that includes rows for other destinations.  So
-     * the scan stops at another destination's row if it is not reserved yet. */
+    /* The scan moves the cursor past rows that are for other destinations.  But the
+     * cursor may pass a row only once it is reserved.  So the scan stops at such a
+     * row if it is not reserved yet.  This variable is then the row's seq, and
+     * otherwise 0. */
     int64_t unreserved = 0;
     struct scanned row;
     struct scan scan;

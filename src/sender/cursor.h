@@ -4,27 +4,17 @@
  * rows are settled.  It also has a *look-ahead*: the list in RAM of the next rows
  * after the cursor (outbox/lane.h).
  *
- * The cursor moves in RAM, in postbag__cursor_settle.  Frequent saves would wear
- * the flash, and rare ones would mean many duplicates after a crash.  So it is
- * saved:
- * - after ack_batch rows or ack_delay_ms;
- * - when the settled but unsaved rows reach a quarter of max_rows or max_bytes,
- *   because they count towards those limits until the save.
+ * The cursor moves in RAM, in postbag__cursor_settle, and is saved to the database
+ * later, in postbag__cursor_save.
  *
- * Between two saves, a lane sends at most 2 * window + 1 new rows, or more with
- * batches.  A save is not synced, so a power cut can undo several saves.  The crash
- * marks (crash_marks.h) are saved in the same commit.
- *
- * The *reservation* (sent_hi) keeps the relay and the SQL triggers from settling
- * the same row.  It is a seq in each lane.  Triggers drop only rows above it.
- * Before the relay sends, drops or passes a row above it, the relay raises it and
- * commits.  There are three special cases:
+ * The relay and the SQL triggers must not both settle the same row.  So each lane
+ * has a *reservation*, the seq sent_hi.  Triggers drop only rows above that seq.
+ * Before the relay sends, drops or passes such a row, it raises the reservation and
+ * commits.  There are two special cases:
  * - A probe may send a row beyond the look-ahead (retry/pass.c) without reserving
  *   it, because such a probe settles nothing.
  * - While the link is down, the reservation is lowered, so that the triggers can
  *   drop more rows.
- * - With receipts, the reservation is synced before bulk is sent.  Otherwise a
- *   power cut could undo it, and drop_oldest could then drop an unconfirmed row.
  */
 #ifndef POSTBAG_SRC_SENDER_CURSOR_H
 #define POSTBAG_SRC_SENDER_CURSOR_H
@@ -98,6 +88,19 @@ void postbag__cursor_settle(
  * which keeps it from being sent. */
 POSTBAG_CHECK int postbag__cursor_drop(
     struct cursor *c, int lane, struct entry *e, enum outcome why);
+/*
+ * Saves the cursors that have moved, if a save is due or `force` is set.  The crash
+ * marks (crash_marks.h) are saved in the same commit.
+ *
+ * Frequent saves would wear the flash, and rare ones would mean many duplicates
+ * after a crash.  So a save is due:
+ * - after ack_batch rows or ack_delay_ms;
+ * - when the settled but unsaved rows reach a quarter of max_rows or max_bytes,
+ *   because they count towards those limits until the save.
+ *
+ * Between two saves, a lane sends at most 2 * window + 1 new rows, or more with
+ * batches.  A save is normally not synced, so a power cut can undo several saves.
+ */
 POSTBAG_CHECK int postbag__cursor_save(
     struct cursor *c, int64_t now_us, int force);
 int64_t postbag__cursor_deadline(const struct cursor *c);

@@ -76,11 +76,13 @@ static void remove_from(uint8_t *set, uint32_t key)
 
 /* Returns 1 if the lane's k-th row must wait for an older unsettled row of its key.
  *
- * The quick check is whether the key's hash bucket is in p->seen.  Two keys can
- * share a bucket, so that check can make a row wait for a row of another key.  Such
- * a needless wait is normally short.  But it could be long if the bucket is also in
- * p->stuck.  In that case the function makes an exact check: it searches the lane
- * for an older row of the same key. */
+ * p->seen holds the hash buckets of the keys that have such an older row.  Two keys
+ * can share a bucket, so a check of p->seen alone can make a row wait needlessly.
+ * That is accepted, because the wait is normally short.
+ *
+ * The wait could be long if the bucket is also in p->stuck, which means that the
+ * older row cannot be sent soon.  In that case the function makes an exact check:
+ * it searches the lane for an older row of the same key. */
 static int waits_for_key(const struct pass *p, struct lane *l, uint32_t k)
 {
     uint32_t key = postbag__lane_at(l, k)->key;
@@ -203,10 +205,11 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
     if (result == ATTEMPT_SENT && s->ctx.is_pipelined)
         remove_from(p->seen, key);
     if (result == ATTEMPT_SETTLED) {
-        /* The row is settled, so remove its key from `seen` to let the key's next
-         * row be sent.  But keep the key there if its hash bucket is in `stuck`.
-         * Another key may share that bucket and have a row that cannot be sent
-         * soon.  That key's later rows must go on waiting. */
+        /* A key in the set `seen` makes later rows of that key wait.  This row is
+         * settled, so remove its key.  But keys with the same hash bucket share one
+         * bit in the set.  If the bucket is also in `stuck`, another key may have a
+         * row that cannot be sent soon.  Leave the bit set then, so that the later
+         * rows of that key go on waiting. */
         if (key != 0 && !is_in(p->stuck, key))
             remove_from(p->seen, key);
         /* Settling may have removed rows from the front of the lane's list.  Move
@@ -313,11 +316,11 @@ int postbag__dispatch_step(struct sender *s, int64_t now_us)
     read_ahead_forget(&s->read_ahead);
     postbag__worst_note(
         &r.worst, postbag__held_queue_requeue(&s->held, now_us));
-    /* A row that the broker has just turned down would normally be the first to be
-     * sent again.  It could then block all other rows in two cases: if only one
-     * message may be in flight, or if the connection is new.  In those cases, try
-     * the other rows first.  The second run_passes below sends the deferred row
-     * only if nothing is in flight after the first. */
+    /* A row that the broker has just turned down (see was_just_turned_down) would
+     * normally be the first to be sent again.  It could then block all other rows,
+     * if only one message may be in flight or if the connection is new.  In those
+     * two cases, r.defers makes the first run_passes skip that row.  If nothing is
+     * in flight afterwards, the second run_passes tries the row after all. */
     r.defers = f->allowed == 1 || f->window.sends == 0;
     run_passes(s, &r);
     if (r.has_deferred && f->window.used == 0) {

@@ -89,10 +89,10 @@ static uint32_t max_rows(const struct batch *b, unsigned splits)
     return splits == SPLITS_MAX ? 1 : b->ctx->config->batch_max >> 2 * splits;
 }
 
-/* A bulk row needs room in the send window for a whole batch, so this returns the
- * estimated size of that batch.  If bulk rows were sent as soon as a few bytes were
- * free, batches would get smaller and smaller.  An urgent row needs room only for
- * itself. */
+/* Returns how many bytes must be free in the send window before the row `e` is
+ * sent.  For an urgent row, that is its own size.  For a bulk row, it is the
+ * estimated size of a whole batch.  If bulk rows were sent as soon as a few bytes
+ * were free, batches would get smaller and smaller. */
 uint32_t postbag__batch_bytes(
     const struct batch *b, int lane, const struct entry *e)
 {
@@ -111,12 +111,14 @@ uint32_t postbag__batch_bytes(
  * Returns how many bytes of rows the next batch may hold.  An urgent batch may have
  * the full size, b->max_bytes.
  *
- * A bulk batch is smaller on a slow link, so that several batches can be in flight.
- * It gets a quarter of the limit on bulk bytes in flight.
+ * A bulk batch normally gets a quarter of the limit on bulk bytes in flight
+ * (bulk_limit.h), so that several batches can be in flight.  That limit is low on a
+ * slow link.
  *
- * The exception is a batch whose rows have a key, when pipelining is off.  Such a
- * key sends only one batch per round trip, so small batches would leave the link
- * idle.  Its batch therefore gets the full size if no other bulk is in flight.
+ * There is an exception for rows with a key, when pipelining is off.  Each batch of
+ * the key must then wait for the PUBACK of the previous one, so small batches would
+ * leave the link idle.  Such a batch gets the full size if no other bulk is in
+ * flight.
  */
 static uint32_t room_for(const struct batch *b, int lane, const struct entry *e)
 {
@@ -165,9 +167,10 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
     const struct moment *now)
 {
     struct slot grown = b->message;
-    /* With compression, the second row may take the batch beyond b->room.
-     * Otherwise large rows would never form a batch, and the sender would never
-     * measure how well they compress. */
+    /* b->room is the normal size limit of this batch.  With compression, the second
+     * row may take the batch beyond that, up to b->max_bytes.  Otherwise large rows
+     * would never form a batch, and the sender would never measure how well they
+     * compress. */
     int may_exceed = b->message.more == 0 && deflates(b->ctx->config);
     struct row row;
     int err;
@@ -298,9 +301,10 @@ int postbag__batch_send(struct batch *b, const struct turn *t,
 
 /* ---- results ---- */
 
-/* Returns the batch's next row that is still in flight, or NULL.  The search starts
- * at index *at of the lane's list.  *alone is set to the slot that the row would
- * have if it had been sent without a batch. */
+/* Iterates over the rows of the batch that was sent in `slot` of the send window.
+ * Returns the next row that is still in flight, or NULL.  The search starts at
+ * index *at of the lane's list of rows, and advances *at.  *alone is set to a copy
+ * of `slot` with the seq and size of just that row. */
 static struct entry *next_row(const struct batch *b, const struct slot *slot,
     uint32_t *at, struct slot *alone)
 {

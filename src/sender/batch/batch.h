@@ -70,9 +70,10 @@ struct batch {
         /* When the waiting rows must be sent; INT64_MAX if none waits. */
         int64_t due_us;
         uint32_t rows, bytes; /* totals of the waiting rows */
-        /* The value that held->refreshes had when we last looked for new rows.
-         * That counter rises whenever the sender rereads its state from the
-         * database.  So we look again only when the counter has changed. */
+        /* Avoids needless searches for new rows.  The counter held->refreshes rises
+         * whenever the sender rereads its state from the database.  This field is
+         * its value at the last search.  We search again only when the two
+         * differ. */
         uint32_t refreshes;
         /* The strictest detach_after_* limits of all relays.  The wait for a fuller
          * batch ends well before the backlog reaches these limits.  Otherwise

@@ -140,10 +140,10 @@ static int read_detach_limits(struct batch *b)
 
 /* Returns 1 if this destination lags by at least half of detach_after_bytes.
  *
- * The lag is the size of all rows beyond this destination's cursors.  It can exceed
- * the size of the rows that wait for a fuller batch, because the bulk cursor stops
- * at the first waiting row.  Later rows then add to the lag, even if they are for
- * other destinations. */
+ * The lag is the size of all rows beyond this destination's cursors.  It is not
+ * enough to count the rows that wait for a fuller batch.  The bulk cursor stops at
+ * the first of those, so later rows add to the lag even if they are for other
+ * destinations. */
 static int nears_detach_bytes(const struct batch *b)
 {
     /* clang-format off */
