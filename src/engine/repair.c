@@ -90,7 +90,7 @@ static int adopt_database(struct repair *r)
     /* The database has got a new stream id above, if it needed one.  If a step
      * below fails, this function runs again, and must not replace the stream id
      * a second time.  So lower anchor->change to ANCHOR_CURSORS.  That value
-     * means that only the cursors differ, which needs no new stream id. */
+     * means that the log is unchanged, so no new stream id is needed. */
     postbag__anchor_set_change(anchor, ANCHOR_CURSORS);
     err = postbag__settings_restore(r->settings);
     return err == POSTBAG_OK ? fix_tables(r) : err;
