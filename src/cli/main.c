@@ -34,8 +34,9 @@ static int run(
     else
         code = command->run(&args);
     /* A failed command has already printed its error, so return.  The exception
-     * is CLI_UNSOUND, which means that verify or doctor found something wrong.
-     * Those findings go to stdout, so go on and check that they were written. */
+     * is CLI_UNSOUND, which means that verify, doctor or salvage found
+     * something wrong.  Those findings go to stdout, so go on and check that
+     * they were written. */
     if (code != CLI_OK && code != CLI_UNSOUND)
         return code;
     if (fflush(stdout) != 0)

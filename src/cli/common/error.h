@@ -14,7 +14,7 @@ enum exit_code {
     CLI_NOT_FOUND = 3,
     CLI_LOCKED = 4,
     CLI_REFUSED = 5, /* the broker refused something */
-    CLI_UNSOUND = 6, /* verify or doctor found something wrong */
+    CLI_UNSOUND = 6, /* verify, doctor or salvage found something wrong */
     CLI_UNKNOWN = 7  /* the storage failed; the result is unknown */
 };
 

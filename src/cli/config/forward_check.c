@@ -105,8 +105,9 @@ static int feeds(const struct config *c, struct placed a, struct placed b)
 }
 
 /* Whether the option `exclude` keeps the rule `out` from forwarding to any
- * remote topic that `filter` matches.  `exclude` names local topics, so
- * `filter` is first translated with the rule's prefixes. */
+ * remote topic that `filter` matches.  On the way out, `exclude` is compared
+ * with the local topic.  So `filter` is first translated with the rule's
+ * prefixes. */
 static int spares_remote(struct placed out, const char *filter)
 {
     char local[2 * FORWARD_TOPIC_MAX + 1];

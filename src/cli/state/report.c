@@ -589,7 +589,7 @@ static int read_report(struct survey *s, struct report *r)
 {
     /* This filter is for finding a forwarded message that the local broker has
      * refused.  A refused message stays due in the inbox, while accepted ones
-     * become done.  So a refused message is soon among the oldest due rows, and
+     * are deleted.  So a refused message is soon among the oldest due rows, and
      * searching the first 1000 is enough. */
     const struct postbag_inbox_filter oldest_due = {
         .struct_size = sizeof(oldest_due), .state = "due", .limit = 1000};
