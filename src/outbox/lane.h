@@ -145,8 +145,9 @@ void postbag__lane_settle(
     struct lane *l, struct entry *e, enum outcome outcome);
 /* Checks whether the entry can be dropped for the reason `why`.
  *
- * Between two saves of its cursor, a lane can record only one range of consecutive
- * dropped rows, all with the same reason.  Returns:
+ * Between two saves of its cursor, a lane can record only one range of expired,
+ * damaged or discarded rows.  They must be consecutive, and have the same reason.
+ * Returns:
  *    1  if the entry can be dropped now;
  *    0  if older rows must be settled first;
  *   -1  if the entry cannot join that range, so the cursor must be saved first. */

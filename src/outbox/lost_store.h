@@ -11,7 +11,8 @@
  * summary:
  * - rows that the coalescing trigger deletes;
  * - log rows that the relay drops to free disk space (sender/eviction.h);
- * - coalesced rows for which the lane had no range left (lane_gain in lane.h);
+ * - coalesced rows beyond a lane's first 15 ranges since its cursor was last saved,
+ *   unless they form a single range (lane_gain in lane.h);
  * - messages that had been delivered before.
  *
  * A *cover* is for dropped rows that are still in the log, but whose seqs are

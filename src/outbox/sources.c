@@ -50,8 +50,8 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
         len = 0;
     /* A relay of release 0.3.0 ignores the history, and resends all rows with
      * the source that it is configured with.  If the last relay was of that
-     * release, `unlisted` holds its source.  That source was then the last one
-     * used, whatever the history says. */
+     * release and had receipts on, `unlisted` holds its source.  That source
+     * was then the last one used, whatever the history says. */
     if (unlisted[0] != '\0')
         last = unlisted;
     int64_t upto = strcmp(last, source) != 0 && since < sent ? sent : since;

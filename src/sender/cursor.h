@@ -90,13 +90,15 @@ POSTBAG_CHECK int postbag__cursor_drop(
     struct cursor *c, int lane, struct entry *e, enum outcome why);
 /*
  * Saves the cursors that have moved, if a save is due or `force` is set.  The crash
- * marks (crash_marks.h) are saved in the same commit.
+ * marks (crash_marks.h) are saved in the same commit.  An unsaved mark always
+ * causes a save.
  *
  * Frequent saves would wear the flash, and rare ones would mean many duplicates
  * after a crash.  So a save is due:
  * - after ack_batch rows or ack_delay_ms;
  * - when the settled but unsaved rows reach a quarter of max_rows or max_bytes,
- *   because they count towards those limits until the save.
+ *   because they count towards those limits until the save;
+ * - after each row, while rows are sent one at a time because of crashes.
  *
  * Between two saves, a lane sends at most 2 * window + 1 new rows, or more with
  * batches.  A save is normally not synced, so a power cut can undo several saves.

@@ -275,8 +275,8 @@ static int update_seen(struct expiry *x, int64_t now_us)
     if (err != POSTBAG_OK)
         return err;
     /* Forget the first-seen marks that are no longer needed.  The call returns
-     * 1 if it forgets the newest mark.  Only that mark can be unsaved, so
-     * nothing is then left to save. */
+     * 1 if it forgets the newest mark.  The older marks were saved before that
+     * one was added, so the save is then skipped. */
     if (postbag__first_seen_forget(&x->seen, &live))
         x->is_seen_unsaved = 0;
     if (x->is_seen_unsaved)
