@@ -125,9 +125,9 @@ struct postbag_version_rules {
  * postbag_order.  The limits on deferring, options version_defer_ms and
  * version_defer_rows, apply to all consumers.
  *
- * Commands that are already deferred stay deferred.  If the new rules
- * accept a new command despite a gap, it waits until those deferred commands
- * are released.
+ * Changing the rules does not release commands that are already deferred.  If
+ * the new rules accept a new command despite a gap, it waits until those
+ * deferred commands are released.
  * @param rules  copied
  * @return POSTBAG_OK, or with the rules unchanged: EINVAL (NULL, or an unknown
  *         word, which is logged), ENOTFOUND (unknown consumer), ESTATE

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Discards the messages of a topic.  This code drops held and dead rows itself.
  *
- * If the broker refuses the topic, its pending rows are discarded too.  But only
- * the relay may settle rows of the log.  So this code stores a discard request
- * (outbox/discard_store.h), and the relay drops those rows when it reaches them. */
+ * If the broker refuses the topic, its pending rows are discarded too.  This code
+ * does not drop those itself.  It stores a discard request
+ * (outbox/discard_store.h), and the relay drops the rows when it reaches them. */
 #include <string.h>
 
 #include "admin/admin.h"

@@ -38,8 +38,11 @@ int64_t postbag__moment_wall_ms(
 /* Returns a lower bound for the age of `then`:
  * - If `then` is from the current boot, the age is measured by CLOCK_BOOTTIME.
  * - If it is from an earlier boot, the result is the current uptime, or the age by
- *   the wall clock if that is greater.  The wall clock counts only if it was set in
- *   both `then` and `now`. */
+ *   the wall clock if that is greater.
+ * - If then->mono_ms was not recorded, only the wall clock is used.
+ *
+ * The age by the wall clock counts as 0 unless that clock was set in both `then`
+ * and `now`. */
 int64_t postbag__moment_age_ms(
     const struct moment *then, const struct moment *now);
 
