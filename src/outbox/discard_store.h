@@ -3,10 +3,9 @@
  * Stores an operator's requests to discard the messages of a topic that the
  * broker refuses.
  *
- * The command-line tool cannot discard them itself, because only the relay may
- * settle rows of the log.  So the tool stores a request in the optional table
- * outbox_discard.  The relay carries the request out (sender/expiry/), and then
- * deletes it.
+ * The command-line tool does not drop those pending rows itself.  It stores a
+ * request in the optional table outbox_discard.  The relay carries the request out
+ * (sender/expiry/), and then deletes it.
  *
  * A request names a topic and a seq, and covers that topic's rows up to that
  * seq.  It does not cover messages that were delivered and then queued again.

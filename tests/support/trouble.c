@@ -23,9 +23,9 @@ static atomic_uint passed;
 static atomic_uint syncs;
 
 /*
- * While this thread commits a command, this names the crash point inside fdatasync.
- * The process kills itself there if the option die_at has the same name. The values
- * are:
+ * The name of the crash point inside fdatasync, while this thread commits a command.
+ * The process kills itself there if the option die_at is set to that name. The
+ * values are:
  * - "accept.sync" during the commit of a received command;
  * - "handle.sync" during the commit of a handled command;
  * - NULL at all other times.

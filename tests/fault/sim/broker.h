@@ -74,9 +74,9 @@ struct broker {
     struct wire wires[WIRES];
     int64_t away_until_us, heal_us;
     uint64_t publishes, acks;
-    /* Identify the connection and the packet that the relay is sending now. The
-     * check of key order uses them to see whether two messages share a connection
-     * or a batch. */
+    /* These identify the connection and the packet that the relay is sending now.
+     * The check of key order uses them to see whether two messages share a
+     * connection or a batch. */
     uint64_t connection, packet;
     int is_batch;
 };

@@ -16,8 +16,8 @@ import unittest
 from harness import DEADLINE_S, POSTBAG, RelayCase, end, wait_for
 
 QUICK = "[postbag]\nack_delay_ms = 10\n"
-# `niceness = 1` raises the relay's priority above its default. Otherwise, on a
-# busy machine, it gets too little CPU time to send a long backlog.
+# At its default niceness of 10, the relay gets too little CPU time on a busy
+# machine to send a long backlog. So these tests set `niceness = 1`.
 DEBUG = "[postbag]\nlog_attempts = 1\nniceness = 1\n"
 
 
