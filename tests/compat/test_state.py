@@ -235,6 +235,7 @@ class State040(Case):
         report = json.loads(rig.wait_for(health.payloads, "a report")[0])
         self.assertEqual(report["losses"], {"forward_lost": 1})
 
+        relay.wait_err("subscribed to cfg/# at the local broker")
         self.publish(local, "cfg/large", "x" * 70000)
         relay.wait_err("cfg/large")
         self.assertEqual(relay.end(), 0, relay.err())
