@@ -11,7 +11,8 @@
 struct app_file;
 
 struct app {
-    /* This member must be first: the caller's pointer to it is cast back. */
+    /* This member must be first, because the public functions cast a pointer to
+     * it back to `struct app *`. */
     struct postbag_app parts;
     void (*log)(void *ctx, const struct postbag_log_line *line);
     void *log_ctx;

@@ -150,8 +150,8 @@ static int subscribe_rest(struct app *a)
 static int open_engine(
     struct app *a, struct app_settings *s, const struct config *c)
 {
-    /* Prepare a connection for commands only if there may be a consumer: the file
-     * has a section, or the setup callback can add one. */
+    /* Prepare a connection for commands only if there may be a consumer.  A
+     * consumer comes from a [consumer] section or from the setup function. */
     int may_receive = c->section_count > 0 ||
                       (s->app.setup != NULL && c->mqtt.client_id != NULL);
     struct postbag_fault why = {0};
@@ -191,8 +191,10 @@ static int open_parts(struct app *a, struct app_settings *s, const char *path)
         return err;
 
     err = postbag__app_set_up(a, s);
-    /* Without client_id there is no connection for commands, and postbag_on returns
-     * ESTATE.  Report the missing option as the cause. */
+    /* A consumer needs client_id.  If that option is missing, the setup
+     * function may have added a consumer anyway, or postbag_on may have
+     * returned ESTATE because there is no connection for commands.  In both
+     * cases, report the missing option. */
     if (c->mqtt.client_id == NULL &&
         (postbag_consumer_count(a->parts.engine) > 0 || err == POSTBAG_ESTATE))
         return config_report(

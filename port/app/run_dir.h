@@ -19,9 +19,10 @@ enum { RUN_DIR_BYTES = 64 };
  * `index` selects among them, from 0.  Returns 1 if that folder exists. */
 int postbag__run_dir_of_user(uid_t user, int index, char out[RUN_DIR_BYTES]);
 
-/* Returns the user's private run folder in /dev/shm, and creates it if necessary.
- * The path is stored in `own`.  Returns NULL if /run/postbag is writable, or if no
- * private folder can be created.  The relay should then use /run/postbag. */
+/* Returns NULL if the relay should use /run/postbag: either that folder is
+ * writable, or no private folder can be created.  Otherwise returns the path of
+ * the user's private run folder in /dev/shm, stored in `own`.  Creates the
+ * private folder if necessary. */
 const char *postbag__run_dir_fallback(char own[RUN_DIR_BYTES]);
 
 #endif

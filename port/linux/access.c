@@ -44,9 +44,9 @@ void postbag__linux_copy_access(int fd, const struct stat *model)
      * someone else's file here, to trick root into changing that file's owner. */
     if (!S_ISDIR(now.st_mode) && (!S_ISREG(now.st_mode) || now.st_nlink != 1))
         return;
-    /* If this file keeps a different owner or group, the copied mode could lock
-     * out users who can read the file that `model` describes.  So in that case,
-     * also keep this file's current read permissions. */
+    /* If `fd` still differs from `model` in owner or group, the copied mode
+     * could lock out users who can read the model file.  So in that case, `fd`
+     * also keeps its current read permissions. */
     if (!take_owner(fd, &now, model))
         mode |= now.st_mode & READ_ALL;
     /* Let all users search a directory, because it may later also hold files for

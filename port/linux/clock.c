@@ -39,9 +39,9 @@ int64_t postbag__linux_wall_ms(void *ctx)
 
 static int64_t namespace_offset_us;
 
-/* Reads the offset that a time namespace adds to CLOCK_BOOTTIME.  The file's second
- * line is "boottime SECONDS NANOSECONDS".  A kernel without time namespaces has no
- * such file, and the offset stays 0. */
+/* Reads the offset that a time namespace adds to CLOCK_BOOTTIME.  The second
+ * line of timens_offsets is "boottime SECONDS NANOSECONDS".  A kernel without
+ * time namespaces has no such file, and the offset stays 0. */
 static void read_namespace_offset(void)
 {
     char text[128] = {0};

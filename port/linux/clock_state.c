@@ -31,9 +31,9 @@ static int try_call(void *unused)
 }
 
 /* Returns 1 if a child process can call adjtimex without an error and without
- * being killed.  The child sends no SIGCHLD, so the application cannot see or reap
- * it.  Its stack starts in the middle of the array, which works whether the CPU's
- * stack grows up or down. */
+ * being killed.  The child sends no SIGCHLD, so the application cannot see or
+ * reap the child.  The child's stack pointer starts in the middle of `stack`,
+ * so the stack may grow up or down. */
 static int child_survives(void)
 {
     static _Alignas(16) char stack[2 * STACK_BYTES];

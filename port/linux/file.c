@@ -27,8 +27,8 @@ static int name_new(char name[PATH_MAX], const char *path)
     return len < 0 || len >= PATH_MAX ? ENAMETOOLONG : 0;
 }
 
-/* Creates a temporary file beside `path`, and its directory if that is missing.
- * Stores the new file's name in `name`. */
+/* Creates a temporary file in the same directory as `path`, and stores the new
+ * file's name in `name`.  Creates the directory if it is missing. */
 static int open_new(const char *path, char name[PATH_MAX], int *fd_out)
 {
     int cause = name_new(name, path);
@@ -64,8 +64,8 @@ static int write_all(int fd, const char *at, size_t len)
     return 0;
 }
 
-/* Writes the new file `fd` and closes it.  If a file exists at `path`, the new file
- * gets its owner and mode. */
+/* Writes the new file `fd` and closes it.  If a file exists at `path`, copies
+ * the owner and mode from that file to `fd`. */
 static int fill(int fd, const char *path, const void *buf, size_t len)
 {
     struct stat old;

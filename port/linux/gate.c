@@ -9,9 +9,9 @@
  * that waiter wakes up.  So if the leaving thread enters again at once, it goes to
  * the end of the queue.  The queue is empty whenever the gate is free.
  *
- * Each struct waiter is on the stack of its waiting thread.  It is signalled only
- * while the mutex is held.  Otherwise the waiting thread could return first, and
- * the struct would be gone.
+ * Each struct waiter is on the stack of its waiting thread.  So a leaving thread
+ * must hold the mutex while it signals a waiter.  Without the mutex, the waiting
+ * thread could return before the signal, and the struct would be gone.
  */
 #include <pthread.h>
 #include <stdbool.h>
@@ -93,8 +93,8 @@ static void sleep_for(
     (void)pthread_cond_timedwait(&me->called, &g->mutex, &at);
 }
 
-/* Queues the caller, and waits until a leaving thread hands it the lock.  Returns
- * false if until_us comes first. */
+/* Queues the caller, and waits until a leaving thread hands over the gate.
+ * Returns false if the deadline until_us passes first. */
 static bool wait_turn(
     struct postbag_gate *g, struct waiter *me, int64_t until_us)
 {

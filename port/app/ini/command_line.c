@@ -51,9 +51,9 @@ struct span command_line_of(const char *rest)
     int is_quoted;
     struct span inside = ini_value(rest, 0, &is_quoted);
 
-    /* If the whole value is in quotes, remove the quotes, as for other keys.
-     * But keep them if they enclose the path of an existing file.  Without
-     * them, a path that contains blanks would be split into several words. */
+    /* If the whole value is in quotes, remove them, as for other keys.  The
+     * exception is the quoted path of an existing file.  The path may contain
+     * blanks, and needs its quotes to stay one word. */
     if (is_quoted && !is_file(inside))
         return inside;
     struct span left = {rest, strlen(rest)};
@@ -89,8 +89,8 @@ const char *command_line_objection(const char *line)
     return quote != 0 ? "has a quote that is not closed" : NULL;
 }
 
-/* Copies `word` without its quotes.  If `name` is not empty, it replaces each %n by
- * `name`.  Returns the position after the copy's NUL. */
+/* Copies `word` without its quotes, and replaces each %n by `name` unless
+ * `name` is empty.  Returns the position after the copy's NUL. */
 static char *copy_word(char *to, struct span word, const char *name)
 {
     char quote = 0;
@@ -115,10 +115,11 @@ static char *copy_word(char *to, struct span word, const char *name)
 char **command_line_split(const char *line, const char *name)
 {
     struct span rest = {line, strlen(line)};
-    /* One allocation holds the pointers and the words, in which each %n grows
-     * to `name`.  `most` is an upper limit both for the number of words and for
-     * the number of %n.  It is about half the line's length, because a %n takes
-     * two bytes, and a word with its following blank takes at least two. */
+    /* One allocation holds the pointers and the words, with space for a copy of
+     * `name` at each %n.  A %n takes two bytes of the line, and a word with its
+     * following blank takes at least two.  So `most`, about half the line's
+     * length, is an upper limit both for the number of words and for the number
+     * of %n. */
     size_t most = rest.len / 2 + 2;
     char **words = (char **)calloc(
         1, most * (sizeof(*words) + strlen(name)) + rest.len + 1);

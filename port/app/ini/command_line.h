@@ -2,7 +2,7 @@
 /*
  * Parses the value of the configuration key `exec`: a program and its arguments,
  * separated by blanks.  Inside single or double quotes, blanks, # and ; are part of
- * a word.  A backslash is an ordinary character, and nothing is expanded.
+ * a word.  A backslash is an ordinary character, and there is no shell expansion.
  */
 #ifndef POSTBAG_INI_COMMAND_LINE_H
 #define POSTBAG_INI_COMMAND_LINE_H

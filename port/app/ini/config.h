@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The contents of a configuration file.  reader.h fills it. */
+/* The contents of a configuration file, as parsed by ini_read in reader.h. */
 #ifndef POSTBAG_INI_CONFIG_H
 #define POSTBAG_INI_CONFIG_H
 
@@ -35,8 +35,9 @@ struct config {
     char texts[CONFIG_TEXT_BYTES];
 };
 
-/* These return the address of the field that stores the value of `o`: a global
- * option, or a key of the section `s`. */
+/* These return the address of the field that stores the value of `o`.  Use
+ * config_field for a global option, and config_section_field for a key of the
+ * section `s`. */
 void *config_field(const struct config *c, const struct option_row *o);
 void *config_section_field(const struct section *s, const struct option_row *o);
 /* Add bytes to `texts`.  Returns 0 if there is no room. */

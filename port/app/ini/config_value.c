@@ -69,11 +69,11 @@ static int exists(struct span path)
     return result == 0;
 }
 
-/* Returns a warning for a value that is taken as written, although the user may
- * not have meant all of it.  `literal` is the value as written.  `plain` is the
- * same value without quotes, a trailing comment, and special spaces (such as a
- * no-break space) at its ends.  The warning names what only `literal` contains.
- * Returns NULL if the two are equal. */
+/* Returns a warning that names the extra text in `literal`, or NULL if
+ * `literal` equals `plain`.  `literal` is the value as written.  `plain` is the
+ * same value after removing quotes, a trailing comment, and special spaces
+ * (such as no-break spaces) at either end.  The user may not have meant these
+ * to be part of the value. */
 static const char *surplus(
     struct span literal, struct span plain, int is_quoted)
 {
@@ -107,10 +107,10 @@ static const char *literal_warning(
     return NULL;
 }
 
-/* Reads the value of the key `exec`.  A semicolon starts a comment, but the user
- * may have meant it to start a second shell command.  If the comment contains a
- * slash, as a program's path would, the value gets a warning.  It is not an error,
- * because release 0.2.0 accepted such a line. */
+/* Reads the value of the key `exec`.  A semicolon starts a comment, but the
+ * user may have intended a second shell command.  So warn if the comment
+ * contains a slash, as a program's path would.  Such a line is not an error,
+ * because release 0.2.0 accepted it. */
 static struct config_value exec_value(const char *rest)
 {
     struct config_value value = {.span = command_line_of(rest)};

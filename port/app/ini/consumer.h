@@ -9,9 +9,10 @@
     "a consumer needs client_id in [mqtt], so that the broker keeps its " \
     "commands while the device is offline"
 
-/* Applies a [consumer] section to the consumer of that name.  Add the consumer
- * with postbag_on first.  `options` are the section's options, to which the
- * caller may have added hooks.  Returns what postbag_on_options returns. */
+/* Applies the [consumer NAME] section `s` to the consumer NAME.  Add that
+ * consumer with postbag_on first.  For `options`, pass a copy of
+ * s->keys.consumer.options, with any hooks added.  Returns what
+ * postbag_on_options returns. */
 int ini_consumer_configure(struct postbag *p, const struct section *s,
     struct postbag_consumer_options options);
 

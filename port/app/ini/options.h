@@ -12,7 +12,7 @@
 
 #define OPTION_ONE(kind, name, def, min, max, unit, help) +1
 enum {
-    /* The 2 stands for `db` and `inbound_client_id`, which the X-macros lack. */
+    /* Add 2 for `db` and `inbound_client_id`, which are in neither map. */
     OPTION_COUNT =
         2 POSTBAG_OPTION_MAP(OPTION_ONE) POSTBAG_PAHO_OPTION_MAP(OPTION_ONE)
 };
@@ -37,11 +37,11 @@ const struct option_row *option_find(const char *section, const char *name);
 const struct option_row *option_among(
     const struct option_row *rows, int count, const char *name);
 
-/* The option of any section that a mistyped name most resembles, or NULL. */
+/* Returns the option whose name most resembles the mistyped `name`, or NULL if
+ * none is close.  Searches both [postbag] and [mqtt]. */
 const struct option_row *option_nearest(const char *name);
 
-/* Returns the one of the `count` given rows whose name most resembles the mistyped
- * `name`, or NULL if none is close. */
+/* Like option_nearest, but searches only the `count` given rows. */
 const struct option_row *option_nearest_among(
     const struct option_row *rows, int count, const char *name);
 

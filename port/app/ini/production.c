@@ -57,8 +57,9 @@ static int is_in_clear(const char *uri)
 }
 
 /* Returns 1 if all users can read the configuration file, and its `username` or
- * `uri` may contain an access token.  A password in such a file is an error,
- * but a token can only be guessed at.  So the caller only warns. */
+ * `uri` may contain an access token.  A password in such a file is an error.  A
+ * token gets only a warning, because this function cannot be sure that the
+ * value is a token. */
 static int shows_token(const struct config *c)
 {
     const char *user = c->mqtt.username;

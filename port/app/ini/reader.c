@@ -49,10 +49,9 @@ struct reading {
     /* The current [consumer NAME] or [forward NAME] section, or NULL. */
     struct section *named;
     struct variables *variables; /* NULL until [variables] is reached */
-    /* The [variables] section must come before any line that uses a variable,
-     * because "${" is not expanded until then.  This is the number of the first
-     * line that had such an unexpanded "${", or 0.  If [variables] follows, the
-     * error message names that line. */
+    /* The number of the first line that contains "${" before any [variables]
+     * section, or 0.  Such a "${" is not expanded.  So a later [variables]
+     * section is an error, and the error message names this line number. */
     int literal_use_line;
     int has_secret;
     int has_no_will; /* the file says "will_topic = none" */
@@ -479,9 +478,10 @@ static void take_lines(struct reading *r)
         fail_with_errno(r, POSTBAG_EIO);
 }
 
-/* Refuses a file with a secret if all users can access it.  Group access is
- * allowed, because the group may have been created to share the file.  A
- * missing file is no error, because the relay waits for it to appear. */
+/* Checks a file that holds a secret, and refuses it if all users can access it.
+ * Group access is allowed, because the group may have been created to share the
+ * file.  A missing file is not an error, because the relay waits for it to
+ * appear. */
 static void check_file(struct reading *r, const char *option, const char *path)
 {
     struct stat info;

@@ -29,10 +29,11 @@ struct ini_reader {
     const char *(*exclude_objection)(const char *text);
 };
 
-/* Reads the configuration file at `path` into *out.  An unknown key, a bad value,
- * or a password in a file that other users can read is an error.  The first error
- * is logged with its file, line and key.  Call config_wipe afterwards, also on
- * failure.  Returns POSTBAG_OK, EINVAL, ENOTFOUND, EIO or ENOMEM. */
+/* Reads the configuration file at `path` into *out.  Unknown keys and bad
+ * values are errors.  So is a password, if other users can read the file.  The
+ * first error is logged with its file, line and key.  Call config_wipe
+ * afterwards, also on failure.  Returns POSTBAG_OK, EINVAL, ENOTFOUND, EIO or
+ * ENOMEM. */
 int ini_read(
     struct config *out, const char *path, const struct ini_reader *reader);
 

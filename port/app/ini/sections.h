@@ -17,8 +17,9 @@ enum {
 
 enum { EXEC_TIMEOUT_MS = 30000, EXEC_MAX_OUTPUT = 65536 };
 
-/* The values of a [consumer] section.  NULL or 0 means that the file does not set
- * the key.  The same holds for struct forward_keys. */
+/* The values of a [consumer] section.  If the file does not set a key, its
+ * field is NULL or 0.  The same holds for struct forward_keys, except for
+ * `retain`. */
 struct consumer_keys {
     const char *filter;
     const char *exec; /* the program to run for a command, with its arguments */

@@ -32,8 +32,8 @@ enum text_result {
     TEXT_FAILED /* a read failed, and errno says why */
 };
 
-/* Reads the next line into f->line.  It never reads beyond the end of that line,
- * because on a pipe that could block. */
+/* Reads the next line into f->line.  Stops at the end of that line, because
+ * reading further could block on a pipe. */
 enum text_result text_file_next(struct text_file *f);
 
 #endif
