@@ -75,9 +75,9 @@ int64_t postbag__linux_process_id(void *ctx)
 
 /* ---- SQLite's descriptors ---- */
 
-/* Does the same as fstat.  ThreadSanitizer reports fstat itself as a race if
- * another thread has just opened the descriptor.  The report is false, because the
- * descriptor comes from /proc, which lists only open ones. */
+/* Does the same as fstat, but avoids a false report from ThreadSanitizer.  That
+ * tool reports fstat as a race if another thread has just opened the descriptor.
+ * There is no race: we found the descriptor in /proc, so it was already open. */
 static int stat_borrowed(int fd, struct stat *info)
 {
     return fstatat(fd, "", info, AT_EMPTY_PATH);
@@ -169,12 +169,12 @@ static int has_write_lock(int fd, off_t at, pid_t process)
 }
 
 /* Takes SQLite's WAL write lock again after this process has lost it.  Unlike the
- * guard's own locks, it is taken as a POSIX lock, so that SQLite can release it at
- * the end of the transaction.
+ * guard's own locks, this is a POSIX lock, so that SQLite can release it at the end
+ * of the transaction.
  *
- * Returns EBUSY if another writer holds the lock or has committed meanwhile.
- * *version is a number that changes with each commit.  `expected` is the value that
- * it has if nobody has committed. */
+ * Returns POSTBAG_EBUSY if another writer holds the lock or has committed
+ * meanwhile.  Each commit changes *version, so a value other than `expected`
+ * reveals such a commit. */
 static int retake_write_lock(
     int fd, const volatile uint32_t *version, uint32_t expected)
 {
@@ -224,9 +224,9 @@ int postbag__linux_guard_check(void *ctx, struct postbag_guard *g,
 /* Releases the guard's locks and frees it.
  *
  * All guards of the process share one lock on the -shm file, so only the last guard
- * should release that lock.  Each guard also locks a byte of the database file.  So
- * if a lock remains among those bytes, another guard may still exist.  The -shm
- * lock is then kept, at most until SQLite closes the -shm file. */
+ * should release that lock.  Each guard also locks a byte of the database file.  If
+ * any such byte is still locked, another guard may exist.  The -shm lock is then
+ * kept, at most until SQLite closes the -shm file. */
 void postbag__linux_guard_free(void *ctx, struct postbag_guard *g)
 {
     struct flock others = {.l_type = F_WRLCK,

@@ -80,9 +80,9 @@ void postbag__linux_make_directory(
     void *ctx, const char *path, const char *from);
 /* Gives the open file or directory `fd` the owner and mode of `model`. */
 void postbag__linux_copy_access(int fd, const struct stat *model);
-/* Creates the directory that contains `path`, but not its ancestors.  It gets the
- * owner and mode of the file `from`, unless that is NULL.  Returns 0 or an
- * errno. */
+/* Creates the directory that contains `path`, but not its ancestors.  If `from` is
+ * not NULL, the new directory gets the owner and mode of that file.  Returns 0 or
+ * an errno. */
 int postbag__linux_make_parent(const char *path, const char *from);
 
 /* identity.c */

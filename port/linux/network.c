@@ -17,9 +17,9 @@
 #define READS_MAX 64
 
 /* Returns the total time that the system has been suspended since boot.  That is
- * the difference between two clocks: the first runs during a suspend, and the
- * second stops.  If this thread is delayed between the two readings, the result is
- * too low.  It is never too high, so a delay is not mistaken for a suspend. */
+ * boot_us, which counts suspended time, minus `awake`, which does not.  A delay
+ * between the two readings can only make the result too low, so it is never
+ * mistaken for a suspend. */
 static int64_t suspended_us(void)
 {
     int64_t boot_us = postbag__linux_mono_us(NULL);
@@ -65,9 +65,9 @@ void postbag__linux_network_close(struct network *n)
         (void)close(n->resumes);
 }
 
-/* Reads the pending netlink events, one datagram each.  To notice a new address,
- * this watches for the local route that the kernel adds for the address.  For
- * IPv6, that route appears only once the address is usable. */
+/* Reads the pending netlink events.  Each datagram holds one event.  A new address
+ * is detected by the local route that the kernel adds for it.  For IPv6, that route
+ * appears only once the address is usable. */
 unsigned postbag__linux_network_read(const struct network *n)
 {
     struct {

@@ -11,8 +11,8 @@ struct network {
     int64_t suspended_us; /* total time in suspend since boot */
 };
 
-/* Opens both descriptors, after closing any that are open.  If the system refuses a
- * descriptor, it stays -1. */
+/* Opens n->routes and n->resumes, after closing them if they are open.  A
+ * descriptor that cannot be opened is set to -1. */
 void postbag__linux_network_open(struct network *n);
 void postbag__linux_network_close(struct network *n);
 /* Reads the events from n->routes.  Returns bits of enum postbag_wake_reason. */

@@ -4,9 +4,9 @@
 #include "linux_port.h"
 #include "postbag/linux.h"
 
-/* Only deflate.c needs zlib.  This reference to it is weak, so that a program can
- * be linked statically without zlib.  To get compression in a static link, the
- * linker must be told to include this symbol.  Our CMake target and our pkg-config
+/* Only deflate.c needs zlib.  The reference to its function is weak, so that a
+ * program can be linked statically without zlib.  To get compression in a static
+ * link, pass -Wl,-u,postbag__linux_deflate.  Our CMake target and our pkg-config
  * file do that. */
 #pragma weak postbag__linux_deflate
 

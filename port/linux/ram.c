@@ -43,8 +43,9 @@ static int is_on_ram_mount(const struct statfs *fs, const struct mntent *m)
      * tmpfs. */
     if (is_tmpfs)
         return (uint32_t)other.f_type == TMPFS && other.f_files == fs->f_files;
-    /* A disk partition can have the same size as this RAM disk, so also compare the
-     * number of free inodes or the file system's id. */
+    /* A disk partition can have the same size as this RAM disk, so compare one more
+     * field.  For an overlay, use the number of free inodes.  Otherwise use the
+     * file system's id. */
     return is_overlay(fs)
                ? other.f_ffree == fs->f_ffree
                : memcmp(&other.f_fsid, &fs->f_fsid, sizeof(fs->f_fsid)) == 0;
@@ -104,12 +105,14 @@ static unsigned key_of(const struct statfs *fs)
     return key << 2 | 2u;
 }
 
-/* Returns 1 if the file system is in RAM.  The answer is cached, because puts check
- * the free space often, and each check calls this. */
+/* Returns 1 if the file system is in RAM.  The answer is cached, because this runs
+ * at every check of the free space, and putting messages causes many such
+ * checks. */
 int postbag__linux_is_in_ram(const struct statfs *fs)
 {
     enum { SLOTS = 13 };
-    /* Each slot holds a result of key_of, plus 1 if that file system is in RAM. */
+    /* Each slot holds a key from key_of(), with the lowest bit set if that file
+     * system is in RAM. */
     static atomic_uint answers[SLOTS];
     unsigned key = key_of(fs);
     unsigned answer = answers[key % SLOTS];

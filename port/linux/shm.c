@@ -61,9 +61,9 @@ void postbag__linux_prepare_shm(void *ctx, const char *path, int is_unused)
         database.st_mode & 0666);
     if (fd < 0)
         return;
-    /* Skip a file with several hard links.  An attacker could have made this name a
-     * link to another file, to trick a process that runs as root into truncating
-     * it. */
+    /* Skip a file with several hard links.  An attacker could have linked `name` to
+     * another file, so that a process running as root would truncate that other
+     * file. */
     if (fstat(fd, &shm) == 0 && S_ISREG(shm.st_mode) && shm.st_nlink == 1) {
         if (shm.st_size == 0)
             postbag__linux_copy_access(fd, &database);

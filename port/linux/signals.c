@@ -40,8 +40,9 @@ enum {
 static _Thread_local struct {
     /* The thread that started this one, or 0 if this thread runs no handlers. */
     pid_t starter;
-    /* Signals that stay blocked: those that were blocked when this thread was
-     * started, and those that the application was seen to sigwait() for. */
+    /* Signals that always stay blocked.  These are the ones that `starter` blocked
+     * when it started this thread, and any that we have seen the application wait
+     * for in sigwait(). */
     sigset_t reserved;
     /* The signals to block while a command handler runs. */
     sigset_t mask;
@@ -88,11 +89,11 @@ static void read_proc(
     (void)close(fd);
 }
 
-/* Keeps our thread from taking signals that `thread` waits for in sigwait().  It
- * adds them to worker.reserved, the set that our thread always blocks.
+/* If `thread` is in sigwait(), adds the awaited signals to worker.reserved.  Our
+ * thread always blocks that set, and so cannot take those signals from `thread`.
  *
- * During sigwait(), /proc shows those signals as unblocked.  So they are read from
- * the first argument of the waiting thread's system call instead. */
+ * During sigwait(), /proc shows the awaited signals as unblocked.  So we read them
+ * from the first argument of the waiting thread's system call instead. */
 static void reserve_awaited(pid_t thread)
 {
     char text[48] = "";
@@ -146,9 +147,9 @@ static enum thread_state add_blocked(pid_t thread, sigset_t *mask)
     return strstr(status, "\nState:\tS") != NULL ? ASLEEP : BUSY;
 }
 
-/* Sets worker.mask from the signals that the application blocks now.  Returns 0
- * without doing so if the application is just starting a thread or process, because
- * its mask is then only temporary. */
+/* Sets worker.mask from the signals that the application currently blocks.  While
+ * the application starts a thread or process, its mask is only temporary.  In that
+ * case, returns 0 and leaves worker.mask unchanged. */
 static int update_mask(void)
 {
     pid_t main_thread = getpid();
@@ -182,7 +183,8 @@ static int keep_pending_blocked(void)
 }
 
 /* Discards a pending SIGPIPE or SIGXFSZ, which would otherwise arrive when signals
- * are unblocked.  A failed write by Postbag or the log callback raises them. */
+ * are unblocked.  A failed write raises these signals, whether in Postbag or in the
+ * log callback. */
 static void discard_write_signals(void)
 {
     sigset_t set;
@@ -199,11 +201,10 @@ void postbag__linux_worker_signals(pid_t starter, const sigset_t *inherited)
     worker.starter = starter;
     worker.reserved = *inherited;
     (void)sigfillset(&worker.mask);
-    /* Our mask must include the signals that the application blocks, but the
-     * application may still be starting and may yet block more.  A handler can run
-     * that early, for a command that an earlier run has stored.  So first wait
-     * until `starter`, the thread that started us, sleeps.  It is then presumably
-     * in its main loop. */
+    /* Wait until the thread `starter` sleeps, which suggests that it has reached
+     * its main loop.  Until then, the application may block more signals, and our
+     * mask must include them.  Without the wait, a handler could run too early, for
+     * a command that was stored before the application started. */
     for (int ms = 0; ms < START_WAIT_MS; ms++) {
         enum thread_state state = add_blocked(starter, &worker.mask);
 

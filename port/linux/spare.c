@@ -11,8 +11,8 @@
 #include "linux_port.h"
 
 /* Returns 1 for a regular file with a single hard link.  A file with more links is
- * unsafe: an attacker could have made this name a link to another file, to trick a
- * process that runs as root into truncating it. */
+ * unsafe.  An attacker could have linked our file name to another file, so that a
+ * process running as root would truncate that other file. */
 static int is_plain_file(const struct stat *s)
 {
     return S_ISREG(s->st_mode) && s->st_nlink == 1;

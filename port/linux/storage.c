@@ -68,9 +68,9 @@ static int stat_folder_fs(const char *path, struct statfs *fs)
     return get_folder(path, folder) ? stat_fs(folder, fs) : ENAMETOOLONG;
 }
 
-/* Returns the id of the mount that `path` is on, or 0 if it is unknown, as
-   without /proc.  The file is opened with O_PATH, because closing an ordinary
-   descriptor would drop SQLite's locks on the file. */
+/* Returns the id of the mount that `path` is on.  Returns 0 if the id is unknown,
+ * for example because /proc is missing.  The file is opened with O_PATH, because
+ * closing an ordinary descriptor would drop SQLite's locks on the file. */
 static long mount_id(const char *path)
 {
     char name[48];
@@ -89,9 +89,9 @@ static long mount_id(const char *path)
     return id == NULL ? 0 : strtol(id + strlen("mnt_id:"), NULL, 10);
 }
 
-/* Returns 1 if the database file is bind-mounted without its folder.  SQLite
- * would then create -wal and -shm files in this folder, separate from those
- * beside the original file.  Using two sets of them corrupts the database. */
+/* Returns 1 if the database file is bind-mounted without its folder.  SQLite would
+ * then create -wal and -shm files beside the mount point, separate from those
+ * beside the original file.  Using both sets corrupts the database. */
 static int is_mounted_alone(const char *path)
 {
     char folder[PATH_MAX];
@@ -121,7 +121,7 @@ static int check_local(int cause, const struct statfs *fs)
 }
 
 /* If `path` is a symbolic link, replaces it by the link's target and returns 1.
- * Returns 0 if it is not a link, or a negative error code. */
+ * Returns 0 if `path` is not a link.  Returns a negative error code on failure. */
 static int follow(char path[PATH_MAX])
 {
     char target[PATH_MAX];

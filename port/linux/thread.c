@@ -75,8 +75,8 @@ static void *run_thread(void *arg)
 }
 
 /* Returns the stack size for a thread that runs the application's handlers.
- * glibc's default follows `ulimit -s`.  musl's default is only 128 KiB, so without
- * glibc the limit is read here. */
+ * glibc's default follows `ulimit -s`, but musl's is only 128 KiB.  So with any C
+ * library other than glibc, we read `ulimit -s` (RLIMIT_STACK) ourselves. */
 static size_t default_stack_bytes(const pthread_attr_t *attr)
 {
     size_t bytes = 0;
@@ -163,8 +163,9 @@ int postbag__linux_thread_start(void *ctx, struct postbag_thread **out,
 void postbag__linux_thread_join(void *ctx, struct postbag_thread *t)
 {
     (void)ctx;
-    /* A thread cannot join itself.  A worker would try to if its command handler
-     * calls exit(), and a destructor then stops the engine. */
+    /* A thread cannot join itself.  This case arises if a command handler calls
+     * exit(): a destructor may then stop the engine from the handler's own
+     * thread. */
     if (pthread_equal(t->id, pthread_self()))
         return;
     (void)pthread_join(t->id, NULL);

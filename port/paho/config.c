@@ -89,7 +89,7 @@ static int copy_values(struct postbag_paho_config *out,
 }
 
 /* Copies the caller's struct, which may come from an older or newer release.  Fails
- * if it has set a field that this release does not know. */
+ * if the caller has set a field that is unknown to this release. */
 static int copy_struct(struct postbag_paho_config *out,
     const struct postbag_paho_config *in, struct postbag_fault *why)
 {
@@ -253,9 +253,9 @@ static int check(const struct postbag_paho_config *c, struct servers *servers,
         err = postbag__paho_proxy_check(servers->is_tls, why);
     if (err != POSTBAG_OK)
         return err;
-    /* MQTT 3.1.1 (mqtt_version 4) needs a client_id.  Without one, the broker would
-     * have to assign an ID, and section 3.1.3.1 allows that only for a clean
-     * session. */
+    /* MQTT 3.1.1 (mqtt_version 4) needs a client_id, because we may ask for a
+     * persistent session.  A broker may assign an ID only for a clean session
+     * (section 3.1.3.1). */
     if (c->client_id == NULL && c->mqtt_version == 4)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
             "client_id: is required when mqtt_version is 4");

@@ -85,9 +85,9 @@ int postbag__paho_file_read(struct bytes *out, const char *option,
     return err;
 }
 
-/* Reduces a secret file's contents to their single line.  Spaces in the line stay;
- * a byte order mark and surrounding blank lines are removed.  Returns NULL, or an
- * error text if the file is not one line of text. */
+/* Reduces the contents of a secret file to its single line.  Removes a byte order
+ * mark and any blank lines around the line, but keeps spaces within it.  Returns
+ * NULL on success, or an error text if the file is not one line of text. */
 static const char *keep_line(struct bytes *b)
 {
     assert(b->data != NULL);

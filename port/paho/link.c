@@ -95,8 +95,8 @@ static void keep_id(struct paho *t, char *id)
 
 /* Stores the client ID that the broker assigned, for the next CONNECT.  Paho does
  * not reuse that ID by itself, so each connection would otherwise start a new
- * session.  If the ID is not valid MQTT text, Paho could not send it.  It is then
- * ignored, and the next connection starts a new session. */
+ * session.  An ID that is not valid MQTT text is ignored, because Paho could not
+ * send it.  The next connection then starts a new session. */
 static void keep_assigned_id(struct paho *t, const MQTTProperties *p)
 {
     MQTTProperties *props = (MQTTProperties *)(uintptr_t)p;
@@ -135,11 +135,12 @@ static void connected(
     postbag__paho_tls_forget(t);
     postbag__paho_tls_report(t, link);
     postbag__paho_target_worked(t);
-    /* If the broker had no session for us, the engine must learn that the old
-     * session is lost.  But the checks below may drop this connection before we
-     * report that.  The broker has just created an empty session, so the next
-     * CONNACK would say "session present" and hide the loss.  sessionless_server
-     * therefore remembers the loss until it has been reported. */
+    /* If the broker had no session for us, the engine must learn of that loss.  But
+     * the checks below may drop this connection before we report it to the engine.
+     * The next CONNACK would then say "session present", because the broker has
+     * just created an empty session.  So t->sessionless_server records the loss
+     * until it is reported.  It holds the server's index plus 1, or 0 for no
+     * loss. */
     if (t->sessionless_server == link->server + 1)
         link->session_present = 0;
     if (!link->session_present)
@@ -214,8 +215,8 @@ static void on_connected5(void *ctx, MQTTAsync_successData5 *d)
  * If the connection closes right after our CONNECT, the text suggests up to two
  * causes:
  * - The port expects TLS.
- * - The broker does not support MQTT 5, like RabbitMQ 3.10.  (Some such brokers
- *   answer with a 3.1.1 CONNACK instead of closing: Paho issue 1543.) */
+ * - The broker lacks MQTT 5, as RabbitMQ 3.10 does.  (Some such brokers answer with
+ *   a 3.1.1 CONNACK instead of closing: Paho issue 1543.) */
 static const char *explain(const struct paho *t, const char *message)
 {
     if (message == NULL)
@@ -258,10 +259,10 @@ static void refused_by(struct paho *t, int code, const char *where)
     unsigned is_v5 = postbag__paho_is_v5(t);
     if (code == CLIENT_ID_NOT_VALID || code == CLIENT_ID_REJECTED)
         keep_id(t, NULL);
-    /* On a slow link we lengthen the keep alive, perhaps beyond what this broker
-     * allows.  MQTT 3.1.1 has no CONNACK code for that, so any refusal could mean
-     * it.  If we have lengthened the keep alive, go back to the original one for
-     * good. */
+    /* If we have lengthened the keep alive for a slow link, go back to the original
+     * value permanently.  The longer value may exceed this broker's limit.  MQTT
+     * 3.1.1 has no CONNACK code for that error, so we assume it after any
+     * refusal. */
     if (!is_v5)
         (void)postbag__paho_adopt_keepalive(
             t, t->servers.list[t->server].keepalive_s);
@@ -367,7 +368,7 @@ static void append_property(
     }
 }
 
-/* Paho calls this when an MQTT 5 broker sends DISCONNECT.  It then closes the
+/* Paho calls this when an MQTT 5 broker sends DISCONNECT.  Paho then closes the
  * socket without calling on_connection_lost (Paho issue 1619), so the loss is
  * reported here. */
 static void on_disconnected(

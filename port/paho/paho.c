@@ -147,10 +147,10 @@ static int check_attempt(struct paho *t, struct postbag_fault *why)
     postbag__paho_exit_note_attempt(t);
     if (uses_openssl(t) && postbag__paho_exit_phase() != EXIT_NONE)
         return postbag__paho_refuse(why, POSTBAG_ELINK, EXITING);
-    /* Paho before 1.3.10 acknowledges a message before we have stored it, which can
-     * lose the message.  Refuse those versions if this connection may receive
-     * messages.  A check at the SUBSCRIBE would be too late, because a persistent
-     * session delivers messages without one. */
+    /* Paho before 1.3.10 can lose a message, by acknowledging it before we have
+     * stored it.  Refuse those versions if this connection may receive messages.
+     * Checking when we subscribe would be too late, because a persistent session
+     * delivers messages without a new SUBSCRIBE. */
     if (t->request.session_expiry_s > 0 || t->request.receive_max > 0)
         return postbag__paho_check_receiving(&t->base, why);
     return POSTBAG_OK;
@@ -209,9 +209,10 @@ static void end_connection(struct paho *t)
 /* Ends the connection at process exit, so that it cannot use OpenSSL after
  * OpenSSL's cleanup.  The engine sees an ordinary loss of the connection.
  *
- * tls_exit.c runs this at most twice: when the exit begins, and when the cleanup
- * begins.  An attempt to connect is ended at once.  An established connection is
- * ended only when the cleanup begins. */
+ * tls_exit.c calls this at most twice:
+ * - When the exit begins.  This call ends only an attempt to connect.
+ * - When OpenSSL's cleanup begins.  This call also ends an established
+ *   connection. */
 static void *leave_openssl(void *transport)
 {
     struct paho *t = transport;
