@@ -61,8 +61,8 @@ struct server {
      * address to try. */
     uint32_t tries;
     struct tls_session *session; /* the TLS session to resume, or NULL */
-    /* The client ID that this broker assigned, or NULL.  It is reused to keep the
-     * session. */
+    /* The client ID that this broker assigned, or NULL.  Later connections reuse
+     * the ID to keep the MQTT session. */
     char *assigned_id;
     /* The WebSocket path, which does not end with a NUL.  NULL for plain MQTT. */
     const char *path;
@@ -150,14 +150,14 @@ struct at_exit {
 /* Tracks an incoming message that Paho has read only in part.  Paho does not report
  * such a message, so path.c infers its progress from TCP's byte counts. */
 struct download {
-    /* The socket's bytes received minus its bytes sent, at the start of the
-     * message.  Only an incoming message makes that difference grow much.  So its
-     * growth estimates how much of the message has arrived. */
+    /* The socket's bytes received minus its bytes sent, when the message began.
+     * Only an incoming message makes that difference grow much.  So the growth
+     * beyond `base` estimates how much of the message has arrived. */
     int64_t base;
     /* The earliest time at which the message may have begun to arrive. */
     uint32_t since_ms;
     /* Set if an earlier message took longer to arrive than the keep alive allows.
-     * That explains a disconnect that follows soon. */
+     * If the connection is lost soon after, that message counts as the cause. */
     unsigned was_late;
     /* When that late message had fully arrived. */
     uint32_t late_ms;
@@ -199,14 +199,14 @@ struct paho {
     char certificate_name[POSTBAG_PAHO_NAME_SIZE];
     /* The traffic of all connections that have ended. */
     uint64_t bytes_sent, bytes_received;
-    /* Protects `handle`, which another thread destroys when the process exits.
-     * Code that uses the handle takes the read lock.  It uses tryrdlock, because it
-     * may run in a Paho callback, which must not wait. */
+    /* Protects `handle`, because another thread destroys the handle at process
+     * exit.  Take the read lock before using the handle.  Take it with tryrdlock,
+     * because a Paho callback must not wait. */
     pthread_rwlock_t handle_in_use;
 
     /* The current connection. */
     MQTTAsync handle; /* NULL during the DNS lookup */
-    /* The array for a PUBLISH's properties, which each send reuses. */
+    /* The properties of a PUBLISH.  Each send reuses this array. */
     MQTTProperty *properties;
     size_t property_capacity;
     uint32_t server;       /* the broker's index in servers.list */
@@ -215,8 +215,8 @@ struct paho {
     struct server *hop;
     /* The IP address of `hop`, without brackets. */
     char target_host[HOST_BYTES];
-    /* Our WebSocket and proxy client, or NULL if Paho connects to the broker
-     * itself. */
+    /* Our WebSocket and proxy client, or NULL if Paho connects directly to the
+     * broker. */
     struct tunnel *tunnel;
     struct postbag_connect request;
     const struct postbag_transport_events *up;
@@ -231,8 +231,8 @@ struct paho {
      * link.  It is measured when CONNECT is sent, and again at the CONNACK. */
     _Atomic uint32_t first_trip_ms;
     /* While TCP's statistics are unavailable, we assume that the peer has been
-     * silent since this time.  It is set when the DNS lookup begins, when the TCP
-     * connect begins, and whenever first_trip_ms is measured. */
+     * silent since `answered_ms`.  The field is set when the DNS lookup begins,
+     * when the TCP connect begins, and whenever first_trip_ms is measured. */
     _Atomic uint32_t answered_ms;
     /* Our duplicate of Paho's socket, for reading TCP's statistics during the TLS
      * handshake; otherwise -1. */
@@ -244,20 +244,20 @@ struct paho {
     struct paho *next_traced;
     uint32_t max_packet; /* the broker's Maximum Packet Size, or 0 */
     unsigned is_retain_refused;
-    /* A two-way filter is one whose topics are forwarded in both directions.  Each
-     * call that subscribes to such filters starts a new round.  `round` is the
-     * latest round's number.  It goes into the Subscription Identifiers, so that we
-     * can recognize messages from an earlier round's subscriptions.  round_state
-     * says whether the broker has answered the latest round.  `lock` guards both
-     * fields. */
+    /* `round` numbers the calls that subscribe to two-way filters, whose topics are
+     * forwarded in both directions.  The number goes into the Subscription
+     * Identifiers, so that we can recognize messages from earlier subscriptions.
+     *
+     * `round_state` says whether the broker has answered the latest such call.
+     * Both fields are guarded by `lock`. */
     unsigned round;
     enum { ROUND_NONE, ROUND_SENT, ROUND_ANSWERED } round_state;
-    /* The index plus 1 of a broker that has lost our session, until we report that
-     * loss to the engine.  Otherwise 0.
+    /* Remembers which broker has lost our session, until we report the loss to the
+     * engine.  The value is the broker's index plus 1, or 0 for none.
      *
-     * The loss must be remembered, because we may drop a connection right after its
-     * CONNACK.  The broker has created a new session by then, so its next CONNACK
-     * would say "session present". */
+     * We may drop a connection right after its CONNACK, before that report.  The
+     * broker has created a new session by then, so its next CONNACK would say
+     * "session present" and hide the loss. */
     unsigned sessionless_server;
     /* The broker supports Subscription Identifiers. */
     unsigned has_filter_ids;
@@ -277,10 +277,10 @@ struct paho {
      * login. */
     unsigned has_padded_password;
     struct tls *tls; /* this attempt's TLS state, or NULL */
-    /* A spelling of the broker's IP address that encodes this attempt's number, for
-     * example in leading zeros.  It lets tls_hook.c recognize our handshake among
-     * the others in the process.  We give it to Paho as the host, and Paho then
-     * uses it as the TLS server name (SNI), which tls_hook.c reads. */
+    /* The broker's IP address, written so that it also encodes this attempt's
+     * number, for example as extra leading zeros.  We give Paho this alias as the
+     * host, and Paho sets it as the TLS server name (SNI).  tls_hook.c reads the
+     * SNI to find our handshake among the others in the process. */
     char tls_alias[ALIAS_BYTES];
     /* The next transport in tls_hook.c's list of those that await a TLS
      * handshake. */
@@ -338,8 +338,9 @@ void postbag__paho_stay_loaded(void);
 int postbag__paho_thread_start(
     pthread_t *out, size_t stack_bytes, void *(*run)(void *), void *arg);
 void postbag__paho_engine_runs(struct postbag_transport *base, unsigned is_on);
-/* Calls MQTTAsync_connect on a helper thread, so that Paho's threads do not inherit
- * the caller's priority and signal mask.  Returns its result. */
+/* Calls MQTTAsync_connect and returns its result.  The call runs on a helper
+ * thread, so that Paho's threads do not inherit the caller's priority and signal
+ * mask. */
 int postbag__paho_launch(MQTTAsync handle, const MQTTAsync_connectOptions *o);
 /* Returns 1 if this process was forked while an engine was running.  Such a child
  * process lacks Paho's threads. */
@@ -398,7 +399,8 @@ int postbag__paho_target_pick(struct paho *t, const struct addrinfo *list);
 void postbag__paho_target_worked(struct paho *t);
 /* Formats the current address as a URI for Paho: "tcp://[2001:db8::1]:1883". */
 void postbag__paho_target_uri(const struct paho *t, char *out, size_t size);
-/* Formats the current address for messages: "broker.example (192.0.2.1:1883)". */
+/* Formats the current address for people to read:
+ * "broker.example (192.0.2.1:1883)". */
 void postbag__paho_target_text(const struct paho *t, char *out, size_t size);
 
 /* tunnel.c, or tls_none.c.  A tunnel is a thread that copies Paho's bytes to and
@@ -411,7 +413,7 @@ const char *postbag__paho_tunnel_address(const struct tunnel *n);
 /* Returns the tunnel's socket to the broker.  It is valid once the broker has
  * answered. */
 int postbag__paho_tunnel_socket(struct tunnel *n);
-/* Writes why the tunnel failed to `out`.  Returns 0 if no cause is known. */
+/* Describes the tunnel's failure in `out`.  Returns 0 if no cause is known. */
 unsigned postbag__paho_tunnel_why(struct tunnel *n, char *out, size_t size);
 /* Sends the broker what Paho has written so far, and discards all later writes. */
 void postbag__paho_tunnel_shut(struct tunnel *n);
@@ -449,12 +451,13 @@ void postbag__paho_tls_options(struct paho *t, MQTTAsync_SSLOptions *out);
 void postbag__paho_tls_report(const struct paho *t, struct postbag_link *link);
 /* Returns 1 if the TLS handshake of this connection attempt has started. */
 unsigned postbag__paho_tls_is_begun(const struct paho *t);
-/* Writes why the TLS handshake failed to `out`.  Returns 0 if no cause is known. */
+/* Describes the TLS handshake's failure in `out`.  Returns 0 if no cause is
+ * known. */
 unsigned postbag__paho_tls_why(const struct paho *t, char *out, size_t size);
 
-/* tls_session.c, or tls_none.c.  Call session_failed after a failed attempt.  It
- * returns 1 if the attempt tried to resume a TLS session, because resuming may have
- * caused the failure. */
+/* tls_session.c, or tls_none.c.  Call session_failed after a connection attempt
+ * fails.  It returns 1 if the attempt tried to resume a TLS session.  In that case,
+ * resuming may have caused the failure. */
 unsigned postbag__paho_session_failed(const struct paho *t);
 void postbag__paho_session_free(struct tls_session *kept);
 
@@ -495,8 +498,10 @@ void postbag__paho_path_note_packet(struct paho *t);
 /* Returns 1 if the connection was lost because an incoming message took longer than
  * the keep alive allows.  Call this in Paho's callback for a lost connection. */
 unsigned postbag__paho_path_is_download_cut(struct paho *t);
-/* path_ending tells how the connection ended; call it before shutting the socket
- * down.  Call path_end after destroying the Paho handle, and before closing the
+/* path_ending returns how the connection ended.  Call it before shutting the socket
+ * down.
+ *
+ * Call path_end after destroying the Paho handle, and before closing the
  * sockets. */
 enum ending postbag__paho_path_ending(struct paho *t);
 void postbag__paho_path_end(struct paho *t);

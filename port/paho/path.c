@@ -31,22 +31,22 @@ enum {
     BACKLOG_BYTES = 1024,
     SLOW_TRIP_US = 1000000,
     STALL_MS = 1000, /* shortest silence that counts as a stall */
-    /* Every network can carry a TCP segment of this size.  So if no more than this
-     * is stuck in the send buffer, the packet size is not the cause. */
+    /* Every network can carry a TCP segment of this size.  So packet size can
+     * explain a stall only if more bytes than this are stuck in the send buffer. */
     SMALL_BYTES = 536
 };
 
 struct sample {
     struct tcp_info tcp;
     int waiting; /* bytes that the peer has not acknowledged */
-    /* The socket, or -1 if it is unknown.  Use it only if is_up is set, since it
-     * may otherwise be closed. */
+    /* The socket, or -1 if it is unknown.  Use `fd` only if is_up is set.
+     * Otherwise the socket may be closed. */
     int fd;
     unsigned is_up; /* the CONNACK has come */
     unsigned is_lost;
-    /* Set while we wait for a SUBACK, or for a PUBACK on a connection that also
-     * receives messages.  Either answer may be delayed by an incoming message that
-     * the broker sends first. */
+    /* Set while we wait for an answer that an incoming message could delay.  A
+     * SUBACK always counts.  A PUBACK counts only if the connection also receives
+     * messages. */
     unsigned is_awaiting;
     int64_t incoming; /* bytes of a message that is still arriving */
     union {
@@ -170,7 +170,7 @@ static unsigned is_downloading(const struct paho *t, const struct sample *s)
 /* Records that a whole packet has arrived.  Also records whether its download took
  * so long that the broker will disconnect.
  *
- * That happens because the broker's answer to our ping is stuck behind a long
+ * During a long download, the broker's answer to our ping is stuck behind the
  * message.  Paho sends no further ping while it waits for that answer.  So the
  * broker hears nothing from us and closes the connection.  The rest of the message
  * may still arrive, but our PUBACK is then too late. */
@@ -213,9 +213,10 @@ static unsigned has_seen_gap(const struct sample *s)
 }
 
 /* Classifies how the connection ended, to detect a network that drops large
- * packets.  Such a network shows one of two signs.  When it drops our packets,
- * TCP retransmits a large segment without success.  When it drops the broker's
- * packets, our own are acknowledged by TCP, but no MQTT answer arrives. */
+ * packets.  Such a network shows one of two signs:
+ * - If our packets are dropped, TCP retransmits a large segment without success.
+ * - If the broker's packets are dropped, our data gets its TCP acknowledgement, but
+ *   no MQTT answer arrives. */
 enum ending postbag__paho_path_ending(struct paho *t)
 {
     struct sample s;
@@ -299,8 +300,8 @@ int postbag__paho_is_stranded(struct postbag_transport *base)
  * with its progress.  The counter is the sum of:
  * - the bytes that the peer has acknowledged;
  * - the number of segments that the peer has received out of order;
- * - the bytes so far of a large incoming message.  They count as progress, because
- *   the PUBACKs that we wait for can arrive only after that message. */
+ * - the bytes received so far of a large incoming message.  These bytes count as
+ *   progress, because the PUBACKs that we wait for are stuck behind that message. */
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
 {
     struct paho *t = postbag__paho_of(base);

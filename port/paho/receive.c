@@ -3,10 +3,10 @@
  * Passes incoming messages to the engine.  The callbacks run on Paho's receiving
  * thread, one message after the other.
  *
- * Paho sends the PUBACK as soon as on_message returns, whatever the result.  So the
- * engine's callback `arrived` must have stored the message by then.  If it fails
- * to, we shut the socket down before on_message returns.  The PUBACK is then never
- * sent, and the broker resends the message on the next connection.
+ * Paho sends the PUBACK as soon as on_message returns, even after a failure.  So
+ * the engine's callback `arrived` must have stored the message by then.  If storing
+ * fails, we shut the socket down before on_message returns.  The PUBACK is then
+ * never sent, and the broker resends the message on the next connection.
  *
  * After that shutdown, Paho may still find messages in its buffers or in OpenSSL's.
  * We do not pass these to the engine.  They get no PUBACK either, so the broker
@@ -34,9 +34,9 @@ struct texts {
     void *block;
 };
 
-/* Returns the bytes needed for a terminated copy of `s`.  MQTT forbids a NUL inside
- * a string, but a broker may pass one on.  The copy has the two bytes of
- * POSTBAG_ENCODED_NUL in its place, so that the string does not end early. */
+/* Returns the size of a NUL-terminated copy of `s`.  MQTT forbids a NUL inside a
+ * string, but a broker may pass one on.  The copy replaces each such NUL with the
+ * two bytes of POSTBAG_ENCODED_NUL, so that the string does not end early. */
 static size_t copy_bytes(const MQTTLenString *s)
 {
     size_t bytes = (size_t)s->len + 1;

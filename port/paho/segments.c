@@ -4,8 +4,8 @@
  * reporting its MTU.  After a stall, the next connection has a smaller maximum
  * segment size.  The SYN announces that size, so it applies in both directions.
  *
- * The size must be set before connect(), which is impossible on Paho's socket.
- * Such a connection therefore goes through our own socket in tunnel.c.
+ * The size must be set before connect(), which is impossible on Paho's socket.  So
+ * a connection with a reduced size goes through our own socket in tunnel.c.
  */
 #include <netinet/in.h>
 #include <netinet/tcp.h>

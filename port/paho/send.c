@@ -429,11 +429,13 @@ static int check_size(const struct paho *t, const struct postbag_frame *f,
  * During a burst, messages wait in our own queue (struct cork).  The socket is then
  * polled only for the first of them, and again in flush().
  *
- * Paho has a queue too, which leaks before version 1.3.15.  Destroying the Paho
- * handle does not free the topic and payload of the messages in it.  Only messages
- * in flight can leak, and the option window_bytes limits those.  In a test at full
- * speed on loopback, Paho's queue held 17 messages on average.  Without our own
- * queue, it held 17 on one CPU and 0.5 on two.
+ * Paho has a send queue of its own, which leaks before version 1.3.15.  Destroying
+ * the Paho handle does not free the topics and payloads in that queue.  Only
+ * messages in flight can leak, and the option window_bytes limits those.
+ *
+ * In a test at full speed on loopback, Paho's queue held 17 messages on average.
+ * When the test ran without struct cork, the average was 17 with one CPU and 0.5
+ * with two CPUs.
  */
 int postbag__paho_send(struct postbag_transport *base,
     const struct postbag_frame *f, uint32_t token)

@@ -43,13 +43,13 @@ static void refused(struct paho *t, int reason)
     postbag__paho_link_drop(t, POSTBAG_EREFUSED, reason, text);
 }
 
-/* Handles a SUBACK or UNSUBACK, and tells the engine once all requests are
+/* Handles a SUBACK or UNSUBACK, and notifies the engine once all requests are
  * answered.
  *
- * The requests of postbag__paho_subscribe all share the struct t->plain, which
- * cannot hold a result for each filter.  So if the broker refuses one of them, this
- * function reports the refusal by ending the connection.  It does the same if the
- * broker grants only QoS 0, because QoS 0 can lose commands. */
+ * All filters from postbag__paho_subscribe share t->plain, which cannot hold a
+ * result for each filter.  So if the broker refuses such a filter, this function
+ * reports the refusal by ending the connection.  It also ends the connection if
+ * such a filter is granted only QoS 0, because QoS 0 can lose commands. */
 static void answered(struct postbag_subscription *request, int reason)
 {
     struct paho *t = request->transport_data;
@@ -85,8 +85,9 @@ static void on_granted5(void *ctx, MQTTAsync_successData5 *d)
     answered(ctx, (int)d->reasonCode);
 }
 
-/* Handles the broker's refusal of a request.  A code below SUBACK_REFUSED is
- * ignored.  It means that the connection died, which another callback reports. */
+/* Handles the broker's refusal of a request.  A code below SUBACK_REFUSED means
+ * that the connection died.  Another callback reports that loss, so such a code is
+ * ignored here. */
 static void on_refused(void *ctx, MQTTAsync_failureData *d)
 {
     if (d->code >= SUBACK_REFUSED)
@@ -147,11 +148,10 @@ unsigned postbag__paho_replay_hints(
     pthread_mutex_lock(&t->lock);
     if (t->round_state == ROUND_ANSWERED)
         hints |= POSTBAG_HINT_ANSWERED;
-    /* Flag a message that comes from an earlier subscription.  Each call that
-     * subscribes to two-way filters is a numbered round, and that number is in the
-     * upper bits of the Subscription Identifier.  Our numbers start at 1.  So an
-     * identifier with round 0 was chosen by an older release or by the broker, and
-     * is never flagged. */
+    /* Flag a message that comes from an earlier subscription.  The upper bits of
+     * its Subscription Identifier hold the round: the number of the call that
+     * subscribed.  Our rounds start at 1.  An identifier with round 0 is never
+     * flagged, because an older release or the broker chose it. */
     unsigned round = t->arrived_filter_id / IDS_PER_ROUND;
     if (round != 0 && (round != t->round || t->round_state == ROUND_NONE))
         hints |= POSTBAG_HINT_OLD_ID;
@@ -179,8 +179,9 @@ static void on_first_granted(void *ctx, MQTTAsync_successData5 *d)
 }
 
 /* Subscribes to a two-way filter so that a replay can be recognized.  A replay is a
- * stored retained message that the broker sends after a SUBSCRIBE.  The filter uses
- * the option Retain As Published, so a new message can have the RETAIN flag too.
+ * stored retained message that the broker sends after a SUBSCRIBE.  The RETAIN flag
+ * alone does not identify a replay.  We subscribe with Retain As Published, so a
+ * new message can have that flag too.
  *
  * The filter is therefore subscribed twice:
  * - The first SUBSCRIBE asks for the replay, and has an odd Subscription

@@ -7,8 +7,8 @@
  * and IPv4, because often one of the two does not work at all.  (Paho would try one
  * address per name.)
  *
- * Call these with the resolver's lock held.  target_worked and target_text may
- * also be called from the connection's callbacks.
+ * Call this file's functions with the resolver's lock held.  target_worked and
+ * target_text may also be called from the connection's callbacks.
  */
 #include <netdb.h>
 #include <netinet/in.h>
@@ -43,9 +43,9 @@ static unsigned is_usable(const struct addrinfo *a)
     return in6->sin6_scope_id == 0;
 }
 
-/* Writes the usable address with index `n` (from 0) to `out` as text.  Only IPv6
- * addresses are counted if is_v6 is set, and otherwise only IPv4 addresses.
- * Returns 0 if there is no such address. */
+/* Writes one usable address of `list` to `out` as text.  `is_v6` selects IPv6 or
+ * IPv4, and `n` counts the usable addresses of that family from 0.  Returns 0 if
+ * there is no such address. */
 static unsigned find(
     const struct addrinfo *list, unsigned is_v6, uint32_t n, char *out)
 {

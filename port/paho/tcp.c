@@ -15,11 +15,10 @@ void postbag__paho_socket_no_delay(int fd)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 }
 
-/* Returns 1 if the socket has no real error.  POLLERR alone does not prove one.
- * An ICMP message that arrives during the connect stays in the socket's error
- * queue, and poll then keeps reporting POLLERR for a healthy connection (seen
- * on Linux 6.18).  So this empties that queue, and then asks the socket for its
- * error. */
+/* Returns 1 if the socket has no real error.  poll() can keep reporting POLLERR for
+ * a healthy connection (seen on Linux 6.18).  The cause is an ICMP message that
+ * arrived during the connect and stays in the socket's error queue.  So this
+ * function empties the queue, and then reads SO_ERROR. */
 int postbag__paho_socket_is_alive(int fd)
 {
     char control[512];

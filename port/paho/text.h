@@ -60,7 +60,8 @@ static inline size_t text_blanks(const char *text, size_t len)
     return at;
 }
 
-/* Is this value of key_file a PKCS#11 URI (RFC 7512)?  It may be NULL. */
+/* Returns 1 if `value`, the option key_file, is a PKCS#11 URI (RFC 7512).  `value`
+ * may be NULL. */
 static inline int text_is_pkcs11(const char *value)
 {
     return value != NULL && strncasecmp(value, "pkcs11:", 7) == 0;

@@ -3,13 +3,13 @@
  * Starts threads, both ours and Paho's.
  *
  * MQTTAsync_connect starts Paho's two threads, which inherit the caller's priority
- * and signal mask.  The engine's priority and mask would be wrong for them, because
- * they also serve the application's own Paho clients.  So a helper thread, the
- * launcher, calls MQTTAsync_connect for the engine.
+ * and signal mask.  Those threads also serve the application's own Paho clients, so
+ * they must not inherit from the engine's thread.  A helper thread, the launcher,
+ * therefore calls MQTTAsync_connect for the engine.
  *
  * The launcher is created by the thread that calls postbag_start, and lives as long
- * as any engine runs.  If the engine's thread created it, the launcher could
- * inherit a low priority, and could not raise that without privileges.
+ * as any engine runs.  If the engine's thread created the launcher, the launcher
+ * could inherit a low priority.  Raising that priority would need privileges.
  *
  * If no engine runs, each connect starts a launcher of its own.
  */
@@ -79,7 +79,7 @@ static void *serve(void *arg)
 }
 
 /* Adds a user of the launcher thread, and starts the thread if necessary.  Returns
- * 1 if it runs.  Call release() afterwards, whatever the result. */
+ * 1 if the thread is running.  Call release() afterwards, even after a failure. */
 static unsigned acquire(void)
 {
     launcher.users++;
