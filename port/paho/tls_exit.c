@@ -15,8 +15,8 @@
  *   another exit handler can still deliver messages and disconnect cleanly.
  *
  * exit() may be called from a callback that holds our locks or Paho's.  Ending a
- * connection on that thread could deadlock.  So a new thread ends each connection,
- * and we wait for it only for a limited time.
+ * connection on that thread could deadlock.  So each connection is ended on a new
+ * thread, and we wait at most WAIT_S seconds for those threads.
  */
 #include <openssl/crypto.h>
 #include <stdatomic.h>
@@ -52,8 +52,8 @@ void postbag__paho_exit_note_attempt(struct paho *t)
 static void enter(enum exit_phase next)
 {
     struct timespec deadline;
-    /* If the application itself has called OPENSSL_cleanup, the phase `next` or a
-     * later one was already reached before the exit. */
+    /* Never repeat a phase or go back.  If the application calls OPENSSL_cleanup
+     * before it exits, the last phase is entered first. */
     if (phase >= next)
         return;
     phase = next;
@@ -87,9 +87,8 @@ static void on_cleanup(void)
     enter(EXIT_NO_OPENSSL);
 }
 
-/* Returns 1 if nothing in the process has used OpenSSL yet.  It tests whether
- * OpenSSL still accepts a new allocator, which it does only until its first
- * allocation. */
+/* Returns 1 if nothing in the process has used OpenSSL yet.  OpenSSL accepts a new
+ * allocator only before its first allocation, so the test is to try to set one. */
 static unsigned is_openssl_unused(void)
 {
     CRYPTO_malloc_fn allocate = NULL;

@@ -118,8 +118,8 @@ static int load_ca_file(
 }
 
 /* Adds the folder ca_path to the trust store.  OpenSSL reads from the folder only
- * when it needs a certificate, so it would not report an unreadable folder now.
- * This function therefore checks the folder itself. */
+ * when it needs a certificate, so X509_STORE_load_path accepts an unreadable
+ * folder.  We therefore check first that the folder is readable. */
 static int load_ca_path(
     struct tls *s, const char *path, struct postbag_fault *why)
 {
@@ -254,9 +254,9 @@ static int load_chain(
     return err;
 }
 
-/* Checks that the private key belongs to our certificate.  If key_file is a pkcs11:
- * URI, a->path is NULL and the error omits the URI, because it may contain the
- * PIN. */
+/* Checks that the private key belongs to our certificate.  a->path is NULL if
+ * key_file is a pkcs11: URI.  Such a URI may contain the PIN, so the error does not
+ * quote it. */
 static int check_key(
     const struct tls *s, const struct key_attempt *a, struct postbag_fault *why)
 {

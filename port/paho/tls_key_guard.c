@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Protects against a PIN lockout.  A PKCS#11 token or a TPM locks itself after a
- * few wrong PINs, and the engine reconnects for ever.  So this process never
- * presents a PIN or password again to a key that has rejected it.  Every private
- * key is loaded through this file.
+ * few wrong PINs, and Postbag retries a failed connection for ever.  So once a key
+ * has rejected a PIN or password, this process never tries that pair again.  Every
+ * private key is loaded through this file.
  */
 #include <openssl/sha.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #include "tls_state.h"
 
 struct record {
-    /* A hash of the PIN and of the key's file contents or URI. */
+    /* A hash of the PIN and the key's source (a URI, or a key file's contents). */
     unsigned char digest[SHA256_DIGEST_LENGTH];
     unsigned has_worked;
     /* The error with which the key rejected this PIN.  Its code is 0 if there was

@@ -11,8 +11,8 @@
 #include "text.h"
 #include "tls_state.h"
 
-/* The PEM label of pkcs11-provider's key files.  Such a file holds no key, but a
- * DER sequence of a description and a pkcs11: URI. */
+/* The PEM label of pkcs11-provider's key files.  Instead of a key, such a file
+ * holds a DER sequence with two fields: a description and a pkcs11: URI. */
 #define PEM_LABEL "PKCS#11 PROVIDER URI"
 
 struct request {
@@ -21,9 +21,9 @@ struct request {
     size_t size;       /* the size of `uri`, and of `attributes` */
     struct bytes file; /* contents of the pin-source file */
     const char *pin;   /* the PIN, or NULL if there is none */
-    /* Set if the URI comes from a PEM file.  This matters for the attributes
-     * module-*, which choose the PKCS#11 library.  Normally we refuse a URI that
-     * has them.  In a PEM file we ignore them, as pkcs11-provider does. */
+    /* Set if the URI comes from a PEM file.  We then ignore the URI's module-*
+     * attributes, as pkcs11-provider does.  Any other URI with such attributes is
+     * refused.  The attributes choose the PKCS#11 library. */
     unsigned is_from_pem;
 };
 

@@ -53,8 +53,9 @@ struct tls {
 /* The callbacks through which workarounds/tls_hook.c reports the TLS handshakes of
  * our own connections. */
 struct tls_hook {
-    /* These take and drop the reference to `s` that an SSL object holds for its
-     * lifetime.  `retain` may run under the lock of tls_hook.c. */
+    /* An SSL object holds a reference to `s` for its lifetime.  `retain` takes that
+     * reference, and `release` drops it.  `retain` may run under the lock of
+     * tls_hook.c. */
     void (*retain)(struct tls *s);
     void (*release)(struct tls *s);
     void (*on_start)(SSL *ssl, struct tls *s);
@@ -64,8 +65,8 @@ struct tls_hook {
 /* Installs the callbacks in OpenSSL.  It may be called again with the same
  * callbacks.  Returns OK or ENOMEM. */
 int postbag__paho_tls_hook(const struct tls_hook *callbacks);
-/* Makes the tls_hook callbacks run for an SSL object that our own code has
- * created instead of Paho. */
+/* Makes the tls_hook callbacks run for an SSL object that was created by our own
+ * code, not by Paho. */
 void postbag__paho_tls_attach(SSL *ssl, struct tls *s);
 /* Returns our state for this SSL object, or NULL if the object is not ours. */
 struct tls *postbag__paho_tls_of(const SSL *ssl);
@@ -102,7 +103,7 @@ struct key_attempt {
      * that the PIN is right. */
     unsigned has_worked;
     unsigned is_asked; /* OpenSSL asked for the PIN during this attempt */
-    /* `load` sets this if the PIN was wrong, so that it is never tried again. */
+    /* Set by `load` if the PIN was wrong.  The key never gets that PIN again. */
     unsigned is_rejected;
     EVP_PKEY *key;
 };
@@ -114,8 +115,8 @@ int postbag__paho_key_load(struct key_attempt *a, struct postbag_fault *why);
  * ENOMEM. */
 int postbag__paho_pkcs11_load(EVP_PKEY **out, const char *uri, const char *pin,
     struct postbag_fault *why);
-/* Loads the key that a pkcs11: URI inside a PEM file names.  If the file has no
- * such URI, returns OK and loads nothing. */
+/* Reads a pkcs11: URI from a PEM file, and loads the key that the URI names.  If
+ * the file has no such URI, returns OK and loads nothing. */
 int postbag__paho_pkcs11_load_pem(EVP_PKEY **out, const struct bytes *file,
     const char *pin, struct postbag_fault *why);
 /* tls_token.c.  Loads a key from a PKCS#11 token, as the `load` of a key_attempt.
@@ -127,9 +128,9 @@ int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why);
  * the handshake is done. */
 void postbag__paho_tls_write_guard(SSL *ssl);
 
-/* tls_files.c.  tls_load reads the certificates and keys that the options name.  It
+/* tls_files.c.  tls_load reads the configured certificates and keys into *out.  It
  * fails with ELINK or ENOMEM, and *why then names the option and the file.  Call
- * tls_clear to free them, also after an error. */
+ * tls_clear to free the contents of *out, even after an error. */
 int postbag__paho_tls_load(struct tls *out, const char *name,
     const struct postbag_paho_config *c, struct postbag_fault *why);
 void postbag__paho_tls_clear(struct tls *s);
@@ -142,8 +143,9 @@ const char *postbag__paho_common_name(
     const X509 *certificate, char name[POSTBAG_PAHO_NAME_SIZE]);
 
 /* tls_words.c */
-/* Describe why the chain was rejected.  code is the X509_V_ERR_ value for the
-   certificate at depth (0: the broker's own). */
+/* Describes why the broker's chain was rejected.  `code` is the X509_V_ERR_ value
+ * for `certificate`.  `depth` is that certificate's position in the chain, where 0
+ * is the broker's own certificate. */
 void postbag__paho_tls_verify_text(char *out, size_t size, int code, int depth,
     X509 *certificate, const struct tls *s);
 /* Describe a fatal alert that the broker sent. */

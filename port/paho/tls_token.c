@@ -84,10 +84,9 @@ static EVP_PKEY *first_key(struct key_attempt *a)
 }
 
 /* Returns 1 if the token accepted the PIN in an earlier attempt to load the key.
- * The caller needs this to distinguish a wrong PIN from a missing key, because
- * pkcs11-provider reports no error for either.  To find out, this function loads
- * the key again without a PIN.  The provider then asks for a PIN only if the
- * earlier login failed. */
+ * The test is to load the key again without a PIN: the provider asks for one only
+ * if the earlier login failed.  The result distinguishes a wrong PIN from a missing
+ * key.  pkcs11-provider reports no error for either. */
 static unsigned is_logged_in(const char *uri)
 {
     struct key_attempt without_pin = {.source = uri};
@@ -160,9 +159,9 @@ int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why)
     unsigned has_provider = try_provider(a, &pin);
     unsigned has_engine = 0;
 #ifdef POSTBAG_WITH_ENGINE
-    /* libp11's ENGINE is only a fallback.  It is not tried once the provider has
-     * found the token, at any time in this process.  The provider has found it if
-     * it returned a key, asked for a PIN, or reported a PIN error. */
+    /* libp11's ENGINE is only a fallback.  Once the provider has found a token,
+     * this process never tries the ENGINE again.  A returned key, a PIN prompt or a
+     * PIN error shows that the provider has found a token. */
     static unsigned has_reached;
     has_reached |= a->key != NULL || a->is_asked || pin != 0;
     if (!has_reached)

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Error messages for TLS failures, with advice.  The engine keeps only about the
- * first 120 bytes of a message, so the important part comes first.  The broker
- * chooses the names in its certificate, so unprintable bytes in them are shown as
- * '?'. tls.c calls these functions on Paho's threads.
+ * first 120 bytes of a message, so the important part comes first.  Names from the
+ * broker's certificate are untrusted, so their unprintable bytes are shown as '?'.
+ * The callbacks in tls.c call these functions on Paho's threads, or on a tunnel's
+ * thread.
  */
 #include <arpa/inet.h>
 #include <openssl/x509v3.h>
@@ -43,7 +44,8 @@ static void clean(char *text)
 
 /* ---- names in certificates ----------------------------------------------- */
 
-/* Format the common name, or the whole name if it has none. */
+/* Formats the common name (CN) in `name`.  If there is no CN, formats all of
+ * `name`. */
 static void name_text(char *out, size_t size, const X509_NAME *name)
 {
     int index = X509_NAME_get_index_by_NID(name, NID_commonName, -1);

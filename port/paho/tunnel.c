@@ -9,15 +9,15 @@
  * Paho's own WebSocket and proxy code (1.3.12 to 1.3.16) is not usable:
  * - It keeps partly read frames in global buffers, so two connections get each
  *   other's bytes.
- * - It sends the broker's name in the HTTP header Host only if we let it resolve
- *   that name.  But it holds its global mutex while it resolves a name.
+ * - Its HTTP Host header has the broker's name only if Paho resolves that name
+ *   itself.  But Paho holds its global mutex during the lookup.
  * - It also holds that mutex while it waits up to 10 s for a proxy.
  * - It discards the proxy's status code.
  *
  * A tunnel has two drawbacks.  It sends a backlog up to a quarter slower, and it
  * cannot connect if the loopback interface is down or filtered.  So a connection
- * without WebSocket or proxy normally has no tunnel.  It gets one only when it
- * needs small TCP segments after a stall (segments.c).
+ * without WebSocket or proxy normally has no tunnel.  The exception is a connection
+ * that needs small TCP segments after a stall (segments.c).
  *
  * The tunnel's thread never calls Paho and reports nothing to the engine.  After
  * any failure it ends the stream to Paho, and Paho's callbacks report the lost
@@ -69,8 +69,8 @@ static int step_out(struct tunnel *n)
         int result = write_buffer(&n->remote, b);
         if (result >= 0)
             return result;
-        /* The write failed.  Drop the outgoing bytes but keep running, because what
-         * the broker sent before it hung up can still be read. */
+        /* The write failed.  Drop the outgoing bytes, but keep running.  The broker
+         * may have sent data before it hung up, and we can still read that data. */
         (void)shutdown(n->remote.fd, SHUT_RDWR);
         b->at = b->end;
         return 1;
@@ -167,8 +167,8 @@ static void flush(struct tunnel *n)
         (void)SSL_shutdown(n->remote.ssl);
 }
 
-/* Discard Paho's writes until it closes its socket, or until
-   postbag__paho_tunnel_free shuts ours down. */
+/* Reads and discards what Paho writes.  Returns when Paho closes its end of the
+ * loopback connection, or postbag__paho_tunnel_free shuts down our end. */
 static void discard(struct tunnel *n)
 {
     struct pollfd paho = {.fd = n->paho.fd, .events = POLLIN};
@@ -182,8 +182,8 @@ static void *run(void *arg)
 {
     struct tunnel *n = arg;
     unsigned is_accepted = postbag__paho_tunnel_accept(n);
-    /* Stop listening with shutdown().  close() alone would not stop it if a forked
-     * child also holds the descriptor. */
+    /* Call shutdown() first.  After close() alone, the socket would keep listening
+     * if a forked child also held it. */
     (void)shutdown(n->listener, SHUT_RDWR);
     (void)close(n->listener);
     n->listener = -1;

@@ -163,8 +163,8 @@ static int read_response(struct tunnel *n, struct headers *out)
 }
 
 /* Answers the HTTP CONNECT request that Paho sends when it treats our tunnel as its
- * proxy.  Paho skips that request if the environment variable no_proxy lists the
- * tunnel's loopback address.  It then sends MQTT at once, and needs no answer. */
+ * proxy.  If the environment variable no_proxy lists the tunnel's loopback address,
+ * Paho skips that request and sends MQTT at once.  We then send no answer. */
 unsigned postbag__paho_http_answer_paho(struct tunnel *n)
 {
     struct headers ignored;

@@ -52,10 +52,9 @@ struct tunnel {
     int wake; /* an eventfd that wakes the tunnel's thread to stop it */
     struct sockaddr_in local;
     char address[sizeof("127.0.0.1:65535")];
-    /* Paho may take a proxy from the environment, and connect to it instead of the
-     * tunnel.  When it would do so, we give Paho the tunnel itself as its HTTP
-     * proxy, and set this flag.  The tunnel must then first answer Paho's proxy
-     * request. */
+    /* Set if we give Paho the tunnel as its HTTP proxy.  We do so when Paho would
+     * otherwise use a proxy from the environment.  The tunnel must then first
+     * answer Paho's HTTP CONNECT request. */
     unsigned is_paho_proxy;
 
     /* Only the tunnel's thread uses these. */
@@ -104,8 +103,8 @@ unsigned postbag__paho_ws_wrap(struct buffer *b, unsigned opcode);
  * of the MQTT data that remains. */
 size_t postbag__paho_ws_unwrap(
     struct ws_reader *r, unsigned char *bytes, size_t len);
-/* Writes why the WebSocket was closed to `out`.  Returns 0 if the server gave no
- * cause. */
+/* Fills `out` with the reason why the WebSocket was closed.  Returns 0 after a
+ * normal close for which the server gave no reason. */
 unsigned postbag__paho_ws_why(
     const struct ws_reader *r, char *out, size_t size);
 /* The status code for our own close frame. */

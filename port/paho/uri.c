@@ -23,9 +23,8 @@ struct entry {
 /* Reports an invalid URI.  A URI's query may contain a secret token, so the message
  * shows nothing after the first '?' in the option `uri`.
  *
- * That option is a list separated by commas, and its later URIs are hidden too.
- * The reason is that a token may contain a comma, so that the rest of the token
- * looks like another URI. */
+ * This also hides the later URIs in that comma-separated option.  A token may
+ * contain a comma, so what looks like the next URI may be the rest of the token. */
 static int bad_uri(
     const struct entry *entry, const char *what, struct postbag_fault *why)
 {
@@ -90,7 +89,8 @@ static unsigned is_address(int family, const char *text)
     return inet_pton(family, text, bytes) == 1;
 }
 
-/* The length of the host without brackets; 0 if there is none. */
+/* Returns the length of the host at the start of `text`, not counting IPv6
+ * brackets.  Returns 0 if the host or its closing bracket is missing. */
 static size_t host_len(const char *text, size_t len)
 {
     const char *end = text[0] == '[' ? "]" : ":/?#[]" BLANKS;
@@ -192,9 +192,8 @@ static int add_server(
     if (what != NULL)
         return bad_uri(entry, what, why);
     /* If the option `proxy` is set, every connection goes through Postbag's tunnel,
-     * even to a broker that no_proxy exempts from the proxy.  Without the tunnel,
-     * Paho could send that connection to the proxy in the environment variable
-     * http_proxy. */
+     * even if no_proxy lists the broker.  Without the tunnel, Paho could take a
+     * proxy for that broker from the environment variable http_proxy. */
     s->is_tunneled = s->path != NULL || out->proxy.port != 0;
     s->is_proxied =
         out->proxy.port != 0 && !no_proxy_is_listed(s->host, no_proxy_list());
@@ -215,8 +214,9 @@ static int parse_servers(
 {
     if (uri == NULL)
         return postbag__paho_refuse(why, POSTBAG_EINVAL, "uri: is required");
-    /* The URI may hold a password, so the error does not quote it.  Check before
-     * splitting the list at commas, because the password may contain one. */
+    /* A URI with an '@' may hold a password, so the error does not quote the URI.
+     * Look for '@' before splitting the list, because a password may contain a
+     * comma. */
     if (strchr(uri, '@') != NULL)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
             "uri: must not contain credentials; use the options username and "

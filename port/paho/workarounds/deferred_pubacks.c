@@ -7,8 +7,8 @@
  *
  * Over plain TCP, Paho writes with writev.  A program can redirect its writev calls
  * to Postbag (see write_guard.c).  This module then keeps each PUBACK in a buffer,
- * and tells Paho that it was written.  Later, postbag__paho_acknowledge sends the
- * oldest PUBACKs, at a moment when Paho is not in the middle of a packet.
+ * and reports a successful write to Paho.  Later, postbag__paho_acknowledge sends
+ * the oldest PUBACKs, at a moment when Paho is not in the middle of a packet.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -100,8 +100,8 @@ static int keep(struct deferred_pubacks *d, const unsigned char *puback)
 }
 
 /* Sends a PINGREQ if several PUBACKs are held back and nothing was sent for a
- * while.  Paho believes that those PUBACKs were sent, so it would not ping by
- * itself. */
+ * while.  Paho counts those PUBACKs as sent.  So the connection does not look idle
+ * to Paho, and Paho would not ping. */
 static void keep_alive(struct paho *t)
 {
     static const unsigned char ping[] = {0xc0, 0};

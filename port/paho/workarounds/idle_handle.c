@@ -11,8 +11,8 @@
  * that uses it is destroyed.
  *
  * Earlier versions of Paho have no such socket pair, and normally get no idle
- * handle.  It would slow them down: without the pair to wake its poll, a running
- * Paho takes a second or two to notice a new connection.
+ * handle.  Without the pair, nothing wakes Paho's poll().  So if Paho kept running,
+ * it would take a second or two to notice a new connection.
  *
  * At process exit (tls_exit.c), every version gets an idle handle.  It keeps Paho
  * from starting or stopping, which would call OpenSSL while OpenSSL cleans up.

@@ -35,8 +35,8 @@ unsigned postbag__paho_keepalive_can_grow(const struct paho *t)
     return !s->is_keepalive_fixed && s->keepalive_shift < SHIFT_MAX;
 }
 
-/* Chooses the next connection's keep alive.  It is lengthened if it was too short
- * for a transfer.
+/* Chooses the next connection's keep alive.  The keep alive is lengthened if the
+ * last one was too short for a transfer.
  *
  * On a slow link, a ping can also be stuck behind the traffic of another
  * connection.  So on such a link the keep alive is lengthened as a precaution,

@@ -12,8 +12,9 @@
  * - Up to 1.3.13, it always uses http_proxy or https_proxy, even if the variable is
  *   empty.  It ignores no_proxy.
  * - From 1.3.14, it uses those variables only if PAHO_C_CLIENT_USE_HTTP_PROXY is
- *   TRUE.  It then uses http_proxy for TLS too.  It matches no_proxy against the
- *   address that we pass, instead of the broker's name.
+ *   TRUE.  For TLS, it falls back to http_proxy if https_proxy is unset.  It
+ *   matches no_proxy against the address that we pass, not against the broker's
+ *   name.
  */
 #include <stdlib.h>
 #include <string.h>

@@ -10,12 +10,13 @@
  * answer calls resolver_forget.  A second request for the same name shares the
  * lookup that is still running.
  *
- * The resolver's lock is held while a connection is started or ended, and while
- * an answer is delivered.  An answer may start a connection, and the lock keeps
- * it from doing so after a disconnect.  Take this lock before any other.
+ * The resolver's lock is held while a connection is started or ended, and while an
+ * answer is delivered.  The answer's callback may start a connection.  The lock
+ * ensures that this cannot happen after a disconnect.  Take this lock before any
+ * other.
  *
- * The lookup thread may outlive its transport.  That is why the lock is in the
- * resolver, which is freed only when both have ended.
+ * The lookup thread may outlive its transport.  So the lock is in the resolver, and
+ * the resolver is freed only when the thread and the transport have both ended.
  */
 #include <errno.h>
 #include <netdb.h>
@@ -55,8 +56,8 @@ void postbag__paho_resolver_unlock(struct resolver *r)
     pthread_mutex_unlock(&r->lock);
 }
 
-/* Drop a reference, and free the resolver if it was the last.  The caller holds
-   the lock, and this releases it. */
+/* Drops a reference, and frees the resolver if none remains.  Call with r->lock
+ * held.  This function unlocks it. */
 static void leave(struct resolver *r)
 {
     unsigned owners = --r->owners;

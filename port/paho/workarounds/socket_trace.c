@@ -2,9 +2,9 @@
 /*
  * Workaround for Paho 1.3.12 to 1.3.16: no call returns a handle's socket.
  *
- * We need the socket for an incoming message that we cannot store.  Paho
- * acknowledges a message whatever our callback returns, so the message would be
- * lost.  We prevent its PUBACK by shutting down the socket.
+ * We need the socket when we cannot store an incoming message.  Paho sends the
+ * PUBACK regardless of our callback's result, so the message would be lost.  We
+ * prevent that PUBACK by shutting down the socket.
  *
  * We find the socket's descriptor in Paho's trace.  At the level PROTOCOL, Paho
  * logs "<date> <time> <fd> <client id> <- CONNACK rc: 0".  It then calls onSuccess

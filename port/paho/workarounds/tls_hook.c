@@ -3,16 +3,16 @@
  * Workaround for Paho 1.3.12 to 1.3.16, which hide their SSL object.  We need that
  * object to check a server name of our choice, and to say why a handshake failed.
  *
- * We get the object through OpenSSL.  We register an ex_data index, whose
- * constructor OpenSSL calls for every new SSL object in the process.  While one of
- * our transports is connecting, that constructor sets our info callback on each new
- * object.
+ * We get the object through OpenSSL.  We register an ex_data index with a
+ * constructor.  OpenSSL calls that constructor for every new SSL object in the
+ * process.  While one of our transports is connecting, that constructor sets our
+ * info callback on each new object.
  *
- * The callback must then tell our handshakes from those of other code.  So each
- * connection attempt gives Paho an *alias* as the host: the broker's IP address,
- * spelled in a way that encodes the attempt's number.  Paho sets the alias as the
- * TLS server name (SNI), where the callback finds it.  Aliases repeat after a
- * million attempts.
+ * The callback must then distinguish our handshakes from those of other code.  So
+ * each connection attempt gives Paho an *alias* as the host: the broker's IP
+ * address, spelled in a way that encodes the attempt's number.  Paho sets the alias
+ * as the TLS server name (SNI), where the callback finds it.  Aliases repeat after
+ * a million attempts.
  *
  * This workaround has no effect if Paho uses a second copy of OpenSSL; see tls.c.
  */
@@ -122,8 +122,8 @@ static void attach(SSL *ssl, struct tls *s)
 
 static void on_info(const SSL *ssl, int where, int value)
 {
-    /* This callback overrides the one that Paho set on the context for its trace,
-     * so call that one too. */
+    /* Paho sets an info callback on the SSL_CTX for its trace.  on_info overrides
+     * that callback, so we must call it ourselves. */
     void (*next)(const SSL *, int, int) =
         SSL_CTX_get_info_callback(SSL_get_SSL_CTX(ssl));
     struct tls *s = postbag__paho_tls_of(ssl);

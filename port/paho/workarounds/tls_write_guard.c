@@ -52,16 +52,16 @@ static long on_write_block(BIO *bio, int what, const char *data, size_t len,
 }
 
 /*
- * Arranges that `bytes` are sent in place of the data of Paho's next write.  That
- * write must also be `len` bytes long.  Returns 1 on success.
+ * Makes Paho's next write send `bytes` instead of Paho's own data.  Both must have
+ * the length `len`.  Returns 1 on success.
  *
  * We pass `bytes` to OpenSSL, and pretend that the socket would block.  OpenSSL
  * then keeps them as an encrypted record, and expects a retry.  It mistakes Paho's
  * next write for that retry: it sends the kept record, and never reads Paho's data.
  *
  * The function returns 0 in two cases:
- * - Paho has an unfinished write.  OpenSSL then refuses our write, as a retry from
- *   the wrong buffer.
+ * - Paho has an unfinished write.  OpenSSL then takes our write for a retry, and
+ *   refuses it because the buffer differs.
  * - A handshake message is pending.  OpenSSL would keep that message instead of our
  *   record.
  */
