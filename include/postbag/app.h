@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /**
  * @file
- * The usual setup in one call: an engine with the Linux port and Paho, your
- * SQLite connection, and a writer on it.  The settings come from your
- * program or from a configuration file.  It is part of the library postbag_paho.
+ * The usual setup in one call.  The call opens an engine with the Linux port and
+ * Paho, a SQLite connection for you, and a writer on that connection.  The settings
+ * come from your program or from a configuration file.  These functions are in the
+ * library postbag_paho.
  */
 #ifndef POSTBAG_APP_H
 #define POSTBAG_APP_H
@@ -79,9 +80,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_open(struct postbag_app **out,
  *   collect copies of commands that nobody handles.
  *
  * @param out     release it with postbag_app_close(); NULL on failure
- * @param config  optional; copied.  Its structs may set only callbacks and the
- *                port.  Setting an option there is an error, because all options
- *                come from the file.
+ * @param config  optional; copied.  In config->options and config->mqtt, set only
+ *                callbacks and the port.  Setting an option there is an error,
+ *                because all options come from the file.
  * @return as postbag_app_open(); ENOTFOUND or EIO (the file cannot be read)
  * @note Any thread.  Blocks like postbag_open().
  */

@@ -24,24 +24,26 @@ extern "C" {
 
 /**
  * The slow part of a command, such as a device call or a download.  It runs
- * before the handler with no transaction open, so sending, receiving and your
- * commits continue.  Leave results for the handler in ctx.  You may use a
- * writer or connection that you opened for this thread.
+ * before the handler, with no transaction open.  So it does not hold up sending,
+ * receiving or your commits.  Store any results in ctx, for the handler to read.
+ * You may use a writer or connection that you opened for this thread.
  *
- * The slow part must be idempotent (docs/commands.md); the command's source and
- * ID are the same in each run.  It runs again on every retry.
+ * The slow part runs again on every retry, so it must be idempotent
+ * (docs/commands.md).  The command's source and ID are the same in each run.
  *
  * After the slow part, the handler is skipped in these cases:
- * - the process exits before the handler starts;
- * - the write lock stays busy for about 10 s or storage fails, in which case
- *   the command is retried without counting an attempt;
- * - meanwhile the command was discarded, another process handled it, or an
- *   older command of its key was requeued and must go first.
+ * - The process exits before the handler starts.
+ * - Storage fails, or the write lock stays busy for about 10 s.  The command is
+ *   then retried without counting an attempt (but see has_outside_effect).
+ * - Meanwhile, the command was discarded or another process handled it.
+ * - Meanwhile, an older command with the same key was requeued and must go first.
+ *   This case does not apply with the consumer option has_outside_effect.
  * @param cmd  valid until you return
  * @return POSTBAG_DONE to call the handler.  POSTBAG_RETRY and POSTBAG_REJECT
  *         skip the handler and count as the handler's result; see also
  *         postbag_reject().  Both count an attempt, as does a crash.
- * @note The consumer's thread.  postbag_stop() and postbag_close() wait for it.
+ * @note The consumer's thread.  postbag_stop() and postbag_close() wait until
+ *       the slow part returns.
  */
 typedef enum postbag_outcome (*postbag_slow_part)(
     void *ctx, const struct postbag_command *cmd);
@@ -49,8 +51,9 @@ typedef enum postbag_outcome (*postbag_slow_part)(
 /**
  * Subscribe a consumer as postbag_on() does, and add a slow part: a function
  * that runs before the handler, outside the transaction.  The consumer gets its
- * own thread and connection, so it does not delay other consumers.  With
- * postbag_step() and postbag_work(), all consumers run in turn on your thread.
+ * own thread and connection, so it does not delay other consumers.  The exception
+ * is an engine that you drive with postbag_step() and postbag_work(): there, all
+ * consumers run in turn on your thread.
  *
  * The consumer's thread takes one command at a time and calls the handler
  * directly after the slow part, so ctx needs no lock unless consumers share it.
@@ -84,7 +87,8 @@ POSTBAG_API size_t postbag_consumer_count(const struct postbag *p);
  * room.  The reply's ttl_ms counts from this call.  Kept replies count against
  * inbox_max_rows and inbox_max_bytes.
  * @return as postbag_reply(), but never EFULL.  After EREFUSED, the reply is
- *         not queued, but it is stored to answer a duplicate of the command.
+ *         not queued.  It is only stored with the command, as the answer in
+ *         case a duplicate of the command arrives.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_reply_or_keep(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m);
@@ -119,15 +123,15 @@ struct postbag_version_rules {
  * Set one consumer's version rules, after its postbag_on() and before
  * postbag_start() or the first postbag_step().  The last call wins.
  *
- * The rules accept, defer or refuse a command when it arrives.  To defer it means
- * to let it wait for the versions that it skipped.  Deferring and refusing do not
- * involve the handler.  An accepted command reaches the handler with its enum
- * postbag_order.  The limits on deferring, options version_defer_ms and
- * version_defer_rows, apply to all consumers.
+ * The rules accept, defer or refuse a command when it arrives.  A deferred command
+ * waits for the versions that it skipped.  Deferring and refusing do not involve
+ * the handler.  An accepted command reaches the handler with its field `order` set.
+ * The options version_defer_ms and version_defer_rows limit deferring, and apply to
+ * all consumers.
  *
- * Changing the rules does not release commands that are already deferred.  If
- * the new rules accept a new command despite a gap, it waits until those
- * deferred commands are released.
+ * Changing the rules does not release commands that are already deferred.  Even if
+ * you set `gap` to "accept", a new command that skips a version cannot overtake
+ * them.  It waits until the lower versions of its key are released.
  * @param rules  copied
  * @return POSTBAG_OK, or with the rules unchanged: EINVAL (NULL, or an unknown
  *         word, which is logged), ENOTFOUND (unknown consumer), ESTATE
@@ -141,19 +145,19 @@ POSTBAG_API POSTBAG_CHECK int postbag_on_versions(struct postbag *p,
 
 /**
  * Options of one consumer.  A NULL field keeps the setting from the engine's
- * options or the profile.
+ * options, or from the broker's profile (option `profile`).
  */
 struct postbag_consumer_options {
     size_t struct_size;
     const char *identity;    /**< overrides the option identity */
     const char *no_identity; /**< overrides the option no_identity */
-    /** The response topic of every command, whatever the command itself names.
-        It may contain placeholders, as in `res/{topic:3}/{json:$.ticket}`.
-        Each names a part of the command, in the syntax of option `identity`,
-        and is replaced by that part's value.  A command gets no response topic
-        if such a value is missing, has over 255 bytes, starts with `$`, or
-        contains a control character or one of `/ + # ? & = %`.  Option
-        reply_topics must allow the result. */
+    /** The response topic for all of the consumer's commands.  It overrides a
+        command's own response topic, and may contain placeholders, as in
+        `res/{topic:3}/{json:$.ticket}`.  Each placeholder names a part of the
+        command, in the syntax of option `identity`, and is replaced by that part's
+        value.  A command gets no response topic if such a value is missing, has
+        over 255 bytes, starts with `$`, or contains a control character or one of
+        `/ + # ? & = %`.  Option reply_topics must allow the resulting topic. */
     const char *reply_topic;
     /** Called with the consumer's ctx, on its thread, directly after the slow
         part of a command (postbag_on_slow()) has failed.  Returns the reason to
@@ -164,11 +168,11 @@ struct postbag_consumer_options {
         this field for a consumer without a handler is an error. */
     uint32_t max_attempts;
     /** Set this to nonzero if the slow part (postbag_on_slow()) has an effect
-        outside the database.  Every run of the slow part is then counted as an
-        attempt, on disk, before it starts.  So with max_attempts 1, it runs at
-        most once.  If the result cannot be committed, the slow part is not
-        repeated.  Instead the consumer waits, and calls the handler again with
-        the same ctx.  That handler should use postbag_reply_or_keep(). */
+        outside the database.  Before each run of the slow part, an attempt is then
+        counted on disk.  So with max_attempts 1, the slow part runs at most once.
+        If the command's result cannot be committed, the slow part is not repeated.
+        Instead the consumer waits, and calls the handler again with the same ctx.
+        The handler should reply with postbag_reply_or_keep(). */
     uint32_t has_outside_effect;
     /** An optional lock around each command.  Set both functions or neither.
         They are called with the consumer's ctx, on its thread.  The consumer
@@ -227,7 +231,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
  *         (cmd.response_topic && postbag_reply(w, &cmd, &empty, NULL)) ||
  *         postbag_inbox_done(w, cmd.arrival));
  *     if (err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG ||
- *         err == POSTBAG_EREFUSED) { // or it would block the later commands
+ *         err == POSTBAG_EREFUSED) { // do not let cmd block later commands
  *         struct postbag_fault why = *postbag_writer_fault(w);
  *         struct postbag_put_off how = {
  *             .struct_size = sizeof(how), .why = why.text};
@@ -245,8 +249,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
  *   postbag_begin().  That work may then be repeated or wasted, because another
  *   process can take the same command or an operator can discard it.
  * - There is no notification: poll, or watch PRAGMA data_version.
- * - Expired commands are dead-lettered and skipped, in the open transaction or
- *   else in a separate one, which blocks like postbag_begin().
+ * - This call dead-letters and skips expired commands.  It uses your transaction
+ *   for that.  If none is open, it starts its own, and then blocks like
+ *   postbag_begin().
  * @param out  its pointers are valid until the next call of this function for
  *             w, or postbag_writer_close()
  * @return POSTBAG_OK, ENOTFOUND (none is due), EINVAL, EVERSION, EBUSY, EIO,
@@ -275,9 +280,9 @@ struct postbag_put_off {
     /** The retry backoff and the limit on attempts.  These three fields have
         the ranges and defaults of the options with the same names. */
     uint32_t retry_base_ms, retry_cap_ms, max_attempts;
-    /** A reason for the command's sender, as in postbag_reject().  If this call
-        makes the command dead, an engine with option reply_dead sends the
-        reason in a reply.  With NULL, no reply is sent. */
+    /** A reason for the command's sender, as in postbag_reject().  If
+        postbag_inbox_put_off() makes the command dead, an engine with option
+        reply_dead sends the reason in a reply.  With NULL, no reply is sent. */
     const char *reason;
 };
 
@@ -287,12 +292,12 @@ struct postbag_put_off {
  * transaction, so roll yours back first.  If how->reason is NULL, no reply is
  * sent, even with option reply_dead.
  *
- * You can also call this before you start on a command, and then finish the
- * command with postbag_inbox_done() as usual.  That helps in two cases:
- * - The command might crash the process.  A crash does not count as an attempt
- *   of a pulled command, unless this call has counted the attempt in advance.
- * - Several processes pull for one consumer.  Until the retry time, nobody gets
- *   the command or later ones of its key.
+ * You can also count an attempt in advance.  Call this function before you start on
+ * a command, and finish with postbag_inbox_done() as usual.  That helps in two cases:
+ * - The command might crash the process.  For a pulled command, a crash counts as
+ *   an attempt only if you have counted the attempt in advance.
+ * - Several processes pull for one consumer.  Until the retry time, no process gets
+ *   this command, or a later one with the same key.
  *
  * If you count attempts in advance, the last one does not run: the call that
  * reaches max_attempts makes the command dead before you start on it.
@@ -307,8 +312,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_inbox_put_off(struct postbag_writer *w,
 
 /**
  * Add a message to the inbox, in the open transaction, for a consumer that
- * pulls its commands.  It gets a new ID, so it is never taken for a duplicate.
- * Forwarding uses this.
+ * pulls its commands.  The message gets a new ID, so it is never treated as a
+ * duplicate.  Postbag uses this function to forward messages between brokers.
  * @param cmd     copied: consumer, topic, payload, content_type, response_topic,
  *                correlation and headers; the rest is ignored
  * @param ttl_ms  the time until the message expires; 0: it never expires
@@ -370,17 +375,17 @@ struct postbag_claim {
 };
 
 /**
- * Claim a request in the open transaction, so that it takes effect once and
- * repeats get the first result.  This is meant for HTTP with an
- * Idempotency-Key, BLE, serial lines and the like.  A table constraint lets
- * only one of several concurrent claims of an ID be NEW.  With postbag_begin()
- * and a busy timeout, the later claims wait instead of failing.
+ * Claim a request in the open transaction, so that it takes effect once.  A
+ * repeated request gets the result of the first one.  Claims are meant for channels
+ * such as BLE, serial lines, and HTTP with an Idempotency-Key.  If several claims of
+ * an ID run concurrently, a table constraint ensures that only one is NEW.  With
+ * postbag_begin() and a busy timeout, the later claims wait instead of failing.
  *
  * If the effect is in this database, use one transaction.  After a crash or a
  * failed commit, start over: the claim shows whether the effect happened.
  * @code
- * // After POSTBAG_OK, respond as claim->is says: with answer if it is NEW,
- * // and with claim->result if it is DONE.
+ * // After POSTBAG_OK, check claim->is.  For NEW, respond with `answer`.
+ * // For DONE, respond with claim->result.
  * int serve(struct postbag_writer *w, const struct postbag_request *request,
  *     const char *sql, const char *answer, struct postbag_claim *claim)
  * {
@@ -421,8 +426,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_inbox_claim(struct postbag_writer *w,
     const struct postbag_request *r, struct postbag_claim *out);
 
 /**
- * Store a request's result and mark it as done, in the open transaction that
- * holds its effect.
+ * Store a request's result and mark the request as done.  Call it in the open
+ * transaction that makes the request's changes.
  * @param arrival  from the claim
  * @param result   copied; may be NULL if the length is 0
  * @return POSTBAG_OK, ENOTXN, EINVAL (NULL with a length), ETOOBIG (over

@@ -14,13 +14,13 @@ extern "C" {
 /** Return the port's table, which is static.  Any thread. */
 POSTBAG_API const struct postbag_port *postbag_linux_port(void);
 
-/** Do not call the functions that end in _v2, _v3 and so on by name.  Call
-    postbag_linux_port(), which a macro maps to the right one.
+/** Call postbag_linux_port() instead of naming a numbered version (_v2, _v3 and
+    so on).  A macro selects the right version.
 
-    They exist because struct postbag_port grows between releases, and a program
-    may copy that table to replace one function in it.  The copy is valid only if
-    its struct_size matches the struct that the program was compiled with.  So
-    there is one function for each size of the table. */
+    There is one version for each size of struct postbag_port, which grows between
+    releases.  The size matters because a program may copy the table to replace one
+    function in it.  The copy is valid only if its struct_size matches the struct
+    that the program was compiled with. */
 POSTBAG_API const struct postbag_port *postbag_linux_port_v2(void);
 /** @copydoc postbag_linux_port_v2 */
 POSTBAG_API const struct postbag_port *postbag_linux_port_v3(void);

@@ -117,8 +117,8 @@ extern "C" {
 
 /**
  * Filled by the credentials callback.  A field that stays NULL keeps the
- * configured value.  The strings are copied after the callback returns, so they
- * must outlive it.
+ * configured value.  Postbag copies the strings after the callback has returned,
+ * so they must still be valid then.
  */
 struct postbag_paho_credentials {
     size_t struct_size; /**< set by Postbag */
@@ -129,11 +129,11 @@ struct postbag_paho_credentials {
 /** Settings for postbag_paho_new(). */
 struct postbag_paho_config {
     size_t struct_size;
-    /** May be NULL.  Supplies changing credentials, such as tokens.  Called
-        before each connect on the engine's thread, which sends nothing
-        meanwhile.  Must not call Postbag.  If it returns a negative enum
-        postbag_error, the connection attempt ends, and the next attempt calls
-        it again. */
+    /** May be NULL.  Supplies credentials that change, such as tokens.  The
+        engine's thread calls it before each connection attempt, and sends nothing
+        until it returns.  The callback must not call Postbag.  If it returns a
+        negative enum postbag_error, the attempt ends.  The next attempt calls
+        the callback again. */
     int (*credentials)(void *ctx, struct postbag_paho_credentials *out);
     void *credentials_ctx;
     POSTBAG_PAHO_OPTION_MAP(POSTBAG_FIELD)
@@ -141,10 +141,10 @@ struct postbag_paho_config {
 
 /**
  * Create a transport for one connection at a time, without connecting.
- * `mqtt://` means `tcp://`; `mqtts://`, `tls://`, `mqtt+ssl://` and
- * `mqtt+tls://` mean `ssl://`, which always verifies the server's name.  The
- * scheme is case-insensitive, and a final slash is ignored, except in the path
- * of `ws://` or `wss://`.
+ * In the option `uri`, `mqtt://` means `tcp://`.  The schemes `mqtts://`, `tls://`,
+ * `mqtt+ssl://` and `mqtt+tls://` all mean `ssl://`.  With `ssl://`, the server's
+ * name is always verified.  The scheme is case-insensitive.  A final slash is
+ * ignored, except in the path of `ws://` or `wss://`.
  *
  * Without option `proxy`, `tcp://` fails if the environment variable http_proxy
  * is set, because Paho would use that proxy.  `ssl://` fails likewise if
@@ -178,11 +178,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_paho_certificate_name(const char *path,
     char name[POSTBAG_PAHO_NAME_SIZE], struct postbag_fault *why);
 
 /**
- * Test whether the file that an option names can be read, as it must be at each
- * connect.
+ * Check that the file at `path` can be read.  Use this for a file that an option
+ * names, because each connection attempt must read that file.
  * @param option     the option's name, for the fault's text
  * @param is_secret  nonzero: the file must hold one line, like a password_file
- * @return POSTBAG_OK, ELINK (the fault says what is wrong with it), ENOMEM
+ * @return POSTBAG_OK, ELINK (the fault says what is wrong with the file), ENOMEM
  * @note Any thread.  Blocks on the file system.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_paho_check_file(const char *option,
@@ -199,12 +199,13 @@ POSTBAG_API const char *postbag_paho_version(unsigned *is_high_performance);
 
 /**
  * A replacement for writev(2) that protects against a bug in Paho.  When a write
- * over `tcp://` fails, Paho frees memory twice.  If Paho was built with
- * PAHO_HIGH_PERFORMANCE, that aborts the process, and postbag_open() warns of it.
+ * over `tcp://` fails, Paho frees memory twice.  In a Paho built with
+ * PAHO_HIGH_PERFORMANCE, this double free aborts the process.  postbag_open() warns
+ * of that risk.
  *
- * This function hides the failure from Paho.  If a write to a Postbag connection
- * fails, this function shuts the socket down and reports success.  Otherwise it
- * behaves like writev.
+ * This function hides the failed write from Paho.  If a write to a Postbag
+ * connection fails, the function shuts the socket down and reports success.  In all
+ * other cases it behaves like writev.
  *
  * Postbag does not replace writev by itself.  To opt in, define writev in your
  * executable, with default visibility, and have it return this function's result.
@@ -218,8 +219,8 @@ POSTBAG_API ssize_t postbag_paho_writev(
 /**
  * Let the relay count PUBACK 0x10 (no matching subscribers), which Paho reports
  * as plain success.  To opt in, wrap recv (`tcp://`) or SSL_read (`ssl://`) in
- * your program and pass the bytes that each call has read to this function, as
- * the `postbag` command does in src/cli/paho_hooks.c.
+ * your program.  In the wrapper, call this function with the bytes that were read.
+ * For an example, see src/cli/paho_hooks.c.
  * @note The thread that read the bytes.  Does not block.
  */
 POSTBAG_API void postbag_paho_note_read(const void *bytes, size_t len);

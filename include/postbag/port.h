@@ -2,11 +2,11 @@
 /**
  * @file
  * The port: everything that Postbag needs from the operating system, as a table
- * of functions.  One process can use several such tables.  port/linux
- * implements it, and port/template is the starting point for a new one.
+ * of functions.  One process can use several such tables.  The port for Linux is
+ * in port/linux.  To write a new port, start from port/template.
  *
- * Every function receives the table's ctx.  Unless noted, it may be called on
- * any thread and returns POSTBAG_OK or a negative error.  Functions marked
+ * Every function receives the table's ctx.  Unless noted, a function may be called
+ * on any thread and returns POSTBAG_OK or a negative error.  Functions marked
  * OPTIONAL may be NULL.  A file function that fails may set errno, which
  * Postbag adds to the error text.  Report a lack of space or memory as
  * POSTBAG_ENOSPC or POSTBAG_ENOMEM, not as POSTBAG_EIO.
@@ -75,9 +75,8 @@ struct postbag_port {
     int (*uuid)(void *ctx, uint8_t out[16]);
 
     /** Create an event for one thread to wait on.  A new event is not signalled.  A
-        wake() between two waits is not lost, but several may merge into one.  The
-        functions that free an event or a gate, wake_free and gate_free, must accept
-        NULL. */
+        wake() between two waits is not lost, but several may merge into one.  Both
+        wake_free and gate_free must accept NULL. */
     int (*wake_new)(void *ctx, struct postbag_wake **out);
     void (*wake_free)(void *ctx, struct postbag_wake *w);
     /** OPTIONAL.  Watch the file at `path`, in place of any file that `w` watched
@@ -126,15 +125,15 @@ struct postbag_port {
         the file is closed.  The file is never deleted. */
     int (*lock_file)(void *ctx, const char *path, struct postbag_lock **out);
     void (*unlock_file)(void *ctx, struct postbag_lock *l);
-    /** Replace a file's content atomically, creating the last directory of path
-        if it is missing.  Need not be durable.  A failure leaves no temporary
-        file. */
+    /** Replace a file's content atomically.  If the file's parent directory is
+        missing, create it.  The change need not be durable.  A failure leaves no
+        temporary file. */
     int (*replace_file)(
         void *ctx, const char *path, const void *buf, size_t len);
     /** Check that `path` is a safe place for a WAL database.  The file need not
         exist, and symlinks are followed.  Return POSTBAG_ESTORAGE if it is on a
-        network file system.  Return POSTBAG_ESTATE if the file is a mount point of
-        its own, as when a container mounts it without its folder. */
+        network file system.  Return POSTBAG_ESTATE if the file itself is a mount
+        point, as when a container mounts only the file and not its directory. */
     int (*storage_check)(void *ctx, const char *path);
     /** OPTIONAL.  Read up to `size` bytes from the start of a small Postbag file
         (never a database).  Returns POSTBAG_ENOTFOUND if there is no such file.
@@ -158,13 +157,13 @@ struct postbag_port {
         pages may then raise SIGBUS. */
     int (*reserve_pages)(void *ctx, volatile void *at, size_t len);
     /** OPTIONAL.  Report the space available to an unprivileged process on the
-        file system of path, which need not exist. */
+        file system of `path`.  The file at `path` need not exist. */
     int (*room)(void *ctx, const char *path, struct postbag_room *out);
     /** OPTIONAL.  Give the file at path the owner and mode of the file `from`,
         as far as permitted.  path is never an open database. */
     void (*inherit_access)(void *ctx, const char *path, const char *from);
-    /** OPTIONAL.  If the last directory of path is missing, create it with the
-        owner and permissions of the file `from`. */
+    /** OPTIONAL.  If the parent directory of `path` is missing, create it with
+        the owner and permissions of the file `from`. */
     void (*make_directory)(void *ctx, const char *path, const char *from);
     /** OPTIONAL, for option compress.  Compress to the zlib format (RFC 1950)
         with a window of 32 KiB.  On entry, `*out_len` is the size of `out`; on
@@ -175,31 +174,32 @@ struct postbag_port {
     /** OPTIONAL.  Return 1 if the file system of path needs free space to
         overwrite part of a file, as flash file systems do; else 0. */
     int (*is_copy_on_write)(void *ctx, const char *path);
-    /** OPTIONAL.  Return 1 if the wall clock is known not to be synchronized;
-        0 if it is, or if that is unknown.  Called for each put. */
+    /** OPTIONAL.  Return 1 if the wall clock is known to be unsynchronized.
+        Return 0 if it is synchronized or its state is unknown.  Called for each
+        put. */
     int (*is_clock_unsynced)(void *ctx);
     /** OPTIONAL.  Return a number that identifies this process.  A forked child
         must get a different number. */
     int64_t (*process_id)(void *ctx);
-    /** OPTIONAL, together with guard_check and guard_free.  They are for systems
-        where a process can lose SQLite's file locks.  Another process may then
-        take the database for unused, and delete its WAL.
+    /** OPTIONAL, together with guard_check and guard_free.  Create a *guard*, which
+        keeps other processes from deleting the WAL of the database at `path`.
+        SQLite keeps that database open for as long as the guard exists.  Set `*out`
+        to NULL if no guard is possible.  Return POSTBAG_ESTORAGE if the WAL has
+        already been deleted.
 
-        Create a *guard*, which keeps other processes from deleting the WAL of the
-        database at `path`.  SQLite keeps that database open for as long as the
-        guard exists.  Set `*out` to NULL if no guard is possible.  Return
-        POSTBAG_ESTORAGE if the WAL has already been deleted. */
+        Guards are for systems where a process can lose SQLite's file locks.  Another
+        process may then conclude that the database is unused, and delete its WAL. */
     int (*guard_new)(void *ctx, const char *path, struct postbag_guard **out);
     /** Called before each commit, to check that SQLite still has its files and
-        locks.  Return POSTBAG_ESTORAGE if they are lost for good.
+        locks.  Return POSTBAG_ESTORAGE if they are lost permanently.
 
-        A lost write lock can be taken again if nobody has committed meanwhile.
-        To detect such a commit, `version` points to a number that changes with
-        each commit.  `expected` is the value that this number had when the write
-        lock was taken.  Outside a write transaction, `version` is NULL.
+        If the write lock was lost, compare `*version` with `expected`.  If they are
+        equal, nobody has committed meanwhile, so take the lock again.  Otherwise
+        return POSTBAG_EBUSY.
 
-        If the write lock was lost, take it again if `*version` equals
-        `expected`, and otherwise return POSTBAG_EBUSY. */
+        `version` points to a number that changes with each commit.  `expected` is
+        the value that this number had when the write lock was taken.  Outside a
+        write transaction, `version` is NULL. */
     int (*guard_check)(void *ctx, struct postbag_guard *g,
         const volatile uint32_t *version, uint32_t expected);
     void (*guard_free)(void *ctx, struct postbag_guard *g);
@@ -211,22 +211,22 @@ struct postbag_port {
         that the application blocks.  On a thread that the application created, do
         nothing. */
     void (*in_handler)(void *ctx, int is_inside);
-    /** OPTIONAL.  Resize the *spare file*, which lies beside the database at
-        `path` and only reserves disk space.  A size of 0 deletes the file, and
-        a negative size changes nothing.  Allocate the blocks without writing
-        them.  Return the file's size afterwards, also after a failure. */
+    /** OPTIONAL.  Resize the *spare file*, whose only purpose is to reserve disk
+        space.  `path` names the database, and the spare file lies beside it.  If
+        `bytes` is 0, delete the spare file; if negative, change nothing.  Allocate
+        the blocks without writing them.  Return the spare file's resulting size,
+        even after a failure. */
     int64_t (*resize_spare)(void *ctx, const char *path, int64_t bytes);
     /** OPTIONAL.  Get a file's size, without opening the file or reading its
         timestamps.  Without this function, SQLite gets the size with stat().
-        Provide it on systems where that has a cost.  For example, since Linux
-        6.13, a stat() makes the next write to the file also update the inode's
+        Provide the function on systems where stat() has a cost.  For example, since
+        Linux 6.13, a stat() makes the next write to the file also update the inode's
         timestamps. */
     int (*file_size)(void *ctx, const char *path, int64_t *out);
     /** OPTIONAL.  Called only if is_copy_on_write returns 1 for `path`.  Create the
         database's -shm file with copy-on-write turned off, if the file system
-        allows that.  If the -shm file exists already, you may open and empty it
-        only if is_unused is nonzero, which means that no other connection uses
-        the file. */
+        allows that.  A nonzero is_unused means that no other connection uses the
+        -shm file.  Only then may you open and empty an existing -shm file. */
     void (*prepare_shm)(void *ctx, const char *path, int is_unused);
 };
 
