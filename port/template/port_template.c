@@ -33,9 +33,9 @@ static int boot_id(void *ctx, uint8_t out[16])
 {
     (void)ctx;
     (void)out;
-    /* FILL: 16 bytes, whose first 8 differ between two boots.  Random bytes
-       drawn once at startup are enough, if all processes of one boot get the
-       same ones. */
+    /* FILL: write 16 bytes that identify this boot.  The first 8 must change with
+       each boot.  Random bytes drawn once per boot are enough, if all processes get
+       the same ones. */
     return POSTBAG_EIO;
 }
 
@@ -44,8 +44,9 @@ static int random_bytes(void *ctx, void *buf, size_t len)
     (void)ctx;
     (void)buf;
     (void)len;
-    /* FILL: use the hardware or the kernel, never rand().  Wait for entropy:
-       two devices that produce the same bytes produce the same ids. */
+    /* FILL: get the bytes from the hardware or the kernel, never from rand().  Wait
+       until there is enough entropy.  Otherwise two devices could get the same
+       bytes, and so create the same ids. */
     return POSTBAG_EIO;
 }
 
@@ -55,7 +56,8 @@ static int uuid(void *ctx, uint8_t out[16])
 
     if (err != POSTBAG_OK)
         return err;
-    /* RFC 4122, 4.4: version 4, variant 10.  This needs no change. */
+    /* Set the UUID's version to 4 and its variant to binary 10 (RFC 4122, 4.4).  You
+     * need not change this function. */
     out[6] = (uint8_t)((out[6] & 0x0f) | 0x40);
     out[8] = (uint8_t)((out[8] & 0x3f) | 0x80);
     return POSTBAG_OK;
@@ -149,9 +151,9 @@ static int lock_file(void *ctx, const char *path, struct postbag_lock **out)
     (void)ctx;
     (void)path;
     (void)out;
-    /* FILL: take an exclusive lock without waiting, or return POSTBAG_EBUSY,
-       even if this process holds it.  The lock must end when the process dies.
-       Do not delete the file. */
+    /* FILL: take an exclusive lock without waiting.  Return POSTBAG_EBUSY if the
+       lock is already held, even by this process.  The lock must end when the
+       process dies.  Do not delete the file. */
     return POSTBAG_EIO;
 }
 
@@ -179,8 +181,8 @@ static int storage_check(void *ctx, const char *path)
 {
     (void)ctx;
     (void)path;
-    /* FILL: return POSTBAG_OK if SQLite's WAL works at `path`, which needs shared
-     * memory and locks between processes.  Otherwise return POSTBAG_ESTORAGE. */
+    /* FILL: return POSTBAG_OK if SQLite's WAL works at `path`, and POSTBAG_ESTORAGE
+     * if not.  The WAL needs shared memory and locks between processes. */
     return POSTBAG_EIO;
 }
 
@@ -189,21 +191,24 @@ static int storage_check(void *ctx, const char *path)
 /* FILL: add the optional members that your platform can provide.  The table below
    leaves them NULL.  This is what happens without them:
 
-   wake_watch         The engine polls for commits (option poll_ms).  If you add
-                      wake_watch, it may also start the port's reports of network
-                      changes, such as POSTBAG_ROUTE_ADDED.
-   thread_start       If either is missing, postbag_start returns POSTBAG_ESTATE.
-   thread_join        The firmware must call postbag_step and postbag_work itself.
-   read_file          If one of these three is missing, Postbag may not notice
-   machine_id         that the database was copied, or that an older one was
-   file_id            restored.
+   wake_watch         The engine polls for commits (option poll_ms).  Your
+                      wake_watch may also start to watch for network changes, such
+                      as POSTBAG_ROUTE_ADDED.
+   thread_start,
+   thread_join        If either is missing, postbag_start returns POSTBAG_ESTATE.
+                      The firmware must call postbag_step and postbag_work itself.
+   read_file,
+   machine_id,
+   file_id            If any is missing, Postbag may not notice that the database
+                      was copied, or that an older one was restored.
    hook               Tests cannot stop the process at named points.
    reserve_pages      A full disk can end the process (SIGBUS) on file systems
                       with blocks below 4 KiB.
    room               Option min_free_bytes and the file system's statistics are
                       unavailable.
-   inherit_access     The files and folders that Postbag creates do not get the
-   make_directory     database's owner and mode.
+   inherit_access,
+   make_directory     The files and folders that Postbag creates do not get the
+                      database's owner and mode.
    deflate            Option compress is refused.
    is_copy_on_write   The database's free pages always count as room.
    is_clock_unsynced  No message gets timequality=unsynced.
@@ -212,9 +217,10 @@ static int storage_check(void *ctx, const char *path)
    prepare_shm        A full btrfs can end the process (SIGBUS).
    file_size          Postbag asks SQLite for the WAL's size.
    process_id         Postbag does not refuse a handle that is used after a fork.
-   guard_new          Without these three, Postbag notices lost file locks only
-   guard_check        once the WAL has been deleted, and only if the port has
-   guard_free         file_id.
+   guard_new,
+   guard_check,
+   guard_free         Postbag notices lost file locks only once the WAL has been
+                      deleted, and only if the port has file_id.
    in_handler         Handlers and their child processes run with signals
                       blocked. */
 static const struct postbag_port template_port = {

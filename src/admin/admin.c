@@ -371,9 +371,9 @@ static int bound_wal_for_write(struct postbag_admin *a)
     return err == POSTBAG_EBUSY ? err : POSTBAG_OK;
 }
 
-/* Puts the message, unless a row with its id is already stored.  If it is, this
- * only syncs the WAL.  The sync is needed because the earlier put may have failed
- * in its own sync, so that the row is not on disk yet. */
+/* Puts the message, unless a row with its id is already stored.  For a stored row,
+ * this only syncs the WAL.  That row may not be on disk yet, because the sync of the
+ * earlier put may have failed. */
 static int put_once(struct postbag_writer *w, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
@@ -423,7 +423,8 @@ int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
     return err == POSTBAG_OK ? put_through(a, a->writer, m, id_out) : err;
 }
 
-/* Pauses, so that other writers can take the write lock, and bounds the WAL. */
+/* Pauses, so that other writers can take the write lock.  Then checkpoints the WAL
+ * if it has grown too large. */
 static int end_batch(struct postbag_admin *a)
 {
     enum { PAUSE_US = 10 * 1000 };
@@ -438,8 +439,8 @@ static int end_batch(struct postbag_admin *a)
     return bound_wal_for_write(a);
 }
 
-/* Dead letters can fill most of the disk, and the WAL would have no room to change
- * them all at once.  So they are requeued in batches. */
+/* Dead letters are requeued in batches.  They can fill most of the disk, so the WAL
+ * for a single large transaction might not fit. */
 int postbag_admin_requeue(struct postbag_admin *a, const char *dest,
     int64_t seq, const struct postbag_id *id, int64_t *count_out)
 {

@@ -20,19 +20,20 @@ struct postbag_admin {
     /* The writer for puts, or NULL before the first put.  It stays open, because
      * compiling its INSERT costs far more than a put. */
     struct postbag_writer *writer;
-    /* The number of WAL frames when a put last checked the WAL against the free
-     * space.  The next check waits until the WAL has grown by some more frames. */
+    /* The WAL's size in frames when it was last compared with the free disk space.
+     * bound_wal_for_write repeats that check only after the WAL has grown by some
+     * more frames. */
     int64_t checked_frames;
 };
 
-/* Copies and validates the configuration.  It also refuses a database file that
- * is mounted without its folder.  Errors, such as EVERSION and EINVAL, are
- * explained in `why`. */
+/* Copies and validates the configuration.  Refuses a database file that is itself a
+ * mount point, as when a container mounts only that file.  Errors, such as EVERSION
+ * and EINVAL, are explained in `why`. */
 POSTBAG_CHECK int postbag__admin_adopt(struct postbag_admin_config *to,
     const struct postbag_admin_config *from, struct postbag_fault *why);
-/* Copies as much of the result `full` to the caller's struct `out` as fits its
- * struct_size.  Returns EVERSION, and sets the handle's fault, if struct_size
- * is unset or too large. */
+/* Copies the result `full` to the caller's struct `out`, up to out's struct_size.
+ * If struct_size is unset or larger than `size`, returns EVERSION and sets the
+ * handle's fault. */
 POSTBAG_CHECK int postbag__admin_hand_out(
     struct postbag_admin *a, void *out, const void *full, size_t size);
 /* Returns dest, or "main" if it is NULL. */

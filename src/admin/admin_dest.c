@@ -48,8 +48,8 @@ static void unlock(struct postbag_admin *a, struct postbag_lock *locks[2])
             a->port->unlock_file(a->port->ctx, locks[i]);
 }
 
-/* Keeps every relay from owning the destination.  A destination has two lock files,
- * and a relay can own it through either, so this locks both. */
+/* Locks both of the destination's lock files, so that no relay can own the
+ * destination.  A relay needs only one of the two. */
 static int lock_dest(
     struct postbag_admin *a, const char *name, struct postbag_lock *locks[2])
 {

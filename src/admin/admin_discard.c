@@ -46,12 +46,13 @@ static int store_requests(struct job *j)
 }
 
 /* Drops the held row with the seq j->after, if the row is dead or matches a stored
- * discard request.  A row cannot be dropped until the saved cursor has passed it.
- * If that blocks a row that matches a request, the relay drops the row later.
+ * discard request.
  *
- * j->count is the number of discarded rows that the caller gets.  A row that
- * matches a request is not added to it, because store_requests has already counted
- * that row. */
+ * A row is blocked until the saved cursor has passed it.  If a blocked row matches
+ * a request, the relay drops it later.  Any other blocked row sets j->is_blocked.
+ *
+ * j->count is the total of discarded rows.  store_requests has already counted the
+ * rows that match a request, so only the other rows are counted here. */
 static int drop_row(struct job *j, int is_dead, int64_t wall_ms)
 {
     int is_requested = postbag__discard_is_requested(&j->dest, j->after);

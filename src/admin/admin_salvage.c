@@ -16,9 +16,8 @@
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
-/* Fails if the schema has a definition that only a newer SQLite can parse.
- * Otherwise the salvage would take that definition for damage and leave it
- * out. */
+/* Fails if the schema has a definition that only a newer SQLite can parse.  Without
+ * this check, the salvage would treat that definition as damaged and omit it. */
 static int refuse_newer_syntax(struct db *db)
 {
     int err = postbag__exec(db, "PRAGMA writable_schema=RESET;"
@@ -190,8 +189,8 @@ static int count(struct db *db, struct postbag_salvaged *out)
                              : err;
 }
 
-/* Gives the new files the old database's owner and permissions, since they will
- * replace it.  The new database must be closed. */
+/* Copies the old database's owner and permissions to the new files, which will
+ * replace the old ones.  The new database must be closed. */
 static void inherit_access(const struct postbag_admin_config *c, const char *to)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};

@@ -211,13 +211,12 @@ static int pages_needed(struct layout *l, int64_t *out)
 }
 
 /*
- * Returns ENOSPC if the rest of the preallocation does not fit on the disk.  We
- * must stop before the disk is full, because the WAL could then not be
- * checkpointed.  The check runs before each batch, because another program may use
- * up space meanwhile.
+ * Returns ENOSPC if the rest of the preallocation does not fit on the disk.  We must
+ * stop early, because the WAL cannot be checkpointed on a full disk.  The check runs
+ * before each batch, because another program may use up space meanwhile.
  *
- * If the port cannot report the free space, this check passes.  A lack of space
- * then shows as a failed write.
+ * If the port cannot report the free space, this check passes.  A lack of space then
+ * shows as a failed write.
  */
 static int check_free_space(
     struct layout *l, const struct postbag_admin_config *c)

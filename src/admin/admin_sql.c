@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Generates the SQL script that creates an outbox.  The script is read from a new
- * outbox in memory, so it always matches what postbag_admin_init creates. */
+/* Generates the SQL script that creates an outbox.  We create an outbox in memory
+ * and read its schema back, so the script always matches what postbag_admin_init
+ * creates. */
 #include "base/error.h"
 #include "postbag/admin.h"
 #include "schema/meta_keys.h"
 #include "schema/schema.h"
 
-/* The start of a query for the CREATE statements of our objects.  It inserts IF
- * NOT EXISTS, which SQLite omits from the stored definitions. */
+/* The start of a query that returns the CREATE statements of our objects.  The query
+ * adds IF NOT EXISTS to each, because SQLite does not store that clause. */
 #define DEFINITIONS \
     "SELECT substr(sql, 1, instr(sql, name) - 1) || 'IF NOT EXISTS '" \
     " || substr(sql, instr(sql, name)) || ';'" \
@@ -39,9 +40,9 @@ static int emit(struct output *out, struct stmt *s, int err)
 
 /*
  * Emits a statement that stops the script if only some of Postbag's objects exist.
- * Without it, the script's IF NOT EXISTS clauses would accept an application's
- * table that has one of our names.  The script could also create an empty table
- * `outbox` beside the cursors of an earlier one.
+ * Without this check, the script's IF NOT EXISTS clauses would accept an
+ * application's table that has one of our names.  And if only the table `outbox`
+ * were missing, the script would create an empty one but keep the old cursors.
  *
  * RAISE works only in a trigger.  So the statement causes an error in another way:
  * it passes its error text to json_extract as an invalid path.

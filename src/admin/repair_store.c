@@ -115,9 +115,9 @@ int postbag__discard(struct db *db, const char *dest, int64_t seq,
 
 /* ---- replay ---- */
 
-/* SQL condition: a replay selects the log row `o`.  The row must be within the
- * requested bounds, and settled for the destination ?1.  Dropped and held rows are
- * excluded. */
+/* SQL condition that is true if the log row `o` is to be replayed.  The row must be
+ * within the requested bounds, and settled for the destination ?1.  Dropped and held
+ * rows are excluded. */
 #define IS_WANTED \
     " o.seq >= ?2 AND (?3 = 0 OR o.seq <= ?3)" \
     " AND (?4 = 0 OR o.created_ms >= ?4) AND (?5 = 0 OR o.created_ms <= ?5)" \

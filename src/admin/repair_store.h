@@ -10,12 +10,13 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
-/* Requeues a row that is dead or waits for a retry, so that it is due now.  Adds
- * the number of requeued rows to *count. */
+/* Makes a row due at once, if it is dead or waiting for a retry.  Adds the number of
+ * requeued rows to *count. */
 POSTBAG_CHECK int postbag__requeue(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, int64_t *count);
-/* Requeues a batch of the dead rows after the seq *after, and advances *after and
- * *count.  Returns 1 if more may follow, 0 if not, or an error. */
+/* Requeues the next batch of dead rows whose seq is above *after.  Sets *after to
+ * the batch's last seq, and adds the number of rows to *count.  Returns 1 if more
+ * may follow, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__requeue_dead(
     struct db *db, const char *dest, int64_t *after, int64_t *count);
 /*

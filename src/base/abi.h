@@ -21,8 +21,8 @@ POSTBAG_CHECK int postbag__adopt(void *to, size_t size, const void *from);
  * EVERSION if struct_size is not set, or is larger than `size`. */
 POSTBAG_CHECK int postbag__hand_out(void *to, const void *from, size_t size);
 
-/* Does the port provide this optional member?  An older port's struct ends
- * before it. */
+/* Is true if the port provides this optional member.  The struct of an older port
+ * may be too short to contain the member. */
 #define POSTBAG__PORT_HAS(p, member) \
     POSTBAG__HAS(struct postbag_port, p, member)
 /* Like POSTBAG__PORT_HAS, for a transport's table of functions. */

@@ -6,11 +6,10 @@
 #include <stdint.h>
 
 /*
- * Returns the delay after `failures` failed attempts, counted from 1.  The
- * upper bound is min(cap, base * 2^(failures - 1)).  The delay is a random
- * value up to that bound, which spreads a fleet's retries.  It is at least a
- * tenth of the bound, so that no device retries in a tight loop.  `random` is
- * any 32 random bits.
+ * Returns the delay after `failures` failed attempts (1 or more).  The upper bound
+ * is min(cap_ms, base_ms * 2^(failures - 1)).  The delay is random, to spread a
+ * fleet's retries.  It is at least a tenth of the bound, so that no device retries
+ * in a tight loop.  `random` is any 32 random bits.
  */
 uint32_t postbag__backoff_ms(
     uint32_t failures, uint32_t base_ms, uint32_t cap_ms, uint32_t random);

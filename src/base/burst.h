@@ -14,14 +14,15 @@
 enum { BURST_NAP_US = 4000 };
 
 struct burst {
-    int64_t since_us,
-        newest; /* the time and the count when this interval began */
+    /* The time and the event count at the start of the current measuring
+     * interval. */
+    int64_t since_us, newest;
     int is_on;
 };
 
-/* Returns 1 during a burst.  `newest` is a running count of events, such as the seq
- * of the last row.  A burst is on if that count rose by more than one per
- * millisecond in the last complete measuring interval. */
+/* Returns 1 during a burst.  The parameter `newest` is a running count of events,
+ * such as the seq of the last row.  A burst means more than one event per
+ * millisecond, averaged over the last complete measuring interval. */
 int postbag__burst_is_on(struct burst *b, int64_t now_us, int64_t newest);
 
 #endif

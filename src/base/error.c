@@ -50,8 +50,8 @@ int postbag__fail(struct postbag_fault *why, int code, const char *format, ...)
         return code;
     why->code = code;
     why->cause = 0;
-    /* Mark the fault as new.  postbag__fault_set_old marks a fault as old by
-     * setting the last byte of its text buffer. */
+    /* Mark the fault as new.  The last byte of the text buffer is the flag that
+     * postbag__fault_set_old sets. */
     why->text[sizeof(why->text) - 1] = '\0';
     va_start(args, format);
     (void)vsnprintf(why->text, sizeof(why->text), format, args);

@@ -11,9 +11,9 @@ __attribute__((format(printf, 3, 4)))
 #endif
 int postbag__fail(struct postbag_fault *why, int code, const char *format, ...);
 
-/* Like postbag__fail, with the text "what: path: the system's reason".  errnum
- * becomes the fault's cause, and is 0 if unknown.  A path that does not fit loses
- * its beginning.  `what` may point to why->text. */
+/* Like postbag__fail, with the text "<what>: <path>: <strerror(errnum)>".  errnum is
+ * stored in why->cause; pass 0 if it is unknown.  A path that is too long is cut at
+ * the front.  `what` may point to why->text. */
 int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
     const char *path, int errnum);
 
@@ -28,12 +28,12 @@ void postbag__fault_set_old(struct postbag_fault *fault);
 int postbag__fault_is_new(const struct postbag_fault *fault);
 
 /*
- * Keeps the most important error of a series of operations that all run even if one
- * fails.  The fault that describes this error is copied to `kept`, because a later
- * operation may overwrite the original.
+ * Keeps the most important error from a series of operations.  The series goes on
+ * after a failure, so a later operation may overwrite the fault in *last.  The fault
+ * of the most important error is therefore copied to `kept`.
  *
- * EFENCED is the most important error, and EBUSY the least.  Among the other
- * errors, the first one is kept.
+ * EFENCED is the most important error, and EBUSY the least.  Among the other errors,
+ * the first one is kept.
  */
 struct worst {
     struct postbag_fault *last; /* the fault that the operations fill */
@@ -42,7 +42,7 @@ struct worst {
 };
 /* Records an operation's result.  Results of 0 or more are ignored. */
 void postbag__worst_note(struct worst *w, int err);
-/* Returns the most important error, and restores its fault to *last. */
+/* Returns the most important error, and copies its fault back to *w->last. */
 int postbag__worst(const struct worst *w);
 
 #endif

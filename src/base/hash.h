@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The hash FNV-1a, to tell values apart.  It does not resist an attacker.  Hashes
- * are stored, so the algorithm must not change. */
+/* The FNV-1a hash, for distinguishing values.  It is not cryptographically secure.
+ * Hashes are stored, so the algorithm must not change. */
 #ifndef POSTBAG_SRC_HASH_H
 #define POSTBAG_SRC_HASH_H
 
@@ -17,8 +17,8 @@ static inline uint64_t hash_bytes(uint64_t hash, const void *bytes, size_t len)
     return hash;
 }
 
-/* Adds a text to the hash, including its NUL, so that "ab", "c" and "a", "bc"
- * differ.  NULL counts as "". */
+/* Adds a text and its NUL to the hash.  The NUL makes the pair ("ab", "c") hash
+ * differently from ("a", "bc").  A NULL `text` counts as "". */
 static inline uint64_t hash_text(uint64_t hash, const char *text)
 {
     return text != NULL ? hash_bytes(hash, text, strlen(text) + 1)

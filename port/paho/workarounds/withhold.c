@@ -4,9 +4,9 @@
  * ending the connection.
  *
  * Paho 1.3.12 to 1.3.16 writes the PUBACK as soon as the message callback returns.
- * Shutting the socket down would prevent that.  But the broker repeats the command
- * right after each reconnect, which would end the connection again.  If that
- * connection also publishes, no outgoing message would ever get through.
+ * Shutting the socket down would stop the PUBACK.  But the broker repeats the
+ * command right after each reconnect, so we would shut down each new connection
+ * too.  An outgoing message on such a connection would never get through.
  *
  * So the PUBACK is replaced by two PINGREQs, which together have the same length.
  * The broker thus still receives a packet when Paho believes that it has sent one.
@@ -55,10 +55,10 @@ static int has_only_puback(const struct diversion *d)
 /* Ends the diversion of Paho's descriptor to a local socket.  Paho calls its trace
  * callback right after it has written the PUBACK, and that callback calls this.
  *
- * If the local socket holds exactly the expected PUBACK, this sends the broker two
- * PINGREQs in its place.  It then points Paho's descriptor at the broker again.
- * Otherwise Paho reads an end of file, and the connection ends.  In neither case
- * does the PUBACK reach the broker.
+ * The PUBACK never reaches the broker.  If the local socket holds exactly the
+ * expected PUBACK, we send two PINGREQs instead, and point Paho's descriptor at the
+ * broker again.  If not, the descriptor stays on the local socket.  Paho then reads
+ * an end of file, and the connection ends.
  *
  * Paho may have closed the connection meanwhile, and the descriptor numbers may
  * have been reused.  So we first check, by its inode, that Paho's descriptor is

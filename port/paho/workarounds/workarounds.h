@@ -26,8 +26,8 @@
  *   connection may already have reused.  About 1 in 240 immediate reconnects fails
  *   that way on a busy machine.  The engine tries again.
  * - Concurrent sends can crash (issues 880, 1070, 1494).  Only one thread of the
- *   engine sends.  It never does so inside a database transaction for which a
- *   callback of Paho may be waiting.
+ *   engine sends.  That thread never sends inside a database transaction if a Paho
+ *   callback may be waiting for the transaction to end.
  */
 #ifndef POSTBAG_PAHO_WORKAROUNDS_H
 #define POSTBAG_PAHO_WORKAROUNDS_H
@@ -54,8 +54,8 @@ int postbag__paho_acknowledge(struct postbag_transport *base, size_t count);
 int postbag__paho_deferral_begin(struct paho *t);
 void postbag__paho_deferral_end(struct paho *t);
 
-/* handles.c.  Hold this lock while creating, connecting or destroying a Paho
- * handle.  It also blocks SIGPIPE. */
+/* handles.c.  Hold this lock while creating, connecting or destroying a Paho handle.
+ * SIGPIPE is blocked in the thread that holds the lock. */
 void postbag__paho_handles_lock(struct sigpipe *s);
 void postbag__paho_handles_unlock(const struct sigpipe *s);
 
@@ -80,9 +80,9 @@ void postbag__paho_keepalive_plan(
 /* proxy.c.  Returns EINVAL if an environment variable would make Paho connect to a
  * proxy instead of the broker. */
 int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why);
-/* Returns 1 if Paho would use a proxy from the environment.  The caller must then
- * set Paho's httpProxy to our tunnel (tunnel.c).  Otherwise Paho would connect to
- * that proxy instead of the tunnel. */
+/* Returns 1 if the environment names a proxy that Paho would use instead of our
+ * tunnel (tunnel.c).  To override that proxy, the caller must set Paho's httpProxy
+ * to the tunnel. */
 unsigned postbag__paho_proxy_needs_override(void);
 
 /* puback_reason.c.  Returns the reason code of a successful PUBACK.  Call it in
@@ -96,8 +96,8 @@ typedef void resolver_answer(
     void *ctx, const struct addrinfo *list, const char *why);
 /* Returns NULL if there is no memory. */
 struct resolver *postbag__paho_resolver_new(void);
-/* Releases the resolver without waiting.  A running lookup frees it when it
- * ends. */
+/* Releases the resolver without waiting.  If a lookup is running, its thread frees
+ * the resolver after the lookup. */
 void postbag__paho_resolver_free(struct resolver *r);
 void postbag__paho_resolver_lock(struct resolver *r);
 void postbag__paho_resolver_unlock(struct resolver *r);
@@ -120,7 +120,8 @@ void postbag__paho_resolver_forget(struct resolver *r);
 void postbag__paho_trace_begin(struct paho *t);
 int postbag__paho_trace_socket(void);
 void postbag__paho_trace_end(struct paho *t);
-/* Call on_line for each line that Paho traces on this thread. */
+/* Registers on_line, which is then called for each line that Paho traces on this
+ * thread. */
 void postbag__paho_trace_listen(void (*on_line)(void));
 
 /* Defined in tls_hook.c, or in tls_none.c for a build without TLS.  Call tls_expect
@@ -132,11 +133,10 @@ void postbag__paho_tls_forget(struct paho *t);
 
 /*
  * withhold.c.  withhold_puback suppresses the PUBACK for the message that is
- * arriving.
+ * arriving.  With TLS, it uses tls_replace_write.
  *
- * With TLS, it does so by calling tls_replace_write.  That function makes Paho's
- * next write send `bytes` instead of Paho's own data, which must also be `len`
- * bytes long.  It returns 1 if it could arrange the replacement.
+ * tls_replace_write makes Paho's next write send `bytes` instead of Paho's own data.
+ * Both must be `len` bytes long.  It returns 1 if it could arrange the replacement.
  */
 int postbag__paho_withhold_puback(struct postbag_transport *base);
 int postbag__paho_tls_replace_write(
@@ -168,10 +168,10 @@ static inline uint32_t postbag__paho_clamp_u32(uint32_t value)
     return value < INT32_MAX ? value : INT32_MAX;
 }
 
-/* Returns the value to give Paho so that it sends 0xFFFFFFFF.  Paho up to 1.3.12
- * splits a value into bytes by signed division, and so encodes 0xFFFFFFFF wrongly.
- * Those versions get -0x01010101, for which the division gives -1 (0xFF) for each
- * of the four bytes. */
+/* Returns the value that Paho encodes as 0xFFFFFFFF.  Paho up to 1.3.12 splits a
+ * value into bytes by signed division, and so encodes 0xFFFFFFFF itself wrongly.
+ * For those versions we return -0x01010101: the division then gives -1 (0xFF) for
+ * each of the four bytes. */
 static inline uint32_t postbag__paho_all_ones(void)
 {
     return strverscmp(postbag_paho_version(NULL), "1.3.13") < 0

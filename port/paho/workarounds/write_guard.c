@@ -42,8 +42,8 @@
  * postbag_paho_writev then skips the system call that checks for that mark. */
 static writev_function *_Atomic diversion;
 
-/* A special argument, for which postbag_paho_writev returns 0.  We pass it to
- * writev to find out whether the program's writev calls postbag_paho_writev. */
+/* postbag_paho_writev returns 0 if its argument `parts` points here.  So passing
+ * `probe` to writev shows whether writev is routed to postbag_paho_writev. */
 static const struct iovec probe;
 
 void postbag__paho_write_guard_mark(int fd)
