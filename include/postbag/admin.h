@@ -14,8 +14,8 @@
  *   runs.
  * - Besides the errors listed, a call can return EBUSY (the database stayed
  *   locked for busy_ms), EIO, ENOSPC, ENOMEM and ECORRUPT.
- * - A callback must not use the admin.  Its arguments are valid only during the
- *   call.  A nonzero result stops the iteration and is returned to you.
+ * - A callback must not use the admin.  The callback's arguments are valid only
+ *   until it returns.  A nonzero result stops the iteration and is returned to you.
  * - A destination `dest` of NULL means "main".
  */
 #ifndef POSTBAG_ADMIN_H
@@ -43,7 +43,7 @@ struct postbag_admin_config {
     /** The longest wait for a database lock; 0 means 5000. */
     uint32_t busy_ms;
     /** Like the engine's option single_process.  Other processes are locked out
-        until the admin is closed, even if it is read-only.  Opening returns
+        until the admin is closed, even if the admin is read-only.  Opening returns
         EBUSY while another process has the database open.  Set this field if an
         engine in this process sets the option. */
     uint32_t single_process;
@@ -121,12 +121,12 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_init_sql(uint32_t max_payload,
  * space too, and can make the file grow: for example commands, held messages, and
  * delivered messages that are still stored.
  *
- * The call first checks the free space with the port's `room` function.  If the
- * disk fills all the same, the call runs postbag_admin_vacuum() to give the space
- * back to the file system.  It skips that vacuum if the relay has repaired damage
- * since the last one, because a vacuum could destroy rows that the repair did not
- * recover.  The table outbox_filler, which the call writes to grow the
- * files, may then remain.  The next postbag_prepare() removes it.
+ * The call checks the free space with the port's `room` function, and then grows
+ * the files by filling the table outbox_filler.  If the disk runs full anyway, the
+ * call runs postbag_admin_vacuum() to give the space back to the file system.  It
+ * skips this step if the relay has repaired damage since the last vacuum, because
+ * a vacuum could destroy rows that the repair did not recover.  outbox_filler may
+ * then remain until the next postbag_prepare().
  *
  * If one of your own connections is the last to close, SQLite deletes the
  * preallocated WAL and the -shm file.  So close your connections before
@@ -178,17 +178,16 @@ struct postbag_database {
     char rows_dest[65];
     /** The name of the destination that waiting_bytes refers to. */
     char bytes_dest[65];
-    /** How full the backlog is by rows, in per mille of the part of max_rows
-        that priority 0 may use. */
+    /** How full the backlog is by rows, in per mille.  1000 means seven eighths
+        of max_rows, which is the most that priority 0 may use. */
     int64_t rows_fill;
-    /** How full the backlog is by bytes, in per mille of the part of max_bytes
-        that priority 0 may use.  From 1000 on, puts of priority 0 are
-        refused. */
+    /** How full the backlog is by bytes, in per mille.  1000 means seven eighths
+        of max_bytes.  From 1000 on, puts of priority 0 are refused. */
     int64_t bytes_fill;
     /** The space that is left for new rows, measured like
         postbag_pressure::free_bytes; -1 if unknown. */
     int64_t room_bytes;
-    int64_t min_free_bytes; /**< part of room_bytes that puts leave free */
+    int64_t min_free_bytes; /**< how much of room_bytes a put must leave free */
     /** Payload and header bytes of the due, deferred and claimed commands. */
     int64_t inbox_bytes;
     /** The limit on due, deferred and claimed commands; 0 means no limit. */
@@ -273,8 +272,8 @@ struct postbag_status {
     int64_t held_suspect;
     /** The time when the oldest pending or held message was put.  This field
         and oldest_age_ms are 0 if there is no such message.  They are also 0 if
-        the search for that message gives up.  It does so after 10,000 rows that
-        are all for other destinations. */
+        the search for that message gives up.  The search gives up after 10,000
+        rows that are all for other destinations. */
     int64_t oldest_ms;
     /** The age of the oldest pending or held message.  It is measured by the
         monotonic clock if postbag_put() wrote the message in this boot, and
@@ -363,9 +362,9 @@ enum postbag_from {
 };
 
 /**
- * Add a destination, with an fsync; an existing one is not changed.  A message
- * that is for all destinations then stays until the new one has it too.  So run
- * a relay for the new destination, with option dest.
+ * Add a destination, with an fsync.  An existing destination is not changed.  A
+ * message for all destinations stays in the outbox until the new destination has
+ * it too.  So run a relay for the new destination, with option dest.
  * @param name  1 to 64 letters, digits, `_`, `-` and `.`
  * @param from  POSTBAG_FROM_OLDEST scans the log while holding the write lock
  * @return POSTBAG_OK, EINVAL (name or from), ESTATE (read-only)
@@ -374,20 +373,21 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_dest_add(
     struct postbag_admin *a, const char *name, enum postbag_from from);
 
 /**
- * Delete a destination with its cursors, counters, profile, held and dead
- * messages and outbox_lost rows, with an fsync.  Messages that waited only for
- * this destination are purged without being sent, so check
- * postbag_admin_status() first.
+ * Delete a destination, with an fsync.  This deletes its cursors, counters and
+ * profile, its held and dead messages, and its outbox_lost rows.  Messages that
+ * waited only for this destination are purged without being sent, so check
+ * postbag_admin_status() first.  Stop the destination's relay before the call.
  * @return POSTBAG_OK, EINVAL (name is NULL), ENOTFOUND, ESTATE (a relay owns
- *         the destination and must be stopped first, it is the last
- *         destination, or the admin is read-only)
+ *         the destination, no other destination exists, or the admin is
+ *         read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_dest_remove(
     struct postbag_admin *a, const char *name);
 
 /**
- * Set a destination's broker profile, like option profile, with an fsync if it
- * changes.  Its rules (struct postbag_profile) then apply to all writers.
+ * Set a destination's broker profile, as the option `profile` does.  A change is
+ * written with an fsync.  The profile's rules (struct postbag_profile) then apply
+ * to all writers.
  * @param profile  one of POSTBAG_PROFILES; "any" removes the rules
  * @return POSTBAG_OK, EINVAL (the fault lists the profiles), ENOTFOUND (unknown
  *         destination), ESTATE (read-only)
@@ -537,9 +537,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_lost_list(struct postbag_admin *a,
  * it.
  * @param m       copied.  Nothing is queued if a message with the same ID is
  *                already stored, as postbag_find() would report.
- * @param id_out  optional; the stored ID.  It is set before the COMMIT, so you
- *                can look it up or retry with it after EIO.  If the call leaves
- *                it unchanged, nothing was queued.
+ * @param id_out  optional; the stored ID.  It is set before the COMMIT.  So after
+ *                EIO, you can look the ID up or retry with the same ID.  If the
+ *                call leaves *id_out unchanged, nothing was queued.
  * @return as postbag_put() and postbag_commit(); ESTATE (read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_put(struct postbag_admin *a,
@@ -553,9 +553,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_put(struct postbag_admin *a,
  * A held message that waits for a retry also becomes due if you select it by
  * seq or ID.  It keeps its attempts, and a suspect is still sent alone.
  *
- * Many dead messages take several transactions, oldest first.  After an error,
- * the messages of the earlier transactions stay requeued; call again for the
- * rest.
+ * A large number of dead messages is requeued in several transactions, oldest
+ * first.  After an error, the messages of the earlier transactions stay requeued;
+ * call again for the rest.
  * @param id         NULL: select by seq, or all dead messages if seq is 0
  * @param count_out  optional; number requeued
  * @return POSTBAG_OK, ENOTFOUND (unknown destination or message, or the message
@@ -575,9 +575,10 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_requeue(struct postbag_admin *a,
  * outbox_lost records the reason "discarded".  Later messages with the same key
  * continue in order.  If the dropped message is in flight, it may still arrive.
  * @param id  NULL: select by seq
- * @return POSTBAG_OK, ENOTFOUND (unknown destination, or not held), EAGAIN (an
- *         older message of its lane is not settled, or the relay has not saved
- *         that yet), ESTATE (read-only)
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination, or no such held or dead
+ *         message), EAGAIN (the lane's saved cursor has not reached the message:
+ *         an older message is unsettled, or the relay has yet to save the
+ *         cursor), ESTATE (read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_discard(struct postbag_admin *a,
     const char *dest, int64_t seq, const struct postbag_id *id);
@@ -590,8 +591,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_discard(struct postbag_admin *a,
  * - For a refused topic, it drops the dead, held and pending messages.
  * - For any other topic, it drops only the dead messages.
  *
- * A topic counts as refused if one of its held messages was refused at its last
- * try or is a suspect.  Later puts and other destinations are unaffected.
+ * A topic counts as refused if it has a suspect, or a held message whose last
+ * attempt was refused.  The call does not affect later puts or other destinations.
  *
  * The relay drops the pending messages when it reaches them, and until then
  * they count as pending.  A message that is in flight may still arrive.
@@ -773,9 +774,9 @@ struct postbag_inbox_choice {
  *   arrival or ID.  It keeps its attempts.
  * - An expired command dies again as soon as a worker picks it up.
  * - A command whose payload was too large to store stays dead.
- * - If the `version_*` options refused a command, requeuing it accepts its
- *   version, provided that it is above the key's last accepted version.  So the
- *   key's next version is not refused for skipping this one.
+ * - If the `version_*` options refused a command, the requeue raises the key's
+ *   last accepted version to the command's version, but never lowers it.  So the
+ *   key's next command is not refused for skipping a version.
  * @param which      NULL: all dead commands
  * @param count_out  optional; number requeued
  * @return POSTBAG_OK, ENOTFOUND (the command selected by arrival or ID is
@@ -787,15 +788,15 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_requeue(
     int64_t *count_out);
 
 /**
- * Discard dead commands, or a due or deferred one selected by arrival or ID,
- * with an fsync.  The payload is deleted.  The command stays in the inbox as
- * done, with the error "discarded", so a redelivery is recognized as a
- * duplicate.  Later commands of its key continue.  If the command's handler is
- * running, the call waits and then finds the command done.
+ * Discard dead commands, with an fsync.  A due or deferred command is also
+ * discarded if you select it by arrival or ID.  The payload is deleted.  The
+ * command stays in the inbox as done, with the error "discarded", so a redelivery
+ * is recognized as a duplicate.  Later commands of its key continue.  If the
+ * command's handler is running, the call waits and then finds the command done.
  *
- * If the `version_*` options had refused or deferred the command, its version
- * stops counting as missing, so it causes no gap for the key's later
- * commands.
+ * The `version_*` options may have refused or deferred the command.  After the
+ * discard, its version does not count as missing, so the key's later commands see
+ * no gap there.
  * @param which      NULL: all dead commands
  * @param count_out  optional; number discarded
  * @return POSTBAG_OK, ENOTFOUND (the command selected by arrival or ID is
@@ -853,7 +854,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_verify(
  * If `repairs` in struct postbag_database is not 0, the relay has rebuilt a
  * damaged table.  The file may then still hold messages that the rebuild could
  * not read.  This call destroys them without a warning, so copy the database
- * and its -wal file first.  It also restores the auto_vacuum mode that the
+ * and its -wal file first.  The call also restores the auto_vacuum mode that the
  * rebuild suspended.
  * @param before_out  optional; bytes of database and WAL before
  * @param after_out   optional; the same afterwards
@@ -890,19 +891,17 @@ struct postbag_salvage {
     const char *to; /**< path of the new database, not a URI */
     void *ctx;
     /** Called when a table has been copied.  `damaged` counts its invalid rows,
-        and `holes` its unreadable ranges of rows.  `why` is its first read
-        error, or NULL. */
+        and `holes` counts its unreadable ranges of rows.  `why` is its first read
+        error, or NULL.  The tables sqlite_schema, sqlite_sequence and outbox_meta
+        are reported only if they are damaged. */
     int (*table)(void *ctx, const char *name, int64_t rows, int64_t damaged,
         int64_t holes, const char *why);
-    /** Called when the rows with rowids `lo` to `hi` are unreadable.  In the log,
-        rowids are seqs.  Some of these rows may never have existed.  The range
-        is not always known:
+    /** Called when the rows with rowids `lo` to `hi` are unreadable.  Some of
+        these rows may never have existed.  In the table outbox, rowids are seqs.
+        The range is not always known:
         - `hi` is INT64_MAX if the table's end is unknown.
-        - `lo` and `hi` are both 0 if rows may be missing, but the table has no
-          rowids or its rows are out of order.
-
-        The tables sqlite_schema, sqlite_sequence and outbox_meta are reported
-        only if they are damaged. */
+        - `lo` and `hi` are both 0 if it is unknown which rows are missing.  This
+          happens if the table has no rowids, or if its rows are out of order. */
     int (*lost)(void *ctx, const char *table, int64_t lo, int64_t hi);
     /** Called for an object that was not recreated in the new database.  `kind`
         is "table", "index", "trigger" or "view", or "schema" for any other
@@ -923,8 +922,8 @@ struct postbag_salvage {
  * - Lost messages are recorded in outbox_lost as "damaged".
  * - If a cursor is lost, the delivered messages that are still stored are resent.
  * - A virtual table (FTS5, R*Tree) is copied with the shadow tables that hold its
- *   data.  If those have lost rows, they become plain tables, and the virtual
- *   table is left out.
+ *   data.  If a shadow table has lost rows, the virtual table is left out, and
+ *   its shadow tables remain as plain tables.
  * - A text or blob that was altered in place goes unnoticed, because SQLite has
  *   no page checksums.
  *
@@ -958,8 +957,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_salvage(
  *    then, writers and admins of the new version get ESCHEMA.
  * 2. Backfill: new engines update old rows, a few at a time.
  * 3. Contract: postbag_admin_contract() removes what only older versions need.
- *    This is never automatic.  Until then older programs keep working and a
- *    device can roll back; afterwards they get ESCHEMA.
+ *    This step is never automatic.  Before it, older programs keep working, so a
+ *    device can roll back.  After it, older programs get ESCHEMA.
  */
 struct postbag_schema {
     size_t struct_size;
@@ -983,9 +982,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_schema(
  * if the upgrade is already finished.  Call it before the firmware opens the
  * database: any other connection might belong to an older version.
  * @return POSTBAG_OK, ESTATE (old rows are still being updated), EBUSY (the
- *         database is open), ESCHEMA (no outbox, tables that are not upgraded
- *         yet, or not usable by this library), EINVAL, EVERSION, ESTORAGE,
- *         ESQLITE
+ *         database is open), ESCHEMA (there is no outbox, the tables are not
+ *         upgraded yet, or this library cannot use them), EINVAL, EVERSION,
+ *         ESTORAGE, ESQLITE
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_contract(
     const struct postbag_admin_config *config, struct postbag_fault *why);

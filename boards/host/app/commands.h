@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Handlers for two commands: set interval and reset counter. Each changes the
- * state, records its effect and replies, in the transaction that marks the command
- * as done. So it takes effect once, however often the broker delivers it.
+ * Handlers for the commands set-interval and reset-counter. Each handler changes
+ * the state, records the effect and queues a reply. The same transaction marks the
+ * command as done. So a command takes effect once, however often it is delivered.
  *
  * The handlers run on the engine's worker thread and use its connection.
  */

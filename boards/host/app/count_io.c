@@ -17,7 +17,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* The demo reads the file, two of these, as six 64-bit numbers. */
+/* The mapped file holds two tallies. The demo reads it as six 64-bit numbers. */
 struct tally {
     _Atomic uint64_t syncs;
     _Atomic uint64_t writes;

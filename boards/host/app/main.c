@@ -109,7 +109,8 @@ static int sample(struct state *s, const struct sensor *sensor)
 
     if (!sensor->read(&value))
         return 0;
-    /* state_record logs a failure. The next reading replaces the lost one. */
+    /* If state_record fails, it logs the error. The next reading replaces the
+     * lost one. */
     if (state_record(s, sensor, value) == POSTBAG_OK)
         (void)printf(
             "%s %lld\n", sensor->name, (long long)(ledger_now_us() - begun));
@@ -145,7 +146,7 @@ static int run(struct postbag *engine, const char *path, const sigset_t *ends)
         work(&state, ends);
         err = postbag_stop(engine, STOP_GRACE_MS);
         if (err == POSTBAG_EAGAIN)
-            err = POSTBAG_OK; /* the rest is sent after the next start */
+            err = POSTBAG_OK; /* unsent messages wait for the next run */
     }
     state_close(&state);
     return err;

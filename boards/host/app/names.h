@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Names on the wire.  A real gateway would put its serial number here. */
+/* Names on the wire.  A real gateway would use its serial number for "host". */
 #ifndef DEMO_NAMES_H
 #define DEMO_NAMES_H
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 enum { LINE = 512, ZONES = 10 };
-/* Bytes of traffic between alarms, as a metered SIM card might need. */
+/* Bytes of traffic between alarms. Such alarms are useful on a metered link. */
 enum { ALARM_EVERY = 256 * 1024 };
 /* Columns of /proc/net/dev. */
 enum { RECEIVED_BYTES = 0, SENT_BYTES = 8 };

@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 struct sensor {
-    /* Names its row in the table `sensor`, and is the key of its messages. */
+    /* Identifies the row in the table `sensor`. It is also the readings' key. */
     const char *name;
     const char *unit;
     /* Raise an alarm whenever the value has grown by this much. 0 means never. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See state.h.  This is the file to copy from. */
+/* See state.h.  Use this file as a model for your own firmware. */
 #include "state.h"
 
 #include <stdio.h>
@@ -127,8 +127,8 @@ static int count_alarm(
     return sql_finish(s->alarm);
 }
 
-/* Fills in the fields that all messages share, then puts and records the
- * message. */
+/* Fills in the fields that all messages share, puts the message, and records its
+ * id in the table `ledger`. */
 static int put(struct state *s, struct postbag_message *m, const char *kind)
 {
     struct postbag_id id;

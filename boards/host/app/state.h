@@ -22,13 +22,15 @@ struct state {
     sqlite3_stmt *interval;
 };
 
-/* *s must be zeroed. Call state_close even after a failure. `engine` has created
- * the outbox and is woken by each commit. It is NULL if another process sends. */
+/* Zero *s before the call, and call state_close even after a failure. `engine` is
+ * the engine that created the outbox; each commit wakes it. Pass NULL if another
+ * process sends the messages. */
 int state_open(struct state *s, const char *path, struct postbag *engine);
 void state_close(struct state *s);
 
-/* Returns POSTBAG_OK if the reading and its message are on disk. After EIO the
- * storage is failing, and they may or may not be. After other errors neither is. */
+/* Returns POSTBAG_OK if the reading and its message are on disk. EIO means that the
+ * storage is failing, so the outcome is unknown. After any other error, nothing is
+ * stored. */
 int state_record(struct state *s, const struct sensor *sensor, double value);
 
 /* Reads the milliseconds between readings, as last set by a command. */

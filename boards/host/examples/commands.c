@@ -95,7 +95,7 @@ static int run(int which)
 {
     int row = sqlite3_step(sql[which]) == SQLITE_ROW;
 
-    /* Bind the row that REPLY returned to :reply, or NULL if it returned none. */
+    /* Set :reply to the result of the REPLY statement, or to NULL if it has none. */
     if (which == REPLY)
         set_bytes(
             ":reply", row ? sqlite3_column_text(sql[which], 0) : NULL, -1, 1);
@@ -243,7 +243,7 @@ int main(int argc, char **argv)
         sqlite3_busy_timeout(db, 5000) ||
         sqlite3_exec(db,
             "PRAGMA synchronous = FULL;" /* on disk when COMMIT returns */
-            "PRAGMA wal_autocheckpoint = 250;", /* in case the relay stops */
+            "PRAGMA wal_autocheckpoint = 250;", /* limits the WAL if no relay runs */
             NULL, NULL, NULL) ||
         prepare(argv[2], NEXT, DEAD) || prepare(argv[3], CREATE, KEEP) ||
         sqlite3_prepare_v2(db, move, -1, &sql[MOVE], NULL) || !set_boot()) {

@@ -15,7 +15,7 @@ static void on_signal(int number)
     must_stop = number;
 }
 
-/* Runs a statement with its text bound to ?1.  Returns 0 on success. */
+/* Runs `sql` with `text` bound to ?1.  Returns 0 on success. */
 static int run(sqlite3 *db, const char *sql, const char *text, size_t len)
 {
     sqlite3_stmt *s = NULL;
@@ -50,8 +50,8 @@ static int report(struct postbag_app *app, const char *sql,
     return err;
 }
 
-/* Inserts a row if ?1 is like {"litres":5}.  On MQTT 3.1.1, those arguments are
- * the member "data" of an event. */
+/* Inserts a row if ?1 is like {"litres":5}.  On MQTT 3.1.1, ?1 is a CloudEvent,
+ * and that object is in its member "data". */
 static const char dose[] =
     "WITH args(text) AS (SELECT CASE WHEN NOT json_valid(?1) THEN NULL"
     "  WHEN json_type(?1, '$.specversion') IS NULL THEN ?1"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Firmware with a single main loop. Postbag starts no threads (Paho has its
- * own) and uses no shared memory. The program counts and publishes each key on
- * standard input, and a command resets the count to 0. It exits at the end of
- * the input.
+ * own) and uses no shared memory. The program counts and publishes each keystroke
+ * on standard input. A command resets the count to 0. The program exits at the
+ * end of the input.
  *
  *     mainloop URI DATABASE
  */
@@ -19,7 +19,7 @@
 #include "postbag/postbag.h"
 
 /*
- * The longest sleep of the loop. PUBACKs and commands do not interrupt it, so
+ * The longest sleep of the loop. PUBACKs and commands do not end the sleep, so
  * they are noticed in the next iteration.
  */
 enum { TURN_MS = 10 };

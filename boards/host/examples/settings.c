@@ -8,7 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Why a name and its JSON value are refused, or NULL.  Read a setting with:
+/* SQL that checks the columns `name` and `value` (JSON).  It gives the reason to
+ * refuse the setting, or NULL if the setting is valid.
+ *
+ * To read a setting, here with a default of 60, use:
  * SELECT ifnull((SELECT value->>'$' FROM setting WHERE name = ?), 60) */
 #define REFUSAL \
     "CASE name WHEN 'interval_s' THEN iif(json_type(value) = 'integer'" \
@@ -18,7 +21,8 @@
     "  AND length(value->>'$') <= 64," \
     "  NULL, 'must be a text of up to 64 characters')" \
     " ELSE 'unknown setting' END"
-/* The document in ?1.  On MQTT 3.1.1, it is the member "data" of an event. */
+/* The JSON path of the settings in the payload ?1.  On MQTT 3.1.1, the payload is
+ * a CloudEvent, and the settings are inside its member "data". */
 #define VALUES "iif(?1->'data' IS NULL, '$.values', '$.data.values')"
 #define GIVEN \
     "WITH given(name, value) AS (SELECT key, iif(type = 'null', NULL," \
@@ -44,8 +48,8 @@ static void on_signal(int number)
     must_stop = number;
 }
 
-/* Runs a statement, with the command's payload as ?1.  If it has a result,
- * *text gets a copy for sqlite3_free().  Returns 0 on success. */
+/* Runs a statement, with the command's payload as ?1.  Copies the statement's
+ * result, if any, to *text; free it with sqlite3_free().  Returns 0 on success. */
 static int run(sqlite3 *db, const char *sql, const struct postbag_command *cmd,
     char **text)
 {
@@ -78,7 +82,7 @@ static enum postbag_outcome on_command(
                  run(db, GIVEN STORE, cmd, NULL) ||
                  run(db, GIVEN REPLY, cmd, &reply);
     if (failed && sqlite3_errcode(db) == SQLITE_ERROR)
-        return POSTBAG_REJECT; /* it is not JSON */
+        return POSTBAG_REJECT; /* the payload is not JSON */
     struct postbag_message m = {.struct_size = sizeof(m),
         .payload = reply,
         .payload_len = reply ? strlen(reply) : 0};
@@ -110,8 +114,8 @@ static int report(struct postbag_app *app)
     return failed;
 }
 
-/* Other firmware may have stored values that this one refuses.  Other names
- * stay, since they may be local. */
+/* Deletes invalid values, which another firmware version may have stored.  Settings
+ * with unknown names stay, because they may be the gateway's own. */
 static int setup(void *ctx, struct postbag_app *app)
 {
     if (sqlite3_exec(app->db,
