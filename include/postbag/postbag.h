@@ -54,20 +54,20 @@
  * - new systems and MQTT clients: port.h, transport.h
  *
  * Rules for all headers:
- * - Set `struct_size` to the size of the struct, also for a struct that a call
- *   fills.  The call writes no more than that size.  A field that is zero has
- *   its default.  An older library returns EVERSION if you set a field that it
- *   does not know.
+ * - Set `struct_size` to the size of the struct.  Do so for an output struct too:
+ *   the call writes no more than that size.  A field that is zero has its
+ *   default.  An older library returns EVERSION if you set a field that it does
+ *   not know.
  * - *Copied*: no pointer is kept after the call.  *Borrowed*: the memory must
  *   stay valid until the named event.  *Taken*: the library owns the object,
  *   even if the call fails.
  * - These comments name errors without the prefix `POSTBAG_`.  A parameter
  *   `why` is filled on failure, and may be NULL.  An output that is marked
  *   *optional* may be NULL too.
- * - A call that fails changes nothing in the database, unless it says so or
- *   returns EIO.  After EIO the COMMIT may have succeeded, even if its changes
- *   are not visible: a crash before the next COMMIT can still make them appear.
- *   Look up the result, or repeat the call if that is idempotent.
+ * - A call that fails changes nothing in the database, unless noted.  EIO is the
+ *   exception: the COMMIT may have succeeded.  Even if its changes are not
+ *   visible, they can still appear after a crash before the next COMMIT.  So
+ *   after EIO, look up the result, or repeat the call if it is idempotent.
  * - Use a writer only on the thread that uses its connection.  Its calls block
  *   on SQLite only, unless noted.
  * - Open handles after fork() or daemon().  In a child, calls on an inherited
@@ -141,10 +141,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_start(struct postbag *p);
  * sqlite3_changes().
  * @return POSTBAG_OK, ESTATE (no busy timeout), ESCHEMA (no outbox in "main",
  *         or a schema version that this library cannot use), ECORRUPT (the
- *         schema version is missing), ESTORAGE (not WAL, UTF-16, or not opened
- *         as the engine's single_process or sector_padding requires), ESQLITE
- *         (older than 3.37, not thread-safe, or not the SQLite that Postbag
- *         uses), EINVAL, EVERSION, EBUSY, EIO, ENOSPC, ENOMEM
+ *         schema version is missing), ESTORAGE (the database is UTF-16 or is not
+ *         in WAL mode, or your connection was not opened as the engine's option
+ *         single_process or sector_padding requires), ESQLITE (older than 3.37,
+ *         not thread-safe, or not the SQLite that Postbag uses), EINVAL,
+ *         EVERSION, EBUSY, EIO, ENOSPC, ENOMEM
  */
 POSTBAG_API POSTBAG_CHECK int postbag_writer_open(struct postbag_writer **out,
     const struct postbag_writer_config *config, struct postbag_fault *why);
@@ -152,9 +153,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_writer_open(struct postbag_writer **out,
 /**
  * Enter the gate and run BEGIN IMMEDIATE.  The gate is a first-come,
  * first-served lock that an engine shares with its writers.  End the
- * transaction with postbag_end(), postbag_commit() or postbag_rollback(), which
- * leave the gate.  You may run your own BEGIN IMMEDIATE and COMMIT instead.
- * After a plain BEGIN, a write that follows a read can fail with
+ * transaction with postbag_end(), postbag_commit() or postbag_rollback().  Each
+ * of them releases the gate.
+ *
+ * You may run your own BEGIN IMMEDIATE and COMMIT instead.  Do not omit
+ * IMMEDIATE: without it, a write that follows a read can fail with
  * SQLITE_BUSY_SNAPSHOT despite any busy timeout.
  * @return POSTBAG_OK, ESTATE (a transaction is open), EBUSY (nothing was
  *         begun), EIO, ENOSPC, ENOMEM, ECORRUPT
@@ -191,10 +194,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_put_text(
 
 /**
  * End the transaction of postbag_begin(): commit it if `failed` is 0, or else
- * roll it back.  Call it even if the begin failed.  Transactions do not nest:
- * if the begin failed because a transaction was already open, pass that failure
- * as `failed`.  This call then returns ESTATE, and leaves that transaction open
- * and unchanged.
+ * roll it back.  Call this even if postbag_begin() failed, and pass that failure
+ * as `failed`.
+ *
+ * Transactions do not nest, so postbag_begin() fails if one is already open.
+ * This call then returns ESTATE, and leaves the open transaction unchanged.
  * @code
  * int store(struct postbag_writer *w, const char *sql, const char *text)
  * {
@@ -203,13 +207,15 @@ POSTBAG_API POSTBAG_CHECK int postbag_put_text(
  *         postbag_put_text(w, "gw/gw1/evt/door", text));
  * }
  * @endcode
- * @return as postbag_commit() if it tries to commit.  Otherwise it returns the
- *         cause of the failure, which is also in postbag_writer_fault().  That
- *         is the error of the last Postbag call that failed since the begin,
- *         such as postbag_put().  If none failed, it is the error of your last
- *         SQLite call (EINVAL for a mistake in SQL), or else EINVAL.  Inside a
- *         command handler, this call ends nothing and returns ESTATE; the
- *         handler must return an outcome instead.
+ * Inside a command handler, this call ends nothing and returns ESTATE.  The
+ * handler must return an outcome instead.
+ * @return as postbag_commit(), if this call tries to commit.  Otherwise the cause
+ *         of the failure, which is also in postbag_writer_fault().  The cause is
+ *         the first of these that applies:
+ *         - the last error of a Postbag call since the begin, except ENOTFOUND;
+ *         - the error of your last SQLite call (EINVAL for a mistake in SQL);
+ *         - EINVAL if `failed` is nonzero;
+ *         - ENOTXN.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_end(struct postbag_writer *w, int failed);
 
@@ -232,19 +238,19 @@ POSTBAG_API void postbag_rollback(struct postbag_writer *w);
 /**
  * Shut down cleanly: wait for outstanding PUBACKs, save the cursor, disconnect,
  * release the lease so that a standby relay takes over at once, and end the
- * threads.  A relay that exits without this counts as crashed, and the next one
- * treats the messages that were in flight as possible causes of the crash.
+ * threads.  A relay that exits without this call counts as crashed.  The next
+ * relay treats the messages that were in flight as possible causes of the crash.
  * This call sends nothing new; to send the backlog, call postbag_drain() first.
  *
  * Unacknowledged messages are resent with the same ID after the next start;
  * acknowledged ones normally are not.
  *
- * One exception is an acknowledged message that has overtaken older ones, such as
- * messages that wait for their key.  The cursor cannot move past those older
- * messages until they are settled, so this call sets them aside as held.  That
- * fails if they exceed the `held_max_*` limits, or if one key has more than N of
- * them, where N is 4 x `window`, plus 8 x batch_max if batch_max is above 1.
- * After such a failure, up to N acknowledged messages per lane are resent.
+ * An acknowledged message is resent if the cursor cannot move past it.  That can
+ * happen if it has overtaken older messages, such as ones that wait for their key.
+ * To let the cursor move, this call sets the older messages aside as held.  It
+ * cannot do so if they exceed the `held_max_*` limits, or if one key has more than
+ * N of them.  Up to N acknowledged messages per lane are then resent.  N is
+ * 4 x `window`, plus 8 x batch_max if batch_max is above 1.
  * @param grace_ms  longest wait for PUBACKs
  * @return POSTBAG_OK, EAGAIN (messages were still in flight)
  * @note The thread that opened the engine.  Blocks for a little over grace_ms,
@@ -258,12 +264,12 @@ POSTBAG_API POSTBAG_CHECK int postbag_stop(
 POSTBAG_API void postbag_writer_close(struct postbag_writer *w);
 
 /**
- * Stop the engine without a grace period if it is running, and free it.  Close
- * the writers that refer to it first.  Accepts NULL.
+ * Free the engine.  If it is running, it is stopped without a grace period.
+ * Close the engine's writers before this call.  Accepts NULL.
  */
 POSTBAG_API void postbag_close(struct postbag *p);
 
-/* ---- Their arguments --------------------------------------------------- */
+/* ---- Arguments of the calls above -------------------------------------- */
 
 /** A message for postbag_put().  All fields but the topic may be NULL or 0. */
 struct postbag_message {
@@ -283,30 +289,30 @@ struct postbag_message {
     const char *content_type; /**< MIME type of the payload */
     /** JSON object of strings: further CloudEvents attributes and user
         properties, such as traceparent, correlationid, subject and time (of the
-        event).  response_topic and correlation_data become MQTT 5 properties.
-        The put fails if a name appears twice, or is one of these: specversion,
-        id, source, type, sequence, partitionkey, keyversion, replay,
-        datacontenttype, data, data_base64. */
+        event).  Members named response_topic and correlation_data are sent as
+        MQTT 5 Response Topic and Correlation Data.  The put fails if a name
+        appears twice, or is one of these: specversion, id, source, type, sequence,
+        partitionkey, keyversion, replay, datacontenttype, data, data_base64. */
     const char *headers;
     const char *dest; /**< name of one destination; NULL: all */
     /** A name for messages of which only the newest matters, or NULL for none.
         While this message is unsent, a newer message with the same `coalesce`,
-        `key` and `priority` replaces it.  The newer one must go to the same
-        destination, or to all.  The replaced message is counted as dropped, and
-        recorded in outbox_lost.  A message in flight is never replaced, and the
-        newest is sent last. */
+        `key` and `priority` replaces it.  For that, the newer message must have
+        the same `dest`, or NULL.  The replaced message is counted as dropped, and
+        recorded in outbox_lost.  A message in flight is never replaced; the newer
+        message is sent after it. */
     const char *coalesce;
     /** The time to live, counted from the put; 0 means unlimited.  The remaining
         time, at least 1 s, is sent as the MQTT 5 Message Expiry Interval.
 
         An expired message is dropped when its turn to be sent comes, and is
         recorded in outbox_lost.  Until then it counts against max_rows and
-        max_bytes.  An offline relay drops it too, but only if all older messages
-        of its lane are settled.  So during an outage, one older message without
-        a TTL keeps the expired messages behind it stored.
+        max_bytes.  While the relay is offline, the message is dropped only if all
+        older messages of its lane are settled.  So during an outage, expired
+        messages stay stored if an older message without a TTL is waiting.
 
         The age is measured by the time since boot.  Across a reboot the wall
-        clock is used, if it was set at the put and is set now. */
+        clock is used, if that clock was set at the put and is still set. */
     int64_t ttl_ms;
     /** 0: bulk; 1..3: urgent.  The highest goes first, but lower lanes get a
         share (option lane_share). */
@@ -336,9 +342,9 @@ struct postbag_writer_config {
         connection, your own BEGIN sometimes fails with SQLITE_BUSY, because the
         relay writes too. */
     unsigned allow_no_busy_timeout;
-    /** The topic filters that replies may go to, like option reply_topics, for
-        commands that you pull (inbox.h).  NULL allows no replies.  Borrowed
-        until postbag_writer_close(). */
+    /** Like option reply_topics, but for commands that you pull (inbox.h): a
+        reply's topic must match one of these filters.  NULL allows no replies.
+        Borrowed until postbag_writer_close(). */
     const char *reply_topics;
 };
 
@@ -382,8 +388,8 @@ struct postbag_config {
     /** May be NULL.  Reports that the outbox crossed a postbag_pressure_level
         (stats.h), so that producers can shed load.  Called on the engine's
         thread, outside any transaction, within 0.1 s of a commit.  A change in
-        free disk space is reported within poll_ms.  Must not block or call
-        Postbag with this engine.  p is borrowed for the call. */
+        free disk space is reported within poll_ms.  Must not block, and must not
+        pass this engine to a Postbag call.  `p` is borrowed for the call. */
     void (*on_pressure)(void *ctx, int level, const struct postbag_pressure *p);
     void *pressure_ctx;
 #define POSTBAG_FIELD_U32(name) uint32_t name;
@@ -521,9 +527,9 @@ enum postbag_outcome {
     /** Commit the handler's changes, its replies and the state "done"
         together. */
     POSTBAG_DONE = 0,
-    /** Roll back and retry after a backoff.  The attempt does not count towards
-        max_attempts if a full outbox or a storage error made one of your Postbag
-        calls or your last SQL statement fail. */
+    /** Roll back and retry after a backoff.  An attempt that fails because of a
+        full outbox or a storage error does not count towards max_attempts.  The
+        error must come from a Postbag call or from your last SQL statement. */
     POSTBAG_RETRY = 1,
     POSTBAG_REJECT = 2 /**< roll back and dead-letter the command */
 };
@@ -543,9 +549,10 @@ enum postbag_outcome {
  * crash counts as an attempt, like POSTBAG_RETRY.  Other commands then go first,
  * and the command is dead after max_attempts.
  *
- * Counting a crash takes a commit before the handler runs.  Once this process
- * has run the handler without a crash, it may skip that commit for a command's
- * first attempt.  A crash in that attempt is then not counted.
+ * So that a crash can be counted, Postbag records the attempt in an extra commit
+ * before the handler runs.  Once the handler has run in this process without a
+ * crash, Postbag may skip that commit for a command's first attempt.  A crash in
+ * such an attempt is not counted.
  * @param cmd  valid until you return
  * @param w    a writer on Postbag's own connection, which does not have your
  *             connection's foreign key setting, functions or attached files
@@ -557,9 +564,9 @@ typedef enum postbag_outcome (*postbag_handler)(
  * Subscribe a consumer, before postbag_start() or the first postbag_step().
  * Each consumer that matches a message gets its own inbox row.
  *
- * Storing a command waits at most inbox_accept_ms for the write lock.  So no
- * command is received while you run transactions back to back that each take
- * longer than that (docs/caveats.md).
+ * To store a command, Postbag waits at most inbox_accept_ms for the write lock.
+ * If your transactions each take longer and run back to back, no command is
+ * received meanwhile (docs/caveats.md).
  * @param consumer  1..64 bytes, part of a command's identity; copied
  * @param filter    MQTT topic filter, wildcards allowed; copied
  * @param handler   NULL: commands are stored and acknowledged, and you pull
@@ -577,8 +584,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_on(struct postbag *p,
  * topic, with the correlation data and with the command's ID as causationid.
  *
  * The last reply is stored with the command if its payload is at most 65536
- * bytes.  If the command is delivered again after it is done, that reply is
- * sent again with the same ID, to the duplicate's response topic.  For dead
+ * bytes.  If a duplicate of a done command arrives, the stored reply is sent
+ * again.  It keeps its ID, and goes to the duplicate's response topic.  For dead
  * commands see option reply_dead.
  * @param m  as for postbag_put(), but the topic must be NULL
  * @return as postbag_put(); ENOTFOUND (the command has no response topic),
@@ -608,14 +615,15 @@ POSTBAG_API POSTBAG_CHECK enum postbag_outcome postbag_reply_text(
     struct postbag_writer *w, const struct postbag_command *cmd,
     const char *text);
 
-/** The longest reason for a rejection that is sent, in bytes. */
+/** postbag_reject() cuts its reason to this many bytes. */
 enum { POSTBAG_REASON_MAX = 200 };
 
 /**
- * Reject a command with a reason for its sender.  Your handler, or its slow part
- * (inbox.h), must return this call's result.  With option reply_dead, the reply
- * has the reason as the user property `reason`.  Anybody who may send commands
- * can read the reason.  For a pulled command, see postbag_inbox_put_off().
+ * Reject a command with a reason for its sender.  Return this call's result from
+ * your handler, or from the `slow` function of postbag_on_slow().  With option
+ * reply_dead, the reply has the reason as the user property `reason`.  Anybody
+ * who may send commands can read the reason.  For a pulled command, see
+ * postbag_inbox_put_off().
  * @param cmd     as you got it
  * @param reason  copied, and cut to POSTBAG_REASON_MAX; invalid UTF-8 and
  *                control characters become `?`; NULL or "": none
@@ -645,7 +653,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_id_new(
 /** Write 36 lower-case characters and a NUL (RFC 4122, 3). */
 POSTBAG_API void postbag_id_format(const struct postbag_id *id, char out[37]);
 
-/** Parse the 36-character form, in either case.  @return POSTBAG_OK, EINVAL */
+/** Parse the 36-character form, ignoring case.  @return POSTBAG_OK, EINVAL */
 POSTBAG_API POSTBAG_CHECK int postbag_id_parse(
     struct postbag_id *out, const char *text);
 
@@ -684,13 +692,12 @@ POSTBAG_API POSTBAG_CHECK int postbag_find(
 /**
  * Do the engine's due work from your own main loop, instead of postbag_start().
  * In one call, each of the engine's tasks handles at most a few rows and one
- * short write transaction.
- * Transport events wait for the next call, so call every few milliseconds while
- * messages are in flight.
- * @param next_us_out  latest time for the next call, by the port's mono_us
+ * short write transaction.  Transport events are handled only in this call, so
+ * repeat it every few milliseconds while messages are in flight.
+ * @param next_us_out  deadline for the next call, on the clock postbag_port::mono_us
  * @return POSTBAG_OK, or an error that was logged; the engine continues
- * @note Always the same thread.  Blocks for about 50 ms at most for its turn to
- *       write, and for a few hundred ms while the transport closes a broken
+ * @note Always the same thread.  Waits up to about 50 ms for its turn to write.
+ *       Blocks for a few hundred ms while the transport closes a broken
  *       connection.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_step(
@@ -710,8 +717,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_work(struct postbag *p, int *did_out);
 /**
  * Wait until every message that was committed before the call is delivered to
  * this engine's destination, and confirmed if it needs a receipt.  Pauses, rate
- * limits and backoffs still apply, but not batch_wait_ms.  Without
- * postbag_start(), it calls postbag_step() meanwhile.
+ * limits and backoffs still apply, but not batch_wait_ms.  If you have not called
+ * postbag_start(), this function runs postbag_step() while it waits.
  * @param timeout_ms  0: only check
  * @return POSTBAG_OK, EAGAIN (time is up; the rest stays queued), EREFUSED (no
  *         message is left to wait for, but some became dead letters or were
@@ -736,11 +743,11 @@ POSTBAG_API void postbag_wake(struct postbag *p);
  * that attempt fails, the backoff continues where it was.  The delay of option
  * start_jitter_ms, before the first attempt, is not cut short.
  *
- * With is_up 0, no new attempt starts until you call with 1 or a connect
- * succeeds.  This wait lasts at most reconnect_cap_ms from the last call with 0,
- * so that a missed call with 1 cannot keep the device offline.  An open
- * connection or a running attempt is not interrupted.  If either fails, the same
- * wait applies to the next attempt.
+ * With is_up 0, new attempts are paused.  An open connection or a running attempt
+ * continues, but if it fails, the next attempt waits for the pause to end.  The
+ * pause ends when you call with 1, or when a running attempt succeeds.  It also
+ * ends reconnect_cap_ms after the last call with 0, so that a missed call with 1
+ * cannot keep the device offline.
  * @param is_up  1: the network is available; 0: it is not
  * @note Any thread, and signal handlers if the port's wake allows it (on Linux
  *       it does, and may change errno).  Does not block.
@@ -764,16 +771,16 @@ POSTBAG_API void postbag_reconnect(struct postbag *p);
 
 /**
  * Override option bulk_hours for a while, from the engine's next step.  May be
- * called before postbag_start(); the last call wins.  It affects only this
- * engine and is not stored.  Messages in flight are not recalled.  Urgent
+ * called before postbag_start(); the last call wins.  The override affects only
+ * this engine and is not stored.  Messages in flight are not recalled.  Urgent
  * messages, commands and health messages flow at any time, so the connections
  * stay open.
  * @param p           NULL does nothing
  * @param is_allowed  0: hold back bulk (priority 0); nonzero: send bulk, unless
  *                    the destination is paused
- * @param for_s       seconds (by the time since boot, capped at a year) until
- *                    bulk_hours applies again, so that a forgotten override
- *                    cannot hold messages back forever; 0 ends the override
+ * @param for_s       seconds until bulk_hours applies again, at most a year; 0 ends
+ *                    the override.  Measured by the time since boot.  The expiry
+ *                    keeps a forgotten override from holding bulk back forever.
  * @note Threads as for postbag_link_hint().  Does not block.
  */
 POSTBAG_API void postbag_allow_bulk(

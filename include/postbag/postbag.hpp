@@ -31,8 +31,9 @@ class postbag_exception : public std::runtime_error
 };
 
 /**
- * A transaction that rolls back unless commit() is reached.  It does not nest,
- * and a handler is in a transaction already.
+ * A transaction that rolls back unless commit() is reached.  Transactions do not
+ * nest.  A command handler already runs in a transaction, so it cannot use this
+ * class.
  */
 class postbag_transaction
 {
@@ -53,8 +54,8 @@ class postbag_transaction
     }
 
     /**
-     * Roll back and throw postbag_exception, unless the result of a Postbag or
-     * SQLite call is 0.  For sqlite3_step(), pass `result != SQLITE_DONE`.
+     * Check the result of a Postbag or SQLite call.  If it is nonzero, roll back and
+     * throw postbag_exception.  For sqlite3_step(), pass `result != SQLITE_DONE`.
      */
     void check(int result)
     {
@@ -86,8 +87,9 @@ class postbag_transaction
 
 /**
  * Register `postbag_catching<handler>` in place of a handler that may throw.
- * An exception is then printed to stderr, and acts as POSTBAG_RETRY.  One that
- * leaves a handler or any other callback aborts the process.
+ * This wrapper catches an exception, prints it to stderr and returns
+ * POSTBAG_RETRY.  An uncaught exception in a handler or in any other callback
+ * aborts the process.
  */
 template <postbag_handler handler>
 postbag_outcome postbag_catching(
@@ -107,8 +109,8 @@ postbag_outcome postbag_catching(
 
 /**
  * Return a Postbag struct with struct_size set and all else at its default.
- * A designated initializer does the same, but g++ -Wextra warns of each field
- * that it omits.
+ * A designated initializer does the same, but g++ -Wextra then warns about each
+ * omitted field.
  */
 template <typename T> T postbag_defaults() noexcept
 {

@@ -27,10 +27,10 @@ extern "C" {
  * min_free_bytes.  The `*_fill` fields are in per mille, rounded down.  They
  * are 0 if there is no limit.
  *
- * Priority 0 may use only seven eighths of max_rows and max_bytes.  So
- * rows_fill and bytes_fill are measured against that part, and reach 1000 when
- * it is full.  Below 1000, these limits refuse no put.  From 1000 on, only
- * urgent puts are accepted, until the whole limit is reached.
+ * rows_fill and bytes_fill reach 1000 at seven eighths of max_rows and max_bytes,
+ * because priority 0 may use only that much.  Below 1000, these limits refuse no
+ * put.  From 1000 on, only urgent puts are accepted, until the whole limit is
+ * reached.
  */
 struct postbag_pressure {
     size_t struct_size;
@@ -52,8 +52,8 @@ struct postbag_pressure {
         pages.
 
         A copy-on-write file system needs disk space even to reuse a free page.
-        There, the value is the usable disk space minus a safety margin.  Each
-        free page only makes that margin smaller. */
+        So on such a file system, the value is the usable disk space minus a
+        safety margin.  Free pages reduce that margin, at most to 0. */
     int64_t free_bytes;
     int64_t size_bytes; /**< the total size of the file system */
     /** The option min_free_bytes, as stored in the database. */
@@ -267,7 +267,9 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
 /** The value of one row of #POSTBAG_PROBLEM_MAP. */
 struct postbag_problem {
     uint32_t count;
-    uint32_t last_s; /**< for a COUNTER: seconds since boot when it last rose */
+    /** When `count` last rose, in seconds since boot.  Applies to a row of kind
+        COUNTER. */
+    uint32_t last_s;
 };
 
 /** Calls X(name, meaning) for each histogram in struct postbag_stats and in the
@@ -312,8 +314,9 @@ struct postbag_stats {
 };
 
 /**
- * Read the engine's figures, as of its last step or later.  They are read one
- * by one while it runs, so they may be slightly inconsistent with each other.
+ * Read the engine's statistics.  Each value is at least as recent as the engine's
+ * last step.  The values are read one by one while the engine runs, so they may
+ * be slightly inconsistent with each other.
  * @return POSTBAG_OK, EINVAL (NULL), EVERSION
  * @note Any thread, also in a handler or the log callback.  Does not block.
  */
@@ -329,10 +332,11 @@ enum postbag_problem_id {
 };
 
 /**
- * Change the count of a problem in the engine's statistics.  Use it for work
- * that your program does beside the engine, as `postbag relay` does for
- * forwarding.  An unknown id is ignored.
- * @param change  1, or -1 when one instance of a STATE has ended
+ * Change the count of a problem in the engine's statistics.  Use this to report
+ * problems that occur outside the engine.  For example, `postbag relay` reports
+ * forwarding problems this way.  An unknown id is ignored.
+ * @param change  1 when a case of the problem occurs.  -1 when a case ends, if the
+ *                problem is of kind STATE in #POSTBAG_PROBLEM_MAP.
  * @note Any thread.  Does not block.
  */
 POSTBAG_API void postbag_problem_add(
@@ -356,14 +360,13 @@ struct postbag_backlog {
     int64_t rows[POSTBAG_LANES]; /**< pending messages, by priority */
     /** Their topic and payload bytes, by priority. */
     int64_t bytes[POSTBAG_LANES];
-    /** How far the purge, which deletes old rows, lags behind sending.  This is
-        the number of seqs from the oldest stored row up to and including the
-        cursor of priority 0.  The cursor is the seq up to which every message
-        of that priority is settled.
+    /** An estimate of how many settled rows are still stored.  It counts the seqs
+        from the oldest stored row up to and including the cursor of priority 0.
+        Every message of priority 0 up to that cursor is settled.
 
-        Such a row stays until the purge reaches it.  It stays longer while the
-        option keep_s, the option keep_rows or a slower destination needs it.
-        The purge also leaves up to 255 of the newest rows. */
+        The purge deletes settled rows, but skips those that option keep_s, option
+        keep_rows or a slower destination still needs.  It also leaves up to 255
+        of the newest rows. */
     int64_t purge_lag;
     /** The age of the oldest waiting message of priority 1 to 3, measured like
         postbag_status::oldest_age_ms. */
@@ -411,9 +414,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_consumers(struct postbag_admin *a,
 
 /**
  * Check whether a consumer is known.  It is known if it has inbox rows, or if
- * an engine has saved its name.  Each time an engine starts with consumers,
- * their names replace those saved for its destination.  A start without any
- * consumers leaves the saved names as they are.
+ * its name is saved in the database.  At each start, an engine saves the names of
+ * its consumers, and replaces the earlier list for its destination.  An engine
+ * without consumers leaves that list as it is.
  * @return POSTBAG_OK, ENOTFOUND (the fault lists the known ones), EINVAL
  *         (NULL), EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
  */

@@ -86,9 +86,9 @@ struct postbag_transport_events {
         short and has no credentials.
 
         Before the event `up`, `err` may also be EAGAIN, which asks the engine
-        to retry at once.  Use it if the transport has changed its own settings
-        for the next attempt, for example to the keep alive that the broker
-        requires. */
+        to retry at once.  Use EAGAIN if the transport has changed its own settings
+        for the next attempt.  For example, it may have adopted the keep-alive
+        interval that the broker requires. */
     void (*lost)(
         void *ctx, uint32_t generation, int err, int reason, const char *text);
     /** The send with this token ended.  err is POSTBAG_OK (PUBACK below 0x80),
@@ -147,13 +147,13 @@ struct postbag_subscription {
         - 0: not for forwarding.
         - 1: for forwarding.  Set Retain As Published.  Ask for retained
           messages only if the subscription is new.
-        - POSTBAG_TWO_WAY: like 1, and also set No Local.  But ask for retained
-          messages at every SUBSCRIBE if your operation `arrived_filter` can
-          distinguish those resent messages from new ones. */
+        - POSTBAG_TWO_WAY: like 1, and also set No Local.  If your operation
+          `arrived_filter` can distinguish resent retained messages from new ones,
+          ask for retained messages at every SUBSCRIBE, not only at the first. */
     unsigned is_bridge;
 };
 
-/** Bits that help to tell a new message from a *replay*.  Here a replay is a
+/** Bits that help to distinguish a new message from a *replay*.  Here a replay is a
     retained message that the broker sends because of a SUBSCRIBE. */
 enum postbag_hint {
     POSTBAG_HINT_REPLAY = 1, /**< the message is marked as a replay */
@@ -243,7 +243,7 @@ struct postbag_transport_ops {
         same `ops`. */
     int (*is_rival)(const struct postbag_transport *t,
         const struct postbag_transport *other);
-    /** Switch the buffering of sends on or off; it starts off.
+    /** Switch the buffering of sends on or off.  Buffering is initially off.
         - is_on 1: `send` may buffer frames, in order, until the next PUBACK
           arrives.  The engine asks for this while PUBACKs arrive frequently.
         - is_on 0: flush the buffer and stop buffering.  The engine asks for this in
@@ -345,11 +345,12 @@ struct postbag_transport {
  * means no limit.  There is no field for QoS: Postbag sends only QoS 1, which all
  * these brokers accept.
  *
- * If a message breaks a limit, a broker may disconnect or drop it without saying
- * which message it was.  So Postbag checks the limits in advance (docs/brokers.md):
+ * If a message breaks a limit, a broker may drop the message or close the
+ * connection, without saying which message it was.  So Postbag checks the limits
+ * in advance (docs/brokers.md):
  * - At a put, every writer checks the topic, the size and RETAIN.
- * - postbag_open() checks the option `window`, and has the transport check keep
- *   alive, MQTT version and client ID.
+ * - postbag_open() checks the option `window`.  It also asks the transport to
+ *   check the keep-alive interval, the MQTT version and the client ID.
  * - Before a send, the engine checks the bytes in flight.  It also checks topic,
  *   size and RETAIN, because the message may have been queued before the profile
  *   was set.
@@ -373,8 +374,9 @@ struct postbag_profile {
     uint32_t max_keepalive_s;
     uint32_t max_client_id; /**< bytes */
     unsigned no_mqtt5;      /**< 1: MQTT 3.1.1 only */
-    /** 1 if a device may have only one connection, which implies option
-        single_connection. */
+    /** 1 if the broker allows a device only one connection.  Such a profile turns
+        on option single_connection, unless the operation `is_other_device`
+        returns 1 for the engine's two transports. */
     unsigned one_connection;
 };
 
@@ -385,8 +387,9 @@ POSTBAG_API const struct postbag_profile *postbag_profile_find(
     const char *name);
 
 /**
- * Return 1 if text is empty or UTF-8 without NUL, control characters and
- * non-characters (MQTT 5, 1.5.4), else 0.  Some brokers disconnect on those.
+ * Return 1 if `text` is valid UTF-8 and has no NUL, control character or
+ * non-character (MQTT 5, 1.5.4), else 0.  An empty text is valid.  Some brokers
+ * disconnect when they receive such a character.
  */
 POSTBAG_API int postbag_is_mqtt_text(const char *text, size_t len);
 
