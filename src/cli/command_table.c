@@ -13,9 +13,9 @@
 #define OPEN " config wait single-process sector-padding "
 #define PRINT " output no-color" OPEN
 #define LIST PRINT "csv "
-/* Marks a command that only reads.  If the user omits DB, such a command takes
- * the database from the .ini file in /etc/postbag, provided that there is
- * exactly one. */
+/* Marks a command that only reads, so the user may omit its database argument.
+ * The command then uses the database named by the .ini file in /etc/postbag.
+ * There must be exactly one such file. */
 #define READS " reads"
 
 static int cli_completion(const struct args *args)

@@ -219,10 +219,10 @@ struct completion {
     int err;
 };
 
-/* Queue `m` as the reply to the command `d`.  A forbidden response topic causes
- * only a warning, for two reasons.  The command's sender chose that topic, not
- * the script that handles the command.  And an error would make the script
- * repeat work that it has already done. */
+/* Queue `m` as the reply to the command `d`.  If --reply-topics forbids the
+ * response topic, only warn.  The script that handles the command is not at fault,
+ * because the sender chose the topic.  An error would also make the script repeat
+ * work that it has already done. */
 static int queue_reply(struct postbag_writer *w,
     const struct postbag_inbox_detail *d, const struct postbag_message *m)
 {

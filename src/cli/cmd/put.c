@@ -147,9 +147,9 @@ static int refuse_size(void)
         CLI_ERROR, "not queued: payload is larger than max_payload");
 }
 
-/* Read the whole input as the payload.  Input beyond max_payload is only counted,
- * so that it can be refused as too large.  Input of up to SHORT_BYTES is read
- * without looking up max_payload in the database. */
+/* Read the whole input as the payload.  Bytes beyond max_payload are counted but
+ * not stored, and the payload is then refused as too large.  max_payload is looked
+ * up in the database only if the input exceeds SHORT_BYTES. */
 static int read_payload(
     struct postbag_admin *a, struct source *s, struct postbag_message *m)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The subcommands that requeue or discard dead outbox messages and inbox
- * commands. */
+/* The subcommands that requeue or discard outbox messages and inbox commands.
+ * They are mainly for dead letters. */
 #include <stdio.h>
 #include <string.h>
 
@@ -89,8 +89,8 @@ static void explain_topic(
     topic_counts_free(&t);
 }
 
-/* Explains why the command found no message to discard or requeue.  With --all,
- * it prints something only if refused messages are waiting. */
+/* Explains why no message was discarded or requeued.  Without --topic, this
+ * function prints only if there are held messages that the broker has refused. */
 static void explain_none(
     struct postbag_admin *a, const struct args *args, int discards)
 {
@@ -142,8 +142,8 @@ static const char *discard_warning(const struct args *args)
                      : "this drops a message permanently";
 }
 
-/* Before the confirmation prompt, print what each topic would lose.  Returns an
- * exit code. */
+/* Print how many messages `dead discard --topic` would drop from each topic.  This
+ * precedes the confirmation prompt.  Returns an exit code. */
 static int name_topics(const struct args *args)
 {
     struct postbag_admin *a;

@@ -49,9 +49,9 @@ OUT_FORMAT(2, 3) static void line(const char *label, const char *format, ...)
     (void)fputc('\n', text.to);
 }
 
-/* Return the "FULL" remark for a size limit, or "" if there is room.  Messages
- * of priority 0 may use only a part of the limit, so they can be refused before
- * the limit is reached.  `fill` says how full their part is, in thousandths. */
+/* Return the "FULL" remark for a size limit, or "" if no remark applies.  Messages
+ * of priority 0 may use only a part of the limit, so they can be refused earlier
+ * than others.  `fill` says how full that part is, in thousandths. */
 static const char *full_note(int64_t waiting, int64_t limit, int64_t fill)
 {
     if (waiting >= limit)
@@ -114,9 +114,9 @@ static void database_plain(const struct survey *s)
             AS_BYTES(d->min_free_bytes),
             d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
     inbox_plain(s);
-    /* Each destination has its own backlog, and a put is checked against the
-     * largest.  So show how much of each limit that backlog uses.  With a
-     * smaller backlog, the line could say "0 %" while puts are refused. */
+    /* Show how much of each limit the largest backlog uses.  Each destination has
+     * its own backlog, and a put is checked against the largest.  If a smaller one
+     * were shown, the line could say "0 %" while puts are refused. */
     if (d->max_rows != 0)
         line("limit", "%jd %% of max_rows, %jd messages, used by %s%s",
             d->waiting_rows * 100 / d->max_rows, d->max_rows, d->rows_dest,
@@ -212,11 +212,9 @@ static void held_plain(const struct report *r)
     if (report_link_is_known(r) && r->live.wrong_name[0] != '\0')
         line("NAME", "%s", r->live.wrong_name);
     refused_plain(r);
-    /* Show the broker's last refusal.  The line is normally labelled just
-     * "note", because the refused messages may have been discarded since.  If
-     * such messages still wait, refused_plain above normally lists their
-     * topics.  Only if it had no topic to list is this line labelled
-     * "REFUSED". */
+    /* Show the broker's last refusal.  Label it "REFUSED" only if refused messages
+     * still wait and refused_plain listed no topic for them.  Otherwise "note" is
+     * enough: either the topics are listed above, or no refused message waits. */
     if (refusal != NULL && (has_refused_or_dead || is_recent))
         line(
             report_has_refused(r) && r->refused.count == 0 ? "REFUSED" : "note",
@@ -358,8 +356,8 @@ static void link_plain(const struct report *r)
             is_current ? l->stats.in_flight : 0);
 }
 
-/* Print a running relay's connection for commands, its traffic and the expiry of
- * its certificates. */
+/* For a running relay, print the state of the connection that receives commands,
+ * the bytes sent and received, and when the certificates expire. */
 static void connections_plain(const struct live *l)
 {
     if (strcmp(l->inbound, "off") != 0) {

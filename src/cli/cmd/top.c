@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The top command.  It opens the database for each update and closes it before
- * writing the screen, so a stopped terminal cannot block a checkpoint. */
+/* The top command.  Each update opens the database, and closes it again before
+ * writing the screen.  So a write that blocks, as after Ctrl-S, cannot hold up a
+ * WAL checkpoint. */
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -63,8 +64,9 @@ enum { NEWEST = 8, INTERVAL_MS = 1000, INDENT = 2 };
 
 struct top {
     struct survey now, before;
-    /* Delivered messages of each destination, at this update and at the previous
-     * one.  The counts include deliveries that the relay has not saved yet. */
+    /* The number of messages delivered to each destination, at this update and at
+     * the previous one.  Both include deliveries that the relay has not yet saved
+     * in the database. */
     int64_t delivered[SURVEY_DESTS], delivered_before[SURVEY_DESTS];
     /* The time of this update, and the time since the previous update. */
     int64_t at_ms, span_ms;
@@ -143,8 +145,8 @@ static void put_latency(FILE *to, const struct postbag_stats *s)
         out_text(to, "%s to PUBACK", AS_SPAN(mean_ms));
 }
 
-/* Print the rates of destination i since the last update, its link error and its
- * unconfirmed messages. */
+/* For destination i, print the rates since the last update, any link error, and
+ * the number of unconfirmed messages. */
 static void put_rates(FILE *to, const struct top *t, int i)
 {
     const struct report *r = &t->now.dests[i];

@@ -80,10 +80,10 @@ static int finding_json(
     return 0;
 }
 
-/* End one part of the JSON output, which has the array "findings" and then the
- * array "destinations".  The first call closes "findings" and opens
- * "destinations".  Each later call closes one destination's object, together
- * with its array "reasons". */
+/* End one part of the JSON output.  The output has two arrays: "findings", then
+ * "destinations".  The first call closes "findings" and opens "destinations".
+ * Each later call closes one destination's array "reasons", and then that
+ * destination's object. */
 static void end_part(struct check *c)
 {
     json_close(c->json, ']');
@@ -142,10 +142,10 @@ static void print_verdict(struct check *c, int is_json, enum delivery delivery)
         json_close(c->json, '}');
     } else if (c->findings == 0) {
         mark_line(MARK_OK);
-        /* The verdict "sound" suggests that all is well.  So print it only if
-         * messages are being delivered normally, and only to a pipe or file.
-         * On a terminal, `postbag doctor` prints this line among others that
-         * may report a failure, and "sound" would seem to contradict them. */
+        /* The verdict "sound" suggests that all is well, so it requires
+         * DELIVERY_FINE.  It is also avoided when status marks are shown, as by
+         * `postbag doctor` on a terminal.  There, "sound" could seem to contradict
+         * a [FAIL] on another line. */
         if (mark_is_shown() || delivery == DELIVERY_REFUSED)
             (void)puts("the database is consistent");
         else if (delivery == DELIVERY_FINE)

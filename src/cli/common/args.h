@@ -14,8 +14,8 @@ struct args {
     const char *command;  /* the command's name */
     const char *words[3]; /* the positional arguments */
     int word_count;
-    /* Set if DB was omitted.  The path in words[0] must then be replaced by the
-     * database that the --config file names. */
+    /* Set if --config FILE stands for the database argument.  words[0] then holds
+     * FILE, until locate_database replaces it with the database's path. */
     int is_db_in_config;
     int format;
     const char *output;

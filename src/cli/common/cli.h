@@ -16,16 +16,16 @@ int cli_find(const struct args *args);
 int cli_open(
     struct postbag_admin **out, const struct args *args, unsigned writable);
 
-/* Close `a` after a library call that returned `err`, and return an exit code.
- * A failure is reported with cli_undone(what, hint, ...).  `hint` is advice for
- * the user in case an I/O error leaves it unknown whether a write was
- * committed.  Pass a NULL `hint` if the call wrote nothing. */
+/* Close `a` after a library call that returned `err`, and return an exit code.  A
+ * failure is reported with cli_undone(what, hint, ...).  `hint` says how the user
+ * can check, after an I/O error, whether the write was committed.  Pass NULL for
+ * `hint` if the call does not write. */
 int cli_finish(
     struct postbag_admin *a, int err, const char *what, const char *hint);
 
-/* Warn if the database does not know the consumer `name`.  Does nothing if
- * `name` is NULL.  An unknown consumer is not an error, because its relay may
- * start later. */
+/* Warn if the consumer `name` is unknown to the database.  This is not an error,
+ * because the relay that serves the consumer may start later.  Does nothing if
+ * `name` is NULL. */
 void cli_warn_of_consumer(struct postbag_admin *a, const char *name);
 
 /* Parse a message id.  Returns an exit code. */

@@ -39,7 +39,7 @@ void detail_flag(struct detail *d, const char *name, int is_true);
 /* Print the bytes as text if is_text is set, and otherwise in hex. */
 void detail_bytes(struct detail *d, const char *name, const void *bytes,
     size_t len, int is_text);
-/* Print the message's fields that the application has set, such as topic and
+/* Print the fields that the application sets in a message, such as topic and
  * key. */
 void detail_message(struct detail *d, const struct postbag_row *row);
 /* Print the payload if --payload asks for it.  This must be the last field. */

@@ -21,7 +21,7 @@ enum exit_code {
 /* `postbag check` returns these Nagios exit codes instead of enum exit_code. */
 enum check_code { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL, CHECK_UNKNOWN };
 
-/* Set the prefix of error lines, such as "postbag put".  It is not copied. */
+/* Set the prefix of error lines, such as "postbag put".  `name` is not copied. */
 void cli_set_name(const char *name);
 
 /* Print one line to stderr and return exit_code. */
@@ -37,10 +37,10 @@ const char *cli_advice(const struct postbag_fault *fault);
 /* Print a library error and return its exit code. */
 int cli_fail(const char *what, const struct postbag_fault *fault);
 
-/* Like cli_fail, but for a call that writes.  After an I/O error, the commit may
- * or may not have happened.  This then returns CLI_UNKNOWN and prints `hint`,
- * which tells the user how to find out.  With a NULL `hint`, it is the same as
- * cli_fail. */
+/* Like cli_fail, but for a library call that writes.  After an I/O error, the
+ * commit may or may not have happened.  In that case, cli_undone returns
+ * CLI_UNKNOWN and prints `hint`, which should say how to find out.  If `hint` is
+ * NULL, cli_undone is the same as cli_fail. */
 int cli_undone(
     const char *what, const char *hint, const struct postbag_fault *fault);
 
@@ -50,9 +50,8 @@ int cli_can_ask(void);
  * or gave --yes, and otherwise the exit code of an error. */
 int cli_agree(const struct args *args, const char *what);
 
-/* Whether the error says that the file is not a database, which also happens if
- * the file is encrypted.  `postbag verify` reports such an error as a
- * finding. */
+/* Whether `fault` says that the file is not a database.  An encrypted database
+ * also gives this error.  `postbag verify` lists the error among its findings. */
 int cli_is_no_database(const struct postbag_fault *fault);
 
 #endif

@@ -16,8 +16,8 @@ enum { MOST_LINES = 200, WITHIN_MS = 60000, LINE_BYTES = 4096 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static int64_t until_ms;
-/* The number of rate-limited lines in the current minute, whether they were
- * printed or suppressed. */
+/* The number of lines in the current minute that count towards the rate limit.  It
+ * includes both printed and suppressed lines. */
 static long lines;
 /* The number of lines that were lost because stderr's queue was full, and whose
  * loss has not been logged yet. */

@@ -53,8 +53,8 @@ void json_close(struct json *j, char bracket);
 void json_text(struct json *j, const char *name, const char *text);
 void json_text_n(
     struct json *j, const char *name, const char *text, size_t len);
-/* Prints the bytes as a string, encoded by `print`.  That must be hex_print or
- * base64_print, since its output is not escaped. */
+/* Prints the bytes as a string, encoded by `print`.  Pass only hex_print or
+ * base64_print, because the encoded text is not escaped. */
 void json_bytes(struct json *j, const char *name,
     void (*print)(FILE *to, const void *bytes, size_t len), const void *bytes,
     size_t len);

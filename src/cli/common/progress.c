@@ -32,7 +32,7 @@ static struct {
 
 /* Whether the bar may be drawn now.  Returns 0 if the write would block, as on a
  * terminal that was stopped with Ctrl-S.  Also returns 0 in a background job,
- * which would draw over the shell's prompt. */
+ * because the bar would overwrite the shell's prompt. */
 static int can_draw(void)
 {
     struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};

@@ -8,8 +8,9 @@ enum { ROWS = 50 };
 
 /* ---- a table in a pipe or file ----------------------------------------- */
 
-/* Print the text of column i, padded to its width; numbers are aligned right.
- * Counting a byte as a column is good enough, since the text is mostly ASCII. */
+/* Print `text` padded to the width of column i.  Numbers are aligned right.  The
+ * padding counts bytes, not characters, which is good enough for text that is
+ * mostly ASCII. */
 static void put_padded(const struct rows *r, int i, const char *text)
 {
     const struct column *c = &r->columns[i];

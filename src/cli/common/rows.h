@@ -13,8 +13,8 @@ struct rows {
     int is_begun; /* the header is printed */
     int64_t left; /* rows still allowed; -1: no limit */
     int is_cut;   /* the limit cut the list short */
-    /* The output is a table on a terminal, whose columns are fitted to the
-     * terminal's width. */
+    /* Set if the output is a table on a terminal.  The columns are then fitted to
+     * the terminal's width. */
     int is_fitted;
     struct json json;
     struct table table;
@@ -24,8 +24,9 @@ void rows_begin(struct rows *r, const struct args *args,
     const struct column *columns, int count);
 /* Limit the list to the number of rows given with --limit, or to 50 by default. */
 void rows_limit(struct rows *r, const struct args *args);
-/* Add a row to the list.  If the row limit is already reached, it adds nothing
- * and returns 1, so that a callback can stop the library's iteration. */
+/* Add a row to the list and return 0.  If the row limit is already reached, add
+ * nothing and return 1.  A callback can return this result to stop the library's
+ * iteration. */
 int rows_add(struct rows *r, const struct cell *cells);
 /* Print the buffered rows.  Only a table on a terminal buffers rows. */
 void rows_flush(struct rows *r);
