@@ -404,9 +404,9 @@ static int set_flag(struct args *out, const struct flag *f,
         choices(values), text);
 }
 
-/* Whether the user omitted the DB argument of a read-only command.  The path
- * then comes from the default configuration file.  `count` is the number of
- * positional arguments, and `word` is the first.  A single one is taken to be
+/* Whether the user omitted the DB argument of a read-only command.  The database's
+ * path then comes from the default configuration file.  `count` is the number of
+ * positional arguments, and `word` is the first of them.  A lone argument counts as
  * DB, unless it looks like a message's number or id. */
 static int lacks_database(const struct args *args,
     const struct command *command, int count, const char *word)
@@ -428,9 +428,9 @@ static int take_words(
     struct args *out, const struct command *command, int argc, char **argv)
 {
     int count = argc - optind;
-    /* `first` is 1 if --config FILE stands for the DB argument.  FILE is then
-     * stored in words[0] until the database's path is known.  Only `postbag
-     * doctor` accepts both --config and DB.  If it gets both, `first` is 0. */
+    /* `first` is 1 if --config FILE replaces the DB argument.  out->words[0] then
+     * holds FILE until the database's path is known.  Only `postbag doctor` accepts
+     * --config together with DB, and in that case `first` is 0. */
     int first = out->config != NULL && strncmp(command->words, "DB", 2) == 0 &&
                 (count == 0 || strcmp(command->name, "doctor") != 0);
 

@@ -54,8 +54,8 @@ struct flag_use flag_use(
  * next call. */
 const char *flag_help(const struct flag_use *use);
 
-/* Parse a command's arguments; argv[0] is the last word of its name.  Returns
- * 0, or prints an error and returns an exit code. */
+/* Parse a command's arguments.  argv[0] is the last word of the command's name.
+ * Returns 0, or prints an error and returns an exit code. */
 int args_parse(
     struct args *out, const struct command *command, int argc, char **argv);
 

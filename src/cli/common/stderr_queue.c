@@ -70,8 +70,8 @@ static void write_lines(const char *text, size_t len)
     }
 }
 
-/* Wait for lines, swap the buffers, and return the length of the text.  Returns
- * 0 once the queue is empty and stopped. */
+/* Wait for lines, and swap the buffers.  Sets *text_out to the lines, and returns
+ * their length in bytes.  Returns 0 once the queue is empty and must_end is set. */
 static size_t take(const char **text_out)
 {
     size_t len;

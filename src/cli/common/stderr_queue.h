@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lines for standard error, written by a thread of their own.  A write there
- * can block for ever (an unread pipe, a stopped terminal, a hung journald), and
- * the relay must not wait for it.
+ * A queue of lines that a separate thread writes to stderr.  The relay must not
+ * write them itself, because that can block for ever (an unread pipe, a stopped
+ * terminal, a hung journald).
  */
 #ifndef POSTBAG_CLI_STDERR_QUEUE_H
 #define POSTBAG_CLI_STDERR_QUEUE_H

@@ -66,10 +66,10 @@ static int least_width(const struct table *t, int i)
     return (int)greater(least, (int)strlen(c->name));
 }
 
-/* Return the rank of column i.  On a narrow terminal, the columns with the
- * highest ranks are omitted first.  A column whose cells are all empty or zero
- * gets LAST_RANK, so it is the first to go.  But a number column with a rank
- * below RANK_EXTRA is important, and always keeps its rank. */
+/* Return the rank of column i.  A narrow terminal omits the highest ranks first.  A
+ * column whose cells are all empty or zero gets LAST_RANK.  The exception is a
+ * number column with a rank below RANK_EXTRA: its zeros matter, so it keeps its
+ * rank. */
 static int rank_of(const struct table *t, int i)
 {
     const struct column *c = &t->columns[i];
@@ -217,10 +217,10 @@ static void put_headings(const struct table *t)
     }
 }
 
-/* Copy the column widths of `l` into the table.  Returns 1 if a heading has
- * moved, so that the headings must be printed again.  A change in the last
- * column's width moves a heading only if that is a number column, whose heading
- * is right-aligned. */
+/* Copy the column widths of `l` into the table.  Returns 1 if a heading has moved,
+ * so that the headings must be printed again.  Resizing the last column normally
+ * moves no heading.  The exception is a number column, because its heading is
+ * right-aligned. */
 static int take_layout(struct table *t, const struct layout *l)
 {
     int last = last_shown(t);

@@ -54,8 +54,8 @@ struct table {
     struct page_cell page[TABLE_PAGE_ROWS][TABLE_COLUMNS];
     int page_rows;
     int longest[TABLE_COLUMNS]; /* width of the widest cell so far */
-    /* Set once the column has a cell with a text or a nonzero number.  Columns
-     * without any are usually the first to be omitted on a narrow terminal. */
+    /* Set once a cell of the column holds text or a nonzero number.  A narrow
+     * terminal usually omits the columns without data first. */
     int has_data[TABLE_COLUMNS];
     /* The column widths that were last printed. 0 means that the column was
      * omitted. */

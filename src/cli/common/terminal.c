@@ -53,8 +53,8 @@ static int non_ascii_width(const char *text, size_t len)
     return width < 0 ? 2 : width;
 }
 
-/* Add the width of the first character or colour code to *width.  Returns its
- * length in bytes. */
+/* Measure the first character or colour code of `text`.  Adds its width to *width,
+ * and returns its length in bytes. */
 static size_t measure(const char *text, int *width)
 {
     size_t len = 1;

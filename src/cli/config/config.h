@@ -7,10 +7,10 @@
 #include "common/args.h"
 #include "ini/config.h"
 
-/* The option `db` may contain a * that matches several databases.  This function
- * copies `c` to `out` for one of them.  `name` is the text that the * has matched.
- * It replaces the * in `db`, and each %n in the other options except passwords.  If
- * `name` is "", nothing is replaced.  Returns an exit code. */
+/* Copy `c` to `out` for one of the databases that the * in option `db` matches.
+ * `name` is the text that the * matched.  In the copy, `name` replaces that *, and
+ * each %n in the other options except passwords and `exec`.  If `name` is "",
+ * nothing is replaced.  Returns an exit code. */
 int config_for(const struct config *c, const char *name, struct config *out);
 
 /* Return the option session_expiry_s, or its default if it is not set. */

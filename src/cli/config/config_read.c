@@ -59,8 +59,8 @@ int config_of_args(struct config *out, const struct args *args)
         return cli_error(CLI_USAGE, "give --config FILE, or DB and --uri URI");
     ini_begin(out, "command line", &for_relay);
     out->engine.db_path = db;
-    /* Leave receipts on or off, as the database has them.  Only a configuration
-     * file can switch them off. */
+    /* Keep the database's stored setting for receipts.  Only a configuration file
+     * can switch receipts off. */
     out->engine.receipt_inherit = 1;
     out->engine.single_process = (uint32_t)args->single_process;
     out->engine.sector_padding = (uint32_t)args->sector_padding;

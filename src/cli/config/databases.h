@@ -11,25 +11,25 @@
 
 enum { DATABASES_MOST = 32, DATABASE_NAME = 65 };
 
-/* The databases that option `db` matches.  Each name is the text that the *
- * matched.  The names are sorted, and all unused bytes are zero.  If `db` has no
- * *, there is a single name, "". */
+/* The databases that option `db` matches.  A database's name is the text that the
+ * wildcard matched.  Without a wildcard, there is a single name, "".  The names are
+ * sorted, and all unused bytes are zero. */
 struct databases {
-    /* For each database, how many of the others are on the same disk.  Its engine
-     * needs that number because they share the free space. */
+    /* For each database, how many of the others are on the same disk.  Each engine
+     * needs this count, because databases on one disk share its free space. */
     unsigned neighbors[DATABASES_MOST];
     int count;
     char names[DATABASES_MOST][DATABASE_NAME];
 };
 
-/* Check a configuration whose option `db` has a *.  The pattern must be valid.
- * Options such as client_id must contain %n, so that each database gets its own
- * value.  Returns an exit code. */
+/* If option `db` has a wildcard, check that the pattern is valid.  Also check that
+ * options such as client_id contain %n, so that each database gets its own value.
+ * Returns an exit code. */
 int databases_check(const struct config *c);
 
-/* Find the existing databases that option `db` matches.  With a *, a matching
- * file without Postbag's tables is skipped, so the relay never creates tables in
- * it.  Returns an exit code. */
+/* Find the existing databases that option `db` matches.  If `db` has a wildcard,
+ * files that lack Postbag's tables are skipped, so the relay never creates tables
+ * in them.  Returns an exit code. */
 int databases_find(const struct config *c, struct databases *out);
 
 /* Copy `c` to `out`, and replace * and %n with the name of the database at `path`.

@@ -104,10 +104,9 @@ static int feeds(const struct config *c, struct placed a, struct placed b)
     return 0;
 }
 
-/* Whether the option `exclude` keeps the rule `out` from forwarding to any
- * remote topic that `filter` matches.  On the way out, `exclude` is compared
- * with the local topic.  So `filter` is first translated with the rule's
- * prefixes. */
+/* Whether the outgoing rule `out` excludes every topic that `filter` matches.
+ * `filter` refers to remote topics, but the option `exclude` refers to local ones.
+ * So first replace the remote prefix in `filter` with the local prefix. */
 static int spares_remote(struct placed out, const char *filter)
 {
     char local[2 * FORWARD_TOPIC_MAX + 1];
@@ -215,11 +214,11 @@ static int extends(const struct rule *a, const struct rule *b)
            strcmp(b->prefix[LOCAL] + local, b->prefix[REMOTE] + remote) == 0;
 }
 
-/* Whether two rules form a chain.  In a chain, the rule `sender` publishes a
- * message at the broker `at`, and the rule `taker` would forward it further.
- * (Forwarding it back to its original broker and topic is not a chain.)  A chain
- * does not work, because the relay ignores messages that it has published
- * itself. */
+/* Whether two rules form a chain: `sender` publishes a message at the broker `at`,
+ * and `taker` matches that message there.  A chain does not work, because the relay
+ * ignores messages that it has published itself.  The pair does not count as a
+ * chain if `taker` would only return the message to its original broker and
+ * topic. */
 static int is_chained(struct placed sender, enum side at, struct placed taker)
 {
     int is_one_site = is_among(sender.in->mqtt->uri, taker.in->mqtt->uri);

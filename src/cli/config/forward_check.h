@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Checks of the [forward NAME] sections that involve more than one option.  The
- * checking functions return an exit code, and print the file and line of a
- * mistake. */
+/* Checks the [forward NAME] sections for mistakes that involve more than one
+ * option.  The checking functions return an exit code, and print the file and line
+ * of a mistake. */
 #ifndef POSTBAG_CLI_FORWARD_CHECK_H
 #define POSTBAG_CLI_FORWARD_CHECK_H
 
@@ -13,10 +13,11 @@ int forwards_check(const struct config *c);
  * bridge.  Call this after forwards_check has passed. */
 void forwards_advise(const struct config *c);
 
-/* Whether forwarding needs a persistent session at the remote broker.  A rule
- * that forwards from that broker needs one.  The option `retain` needs one too:
- * it uses the loss of the session as a sign that the broker may have lost its
- * retained values. */
+/* Whether forwarding needs a persistent session at the remote broker.  There are
+ * two reasons to need one:
+ * - A rule forwards messages from that broker.
+ * - The option `retain` is on.  The relay then takes a lost session as a sign that
+ *   the broker may also have lost its retained values. */
 int forwards_keep_session(const struct config *c);
 
 /* Create the MQTT transport to the local broker of the [forward] section `s`. */

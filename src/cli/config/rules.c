@@ -45,10 +45,10 @@ static struct span take_word(struct span *line)
     return word;
 }
 
-/* Split the value of a `topic` line into words.  A word that starts with ;
- * begins a comment.  So does one that starts with #, unless it is the first
- * word, the topic pattern.  Returns the number of words, or WORDS_MAX + 1 if
- * there are too many. */
+/* Split the value of a `topic` line into words.  A word that starts with ";" or "#"
+ * begins a comment.  But the first word is the topic pattern, so there "#" is a
+ * wildcard.  Returns the number of words, or WORDS_MAX + 1 if there are too
+ * many. */
 static int split(struct span line, struct span words[WORDS_MAX])
 {
     for (int count = 0;; count++) {

@@ -29,17 +29,17 @@ struct client {
     struct postbag_subscription request;
     struct postbag_wake *wake;
     int is_started;
-    /* A bit for each event that has happened.  The transport's callbacks write
-     * the fields below first, and then set their bit. */
+    /* A bit for each event that has happened.  A transport callback first stores
+     * the event's details in the fields below, and then sets the bit. */
     atomic_uint seen;
     int lost_err, puback_reason;
     char lost_text[280];
 };
 
-/* Connects to the first broker in mqtt->uri, and tries up to three of its
- * addresses.  The broker disconnects any other client that has the same client
- * id.  If options.timeout_ms is 0, this waits as long as the handshake makes
- * progress.  Returns 0 or CLIENT_FAILED.  Call client_close in both cases. */
+/* Connects to the first broker in mqtt->uri, and tries up to three of that broker's
+ * addresses.  The broker disconnects any other client that has the same client id.
+ * If options.timeout_ms is 0, the call waits as long as the handshake makes
+ * progress.  Returns 0 or CLIENT_FAILED.  Call client_close after either result. */
 int client_connect(struct client *c, const struct postbag_paho_config *mqtt,
     struct postbag_connect options);
 /* Disconnects cleanly, so the broker publishes no will. */

@@ -25,8 +25,8 @@ struct probe {
     struct steps *steps;
     const struct config *config;
     struct client client;
-    /* A random text that identifies the answer to our receipt request.  The request
-     * also uses it as the stream id, so that it asks about no real message. */
+    /* A random text that identifies the answer to our receipt request.  The nonce
+     * is also the request's stream id, so the request refers to no real message. */
     char nonce[33];
 };
 
@@ -53,9 +53,9 @@ static struct postbag_connect outbound_options(const struct config *c)
     return options;
 }
 
-/* Tests the login, including whether the broker accepts the relay's last will.
- * Only this connection sets a will.  The later test connections do not, because the
- * broker may close them to refuse a request, and would then publish the will. */
+/* Tests the login, including whether the broker accepts the relay's last will.  The
+ * later test connections set no will.  The broker may refuse one of their requests
+ * by closing the connection, and that would publish the will. */
 void probe_login(const struct config *c, struct login *out)
 {
     struct postbag_connect options = outbound_options(c);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the broker and the back end over new connections.  These use the relay's
- * client ids, so no relay may be running.
+/* Tests the broker and the back end over new connections.  The connections use the
+ * relay's client ids, so the relay must not be running.
  *
  * The test leaves no trace in the user's data.  It keeps the broker's session,
  * acknowledges no command and publishes no retained message.  It publishes only
- * messages that a back end does not store: the health state "offline", and
- * requests for a receipt. */
+ * messages that a back end does not store: the health state "offline", receipt
+ * requests, and an empty answer to such a request. */
 #ifndef POSTBAG_CLI_DOCTOR_PROBE_H
 #define POSTBAG_CLI_DOCTOR_PROBE_H
 

@@ -29,11 +29,11 @@ static int is_undecided(const struct config *c, const struct live *l)
            (strcmp(l->question, "open") == 0 && l->unanswered_ms == 0);
 }
 
-/* The step results that this file writes avoid quoting the configuration file,
- * since the running relay may have read an older version of it. */
+/* The result texts below avoid quoting values from the configuration file.  The
+ * running relay may have read an older version of that file. */
 
-/* Whether the broker seems to have closed the connection because it refused a
- * message.  Some brokers do that after each refusal. */
+/* Whether the broker seems to have refused a message and then closed the
+ * connection.  Some brokers close it after every refusal. */
 static int has_hung_up(const struct live *l)
 {
     enum { SOON_S = 5 };
@@ -46,8 +46,9 @@ static int has_hung_up(const struct live *l)
                (strcmp(l->health, "refused") == 0 && l->stats.delivered == 0));
 }
 
-/* Whether the configuration file changed after the relay connected.  If so, the
- * relay still uses the old version, because a reload would have reconnected. */
+/* Whether the configuration file changed after the relay connected.  A reload makes
+ * the relay reconnect, so an older connection means that the relay has not loaded
+ * the change. */
 static int is_file_newer(const struct config *c, const struct live *l)
 {
     int64_t connected_for_s = when_boot_ms() / 1000 - l->stats.since_s;

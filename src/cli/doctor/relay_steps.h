@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Derives the results of `doctor --end-to-end` from the state file of a running
- * relay.  While a relay runs, doctor must not open its own connection.  It would
- * use the same client id, and the broker would disconnect the relay. */
+ * relay.  While a relay runs, doctor must not connect to the broker.  Doctor would
+ * use the relay's client id, so the broker would disconnect the relay. */
 #ifndef POSTBAG_CLI_DOCTOR_RELAY_STEPS_H
 #define POSTBAG_CLI_DOCTOR_RELAY_STEPS_H
 
