@@ -45,14 +45,14 @@ POSTBAG_CHECK int postbag__db_open_backed(struct db *db,
  */
 POSTBAG_CHECK int postbag__db_open_damaged(
     struct db *db, const char *path, unsigned traits, int is_frozen);
-/* A fallback that opens a database on read-only media.  Call it after one of these
+/* Opens a database on read-only media.  This is a fallback for when one of these
  * calls has failed with EIO:
  * - postbag__db_open with DB_READ.  Pass 0 as is_damaged.
  * - postbag__db_open_damaged.  Pass 1 as is_damaged.
  *
- * It works only for a WAL database whose -shm or -wal file is missing.  For any
- * other database, the result is EIO.  Nobody can be using a database that lacks
- * one of these files.  So it is read without locks, including its WAL if there
+ * The database must be in WAL mode, and its -shm or -wal file must be missing.
+ * Otherwise the result is EIO.  A missing file shows that nobody is using the
+ * database, so the connection takes no locks.  It does read the -wal file if there
  * is one. */
 POSTBAG_CHECK int postbag__db_open_copy(
     struct db *db, const char *path, int is_damaged);
@@ -66,8 +66,8 @@ void postbag__db_defend(struct db *db, int is_on);
  * again and again.
  */
 void postbag__db_enlarge_cache(struct db *db, int is_on);
-/* Enables or disables triggers, which are on after open.  A change makes all
- * statements compile again. */
+/* Enables or disables triggers.  A new connection has them enabled.  Changing this
+ * setting makes SQLite recompile all statements. */
 void postbag__db_run_triggers(struct db *db, int is_on);
 /* Fails if SQLite has opened the -wal or -shm file read-only.  SQLite does that if
  * it cannot write to the file, and the file then stays read-only for this
@@ -79,9 +79,10 @@ POSTBAG_CHECK int postbag__db_check_writable(struct db *db);
  * memory. */
 POSTBAG_CHECK int postbag__db_borrow(struct db *db, struct sqlite3 *handle);
 /* Frees what Postbag has attached to the application's connection, and leaves the
- * connection open.  Do not call it after a fork.  It is separate from
- * postbag__db_close so that a program that only borrows connections does not link
- * the code that closes files. */
+ * connection open.  Do not call this function after a fork.
+ *
+ * A program that only borrows connections calls this instead of postbag__db_close,
+ * and so avoids linking the code that closes files. */
 void postbag__db_give_back(struct db *db);
 
 /* Checks that SQLite is new enough and was built with threads and JSON. */

@@ -78,9 +78,10 @@ static const char *skip_blanks(const char *at)
 /* ---- strings ---- */
 
 /* Rewrites one JSON5 escape as JSON, and returns the position after it.  `at`
- * points after the backslash.  An escaped NUL would cut the value short.  It is
- * therefore rewritten as an invalid escape, so that every version of SQLite
- * rejects the text. */
+ * points after the backslash.
+ *
+ * An escaped NUL becomes an invalid escape, so that every version of SQLite rejects
+ * the text.  A NUL would cut the value short. */
 static const char *put_escape(sqlite3_str *out, const char *at)
 {
     if (*at == '\0' || line_end_length(at) > 0)

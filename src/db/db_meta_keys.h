@@ -7,8 +7,8 @@
 /* Present, with the value 1, if the option sector_padding is on.  See
  * db/padding.c. */
 #define META_SECTOR_PADDING "sector_padding"
-/* 4096 random bytes, which are rewritten to fill the last disk sector of a commit.
- * See db/padding.c. */
+/* 4096 random bytes.  Rewriting this value after a commit fills the rest of that
+ * commit's last disk sector.  See db/padding.h. */
 #define META_PADDING "padding"
 /* The WAL size that was passed to postbag_prepare. See db/wal.c. */
 #define META_WAL_PREPARED_BYTES "wal_prepared_bytes"

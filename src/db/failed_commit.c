@@ -25,19 +25,18 @@ static int is_zero(const unsigned char field[4])
     return (field[0] | field[1] | field[2] | field[3]) == 0;
 }
 
-/* Returns 1 if SQLite's WAL recovery would find no commit in the WAL's tail.
- * The tail is everything after the first `frames` frames, which are the
- * committed ones.  Recovery stops at a frame whose page number is 0, or whose
- * salts (random marks) differ from those in the WAL header.
+/* Returns 1 if SQLite's WAL recovery would find no commit in the WAL's tail.  The
+ * first `frames` frames are committed, and the tail is everything after them.
+ * Recovery stops at a frame whose page number is 0, or whose salts (random marks)
+ * differ from those in the WAL header.
  *
  * With may_erase, this function erases the first commit frame in the tail.
  * Recovery then ignores the whole tail.
  *
- * It must be the first, because the tail can contain several commits.  If
- * SQLite has failed to restart the WAL from its beginning, the tail can hold
- * old commits that are already checkpointed.  If a later commit frame were
- * erased, recovery would apply only the old commits before it.  That would
- * overwrite pages with outdated versions. */
+ * Erasing a later commit frame would be unsafe.  If SQLite has failed to restart
+ * the WAL from its beginning, the tail can hold several old commits that are
+ * already checkpointed.  Recovery would apply only those before the erased frame,
+ * and so overwrite pages with outdated versions. */
 static int clear_tail(sqlite3_file *wal, int64_t frames, int may_erase)
 {
     unsigned char header[WAL_HEADER_BYTES];

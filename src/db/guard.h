@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Guards against commits that SQLite reports as successful although they can be
- * lost.  That happens in two cases:
+ * Guards against commits that SQLite reports as successful, but that can be lost.
+ * There are two cases:
  * - SQLite writes to a WAL that has been deleted.
- * - The process has lost its file locks, and SQLite does not know.  That happens in
- *   the child after a fork, and when the process closes any descriptor of the
- *   database's files.
+ * - The process has lost its file locks without SQLite noticing.  A child has none
+ *   of the locks after a fork.  A process also loses its locks on one of the
+ *   database's files when it closes any descriptor of that file.
  *
  * The guard cannot detect a lock that is lost during the COMMIT itself, during a
  * checkpoint, or with locking_mode=EXCLUSIVE.
@@ -19,8 +19,9 @@
     "this handle was opened before a fork: call fork() or daemon() before" \
     " you first open Postbag or SQLite"
 
-/* Call after the connection's first read in WAL mode.  From then on
- * postbag__commit checks the guard, and postbag__db_close closes it. */
+/* Starts guarding the connection.  Call this after the connection's first read in
+ * WAL mode.  From then on, postbag__commit calls postbag__guard_check, and
+ * postbag__db_close calls postbag__guard_close. */
 POSTBAG_CHECK int postbag__guard_open(
     struct db *db, const struct postbag_port *port);
 void postbag__guard_close(struct db *db);

@@ -38,8 +38,8 @@ struct db_guard {
     uint64_t wal_id;
     const volatile uint32_t *index; /* the WAL index's header, or NULL */
     /* The checksum in the WAL index's header when this connection last took the
-     * write lock.  If it changes during our transaction, another writer has
-     * committed, so our lock was lost. */
+     * write lock.  If the header's checksum changes during our transaction, another
+     * writer has committed, so we must have lost the lock. */
     uint32_t seen;
 };
 
@@ -64,8 +64,8 @@ struct db {
     enum db_sync sync;
     unsigned traits;  /* enum db_trait */
     uint32_t busy_ms; /* longest wait for another process's lock */
-    /* The value of busy_ms before postbag__turn_take changed it.
-     * postbag__turn_release restores it. */
+    /* The connection's usual busy_ms.  postbag__turn_take saves it here before
+     * setting a temporary value, and postbag__turn_release restores it. */
     uint32_t own_busy_ms;
     uint32_t random; /* random state for the jitter of lock waits */
     /* Counts the calls to postbag__commit.  The engine compares it with an earlier

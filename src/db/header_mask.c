@@ -15,9 +15,11 @@ struct mask {
 };
 
 /* Replaces SQLite's xRead method, to change what SQLite sees in the database header
- * on page 1.  The auto-vacuum fields read as zero.  With drops_freelist, the
- * freelist fields do too.  Page 1 is recognized by its magic string, because it has
- * no fixed offset in the WAL. */
+ * on page 1.  The auto-vacuum fields read as zero.  If m->drops_freelist is set,
+ * the freelist fields do too.
+ *
+ * Page 1 can be at any offset in the WAL, so it is recognized by its magic
+ * string. */
 static int read_masked(sqlite3_file *file, void *to, int len, sqlite3_int64 at)
 {
     static const char magic[] = FORMAT_MAGIC;

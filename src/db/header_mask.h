@@ -17,10 +17,11 @@
 
 #include "db/handle.h"
 
-/* Calls `transact`, which must run one transaction on `db`, and returns its result.
- * During the call the file's header reads as if auto-vacuum were off and, with
- * drops_freelist, as if the freelist were empty.  `db` must have read the database
- * before, and must have no active statement. */
+/* Calls `transact` and returns its result.  `transact` must run one transaction on
+ * `db`.  During the call, SQLite sees a header in which auto-vacuum is off.  If
+ * drops_freelist is set, that header also shows an empty freelist.
+ *
+ * `db` must have read the database before, and must have no active statement. */
 POSTBAG_CHECK int postbag__with_masked_header(
     struct db *db, int drops_freelist, int (*transact)(void *ctx), void *ctx);
 

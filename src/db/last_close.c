@@ -28,12 +28,12 @@ struct closing {
 };
 
 /*
- * Truncates the database file to the size of its pages, which removes its
- * preallocated space.  This must happen before the WAL is emptied.  With an
- * empty WAL, SQLite would permanently count that space as database pages.
+ * Removes the database file's preallocated space, by truncating the file to the
+ * size of its pages.  This must happen before the WAL is emptied.  With an empty
+ * WAL, SQLite would permanently count the preallocated space as database pages.
  *
  * SQLite's own checkpoint is not enough, because it truncates the file only if
- * it has a frame to copy.
+ * there is a WAL frame to copy.
  */
 static void trim_database(const struct closing *c)
 {

@@ -3,9 +3,9 @@
  * Closes a connection without deleting the WAL file, because allocating that file
  * again would wear the flash.
  *
- * When the last connection closes, the frames in the WAL are invalidated.
- * Otherwise, if the database file were restored from a backup, SQLite would apply
- * those frames to it.
+ * When the last connection closes, the frames in the WAL are invalidated.  This
+ * protects a database file that is later restored from a backup: SQLite would apply
+ * any valid frames to the restored file.
  */
 #ifndef POSTBAG_SRC_DB_LAST_CLOSE_H
 #define POSTBAG_SRC_DB_LAST_CLOSE_H

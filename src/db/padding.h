@@ -4,9 +4,11 @@
  *
  * SQLite pads the commits of a connection that was opened with the option
  * sector_padding.  The option is also stored in the database, so that other
- * connections can learn that padding is wanted.  But reading the stored option
- * opens the WAL, and SQLite's padding cannot be switched on after that.  So a
- * writer that was opened without the option adds a filler commit instead.
+ * connections can learn that padding is wanted.
+ *
+ * But SQLite's padding must be switched on before the WAL is opened, and reading
+ * the stored option opens the WAL.  So a writer that was opened without the option
+ * adds a filler commit instead.
  */
 #ifndef POSTBAG_SRC_DB_PADDING_H
 #define POSTBAG_SRC_DB_PADDING_H
@@ -17,9 +19,9 @@
  * with it. */
 POSTBAG_CHECK int postbag__padding_store(struct db *db);
 
-/* Returns 1 if the database has sector_padding stored but this connection was
- * opened without it, 0 if not, or an error.  Corruption is not reported here, but
- * left to later checks. */
+/* Returns 1 if this connection lacks the option sector_padding although the option
+ * is stored in the database.  Otherwise returns 0 or an error.  Corruption gives 0,
+ * and is left for later checks to report. */
 POSTBAG_CHECK int postbag__padding_is_missing(struct db *db);
 
 /* Makes a filler commit after a real commit, so that the next write does not

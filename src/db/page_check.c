@@ -97,10 +97,10 @@ static void report(struct scan *s, const char *text, int is_about_freelist)
 /*
  * Returns 1 if the output of quick_check means that the freelist may be damaged.
  *
- * SQLite cuts the output off at MAX_FINDINGS lines, and the missing lines may
- * be about the freelist.  So output that was cut off also gives 1, unless it
- * mentions a "never used" page.  SQLite reports such pages last, so all lines
- * about the freelist came before the cut.
+ * SQLite cuts the output off at MAX_FINDINGS lines.  Such output also gives 1,
+ * because the missing lines may be about the freelist.  The exception is output
+ * that mentions a "never used" page.  SQLite reports those pages last, so every
+ * line about the freelist came before the cut.
  */
 static int casts_doubt_on_freelist(const char *text)
 {
@@ -188,12 +188,12 @@ static int run_tapped(struct scan *s)
 }
 
 /*
- * Runs quick_check without the schema's views and virtual tables, because they
- * can make it skip the freelist.
+ * Runs quick_check without the schema's views and virtual tables, because they can
+ * make quick_check skip the freelist.
  *
- * They are deleted from the schema in a transaction that is never committed.
- * Closing the connection rolls it back.  PRAGMA cache_spill is turned off, so
- * that no changed page is written to the WAL.
+ * The views and virtual tables are deleted from the schema in a transaction that is
+ * never committed.  Closing the connection rolls the transaction back.  PRAGMA
+ * cache_spill is turned off, so that no changed page is written to the WAL.
  */
 static int run_without_views(struct scan *s)
 {

@@ -6,9 +6,9 @@
  * PRAGMA quick_check alone is not enough.  It skips the freelist if a view or a
  * virtual table happens to come first in SQLite's internal list of tables.  So this
  * module runs quick_check twice, and watches which pages SQLite reads:
- * 1. It checks only sqlite_schema.  SQLite then walks the freelist, which tells
- *    us the free pages.  No SQL statement could list them.
- * 2. It checks all tables.  If SQLite now reads one of the free pages, a table
+ * 1. The first run checks only sqlite_schema, and so always walks the freelist.
+ *    Its reads show which pages are free.  No SQL statement could list them.
+ * 2. The second run checks all tables.  If it reads one of the free pages, a table
  *    uses that page, so the freelist is damaged. */
 #ifndef POSTBAG_SRC_DB_PAGE_CHECK_H
 #define POSTBAG_SRC_DB_PAGE_CHECK_H
@@ -19,10 +19,10 @@ struct page_check {
     /* Called for each finding; may be NULL.  A nonzero result ends the check. */
     int (*finding)(void *ctx, const char *text);
     void *ctx;
-    /* If set, the check does not watch which pages SQLite reads, and so works
-     * even for an encrypted file.  Instead it removes the views from the
-     * schema, so that PRAGMA quick_check does not skip the freelist.  The
-     * removal takes the write lock, and is rolled back afterwards. */
+    /* Selects another method, which works even for an encrypted file.  Instead of
+     * watching which pages SQLite reads, the check removes the views from the
+     * schema.  PRAGMA quick_check then does not skip the freelist.  The removal
+     * takes the write lock, and is rolled back afterwards. */
     int hides_views;
     /* The fields below are the results. */
     /* Set if the freelist is damaged or may be damaged.  For example, other damage

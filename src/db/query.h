@@ -68,8 +68,9 @@
 #define SQL_BLOB_IF(is_set, bytes, len) \
     SQL_SIZED((is_set) ? SQL_ARG_BLOB : SQL_ARG_NO_BLOB, \
         (is_set) ? (bytes) : NULL, (is_set) ? (len) : 0)
-/* Binds `count` columns of the current row of the statement `from`, whatever their
- * types, to the next `count` parameters. */
+/* Binds `count` columns from the current row of the statement `from` to the next
+ * `count` parameters.  `first` is the index of the first column.  The columns may
+ * have any type. */
 #define SQL_COLUMNS(from, first, count) \
     SQL_ARG_COLUMNS, ((struct stmt *){(from)}), (int)(first), (int)(count)
 /*

@@ -14,8 +14,8 @@
 #include "db/statement.h"
 
 void postbag__stand_in_collations(struct db *reader);
-/* Like postbag__stmt_open, but first defines each unknown collation and SQL
- * function that the statement needs as a dummy.  Such a function returns NULL. */
+/* Like postbag__stmt_open, but defines a stand-in for each unknown collation or SQL
+ * function that the statement needs.  A stand-in function returns NULL. */
 POSTBAG_CHECK int postbag__open_with_stand_ins(
     struct db *reader, struct stmt *out, const char *sql);
 

@@ -67,9 +67,9 @@ int postbag__has_column(struct db *db, const char *table, const char *column);
 int64_t postbag__changes(struct db *db);
 int64_t postbag__last_rowid(struct db *db);
 
-/* Resets all active statements and returns their number.  This cleans up after a
- * command handler: a statement that it left active would keep the connection
- * reading an old snapshot. */
+/* Resets all active statements and returns their number.  Call this after a command
+ * handler.  If the handler has left a statement active, the connection would
+ * otherwise keep reading an old snapshot. */
 int postbag__reset_all(struct db *db);
 
 /* ---- for src/db ---- */

@@ -15,9 +15,10 @@ void postbag__rollback(struct db *db);
 /* Commits if err is POSTBAG_OK; else rolls back and returns err. */
 POSTBAG_CHECK int postbag__db_end(struct db *db, int err);
 /*
- * Prepares ROLLBACK in advance, so that it works when memory runs out. Opening
- * a connection calls this. Call it again after DDL, a new authorizer or
- * sqlite3_db_config, all of which expire statements.
+ * Prepares ROLLBACK in advance, so that a rollback works when memory runs out.
+ * This is done when a connection is opened.  Call this function again after
+ * anything that expires prepared statements: DDL, a new authorizer or
+ * sqlite3_db_config.
  */
 POSTBAG_CHECK int postbag__rollback_prepare(struct db *db);
 int postbag__in_transaction(const struct db *db);

@@ -7,9 +7,9 @@
 #include "base/error.h"
 #include "db/file_format.h"
 
-/* Encrypted data looks random: in a block of 512 bytes, only about 2 bytes equal
- * the byte before them.  MAX_REPEATS is set far above that, so a block with more
- * such repeats is not encrypted. */
+/* A repeat is a byte that equals the byte before it.  Encrypted data looks random,
+ * so it has only about 2 repeats in a block of 512 bytes.  A block with more than
+ * MAX_REPEATS is therefore not encrypted. */
 enum { BLOCK = 512, MAX_BLOCKS = 512, MAX_REPEATS = 24 };
 
 /* Returns 1 if the file seems encrypted, because each of its first blocks looks

@@ -15,8 +15,9 @@
 #include "db/transaction.h"
 #include "postbag/port.h"
 
-/* The database file is preallocated in chunks.  SMALL_CHUNK_BYTES is used if
- * the caller asks for a specific file size (file_bytes is not 0). */
+/* The database file is preallocated in chunks.  postbag__db_grow_ahead uses
+ * SMALL_CHUNK_BYTES if its caller asks for a specific file size, and CHUNK_BYTES
+ * otherwise. */
 enum { CHUNK_BYTES = DB_AHEAD_BYTES / 2, SMALL_CHUNK_BYTES = 32 * 1024 };
 
 int postbag__db_slim(struct db *db)
@@ -208,10 +209,9 @@ int64_t postbag__db_file_bytes(struct db *db)
 
 /* Returns the smallest size to which the database file may be truncated.
  *
- * Each commit records the database's size, and SQLite reports corruption if the
- * file is shorter than that.  So the result is that recorded size, not the size
- * of the pages in use.  The recorded size can be the larger one: it can include
- * preallocated space if the database was once opened without a WAL.
+ * This is the size that the last commit recorded, because SQLite reports corruption
+ * if the file is shorter.  If the database was once opened without a WAL, the
+ * recorded size can include preallocated space as well as the pages in use.
  *
  * If the WAL's index shows no commit, the result is the file's current size. */
 static int64_t least_size(struct db *db, int64_t page_size)
@@ -315,8 +315,8 @@ int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
 }
 
 /* Resets SQLite's chunk size to 0 after a checkpoint.  If `keep` is not 0, also
- * truncates the database file to `keep` bytes.  The checkpoint may not have
- * done so, because it truncates the file only if it has copied a WAL frame. */
+ * truncates the database file to `keep` bytes.  This is needed because a checkpoint
+ * that copies no WAL frame does not truncate the file. */
 void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep)
 {
     sqlite3_file *file = postbag__db_file(checkpoints);
@@ -375,13 +375,12 @@ static int check_room(
     if (err == POSTBAG_OK)
         err = postbag__wal_bytes(db, &wal);
     /* `wanted` is the space for the new row, with a margin.  `shortfall` is how
-     * much the database file must grow to hold all its pages and that row.  Add
-     * up the space for three writes:
-     * - The WAL grows by all that the transaction has added.  That is estimated
-     *   as the larger of `shortfall` and `wanted`.
-     * - The database file grows by `shortfall` at the checkpoint.
-     * - The WAL grows by `wanted` again if the row is updated before that
-     *   checkpoint. */
+     * much the database file must grow to hold all its pages and that row.
+     * `needed` is the sum of three writes:
+     * - The transaction writes its changes to the WAL.  Their size is estimated as
+     *   the larger of `shortfall` and `wanted`.
+     * - The checkpoint grows the database file by `shortfall`.
+     * - An update of the row before that checkpoint adds `wanted` to the WAL. */
     needed = shortfall + wanted + (shortfall > wanted ? shortfall : wanted);
     if (is_drain)
         needed = shortfall + (wanted > wal ? wanted - wal : 0);
@@ -442,8 +441,8 @@ static int is_current_frame(sqlite3_file *wal, const unsigned char header[32],
     return memcmp(frame + 8, header + 16, 8) == 0;
 }
 
-/* Returns how many of the WAL's `count` frames are current, by a binary search for
- * the first frame that is left over from before the WAL restarted. */
+/* Returns how many of the WAL's `count` frames are current.  The stale frames
+ * follow the current ones, so a binary search finds the first stale frame. */
 static int64_t count_frames(sqlite3_file *wal, const unsigned char header[32],
     uint32_t page_size, int64_t count)
 {
@@ -528,11 +527,11 @@ static sqlite3_file *shm_owner(struct db *db)
                : NULL;
 }
 
-/* Reports ENOSPC because the -shm file has no room.
+/* Reports ENOSPC because the disk has no room for the -shm file.
  *
- * The error text mentions root's reserved blocks, because they can explain why
- * deleting files does not help.  If those blocks are used up, freed space
- * refills them first.  Other users get space only after that. */
+ * The error text mentions the blocks that the file system reserves for root,
+ * because they can explain why deleting files does not help.  If root has used up
+ * that reserve, freed space refills the reserve before other users get any. */
 static int no_space(struct db *db)
 {
     return postbag__fail_file(&db->fault, POSTBAG_ENOSPC,
