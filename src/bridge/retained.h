@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Decides whether a retained value is forwarded from one broker, the source, to
- * the other, the target.  The rules are the same in both directions.  This
- * module does no I/O.
+ * Decides whether a retained value is forwarded from one broker, the source, to the
+ * other, the target.  The rules are the same in both directions.  This module does
+ * no I/O.
  *
  * A newly published message is always forwarded.
  *
  * After each SUBSCRIBE, the source also repeats its retained values.  Such a
  * message is a *replay*.  For a replay, the first matching rule applies:
- * - It is not forwarded if a value of ours is on its way to the source, and
- *   will overwrite it there.
- * - It is forwarded if the value has changed since we last saw it.
- * - Otherwise it is forwarded only if the target may lack it.  We first read
- *   the target's values, to be sure that the target has no newer one.
+ * - Skip the replay if a value of ours is on its way to the source and will
+ *   overwrite the replayed value.
+ * - Forward the replay if its value has changed since we last saw it.
+ * - Otherwise forward the replay only if the target may lack the value.  We first
+ *   read the target's values, to be sure that the target has no newer one.
  *
- * Sometimes we cannot know whether a message is new or a replay.  We then treat
- * it as new, unless forwarding it could do one of these things:
+ * Sometimes we cannot know whether a message is new or a replay.  We then treat it
+ * as new, unless forwarding it could do one of these things:
  * - overwrite a newer value;
  * - send one of our own values back to where it came from;
  * - overflow the outbox or inbox again, if the last replay did that.
@@ -60,11 +60,11 @@ struct retained_facts {
     /* Set if a value that we forward on this topic was still on its way to this
      * broker when we subscribed. */
     int is_awaited;
-    /* Set if this message may carry an earlier value, which a value that we
-     * forward to this broker has replaced or will replace. */
+    /* Set if this message may carry an outdated value.  A newer value from us has
+     * reached this broker, or is on its way there. */
     int is_replaced;
-    /* Set if we may have sent this message ourselves, but cannot tell, because our
-     * messages to this broker have no envelope or user property that marks them. */
+    /* Set if we may have sent this message ourselves.  We cannot be sure, because
+     * no envelope or user property marks our messages to this broker. */
     int may_be_ours;
     /* Set if we have already forwarded the recorded value to the other broker, and
      * the current rules would still forward it to the same place. */
@@ -75,14 +75,15 @@ struct retained_facts {
 enum retained_action {
     RETAINED_SKIP,
     RETAINED_CROSS,
-    /* Forward it without RETAIN, so that it cannot replace a newer value. */
+    /* Forward the message without RETAIN, so that it cannot replace a newer
+     * value. */
     RETAINED_REPEAT,
     RETAINED_RECORD, /* record the value, but do not forward it */
-    /* Put off the decision.  Once the other broker's retained values are known,
-     * this broker is asked to send the value again. */
+    /* Postpone the decision until we have read the target's retained values.  We
+     * then ask the source broker to send the value again. */
     RETAINED_WAIT,
-    /* The broker has lost the latest value that we forwarded to it, and has an
-     * older one instead.  Forward our values to that broker again. */
+    /* The source broker has lost the latest value that we forwarded to it, and has
+     * an older one instead.  Forward our values to that broker again. */
     RETAINED_RESEND
 };
 

@@ -17,9 +17,9 @@ struct route_options {
     /* The state topic at each of the two brokers, indexed by LOCAL and REMOTE.
      * NULL if that broker has none. */
     char *state_topic[2];
-    /* Set if the first rule comes from the options `filter` and `prefix`.  This
-     * enables a check for loops.  Forwarding adds the prefix once, so a topic that
-     * begins with it twice has been through a loop. */
+    /* Set if the first rule comes from the options `filter` and `prefix`.  The
+     * prefix then helps to detect a forwarding loop.  Forwarding adds the prefix
+     * once, so a topic that begins with two copies has been through a loop. */
     int has_prefix;
     /* Keep a session at the remote broker even if no rule subscribes there.  The
      * session serves as a test: if the broker loses it, the broker has probably
@@ -36,9 +36,9 @@ struct route {
     /* The consumer name of this route's inbox rows: "forward/NAME". */
     char consumer[ROUTE_NAME_MAX + 9];
     struct peer local;
-    /* These limit how often two warnings are logged: for a message that drop_qos0
-     * has dropped, and for a retained message that was dropped because it may be an
-     * old value.  store_lock guards both. */
+    /* Rate limits for two warnings, both guarded by store_lock:
+     * - overflows: a message was dropped under the option drop_qos0.
+     * - guesses: a retained message was dropped because it may be an old value. */
     struct throttle overflows, guesses;
 };
 
@@ -57,10 +57,9 @@ enum match routes_map(const struct routes *all, const struct route *r,
 int routes_take(const struct routes *all, const struct route *r, enum side from,
     const char *topic);
 
-/* The conditions for routes_count, which is declared below.  That function
- * counts the rules that forward from the side `from` and meet the condition.
- * It searches the route `r`, or all routes if `r` is NULL.  Some conditions
- * compare the rule with the function's argument `text`. */
+/* routes_count(all, r, from, test, text) counts the rules that forward from the
+ * side `from` and meet the condition `test`.  It searches the route `r`, or all
+ * routes if `r` is NULL.  These are the values of `test`. */
 enum rule_test {
     RULE_ANY,
     RULE_DROPS, /* the rule has QoS 0, and drop_qos0 is set */

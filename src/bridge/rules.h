@@ -44,9 +44,9 @@ struct mapping {
 
 enum match { MATCH_NONE, MATCH_EXCLUDED, MATCH_CROSSES };
 
-/* Finds out whether the rules forward `topic` from the broker `from`.  After
- * MATCH_CROSSES, *out is the topic at the other broker.  It points into the rules
- * and into `topic`. */
+/* Finds out whether the rules forward `topic` from the broker `from`.  If the
+ * result is MATCH_CROSSES, *out is the topic at the other broker.  out->prefix
+ * points into the rules, and out->rest points into `topic`. */
 enum match rules_map(const struct rules *r, enum side from, const char *topic,
     struct mapping *out);
 

@@ -163,9 +163,9 @@ static void step_link(struct site *s, int64_t now_us)
  *
  * Closing a socket with unread data resets the connection, and the broker may then
  * miss our last PUBACKs.  So we first send a dummy UNSUBSCRIBE and wait for the
- * UNSUBACK.  That answer shows that the broker has read our PUBACKs, and that we
- * have read the PUBACKs that it sent before.  If we are still connecting, we wait
- * for the CONNACK instead. */
+ * UNSUBACK.  Once it arrives, the broker has read our PUBACKs, and we have read the
+ * broker's earlier PUBACKs.  If we are still connecting, we wait for the CONNACK
+ * instead. */
 static int64_t step_close(struct site *s, int64_t now_us)
 {
     struct intake *in = &s->endpoint.reader.intake;

@@ -16,11 +16,11 @@ int site_start(struct site **out, struct bridge_context *ctx, struct route *r,
 /* Does the work that is due on the connection to the local broker.  Returns when
  * to call again, in microseconds since boot. */
 int64_t site_step(struct site *s);
-/* If the local broker refuses any topic, logs in again and probes those topics.
- * Any thread may call this.  Accepts NULL. */
+/* Logs in again and probes the topics that the local broker has refused.  Does
+ * nothing if there are no such topics.  Any thread may call this.  Accepts NULL. */
 void site_probe_now(struct site *s);
-/* Stores and acknowledges the messages that have arrived from the local broker,
- * disconnects and frees `s`.  Accepts NULL. */
+/* Stores and acknowledges the messages that have arrived from the local broker.
+ * Then closes the connection and frees `s`.  Accepts NULL. */
 void site_stop(struct site *s);
 
 #endif

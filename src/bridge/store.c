@@ -11,8 +11,8 @@
 
 /* How long to wait for SQLite's write lock: WAIT_MS in total, and TRY_MS per try.
  * The total is a compromise.  A longer wait could stall Paho's other connections.
- * A shorter one would give up more often, which costs a reconnect, or loses the
- * message if it has QoS 0. */
+ * A shorter wait would time out more often.  A timeout costs a reconnect, or loses
+ * the message if its QoS is 0. */
 enum { WAIT_MS = 2000, TRY_MS = 150 };
 
 static int open_database(struct store *s, const struct postbag_config *c)

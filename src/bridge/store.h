@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The store is the database connection that all parts of a bridge share.  Hold
- * store_lock for every call.  While holding it, call no function of the transport
- * except `acknowledge`, because the transport's callbacks wait for this lock.
- * After an error, db.fault describes it.
+ * store_lock for every call.  The transport's callbacks wait for this lock, so the
+ * only transport function that you may call under it is `acknowledge`.  After a
+ * failed call, db.fault describes the error.
  */
 #ifndef POSTBAG_SRC_BRIDGE_STORE_H
 #define POSTBAG_SRC_BRIDGE_STORE_H
@@ -58,8 +58,8 @@ int store_is_relay_topic(const struct store *s, const char *topic);
 int store_begin(struct store *s);
 /* Commits with a sync if `err` is POSTBAG_OK, and otherwise rolls back. */
 int store_end(struct store *s, int err);
-/* Pass the result of a call on s->writer as `err`.  If it is an error, this copies
- * the writer's fault to s->db.fault.  Returns `err`. */
+/* Copies the writer's fault to s->db.fault if `err` is an error.  `err` must be the
+ * result of a call on s->writer.  Returns `err`. */
 int store_explain(struct store *s, int err);
 int store_no_memory(struct store *s);
 

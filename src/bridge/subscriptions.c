@@ -95,13 +95,15 @@ static int add_recorded(struct subscriptions *s, const char *text,
         postbag__filters_forget_stale(&s->filters);
         return POSTBAG_OK;
     }
-    /* Our own messages may come back if release 0.2.0 has used this session.
-     * That release subscribed without the option No Local, and mosquitto 2.0
-     * keeps the old options when we subscribe again.
+    /* The broker may send our own messages back if release 0.2.0 has used this
+     * session.  That release subscribes without the option No Local, and mosquitto
+     * 2.0 keeps the old options when we subscribe again.
      *
-     * `legacy` is the filter under the key that 0.2.0 uses.  We store our first
-     * filter there too, so a different value shows that 0.2.0 has run.  text[0]
-     * is the saved value of may_echo. */
+     * `legacy` is the filter stored under LEGACY_KEY, the key that 0.2.0 uses.  We
+     * store our first filter under that key too.  So if `legacy` differs from the
+     * first filter in s->earlier, 0.2.0 has run.
+     *
+     * text[0] is the saved value of may_echo. */
     peer_of(s->ctx, s->broker)->may_echo |=
         text[0] == '1' || (legacy != NULL && strcmp(legacy, s->earlier) != 0);
     if (legacy != NULL && legacy[0] != '\0')
@@ -195,9 +197,10 @@ static int save(const struct subscriptions *s, const char *session)
  * for the old section are lost.
  *
  * A filter counts as moved if both of these are true:
- * - It is new here: the database does not yet list it for this session.
- * - Another section has given it up: the database lists it for more sessions than
- *   there are other sections that still want it.
+ * - The filter is new here: the database does not yet list it for this session.
+ * - Another section has given the filter up.  To detect that, count the sessions
+ *   for which the database lists the filter, and the other sections that still want
+ *   it.  The first count must be higher.
  *
  * Call this before save(), which stores the filter for this session. */
 static void report_moved_filter(

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The subscriptions of one session.  We cannot know which ones the broker has:
- * MQTT cannot list them, and a broker may restore an old state.  So each
- * connection subscribes to every wanted filter.  It also unsubscribes from the
- * filters of earlier configurations, which the database records.  Runs on the
- * link's thread.
+ * The subscriptions of one session.  We cannot know which ones the broker has: MQTT
+ * cannot list them, and a broker may restore an old state.  So on each connection
+ * we subscribe to every wanted filter.  We also unsubscribe from the filters of
+ * earlier configurations.  The database records those filters.  This module runs on
+ * the link's thread.
  */
 #ifndef POSTBAG_SRC_BRIDGE_SUBSCRIPTIONS_H
 #define POSTBAG_SRC_BRIDGE_SUBSCRIPTIONS_H

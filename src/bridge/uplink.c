@@ -80,11 +80,10 @@ static void observe(void *arg, enum link_phase phase)
 
     if (phase == LINK_OPENING)
         set_options(u, &c->link.options);
-    /* In this branch, the configuration was reloaded after the connection was
-     * opened.  The new rules need a broker session, but the connection may have
-     * none.  So no session must be recorded in the database.  To prevent that,
-     * set `prepared`, which makes u->endpoint assume that it has already
-     * recorded this connection's session. */
+    /* A reload during this connection has added rules that need a broker session.
+     * The connection may have no session, so the database must not record one.
+     * Setting `prepared` makes u->endpoint skip that step, as if it had already
+     * recorded the session. */
     else if (!u->current.has_session && read_needs(u, NULL).has_session)
         u->endpoint.prepared = c->link.generation;
     /* Defer PUBACKs only if the connection receives no commands, because a command
@@ -94,10 +93,9 @@ static void observe(void *arg, enum link_phase phase)
             &u->endpoint, phase, u->current.has_way_in && c->receive == NULL);
     if (phase == LINK_OPENED && u->state_topic[0] != '\0')
         (void)endpoint_send_state(&u->endpoint, u->state_topic, 1);
-    /* Until is_subscribed is set, the link takes a SUBACK to be about the
-     * subscription for commands, and logs it as such.  If this connection
-     * receives no commands, that would be wrong for the SUBACKs of the
-     * forwarding rules.  So set the flag in advance. */
+    /* If this connection subscribes only for forwarding, set is_subscribed in
+     * advance.  Otherwise the link would log the first SUBACK as if it confirmed a
+     * subscription for commands. */
     c->link.is_subscribed |= u->current.has_session && c->receive == NULL;
     ctx->remote.is_up = phase == LINK_OPENED;
     ctx->remote.is_refetching &= phase != LINK_OPENED;
@@ -140,10 +138,10 @@ static int64_t step(void *arg, int64_t now_us)
     const struct reader *r = &u->endpoint.reader;
     int is_up = l->state == LINK_UP && !l->is_leaving;
 
-    /* is_refetching means that we are reconnecting on purpose, so that the
-     * broker resends messages that we could not store.  l->ends counts failed
-     * attempts and lost connections.  If it has changed since that reconnect
-     * began, we are in an ordinary outage, so clear the flag. */
+    /* is_refetching means that we are reconnecting on purpose, to make the broker
+     * resend messages that we could not store.  l->ends counts failed and lost
+     * connections.  If that count has changed, the reconnect has become an ordinary
+     * outage, so clear the flag. */
     if (l->ends != u->refetch_ends)
         u->ctx->remote.is_refetching = 0;
     if ((atomic_exchange(&u->may_differ, 0) ||

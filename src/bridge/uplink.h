@@ -31,10 +31,10 @@ struct uplink {
     atomic_int may_differ;
 
     struct uplink_needs current;
-    /* We sometimes reconnect on purpose, so that the broker resends messages
-     * that we could not store.  This is the link's count of failed and lost
-     * connections (`ends`) when we last did so.  If the count has changed
-     * since, that reconnect has become an ordinary outage. */
+    /* The value of link.ends when we last reconnected on purpose.  We do that to
+     * make the broker resend messages that we could not store.  link.ends counts
+     * failed and lost connections.  If that count has changed since, the reconnect
+     * has become an ordinary outage. */
     uint32_t refetch_ends;
     char state_topic[4096];
 };

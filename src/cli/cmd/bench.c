@@ -191,8 +191,8 @@ static int run_commits(struct bench *b, const struct postbag_message *m,
     const struct postbag_port *real = postbag_linux_port();
     int64_t sectors = sectors_written();
     int64_t bytes = bytes_written();
-    /* The progress bar's total, or 0 for unknown if a huge --count could make
-     * it overflow. */
+    /* The progress bar's total.  A huge --count could overflow the sum, so the
+     * total is then 0, which means unknown. */
     int64_t total = b->commits > INT32_MAX ? 0 : WARM_COMMITS + 2 * b->commits;
     int code = CLI_OK;
 

@@ -146,9 +146,9 @@ static void check_messages(struct check *c, const struct report *r)
 }
 
 /* Returns 1 if the whole file system that holds `path` is read-only.  A read-only
- * mount of a writable file system does not count.  We cannot rely on the relay to
- * report this: its state file may be on the same file system, and then cannot be
- * written. */
+ * mount of a writable file system does not count.  The relay may be unable to
+ * report a read-only file system, because its state file may be stored there
+ * too. */
 static int is_file_system_read_only(const char *path)
 {
     FILE *mounts = fopen("/proc/self/mountinfo", "re");
@@ -228,11 +228,12 @@ static void check_dest(struct check *c, const struct report *r)
 /*
  * Returns 1 if the database is on a RAM file system, apparently by mistake.
  *
- * RAM counts as intended if either of these paths is in /tmp, /run or /dev/shm:
- * - The path given to this command.  If it is relative, the current folder
- *   ($PWD) is checked instead.
- * - The path that a running relay uses.  It may be a different one if the relay
- *   runs in a container.
+ * We assume that the user chose RAM if either of these database paths is in /tmp,
+ * /run or /dev/shm:
+ * - The path given to this command.  For a relative path, the current folder ($PWD)
+ *   is checked instead.
+ * - The path that a running relay uses.  The two paths may differ if the relay runs
+ *   in a container.
  */
 static int is_in_ram_by_mistake(const struct report *r)
 {
@@ -365,9 +366,9 @@ static void print_json(const struct check *c, struct json *j, const char *name)
 
 /* ---- the command ------------------------------------------------------- */
 
-/* Returns the thresholds `warn` and `crit`.  A threshold that is 0 gets its
- * default from `usual`.  If `warn` is at least usual.crit, the default for
- * `crit` is twice `warn` instead, so that `crit` stays the higher threshold. */
+/* Returns `warn` and `crit`, with each 0 replaced by its default from `usual`.
+ * There is one exception: if warn >= usual.crit, `crit` defaults to 2 * warn.  This
+ * keeps `crit` the higher threshold. */
 static struct bounds bounds_of(int64_t warn, int64_t crit, struct bounds usual)
 {
     if (warn >= usual.crit)

@@ -6,10 +6,9 @@
 #include "cmd/cmd.h"
 #include "state/report.h"
 
-/* Run the checks on a survey (the collected state of the database and its
- * relays).  Call this after survey_end.  It also looks for a hung relay and a
- * stuck write lock, which can take up to 5 seconds for each relay and for the
- * lock. */
+/* Run the checks on a survey (the collected state of the database and its relays).
+ * Also look for hung relays and a stuck write lock.  That search can take up to 5
+ * seconds per relay, and 5 more for the lock.  Call this after survey_end. */
 enum delivery check_diagnose(const struct survey *survey);
 /* Print the findings of the last check_diagnose.  If `j` is NULL, they are
  * printed as lines of text, and otherwise as the JSON member "check". */

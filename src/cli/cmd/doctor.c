@@ -435,8 +435,8 @@ static int test_without_database(struct doctor *d, const struct args *args)
     if (d->steps.prints) {
         char path[PATH_MAX];
 
-        /* A missing folder is only a warning, since the systemd unit creates it
-         * when it starts. */
+        /* A missing folder is only a warning, since starting the systemd unit
+         * creates the folder. */
         (void)snprintf(path, sizeof(path), "%s", args->words[0]);
         /* NOLINTNEXTLINE(concurrency-mt-unsafe): only the main thread comes here */
         int can_create = access(dirname(path), W_OK | X_OK) == 0;

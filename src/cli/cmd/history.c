@@ -168,8 +168,9 @@ static int check_seq(struct postbag_admin *a, const struct args *args,
         .dest = args->dest,
         .after_seq = (seq - SLACK) / 2};
 
-    /* Accept a number up to about twice the newest seq, which is s.put.  The list
-     * call also finds rows that were put after the status was read. */
+    /* Accept `seq` if it is at most about twice the newest sequence number, s.put.
+     * More rows may have been put since the status was read, so also accept `seq`
+     * if postbag_admin_list finds a row after later.after_seq. */
     if (seq <= SLACK || postbag_admin_status(a, args->dest, &s) != POSTBAG_OK ||
         later.after_seq <= s.put ||
         postbag_admin_list(a, &later, stop_at_row, NULL) != POSTBAG_OK)
@@ -264,7 +265,7 @@ int cli_purge(const struct args *args)
 
 /* Warn before a vacuum if the database was once repaired after damage.  The file
  * may still hold messages that the repair could not reach, and a vacuum destroys
- * them.  Confirmation is asked for only on a terminal, because scripts run vacuum
+ * them.  Ask for confirmation only on a terminal, so that scripts can run vacuum
  * without --yes.
  *
  * Returns an exit code.  A locked database is an error.  Other errors in reading

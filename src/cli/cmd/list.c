@@ -10,9 +10,9 @@
 #include "postbag/admin.h"
 #include "state/report.h"
 
-/* Finish printing a list, and close `a`.  `err` is the result of the library's
- * list call.  The value 1 is not an error: it means that rows_add stopped the
- * listing at the row limit.  Returns an exit code. */
+/* Finish printing a list, and close `a`.  `err` is the result of the library call
+ * that listed the rows.  If rows_add stopped that call at the row limit, `err` is 1
+ * and is not an error.  Returns an exit code. */
 static int finish(struct rows *rows, struct postbag_admin *a,
     const struct args *args, int err)
 {

@@ -89,7 +89,7 @@ static void expose(const struct exposition *x, const char *labels, double value)
 
 /* ---- the collected values ----------------------------------------------- */
 
-/* The most consumers that get their own time series.  A limit is needed because
+/* At most this many consumers get their own time series.  A limit is needed because
  * a client can use any consumer name when it claims a request. */
 enum { CONSUMERS = 64 };
 
@@ -506,10 +506,10 @@ static int add_consumer(void *ctx, const struct postbag_consumer *c)
     int i = m->consumer_count;
     struct postbag_consumer *sum;
 
-    /* A consumer normally gets its own entry.  In two cases, its counts are
-     * added to the previous entry instead:
-     * - The array is full.
-     * - Its name equals that entry's name, once it is cut to fit m->names. */
+    /* A consumer normally gets its own entry in m->consumers.  In two cases, its
+     * counts are added to the previous entry instead:
+     * - m->consumers is full.
+     * - c->name, when cut to fit m->names, equals the previous entry's name. */
     if (i > CONSUMERS || (i > 0 && strncmp(m->names[i - 1], c->name,
                                        sizeof(m->names[0]) - 1) == 0))
         i--;
