@@ -16,9 +16,9 @@ struct meter_histogram {
     atomic_uint buckets[POSTBAG_BUCKETS];
 };
 
-/* The metric for one problem in POSTBAG_PROBLEM_MAP.  If the problem's kind is
- * STATE, assign to `count` directly.  If it is COUNTER, call
- * postbag__meter_count. */
+/* The metric for one problem.  POSTBAG_PROBLEM_MAP gives each problem a kind:
+ * - A STATE says how many cases exist now.  Assign to `count` directly.
+ * - A COUNTER says how often the problem happened.  Call postbag__meter_count. */
 struct meter_problem {
     atomic_uint count, last_s;
     atomic_uint quiet_s; /* no log line before this time */
@@ -42,7 +42,7 @@ enum { POSTBAG_PROBLEM_MAP(METER_INDEX) METER_PROBLEMS };
 extern const char postbag__problem_names[];
 
 /* Returns the field of *s for problem number `id`.  The problems are consecutive
- * fields, which start at no_subscribers. */
+ * fields, and s->no_subscribers is the first. */
 static inline struct postbag_problem *stats_problem(
     struct postbag_stats *s, size_t id)
 {

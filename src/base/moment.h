@@ -19,8 +19,9 @@ struct moment {
     uint8_t boot[16]; /* the boot that mono_ms belongs to */
 };
 
-/* Both return the current timestamp.  postbag__moment_at takes now_us instead
- * of reading mono_us again.  `boot` is the port's boot_id. */
+/* Both functions return the current timestamp.  postbag__moment_now reads the boot
+ * clock with port->mono_us; postbag__moment_at uses now_us instead.  `boot` is the
+ * port's boot_id. */
 struct moment postbag__moment_now(
     const struct postbag_port *port, const uint8_t boot[16]);
 struct moment postbag__moment_at(
@@ -46,12 +47,12 @@ int64_t postbag__moment_wall_ms(
 int64_t postbag__moment_age_ms(
     const struct moment *then, const struct moment *now);
 
-/* Returns the latest plausible deadline, now_ms + most_ms.  most_ms is the longest
- * delay with which the caller ever sets a deadline.
+/* Returns the latest plausible deadline, now_ms + most_ms.  For most_ms, pass the
+ * longest delay that the caller ever uses for a deadline.
  *
- * CLOCK_BOOTTIME can restart, for example in a container's time namespace.  A
- * deadline beyond the result must have been stored before such a restart, so
- * callers treat it as expired. */
+ * Callers treat any later deadline as expired.  Such a deadline must have been
+ * stored before CLOCK_BOOTTIME restarted.  The clock can restart in a container's
+ * time namespace, for example. */
 int64_t postbag__moment_furthest(int64_t now_ms, int64_t most_ms);
 
 #endif

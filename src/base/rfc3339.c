@@ -137,8 +137,8 @@ static int skip(const char **at, const char *set)
     return is_in;
 }
 
-/* Reads two digits after an optional separator, and returns 1.  Otherwise it
- * returns 0 and does not advance *at. */
+/* Reads an optional separator and two digits, and returns 1.  If the digits are
+ * missing, returns 0 and does not advance *at. */
 static int take_field(const char **at, const char *separators, int *out)
 {
     const char *text = *at;

@@ -16,8 +16,9 @@ struct sha256 {
 
 void postbag__sha256_begin(struct sha256 *h);
 void postbag__sha256_add(struct sha256 *h, const void *bytes, size_t len);
-/* Adds one field of a record to the hash, preceded by its length, so that "ab", "c"
- * and "a", "bc" differ.  NULL counts as empty. */
+/* Adds one field of a record to the hash: first its length, then its bytes.  So the
+ * fields ("ab", "c") and ("a", "bc") give different hashes.  For an empty field,
+ * `bytes` may be NULL. */
 void postbag__sha256_field(struct sha256 *h, const void *bytes, size_t len);
 void postbag__sha256_end(struct sha256 *h, uint8_t out[SHA256_BYTES]);
 /* Hashes a single buffer. */

@@ -32,10 +32,11 @@ struct shared {
     unsigned traits; /* enum db_trait bits that each connection needs */
 };
 
-/* Sets s->durable to `seq`.  Call this when the lease is acquired.  The commit that
- * acquired the lease was synced, so the rows up to `seq`, which were committed
- * before it, are on disk.  s->durable needs this starting value because the
- * comparison modulo 2^32 works only for seqs that are close to it. */
+/* Gives s->durable its starting value, `seq`.  A starting value is needed because
+ * the comparison modulo 2^32 works only for seqs near s->durable.
+ *
+ * Call this after acquiring the lease.  The lease's commit was synced, so all
+ * earlier commits are on disk, including the rows up to `seq`. */
 void postbag__start_durable(struct shared *s, int64_t seq);
 /* Records that all rows up to `seq` are on disk.  Call it after a commit with
  * synchronous=FULL has returned. */

@@ -27,7 +27,8 @@ POSTBAG_CHECK int postbag__side_replace(const struct postbag_port *port,
     const char *db_path, const char *path, const void *buf, size_t len,
     struct postbag_fault *why);
 
-/* Reads the file `path` with the port's read_file, which must not be NULL. */
+/* Reads the file `path` with port->read_file.  The port must provide that
+ * function. */
 POSTBAG_CHECK int postbag__side_read(const struct postbag_port *port,
     const char *path, void *buf, size_t size, size_t *len_out,
     struct postbag_fault *why);
@@ -41,10 +42,10 @@ void postbag__side_inherit(
     const struct postbag_port *port, const char *db_path, const char *path);
 
 /* Fails if the database is on a network file system.  Also fails if the database
- * file is mounted alone, without its folder. */
+ * file itself is mounted, instead of the folder that contains it. */
 POSTBAG_CHECK int postbag__storage_check(const struct postbag_port *port,
     const char *db_path, struct postbag_fault *why);
-/* Fails if the database file is mounted alone, without its folder.  Unlike
+/* Fails if the database file itself is mounted, instead of its folder.  Unlike
  * postbag__storage_check, this allows a network file system, because tools may open
  * a copy of the database there. */
 POSTBAG_CHECK int postbag__mount_check(const struct postbag_port *port,

@@ -13,8 +13,8 @@ enum { SWEEP_ROWS = 256, SWEEP_PAUSE_US = 500 * 1000, SWEEP_ROW_US = 5 * 1000 };
 /* Start with all zeros. */
 struct sweep {
     int64_t after; /* the pass continues after this row */
-    /* The number of rows that this pass has left in the table.  The next pass has
-     * to read them again. */
+    /* How many rows the next pass has to read again, because this pass did not
+     * remove them. */
     int64_t skipped;
     int64_t next_us; /* earliest time of the next step */
 };

@@ -24,8 +24,8 @@ static const char *after_group(const char *filter)
     return len > 0 && group[len] == '/' ? group + len + 1 : NULL;
 }
 
-/* Checks one level.  A wildcard must be alone in it, and # must be in the
- * last. */
+/* Checks one level of a filter.  A wildcard must be the whole level, and # is
+ * allowed only in the last level. */
 static int level_is_valid(const char *level, size_t len, int is_last)
 {
     size_t wildcard = strcspn(level, "+#");

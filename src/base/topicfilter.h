@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Validates and matches MQTT topic filters (MQTT 5, 4.7 and 4.8.2).
- * "$share/<group>/<filter>" is a filter too, of which only <filter> is compared. */
+/* Validates and matches MQTT topic filters (MQTT 5, 4.7 and 4.8.2).  In a shared
+ * subscription, "$share/<group>/<filter>", only <filter> is matched. */
 #ifndef POSTBAG_SRC_TOPICFILTER_H
 #define POSTBAG_SRC_TOPICFILTER_H
 

@@ -7,7 +7,8 @@
 
 #include "postbag/transport.h"
 
-/* Length of the sequence that starts with this byte; 0 if none can. */
+/* Returns the length of a UTF-8 sequence from its first byte, or 0 if `lead` is NUL
+ * or not a valid first byte. */
 static size_t sequence_length(unsigned char lead)
 {
     if (lead >= 0x01 && lead <= 0x7f)

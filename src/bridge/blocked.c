@@ -9,12 +9,11 @@
 #include "postbag/postbag.h"
 
 /* After the broker has refused a probe, a later row of the same topic is sent as a
- * second probe.  It must be sent within SECOND_PROBE_MS, which is long enough for a
- * reconnect.
+ * second probe.  SECOND_PROBE_MS is the time limit for sending the second probe.
  *
- * The limit is short to protect the order of the rows.  If the broker's ACL is
- * corrected between the two probes, the second probe is delivered ahead of older
- * rows. */
+ * The limit is long enough for a reconnect, but short to protect the order of the
+ * rows.  If the broker's ACL is corrected between the two probes, the second probe
+ * is delivered ahead of older rows. */
 enum { SECOND_PROBE_MS = 5000 };
 
 /* Returns the topic's index in the sorted list, or the index at which to insert

@@ -34,14 +34,14 @@ struct blocked_topic {
     int64_t second_until_ms; /* the second probe may be sent until this time */
     /* The arrival number of the accepted row that unblocked the topic. */
     int64_t accepted;
-    /* The value that `accepts` in struct blocked had when this topic became
-     * blocked.  If that counter has risen since, the broker accepts other topics.
-     * Only then may this topic's rows be made dead to free space in a full
+    /* A copy of the counter `accepts` in struct blocked, taken when this topic
+     * became blocked.  If the counter has risen since, the broker accepts other
+     * topics.  Only then may this topic's rows be made dead to free space in a full
      * inbox. */
     uint64_t accepts;
-    /* Set if the refusals of this topic could equally be an outage of the
-     * broker.  That is so if both of these are true:
-     * - The last refusal was only a lost connection.
+    /* Set if the broker may simply be down, rather than refusing this topic.  It is
+     * set if both of these were true at the topic's last refusal:
+     * - The only sign of the refusal was a lost connection.
      * - The broker had accepted no row since this topic became blocked.
      *
      * While this is set, no row of the topic may be made dead to free space. */
@@ -74,19 +74,21 @@ enum blocked_action {
 enum blocked_action blocked_action(const struct blocked *b, uint64_t topic,
     int64_t arrival, int64_t now_ms, int is_inbox_full);
 int blocked_has(const struct blocked *b, uint64_t topic);
-/* Returns 1 if this row's topic was unblocked by a row that arrived later.  The
- * broker then accepts the topic, so a refusal concerns only this row. */
+/* Returns 1 if the broker unblocked the topic by accepting a row newer than
+ * `arrival`.  A refusal of row `arrival` then concerns only that row, not its
+ * topic. */
 int blocked_is_overtaken(
     const struct blocked *b, uint64_t topic, int64_t arrival);
 /* Returns 1 if this is the oldest refused row of its topic. */
 int blocked_is_oldest(const struct blocked *b, uint64_t topic, int64_t arrival);
 
-/* Records that the broker refused this row, and blocks its topic.  is_silent says
- * that the broker only closed the connection.  Returns OK or ENOMEM. */
+/* Records that the broker refused this row, and blocks its topic.  Set is_silent if
+ * the broker closed the connection instead of giving a reason for the refusal.
+ * Returns OK or ENOMEM. */
 int blocked_note_refused(struct blocked *b, uint64_t topic, int64_t arrival,
     int64_t now_ms, int is_silent);
-/* Records that the broker accepted this row.  If its topic was blocked, this
- * unblocks it and returns the arrival number of its oldest refused row.  Otherwise
+/* Records that the broker accepted this row.  If the topic was blocked, unblocks it
+ * and returns the arrival number of the topic's oldest refused row.  Otherwise
  * returns 0. */
 int64_t blocked_note_accepted(
     struct blocked *b, uint64_t topic, int64_t arrival);

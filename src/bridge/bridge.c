@@ -10,8 +10,8 @@
 #include "engine/postbag.h"
 
 enum {
-    /* During a reload, the old and the new [forward] sections exist at the same
-     * time. */
+    /* Twice the maximum, because the old and the new [forward] sections both need
+     * slots during a reload. */
     SLOTS = 2 * BRIDGE_SECTIONS_MAX,
     SWEEP_US = 5000000,
     SWEEP_MAX_US = 1800000000
@@ -195,8 +195,9 @@ static struct running *slot_for(struct bridge *b, const char *name)
     return unused;
 }
 
-/* Adds or replaces the route for the [forward] section *o, unless its options are
- * unchanged.  A new route takes ownership of the rules and state topics in *o. */
+/* Adds or replaces the route for the [forward] section *o.  Does nothing if the
+ * section's options are unchanged.  A new route takes ownership of the rules and
+ * state topics in *o. */
 static int update_route(struct bridge *b, struct route_options *o)
 {
     struct running *one = slot_for(b, o->name);

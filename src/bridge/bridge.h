@@ -46,13 +46,13 @@ int bridge_configure(struct bridge *b, struct route_options *list, size_t count,
  * database gets a different id. */
 void bridge_default_client_id(
     const struct bridge *b, const char *section, char *out, size_t size);
-/* Starts the connection of a [forward] section to its local broker.  Until then,
- * the section only stores what the remote broker sends.  Takes ownership of the
- * transport, and destroys it if the section is already running. */
+/* Starts the connection of a [forward] section to its local broker.  Before this
+ * call, the section only stores what the remote broker sends.  The function takes
+ * ownership of `t`.  If the section is already running, `t` is destroyed. */
 int bridge_start_section(struct bridge *b, const char *section,
     struct postbag_transport *t, const char *client_id);
-/* Makes each section whose local broker refuses a topic log in again, and probe
- * that topic at once. */
+/* Reconnects to each local broker that refuses a topic, in order to log in again.
+ * The refused topics are then probed at once. */
 void bridge_probe_now(struct bridge *b);
 /* On a platform without threads, does the work of the bridge's threads.  Returns
  * when to call again, in microseconds since boot. */

@@ -23,8 +23,9 @@ enum {
     /* A broker may refuse a message by closing the connection.  So a message
      * counts as refused if it was alone in flight at this many disconnects. */
     BREAKS_MAX = 3,
-    /* If a message that causes disconnects is no larger than this, the broker
-     * probably refuses its topic, not its size. */
+    /* If a message causes disconnects and its payload is at most this size, the
+     * broker probably refuses the topic.  A larger message may just be too
+     * large. */
     SMALL_BYTES = 8 * 1024,
     /* If the broker disconnects within this time after a PUBACK that refused a
      * message, that refusal is taken as the cause. */
@@ -34,7 +35,9 @@ enum {
     LEAST_RETRY_MS = 10
 };
 
-/* Values of a slot's `result`, in addition to the transport's error codes. */
+/* Values of a slot's `result`, in addition to the transport's error codes.
+ * BREAKS_LINK means that the row is blamed for a disconnect.  DISPLACED means that
+ * the row is to be made dead, to free space in a full inbox. */
 enum { IN_FLIGHT = 1, EXPIRED, BREAKS_LINK, DISPLACED };
 
 enum { UNSPECIFIED_ERROR = 0x80, IMPLEMENTATION_ERROR = 0x83, QUOTA = 0x97 };
@@ -296,8 +299,8 @@ static enum blocked_action action_for(
 }
 
 /* Moves the scan of the inbox past rows whose topic the broker refuses, without
- * reading their payloads.  Returns 1 if it stopped at SKIP_MAX rows, 0 if no more
- * must be skipped, or an error. */
+ * reading their payloads.  Returns 1 if it stopped after SKIP_MAX rows, 0 if it has
+ * finished skipping, or an error. */
 static int skip_blocked(struct delivery *d)
 {
     struct stmt row;
@@ -496,14 +499,14 @@ void delivery_connected(struct delivery *d, struct postbag_transport *t,
 
 /* Returns 1 if the broker disconnected because it refused a message.
  *
- * A disconnect does not say which message was refused, so the unanswered rows
- * are resent one at a time.  A row can be blamed only if it was alone in
- * flight.  The first of these rules that fits then applies:
+ * A disconnect does not say which message was refused, so the unanswered rows are
+ * resent one at a time.  A row can be blamed only if it was alone in flight.  For
+ * such a row, the first matching rule decides:
  * - If the row's topic is already blocked, the row is a probe.  It is blamed at
  *   once.
  * - If the broker's DISCONNECT gave a reason, the row is blamed only if it had
- *   already been resent.  The first DISCONNECT may only mean that the login has
- *   expired.
+ *   already been resent.  A first DISCONNECT is not enough, because its cause may
+ *   be an expired login.
  * - Otherwise the row is blamed after BREAKS_MAX disconnects. */
 static int note_hang_up(struct delivery *d, int reason)
 {

@@ -5,8 +5,8 @@
  *
  * If a send fails, the cause decides what happens:
  * - The connection was lost: the row is sent again, and no attempt is counted.
- * - The broker forbids the topic: all rows of that topic wait (blocked.h).  A small
- *   row that keeps ending connections counts as such a refusal.
+ * - The broker forbids the topic: all rows of that topic wait (blocked.h).  A topic
+ *   also counts as forbidden if a small row repeatedly causes disconnects.
  * - The refusal is temporary: the row is retried, and all later rows wait for it.
  * - Any other refusal makes the row dead at once.
  */
@@ -45,8 +45,9 @@ struct delivery {
     atomic_int must_empty; /* send nothing more until the ring is empty */
     int64_t next_check_ms; /* when to check the inbox for rows again */
     /* The arrival number of a delivered row that still has to be deleted, or 0.
-     * incoming_finish does not delete the inbox's newest row, because SQLite would
-     * reuse its number.  It notes the row here, and deletes it in a later call. */
+     * Deleting the inbox's newest row would let SQLite reuse its number.  So
+     * incoming_finish saves the number here, and deletes the row in a later
+     * call. */
     int64_t kept;
     /* The most delivered rows to remove from the inbox in one commit; 0 means no
      * limit.  A limit is set only after a commit has failed, for example because
@@ -58,7 +59,7 @@ struct delivery {
     /* The arrival number of the last row that was alone in flight when the link
      * broke.  That row may have caused the break. */
     int64_t suspect;
-    int breaks; /* how many disconnects in a row had this suspect */
+    int breaks; /* consecutive disconnects with the same `suspect` */
     struct throttle failures, refusals;
 
     struct blocked blocked;
@@ -74,9 +75,9 @@ struct delivery {
     /* When the last round of probes began.  While no topic is blocked, this is kept
      * at the current time. */
     int64_t round_ms;
-    /* A disconnect before this time is blamed on the last refusal, because some
-     * brokers disconnect after they refuse a message.  Each refusal sets it to
-     * HANG_UP_MS ahead. */
+    /* Some brokers disconnect after they refuse a message.  So a disconnect before
+     * this time is blamed on the last refusal.  Each refusal sets this field to the
+     * current time plus HANG_UP_MS. */
     int64_t hang_up_until_ms;
     int is_inbox_full;
 };

@@ -31,9 +31,10 @@ struct direct {
     atomic_uint in_flight; /* a bit for each transport token that is in use */
 };
 
-/* Queues a copy of the message; any thread may call this.  `extra` is NULL, or a
- * user property to add, with a static name and a short value.  Returns OK, ELINK
- * if there is no connection, EFULL or ENOMEM. */
+/* Queues a copy of the message; any thread may call this.  `extra` is a user
+ * property to add, or NULL.  extra->name must be a static string, and extra->value
+ * must be shorter than MARK_BYTES.  Returns OK, EFULL, ENOMEM, or ELINK if there is
+ * no connection. */
 int direct_add(struct direct *d, const struct postbag_frame *f,
     const struct postbag_property *extra);
 void direct_settled(struct direct *d, uint32_t token);

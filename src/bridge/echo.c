@@ -37,10 +37,12 @@ int echo_has_looped(
            starts_with(f->topic + strlen(prefix), prefix);
 }
 
-/* Checks whether `f` has the same topic and payload as the outbox row that its
- * attribute `sequence` names.  The attribute alone does not prove that the message
- * is ours, since a reply may copy the attribute.  Returns 1 if both are the same, 0
- * if not, and -1 if the row is gone. */
+/* Compares `f` with the outbox row that is named by `sequence`, an attribute of
+ * `f`.  Returns 1 if topic and payload both match, 0 if not, and -1 if the row is
+ * gone.
+ *
+ * The attribute alone does not prove that `f` is ours, since a reply may copy the
+ * attribute. */
 static int equals_row(
     struct store *s, const struct postbag_frame *f, const char *sequence)
 {
@@ -67,10 +69,10 @@ int echo_returns(struct bridge_context *ctx, const struct postbag_frame *f,
             mapping_equals(&to, f->topic))
             return 1;
     /* The current rules do not show that we sent `f`.  But we may have sent it
-     * under a rule that has since been removed.  So count `f` as our own
-     * message if both of these are true:
-     * - It equals the outbox row that its attribute `sequence` names.
-     * - No current rule can send to its topic. */
+     * under a rule that has since been removed.  So count `f` as our own message if
+     * both of these are true:
+     * - `f` equals the outbox row that is named by `sequence`.
+     * - No current rule can send to f->topic. */
     return is_same == 1 &&
            routes_count(&ctx->routes, NULL, LOCAL, RULE_REACHES, f->topic) == 0;
 }

@@ -20,9 +20,9 @@ int endpoint_open(struct endpoint *e, struct bridge_context *ctx,
         .log_name = log_name,
         .filters.is_bridge = POSTBAG_TWO_WAY};
     /* The last argument of reader_open says whether to stay connected while
-     * incoming messages cannot be stored.  It is true for the remote broker.  For a
-     * local broker, it is true if we may also publish there, or if drop_qos0 is
-     * set. */
+     * incoming messages cannot be stored.  We always stay connected to the remote
+     * broker.  We stay connected to a local broker if we may also publish there, or
+     * if drop_qos0 is set. */
     return reader_open(&e->reader, &e->subscriptions,
         broker == NULL || broker->options.state_topic[LOCAL] != NULL ||
             broker->options.drop_qos0 ||
@@ -36,9 +36,9 @@ void endpoint_close(struct endpoint *e)
     subscriptions_free(&e->subscriptions);
 }
 
-/* Call this when a broker has lost our session.  It has then probably lost its
- * retained values too.  So this function arranges to forward the other side's
- * retained values to that broker again. */
+/* Call this when `broker` has lost our session.  That broker has probably lost its
+ * retained values too.  So the values that we had forwarded there are scheduled to
+ * be forwarded again. */
 static void restore_values(
     struct bridge_context *ctx, const struct route *broker)
 {
@@ -130,8 +130,9 @@ void endpoint_observe(struct endpoint *e, enum link_phase phase, int may_defer)
     peer->is_up = phase == LINK_OPENED;
     if (phase == LINK_OPENING) {
         /* If the last connection could not store all incoming messages, delay the
-         * SUBSCRIBE.  The broker still has a backlog for our session, and each
-         * SUBSCRIBE would add another copy of the retained values to it. */
+         * SUBSCRIBE.  The broker still has a backlog for our session.  Each
+         * SUBSCRIBE would add another copy of the retained values to that
+         * backlog. */
         e->subscribe_us = e->reader.intake.is_refusing && s->is_announced
                               ? host_us(&s->ctx->host) + STABLE_US
                               : 0;

@@ -12,14 +12,14 @@
 #include "bridge/reader.h"
 
 struct endpoint {
-    /* The subscriptions on this connection.  The endpoint also reaches its context,
-     * broker and link through the pointers in this struct. */
+    /* The subscriptions on this connection.  This member also holds the endpoint's
+     * pointers to its context, broker and link. */
     struct subscriptions subscriptions;
     struct reader reader;
     /* The name under which the database stores this session's topic filters.  The
      * remote broker can be a list of servers, each with its own session.  So for
-     * the remote broker, prepare_session appends the number of the connected
-     * server. */
+     * the remote broker, the stored name also has the number of the connected
+     * server (see prepare_session). */
     char session[256];
     /* How many of the messages that bypass the database (direct.h) may be in flight
      * at once.  The code that owns the endpoint sets this. */
