@@ -130,9 +130,9 @@ static int connect_reader(struct db *db, const char *path, const char *query)
 {
     int err;
 
-    /* With single_process, even a reader opens the file read-write.  That
-     * option relies on the VFS unix-excl to lock other processes out and to
-     * work without a -shm file.  The VFS does so only if the file is open
+    /* With the option single_process, even a reader opens the file read-write.  The
+     * option relies on the VFS unix-excl, which locks other processes out and needs
+     * no -shm file.  But unix-excl works that way only on a file that is open
      * read-write. */
     err = open_name(db, path, query,
         (db->traits & DB_SINGLE) != 0 ? SQLITE_OPEN_READWRITE
@@ -211,10 +211,10 @@ static int check_encoding(struct db *db)
         "the database encoding must be UTF-8");
 }
 
-/* Sets *out to 1 if the database belongs to some other program.  That is the case
- * if it has no outbox and will not get one: either the mode is not DB_CREATE, or
- * our table names are already taken.  The caller does not switch such a database to
- * WAL mode.  The schema check refuses it later. */
+/* Sets *out to 1 if the database belongs to some other program, meaning that it has
+ * no outbox and will not get one.  A database gets an outbox only if `mode` is
+ * DB_CREATE and our table names are free.  The caller does not switch a foreign
+ * database to WAL mode, and the schema check refuses the database later. */
 static int is_foreign(struct db *db, enum db_open_mode mode, int *out)
 {
     int64_t ours = 0;
@@ -350,9 +350,10 @@ static int configure(struct db *db, const struct postbag_port *port,
      * would raise SIGBUS on a full disk. */
     if (err == POSTBAG_OK && port != NULL && postbag__db_is_wal(db))
         err = join_wal(db, port);
-    /* trusted_schema is on because the schema may call functions of the
-     * application.  Without it, SQLite would report such a schema as "malformed".
-     * Some versions do that even for JSON functions.
+    /* trusted_schema is on because the schema may call the application's SQL
+     * functions.  With trusted_schema off, SQLite would report such a schema as
+     * "malformed".  Some versions do that even if the schema calls only JSON
+     * functions.
      *
      * mmap is off, because it would turn an I/O error into a SIGBUS. */
     if (err == POSTBAG_OK)
@@ -380,7 +381,7 @@ static int configure(struct db *db, const struct postbag_port *port,
     db->sync = sync;
     /* Keep the -wal and -shm files when the connection closes.  SQLite would
      * normally delete them.  postbag__close_and_clear_wal discards the WAL's
-     * content, but leaves the file at its size. */
+     * content, but does not shrink the -wal file. */
     (void)sqlite3_file_control(
         db->handle, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);
     if (err != POSTBAG_OK || port == NULL)
@@ -414,16 +415,16 @@ static int explain_open(
     return err;
 }
 
-/* Shrinks the spare file by one step, so that the database can be opened on a
- * full disk.  Returns 1 if the file has shrunk.
+/* Shrinks the spare file by one step, so that the database can be opened on a full
+ * disk.  Returns 1 if the file has shrunk.
  *
  * Even an existing database may need space to open, for its -shm file.  SQLite
  * frees the -shm file's blocks at the first open or the last close, and another
  * program may then take them.
  *
- * Many calls may be needed before the open succeeds.  File systems keep some
- * free blocks that only root may use.  If those are used up, freed space
- * refills that reserve before other users get any.  If the reserve is larger
+ * Many calls may be needed before the open succeeds, because file systems reserve
+ * some blocks for root.  If root has used up that reserve, freed space goes to
+ * refill it, and other users get none until it is full.  If the reserve is larger
  * than the spare file, only root can open the database. */
 static int free_spare_space(struct db *db, const struct postbag_port *port)
 {
@@ -445,10 +446,8 @@ static int fail_open(struct db *db, int err)
     return err;
 }
 
-/*
- * Makes one attempt to open. Returns 1 if it has freed disk space, and the
- * caller should try again.
- */
+/* Makes one attempt to open the database.  Returns POSTBAG_OK, an error, or 1.  The
+ * result 1 means that disk space was freed and the caller should try again. */
 static int try_open(struct db *db, const struct postbag_port *port,
     const char *path, unsigned how, enum db_sync sync, uint32_t busy_ms)
 {
@@ -530,8 +529,9 @@ int postbag__db_open_damaged(
     return err == POSTBAG_OK ? err : fail_open(db, err);
 }
 
-/* Returns 1 if the file named by the database's real path plus `end` is missing.
- * Returns 0 if it exists, or if that is unknown. */
+/* Returns 1 if a side file of the database is missing.  The file's name is the
+ * database's real path plus the suffix `end`, such as "-wal".  Returns 0 if the
+ * file exists or the check fails. */
 static int lacks_side_file(struct db *db, const char *end)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
@@ -603,9 +603,9 @@ void postbag__db_close(struct db *db)
         return;
     postbag__db_give_back(db);
     if (db->owned && db->handle != NULL) {
-        /* We may have mapped the -shm file while opening, so unmap it here.  SQLite
-         * would not do so if the connection has never read, because SQLite opens
-         * the WAL only at the first read. */
+        /* Unmap the -shm file, which we may have mapped while opening.  SQLite
+         * unmaps the file only when it closes the WAL, and a connection that has
+         * never read has not opened the WAL. */
         postbag__shm_forget(db);
         postbag__close_and_clear_wal(db);
     }

@@ -7,9 +7,10 @@
 #include "config/config.h"
 #include "setup/plan.h"
 
-/* Writes the planned configuration to a temporary file, with receipts switched
- * on, and parses it into `out` as the relay will.  Checks that the parsed values
- * equal the plan's, and deletes the file.  The plan must outlive `out`. */
+/* Tests the planned configuration, with receipts switched on.  Writes it to a
+ * temporary file, parses that file into `out` as the relay would, and deletes the
+ * file.  Fails if the parsed values differ from the plan's.  The plan must outlive
+ * `out`. */
 int file_try(const struct plan *p, struct config *out);
 
 /* Creates the configuration file atomically, even if the power fails.  It never

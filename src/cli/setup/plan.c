@@ -82,7 +82,7 @@ static int read_machine_id(uint8_t id[16])
 /* ---- paths -------------------------------------------------------------- */
 
 /* Store `path` in `out` as an absolute path.  Symbolic links are not resolved,
- * because a link is often changed later to point to a renewed certificate. */
+ * because renewing a certificate often points its link at a new file. */
 static int set_path(char out[PATH_MAX], const char *flag, const char *path)
 {
     char folder[PATH_MAX];

@@ -19,7 +19,7 @@
 /* With this value for --name, each device takes ${device} from its own
  * certificate. */
 #define PLAN_CERTIFIED_NAME "${certificate}"
-/* A fleet's device that has no machine id reads its name from this file. */
+/* In a fleet, a device without a machine id reads its name from this file. */
 #define PLAN_NAME_FILE PLAN_CONFIG_FOLDER "/name"
 
 enum init { INIT_SYSTEMD, INIT_PROCD, INIT_BUSYBOX, INIT_SYSV, INIT_OTHER };
@@ -50,9 +50,9 @@ struct plan {
     enum { NAME_MACHINE_ID, NAME_FILE, NAME_CERTIFICATE } name_source;
     int is_mqtt_311;
     /* Set if setup may replace `db` with a path on persistent, writable storage.
-     * It may do so only if --db was not given.  For a fleet, it may do so only when
-     * it runs on an embedded system, because only then are this machine's folders
-     * likely to match those of the fleet's devices. */
+     * Never set if --db was given.  For a fleet, set only if this machine is an
+     * embedded system, because only then are its folders likely to match those of
+     * the fleet's devices. */
     int may_move_db;
     /* The size limits of the outbox and the inbox.  storage_set_limits sets them
      * after plan_make. */

@@ -35,9 +35,8 @@ struct setup {
 
 /* ---- work that runs as the relay's user --------------------------------- */
 
-/* Runs `work` as the relay's user, so that it has the same permissions as the
- * relay.  That may need a child process, so `work` can pass back nothing but
- * its exit code. */
+/* Runs `work` as the relay's user, to give it the relay's permissions.  `work` may
+ * run in a child process, so it can pass back nothing but its exit code. */
 static int as_owner(const struct setup *s, int (*work)(const struct setup *s))
 {
     const struct owner *owner = &s->plan.owner;
@@ -150,9 +149,9 @@ static int prepare(struct setup *s, const struct args *args)
         p->has_receipts = 1;
     code = storage_set_limits(p);
 
-    /* If the configuration file goes into the database's folder, create that
-     * folder first, for the relay's user.  Otherwise the next call would create
-     * it for the current user. */
+    /* If the configuration file goes into the database's folder, create that folder
+     * first, with the relay's user as its owner.  Otherwise the call for p->config
+     * below would create the folder, and the current user would own it. */
     size_t folder_len = (size_t)(strrchr(p->db, '/') + 1 - p->db);
     if (code == CLI_OK && !p->is_fleet &&
         strncmp(p->config, p->db, folder_len) == 0)

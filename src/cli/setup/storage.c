@@ -25,8 +25,8 @@ enum { OUTBOX_SHARE = 4, OUTBOX_MIN = 256 * KIB, OUTBOX_MAX = 1024 * MIB };
 /* inbox_max_bytes gets a sixteenth of the free space, within these bounds.
  * INBOX_MAX is that option's default. */
 enum { INBOX_SHARE = 16, INBOX_MIN = 128 * KIB, INBOX_MAX = 64 * MIB };
-/* max_bytes when setup configures a fleet of devices, whose disk sizes it does not
- * know.  production.ini has the same value. */
+/* The value of max_bytes for a fleet of devices, whose disk sizes are unknown.
+ * production.ini has the same value. */
 enum { FLEET_OUTBOX_BYTES = 100 * MIB };
 /* The page size of a new database.  A commit writes whole pages, so small pages
  * wear the flash less. */

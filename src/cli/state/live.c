@@ -74,8 +74,9 @@ static void take(struct live *out, const struct field *f, char *value)
 }
 
 static struct {
-    /* A copy of the Linux port that reports a relay's boot id instead of ours.  It
-     * is unused, and port.boot_id is NULL, until live_adopt_boot sets it up. */
+    /* A copy of the Linux port, changed to report a relay's boot id instead of
+     * ours.  Until live_adopt_boot sets up the copy, port.boot_id is NULL and the
+     * copy is unused. */
     struct postbag_port port;
     uint8_t boot[16];
 } adopted;

@@ -16,8 +16,8 @@
 
 enum relay_life { RELAY_UNKNOWN, RELAY_STOPPED, RELAY_RUNS };
 
-/* The value of asked_ms if the state file lacks it.  Relays up to release 0.4.0
- * write neither asked_ms nor lease_owner. */
+/* The value of the field asked_ms in struct live if the state file has no such key.
+ * Relays up to release 0.4.0 write neither asked_ms nor lease_owner. */
 #define LIVE_ASKED_UNKNOWN INT64_MIN
 /* Initializes a struct live for a relay whose state has not been read. */
 #define LIVE_UNKNOWN .session_expiry_s = -1, .asked_ms = LIVE_ASKED_UNKNOWN
@@ -28,14 +28,14 @@ struct live {
     int is_known;
     char boot[33];      /* boot id, in hex */
     int64_t written_ms; /* when the file was written */
-    /* The relay rewrites the file at least this often. 0 means unknown. */
+    /* The longest interval between two writes of the file, or 0 if unknown. */
     int64_t heartbeat_ms;
 #define LIVE_NUMBER(name) int64_t name;
 #define LIVE_TEXT(name, size) char name[size];
     LIVE_FIRST_VALUES(LIVE_NUMBER, LIVE_NUMBER, LIVE_TEXT)
     LIVE_LAST_VALUES(LIVE_NUMBER, LIVE_NUMBER, LIVE_TEXT)
-    /* Traffic to and from the broker, with TCP/IP headers. 0 can also mean
-     * unknown. */
+    /* Traffic to and from the broker, including TCP/IP headers.  The value 0 can
+     * also mean unknown. */
     int64_t bytes_sent, bytes_received;
     struct postbag_stats stats;
 };
@@ -43,9 +43,9 @@ struct live {
 /* Read the state file.  If it is missing or unreadable, is_known is 0. */
 void live_read(struct live *out, const char *path);
 
-/* Search `folder` for the state file of the relay with the id `lease_owner`,
- * whatever the file's name and boot id.  If it is found, set `path` and `boot`
- * to its path and boot id, and return 1. */
+/* Search `folder` for the state file of the relay whose id is `lease_owner`.  The
+ * file may have any name and any boot id.  If the file is found, store its path in
+ * `path` and its boot id in `boot`, and return 1. */
 int live_find(const char *folder, const char *lease_owner, char *path,
     size_t size, char boot[33]);
 

@@ -5,8 +5,9 @@
 
 #include "common/args.h"
 
-/* Set args->config to the only *.ini in /etc/postbag.  `words` names the
- * command's arguments for the error message.  Returns an exit code. */
+/* Set args->config to the only *.ini file in /etc/postbag.  If there is not exactly
+ * one, print a usage error.  That error shows `words`, the synopsis of the
+ * command's arguments.  Returns an exit code. */
 int locate_config(struct args *args, const char *words);
 
 /* Read the database's path from the file args->config into args->words[0].  The

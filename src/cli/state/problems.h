@@ -27,12 +27,12 @@ int problem_is_known(const struct problem *p, const struct report *r);
 uint32_t problem_count(const struct problem *p, const struct report *r);
 /* Whether `postbag check` would report this problem now. */
 int problem_is_active(const struct problem *p, const struct report *r);
-/* Write the problem's meaning, count and age to `text`, and return it. */
+/* Write the problem's meaning, count and age to `text`.  Returns `text`. */
 const char *problem_text(const struct problem *p, const struct report *r,
     char text[PROBLEM_TEXT_BYTES]);
-/* Return the longest time that a message has waited for its receipt.  It counts
- * from when the relay first asked the back end about that message.  If the
- * relay's state file does not have that time, it counts from the put. */
+/* Return the longest time that a message has waited for its receipt.  The wait
+ * starts when the relay first asks the back end about the message.  If the state
+ * file does not say when that was, return r->unconfirmed_due_ms instead. */
 int64_t problem_unconfirmed_ms(const struct report *r);
 
 #endif

@@ -57,13 +57,12 @@ int64_t report_unsaved(const struct report *r)
 {
     const struct live *l = &r->live;
     int64_t put_since = r->reserved.new_bulk + r->reserved.new_urgent;
-    /* l->unsaved counts the messages that were delivered, but still pending in
-     * the database, when the relay wrote its state file.  The count is stale if
-     * the relay has saved those deliveries since then.  Either of these signs
-     * shows that:
-     * - The time at which the relay planned to save (save_ms) has passed.
-     * - Too few messages are still pending to account for the count.  Those put
-     *   after the state file was written (put_since) are left out. */
+    /* l->unsaved comes from the state file.  It counts the messages that were
+     * delivered, but still pending in the database.  The count is stale if the
+     * relay has since saved those deliveries.  We treat it as stale in two cases:
+     * - The time at which the relay planned to save (l->save_ms) has passed.
+     * - The count exceeds the number of pending messages, excluding those put after
+     *   the file was written (put_since). */
     int is_stale = when_boot_ms() >= l->save_ms ||
                    l->unsaved > r->status.pending - put_since;
 
@@ -97,13 +96,13 @@ static int can_send(const struct report *r)
            !r->live.needs_receipts;
 }
 
-/* Whether the relay is keeping bulk messages back to fill a batch
- * (batch_wait_ms).  The state file does not say so.  We infer it if the relay
- * could send, only bulk messages are unsent, and none of them is overdue.
+/* Whether the relay is delaying bulk messages to fill a batch (batch_wait_ms).  The
+ * state file does not record this, so we infer it from three facts: the relay is
+ * able to send, only bulk messages are unsent, and none of them is overdue.
  *
  * The state file says how many messages are in flight or delivered, but not which
- * ones.  So the code below can only compare counts.  For example, if five
- * messages are in flight and only three are urgent, some bulk must be in
+ * ones.  So the code below can only compare counts.  For example, if five messages
+ * are in flight and only three urgent ones are reserved, some bulk must be in
  * flight. */
 static int waits_for_batch(const struct report *r)
 {
@@ -120,12 +119,11 @@ static int waits_for_batch(const struct report *r)
         return 0;
     if (has_bulk_in_flight || has_unsent_urgent || !has_unsent_bulk)
         return 0;
-    /* Finally, check that no unsent bulk message is overdue.  due_age_ms is how
-     * long the oldest pending message has been due, so 0 means that none is
-     * overdue.
+    /* Finally, check that no unsent bulk message is overdue.  r->due_age_ms is how
+     * long the oldest pending message has been due, so 0 passes the check.
      *
-     * A higher value does no harm if that oldest message has already been sent.
-     * The two variables below are the cases in which we assume that it has. */
+     * A higher value also passes if it comes from a message that is already sent.
+     * The two variables below detect the likely cases. */
 
     /* The oldest message seems to belong to the previous batch, whose delivery
      * is not yet saved.  The sign is that some unsaved deliveries are bulk, and
@@ -169,16 +167,15 @@ struct postbag_status report_shown_status(const struct report *r)
 
     s.pending -= unsaved;
     s.delivered += unsaved;
-    /* s.oldest_ms is the put time of the oldest waiting message.  That message
-     * may in fact be delivered, if the relay has not yet saved the delivery.
-     * The code below corrects s.oldest_ms for that.  Skip the correction if any
-     * message is held, because the oldest might be a held one, and s.oldest_ms
-     * would then be right. */
+    /* s.oldest_ms is the put time of the oldest waiting message, according to the
+     * database.  That message may be one of the unsaved deliveries, so the code
+     * below corrects s.oldest_ms.  Skip the correction if any message is held: the
+     * oldest message might be a held one, which really is still waiting. */
     if (unsaved == 0 || s.held > 0)
         return s;
-    /* Show the put time of the oldest undelivered message instead
-     * (undelivered_ms), if it is plausible.  It must be later than s.oldest_ms,
-     * and must not make the age negative. */
+    /* Replace s.oldest_ms with undelivered_ms, the put time of the oldest
+     * undelivered message.  The new time is plausible only if it is later than
+     * s.oldest_ms, and does not make s.oldest_age_ms negative. */
     int is_plausible = s.oldest_ms > 0 && undelivered_ms > s.oldest_ms &&
                        undelivered_ms - s.oldest_ms <= s.oldest_age_ms;
     if (s.pending == 0) {
@@ -200,10 +197,11 @@ const char *report_waiting_for(const struct report *r)
         return "the start jitter";
     if (strcmp(l->link, "up") != 0)
         return "a connection";
-    /* needs_receipts means that a lane has reached its limit of unconfirmed
+    /* l->needs_receipts means that a lane has reached its limit of unconfirmed
      * messages.  While receipts arrive and the backlog shrinks, that limit only
-     * slows the sending.  So report it only if receipt requests are unanswered,
-     * or if there is no estimate of when the backlog will be empty. */
+     * slows the sending.  So return "receipts" only if the relay's requests for
+     * receipts are unanswered, or if we cannot estimate when the backlog will be
+     * empty. */
     if (l->needs_receipts &&
         (l->unanswered_ms != 0 || report_empty_in_ms(r) < 0))
         return "receipts";
@@ -292,16 +290,16 @@ static int note_result(
 {
     if (err == POSTBAG_OK)
         return CLI_OK;
-    /* The meaning of ESCHEMA depends on whether the database is open.  If the
-     * open itself returns it, the file has no usable outbox.  If a later call
-     * returns it, a table was altered or dropped, which is damage. */
+    /* ESCHEMA means damage only if the database is already open: a table was
+     * altered or dropped.  From postbag_admin_open, ESCHEMA just means that the
+     * file has no usable outbox. */
     int is_damage = err == POSTBAG_ECORRUPT || cli_is_no_database(why) ||
                     (err == POSTBAG_ESCHEMA && s->admin != NULL);
     s->is_full = err == POSTBAG_ENOSPC;
     if (!is_damage)
         return cli_fail(s->args->words[0], why);
-    /* The library reports a file that looks encrypted as ESQLITE, with the text
-     * "not a database".  Every other ESQLITE error has returned above. */
+    /* The only ESQLITE error that gets this far is "not a database".  The library
+     * returns that error for a file that looks encrypted. */
     s->may_be_encrypted = err == POSTBAG_ESQLITE;
     if (s->damage[0] == '\0')
         (void)snprintf(
@@ -329,9 +327,8 @@ static int read_due_ages(struct survey *s, struct report *r)
     r->unconfirmed_due_ms = r->status.unconfirmed_age_ms;
     if (!report_link_is_known(r))
         return POSTBAG_OK;
-    /* The argument 0 makes bulk_due_ms assume that bulk may be sent now.
-     * Whether bulk_hours really allows that does not matter for an unconfirmed
-     * message, which has already been sent. */
+    /* Pass 0 for is_closed, as if bulk_hours allowed sending now.  An unconfirmed
+     * message has already been sent, so the current hour does not delay it. */
     r->unconfirmed_due_ms = bulk_due_ms(r->status.unconfirmed_age_ms,
         when_boot_ms(), l->stats.bulk_began_s, 0, l->batch_wait_ms);
     int64_t bulk_ms = bulk_due_ms(r->status.oldest_age_ms, when_boot_ms(),
@@ -339,9 +336,9 @@ static int read_due_ages(struct survey *s, struct report *r)
     if (bulk_ms == r->status.oldest_age_ms)
         return POSTBAG_OK;
     /* bulk_ms is how long the oldest message has been due, assuming that it is bulk
-     * and so was delayed on purpose.  An urgent message is never delayed.  So a
-     * younger urgent message may have been due for longer.  Take the greater of the
-     * two times. */
+     * and was delayed on purpose.  But an urgent message is due as soon as it is
+     * put, so a younger urgent message may have been due for longer than
+     * bulk_ms. */
     int err = postbag_admin_backlog(s->admin, r->dest, &b);
     r->due_age_ms = greater(b.urgent_age_ms, bulk_ms);
     return err;
@@ -414,10 +411,10 @@ static int read_live(struct survey *s, struct report *r, const char *owner)
  * The file is read first, so that r->status is never older than r->live. */
 static int read_live_and_status(struct survey *s, struct report *r)
 {
-    /* `writer` is the id of the relay that wrote the state file, or "" for an
-     * old release that writes no id.  It points into r->live, so it gets its
-     * value from read_live below.  `owner` is the id of the relay that holds the
-     * lease according to the database. */
+    /* Two relay ids are compared below:
+     * - `writer` is the relay that wrote the state file, or "" for an old release
+     *   that writes no id.  read_live fills the buffer that `writer` points to.
+     * - `owner` is the relay that holds the lease, according to the database. */
     const char *writer = r->live.lease_owner;
     char owner[sizeof(r->live.lease_owner)];
     int err = read_live(s, r, NULL);
@@ -431,10 +428,9 @@ static int read_live_and_status(struct survey *s, struct report *r)
         owner, sizeof(owner), r->status.owner, sizeof(r->status.owner));
     if (r->live.is_known && (writer[0] == '\0' || strcmp(writer, owner) == 0))
         return POSTBAG_OK;
-    /* The state file is missing, or was not written by the lease owner.  The
-     * file's name is derived from the database's path, which can differ for a
-     * relay in a container.  So search all state files for the lease owner's
-     * id. */
+    /* The state file is missing, or was not written by the lease owner.  We derived
+     * the file's name from the database's path, but a relay in a container may see
+     * a different path.  So search all state files for the lease owner's id. */
     r->live = (struct live){LIVE_UNKNOWN};
     err = read_live(s, r, owner);
     if (err != POSTBAG_OK || !r->live.is_known)
@@ -473,13 +469,13 @@ struct reserved_rows {
  * which stops the iteration, if the list is full or the lane is invalid. */
 static int add_reserved(void *ctx, const struct postbag_row *row)
 {
-    /* The state file says nothing about a message that was put after the file
-     * was written.  Such a message is assumed to be sent if it is at most
+    /* The state file says nothing about a message that was put after the file was
+     * written.  We assume that such a message has been sent if it is less than
      * NEW_MS old.
      *
      * The relay normally rewrites the file within a second, and NEW_MS adds a
-     * margin to that.  So if the file still lacks an older message, the relay
-     * is lagging and may not have sent it. */
+     * margin.  If the file does not cover the message after NEW_MS, the relay is
+     * lagging and may not have sent the message. */
     enum { NEW_MS = 3000 };
     struct reserved_rows *rows = ctx;
     struct reserved *out = &rows->report->reserved;
@@ -530,14 +526,14 @@ static void find_delivered(struct report *r, const struct reserved_rows *rows)
     int64_t newer_in_lane[REPORT_LANES] = {0};
 
     /* Walk from the newest message to the oldest.  In each lane, the newest
-     * `in_doubt` messages may be undelivered, and the message before them is
-     * certainly delivered.  Each message in doubt overwrites oldest_undelivered_ms,
-     * so that field ends up with the put time of the oldest one. */
+     * `in_doubt` messages may be undelivered, and all older ones are certainly
+     * delivered.  Each message in doubt overwrites oldest_undelivered_ms, so the
+     * field ends up with the put time of the oldest such message. */
     for (int i = rows->count - 1; i >= 0; i--) {
         const struct reserved_row *row = &rows->at[i];
-        /* How many of this lane's newest messages may be undelivered.  Urgent
-         * messages are sent at once, so an undelivered one must be in flight.  An
-         * urgent lane therefore has at most in_flight of them. */
+        /* How many of this lane's newest messages may be undelivered.  An urgent
+         * lane (above 0) has at most in_flight such messages.  Urgent messages are
+         * sent at once, so each undelivered one is in flight. */
         int64_t in_doubt = row->lane == 0 ? others : lesser(others, in_flight);
 
         assert(row->lane < REPORT_LANES);
@@ -549,8 +545,8 @@ static void find_delivered(struct report *r, const struct reserved_rows *rows)
     }
 }
 
-/* Fill r->reserved from the messages in the state "sending".  It stays all zero
- * if listing them fails or there are too many. */
+/* Fill r->reserved from the messages in the state "sending".  r->reserved is left
+ * all zero if the listing fails, or if the messages do not fit in RESERVED_ROWS. */
 static void read_reserved(struct survey *s, struct report *r)
 {
     const struct postbag_row_filter filter = {.struct_size = sizeof(filter),
@@ -587,10 +583,10 @@ static int note_local_refusal(void *ctx, const struct postbag_inbox_row *row)
  * error. */
 static int read_report(struct survey *s, struct report *r)
 {
-    /* This filter is for finding a forwarded message that the local broker has
-     * refused.  A refused message stays due in the inbox, while accepted ones
-     * are deleted.  So a refused message is soon among the oldest due rows, and
-     * searching the first 1000 is enough. */
+    /* This filter finds a forwarded message that the local broker has refused.
+     * Such a message stays in the inbox in the state "due", while accepted messages
+     * are deleted.  So it is soon among the oldest due rows, and searching the
+     * first 1000 is enough. */
     const struct postbag_inbox_filter oldest_due = {
         .struct_size = sizeof(oldest_due), .state = "due", .limit = 1000};
 
@@ -614,9 +610,9 @@ static int read_report(struct survey *s, struct report *r)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* Add an empty report for a destination.  It is filled later, because a callback
- * of postbag_admin_destinations must not use the admin connection.  If s->dests
- * is full, print an error and return 1. */
+/* Add an empty report for a destination.  read_report fills the report later,
+ * because this is a callback of postbag_admin_destinations and must not use
+ * s->admin.  If s->dests is full, print an error and return 1. */
 static int add_dest(void *ctx, const char *dest)
 {
     struct survey *s = ctx;
@@ -670,7 +666,8 @@ static int take_once(struct survey *s, const struct args *args)
         (void)add_dest(s, args->dest == NULL ? "main" : args->dest);
     for (int i = 0; i < s->count && code == CLI_OK; i++)
         code = survey_note(s, read_report(s, &s->dests[i]));
-    /* `top` takes a survey again and again, and does not show refused topics. */
+    /* Skip the refused topics for `postbag top`.  It does not show them, and would
+     * read them again at every refresh. */
     int is_top = args->command != NULL && strcmp(args->command, "top") == 0;
     for (struct report *r = s->dests; r < s->dests + s->count && code == CLI_OK;
          r++)

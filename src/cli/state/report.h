@@ -16,12 +16,12 @@ enum { REPORT_LANES = 4 };
  * Not all of them are in flight.  Some are already delivered, and some are still
  * unsent.  The relay's state file helps to tell them apart. */
 struct reserved {
-    /* The numbers of reserved messages that the relay had seen when it wrote
-     * its state file. */
+    /* How many of the reserved messages the relay had seen when it wrote its state
+     * file. */
     int64_t bulk, urgent;
-    /* The numbers of reserved messages that were put after the relay wrote its
-     * state file, and within the last 3 s.  They are used to estimate how many more
-     * messages are in flight than that file says. */
+    /* How many reserved messages are newer than the state file and were put within
+     * the last 3 s.  They may be in flight, although the file does not count
+     * them. */
     int64_t new_bulk, new_urgent;
     /* For each lane, the highest seq that is certainly delivered, or 0. */
     int64_t delivered_to[REPORT_LANES];
@@ -46,7 +46,7 @@ struct report {
     struct postbag_stats losses;
     struct live live;
     struct reserved reserved;
-    /* Only survey_take fills this in, and it does not do so for `top`. */
+    /* Filled only by survey_take.  It stays empty for `postbag top`. */
     struct refused_topics refused;
     /* The topic and the reason, if the local broker refused a forwarded message.
      * Otherwise "". */
@@ -83,10 +83,10 @@ struct survey {
     char failed_consumer[65], failed_error[256];
 };
 
-/* Collect in `s` the state of the database args->words[0], and of the
- * destination args->dest or else of all destinations.  A damaged database is not
- * a failure: the unreadable values are just marked as unknown.  Returns an exit
- * code.  Call survey_end even after a failure. */
+/* Fill `s` with the state of the database args->words[0] and of its destinations.
+ * If args->dest is set, only that destination is read.  A damaged database is not a
+ * failure: the unreadable values are just marked as unknown.  Returns an exit code.
+ * Call survey_end even after a failure. */
 int survey_take(struct survey *s, const struct args *args);
 /* Find the newest inbox command that has failed and is not done, and store it in
  * the failed_* fields of `s`.  Returns an exit code. */
@@ -102,9 +102,10 @@ void survey_end(struct survey *s);
  * output is not for a terminal. */
 void report_take(
     struct report *r, struct postbag_admin *a, const struct args *args);
-/* Return the state to show for a row.  The database calls a reserved message
- * "sending".  This returns "delivered" or "pending" instead if the relay's state
- * file shows that the message is already delivered, or still unsent. */
+/* Return the state to show for a row.  The database calls every reserved message
+ * "sending", but the relay's state file can be more exact.  The result is
+ * "delivered" if the file shows that the message is delivered, and "pending" if it
+ * shows that the message is unsent. */
 const char *report_row_state(
     const struct report *r, const struct postbag_row *row);
 /* The attempts to show for a row.  The database counts a reservation as an
@@ -144,8 +145,8 @@ int64_t report_drain_rate(const struct report *r);
  * unknown or never. */
 int64_t report_empty_in_ms(const struct report *r);
 
-/* Print a line that says when a certificate expires.  `whose` names its owner,
- * such as "the broker's".  Prints nothing if end_s is 0. */
+/* Print a line that says when a certificate expires.  `whose` names the
+ * certificate's owner, such as "the broker's".  Prints nothing if end_s is 0. */
 void certificate_print(FILE *to, const char *whose, int64_t end_s);
 /* Like certificate_print, to stdout. */
 void certificate_plain(const char *whose, int64_t end_s);

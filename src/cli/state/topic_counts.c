@@ -38,13 +38,12 @@ static struct topic_count *find(
     return &t->topics[t->count++];
 }
 
-/* Count one message for its topic.  The topic is marked as refused if the
- * message still waits, and its stored error says that it was refused or is a
- * suspect.
+/* Count one message for its topic.  Also mark the topic as refused if the message
+ * is still waiting, and row->error shows a refusal or a suspect.
  *
- * That error may be old, because a dead message keeps its error when it is
- * requeued.  So a topic can be marked as refused even though the broker now
- * accepts it. */
+ * row->error may be old, because a dead message keeps its error when it is
+ * requeued.  So a topic can be marked as refused even though the broker now accepts
+ * it. */
 static int add_row(void *ctx, const struct postbag_row *row)
 {
     struct topic_counts *t = ctx;
@@ -61,8 +60,9 @@ static int add_row(void *ctx, const struct postbag_row *row)
     if (topic == NULL)
         return 0;
     ++*(is_dead ? &topic->dead : &topic->waiting);
-    /* Keep the topic's first error as its reason.  But replace a suspect's
-     * error, which says less about the topic than a broker's refusal does. */
+    /* Keep the first error found as the topic's reason, unless that error only
+     * marks a suspect.  A later error then replaces it, because a broker's refusal
+     * says more about the topic. */
     if (is_refused &&
         (!topic->is_refused || held_error_is_suspect(topic->reason)))
         (void)snprintf(topic->reason, sizeof(topic->reason), "%s",
@@ -75,10 +75,9 @@ static int add_row(void *ctx, const struct postbag_row *row)
 int topic_counts_read(
     struct topic_counts *out, struct postbag_admin *a, const struct args *args)
 {
-    /* The order of these states matters.  Only a dead or refused message adds
-     * its topic to the list.  Any other message is counted for its topic only
-     * if that is already listed.  So the states of dead and refused messages
-     * come first. */
+    /* The states of dead and refused messages must come first, because only those
+     * messages add a topic to out->topics.  Any other message is counted for its
+     * topic only if the topic is already there. */
     static const int states[] = {POSTBAG_ROW_DEAD, POSTBAG_ROW_SUSPECT,
         POSTBAG_ROW_RETRY, POSTBAG_ROW_BEHIND, POSTBAG_ROW_SENDING,
         POSTBAG_ROW_PENDING};
@@ -121,7 +120,8 @@ int refused_topics_read(struct refused_topics *out, struct postbag_admin *a,
      * instead would not bound the work.  That limit counts only matching rows,
      * so the query could still scan many rows of other lanes and destinations. */
     int64_t after = s->pending > most ? s->put - most : 0;
-    /* The state "retry" comes first, because its rows name the refused topics. */
+    /* List the state "retry" first, because its rows add the refused topics to `t`.
+     * The other rows are then counted for those topics. */
     const struct postbag_row_filter filters[] = {
         {sizeof(*filters), dest, POSTBAG_ROW_RETRY, .limit = most},
         {sizeof(*filters), dest, POSTBAG_ROW_BEHIND, .limit = most},

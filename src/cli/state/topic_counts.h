@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Counts the dead and waiting messages of each topic that --topic selects, for
- * `dead requeue` and `dead discard`.  Also counts the messages that wait for
- * refused topics, for `status` and `check`. */
+ * `dead requeue` and `dead discard`.  Also counts the waiting messages of the
+ * topics that the broker refuses, for `status` and `check`. */
 #ifndef POSTBAG_CLI_TOPIC_COUNTS_H
 #define POSTBAG_CLI_TOPIC_COUNTS_H
 
