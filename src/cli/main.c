@@ -33,10 +33,9 @@ static int run(
         help_command(command);
     else
         code = command->run(&args);
-    /* A failed command has already printed its error, so return.  The exception
-     * is CLI_UNSOUND, which means that verify, doctor or salvage found
-     * something wrong.  Those findings go to stdout, so go on and check that
-     * they were written. */
+    /* A failed command has already printed its error, so return at once.  But
+     * CLI_UNSOUND means that verify, doctor or salvage printed findings to stdout.
+     * As after a success, check that the output was written. */
     if (code != CLI_OK && code != CLI_UNSOUND)
         return code;
     if (fflush(stdout) != 0)
@@ -79,8 +78,8 @@ static int edits(const char *typed, int n, const char *word, int m)
     return d[n][m];
 }
 
-/* The edit distance to the first word of name, or FAR if it is too large for a
- * typing mistake. */
+/* Return the edit distance from `typed` to the first word of `name`.  Returns FAR
+ * if the distance is too large for a typing mistake. */
 static int distance(const char *typed, const char *name)
 {
     size_t n = strlen(typed);
@@ -192,9 +191,9 @@ static int match(const struct command *command, int argc, char **argv)
     return word != NULL && strcmp(argv[2], word) == 0 ? 2 : 0;
 }
 
-/* Removes a request for help (help, --help or -h) that stands before or inside
- * the command's name, as in `postbag dead --help ls`.  getopt handles one that
- * follows the name.  Returns 1 if there was such a request. */
+/* Removes a request for help (help, --help or -h) from argv, and returns 1 if there
+ * was one.  Only a request before or inside the command's name counts, as in
+ * `postbag dead --help ls`.  After the name, getopt handles --help and -h. */
 static int take_help(int *argc, char **argv)
 {
     for (int i = 1; i < *argc && i <= 2; i++) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The man pages in scdoc(5) format, generated from the command, flag and option
- * tables.  The command prints them itself, so the build needs no second
- * program, and a cross-compiled command can print them on the device. */
+/* The man pages in scdoc(5) format, generated from the tables of commands, flags
+ * and options.  The postbag program prints the pages itself.  So the build needs no
+ * separate generator, and a cross-compiled postbag can print them on the device. */
 #ifndef POSTBAG_CLI_MANUAL_H
 #define POSTBAG_CLI_MANUAL_H
 

@@ -29,8 +29,8 @@ struct exec_handler {
     struct exec_handler *next;
     const struct consumer_keys *keys;
     char **argv;
-    /* Prevents two runs of the program at once.  The handler also takes the
-     * database's path and name from lock.db_path and lock.db_name. */
+    /* Prevents two runs of the program at once.  lock.db_path and lock.db_name are
+     * also the handler's only record of the database's path and name. */
     struct run_lock lock;
     /* The program's standard output, kept until the command's result is stored. */
     char *output;
@@ -84,9 +84,9 @@ static void put_id(
     (void)fputc('\0', to);
 }
 
-/* Build the program's environment.  It contains the command's attributes.  Of the
- * relay's own variables, it gets only a few that never hold a secret.  Returns 0 or
- * ENOMEM. */
+/* Build the program's environment from the command's attributes.  The program
+ * inherits only a few of the relay's variables, none of which holds a secret.
+ * Returns 0 or ENOMEM. */
 static int make_environment(struct environment *out,
     const struct postbag_command *cmd, const char *db_path, const char *run_id)
 {
@@ -306,8 +306,8 @@ static struct exec_handler *add_handler(struct exec_handler **list,
     return h->argv != NULL ? h : NULL;
 }
 
-/* Register the consumer of section `s` with the engine.  `h` is NULL if the
- * section has no `exec`; another program then fetches its commands from the
+/* Register the consumer of section `s` with the engine.  `h` is NULL if the section
+ * has no `exec`.  Another process then fetches the consumer's commands from the
  * inbox. */
 static int subscribe(
     struct postbag *p, const struct section *s, struct exec_handler *h)
@@ -330,9 +330,9 @@ static int subscribe(
 int consumers_subscribe(struct exec_handler **list, struct postbag *p,
     const struct config *c, const char *name)
 {
-    /* Replies that found no room in the outbox wait in the inbox.  Tell the engine
-     * to move them to the outbox later, even if their [consumer] section is no
-     * longer in the configuration. */
+    /* Replies that found no room in the outbox wait in the inbox.  Make the engine
+     * queue them later, even if their [consumer] section has been removed from the
+     * configuration. */
     if (postbag_queue_kept_replies(p) != POSTBAG_OK)
         return cli_error(CLI_ERROR, "the engine is running already");
     for (int i = 0; i < c->section_count; i++) {

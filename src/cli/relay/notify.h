@@ -10,17 +10,17 @@
  * NOTIFY_SOCKET is unset, and otherwise -1 with errno set. */
 int notify(const char *text);
 
-/* Return how often to send WATCHDOG=1, which is half the watchdog's timeout.
+/* Return the interval at which to send WATCHDOG=1: half the watchdog's timeout.
  * Returns -1 if the watchdog is off. */
 int notify_watchdog_ms(void);
 
-/* Call this with 1 when the main thread starts to wait for the consumers' `exec`
- * programs to end, and with 0 afterwards.  During that wait, the threads that run
- * those programs send WATCHDOG=1 instead of the main thread.  This cannot hide a
- * hang for long, because each program has a time limit. */
+/* Call this with 1 before the main thread waits for the consumers' `exec` programs
+ * to end, and with 0 afterwards.  The main thread cannot send WATCHDOG=1 during
+ * that wait, so the threads that run the programs send it.  A hang of the main
+ * thread cannot stay hidden for long, because each program has a time limit. */
 void notify_set_waiting(int is_waiting);
-/* A thread that runs an `exec` program calls this, as often as it likes.  It
- * sends WATCHDOG=1 if that is due and notify_set_waiting(1) is in effect. */
+/* Send WATCHDOG=1 if one is due and notify_set_waiting(1) is in effect.  A thread
+ * calls this while it runs an `exec` program, as often as it likes. */
 void notify_program_runs(void);
 
 #endif

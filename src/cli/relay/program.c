@@ -79,9 +79,9 @@ static void become_program(struct child *c, pid_t parent, long fd_limit)
 
 /* ---- starting ---------------------------------------------------------- */
 
-/* Create pipe i.  The child's end gets a descriptor of at least PIPES, so that
- * the child's dup3 calls onto 0 to 3 cannot overwrite it.  Returns 0 or an
- * errno. */
+/* Create pipe i.  Returns 0 or an errno.  The child will use dup3 to replace its
+ * descriptors 0 to PIPES - 1.  So the child's end of the pipe gets a higher number,
+ * where dup3 cannot overwrite it. */
 static int open_pipe(struct child *c, int i)
 {
     int ends[2];
@@ -204,10 +204,10 @@ int program_is_stop_pending(void)
            (sigismember(&set, SIGTERM) == 1 || sigismember(&set, SIGINT) == 1);
 }
 
-/* Wait up to pause_ms for the pipes, and return the length of the next pause.
- * The program's exit may not close the pipes, since its children can keep them
- * open.  So the caller polls for the exit: soon after each event on a pipe, and
- * less often while nothing happens. */
+/* Wait up to pause_ms for the pipes, and return the length of the next pause.  The
+ * pipes can stay open after the program exits, because its children may hold them.
+ * So the caller polls for the exit: soon after each event on a pipe, and less often
+ * while nothing happens. */
 static int next_pause_ms(struct child *c, int pause_ms)
 {
     if (poll(c->ours, PIPES, pause_ms) > 0)

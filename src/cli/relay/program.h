@@ -48,7 +48,7 @@ struct program_result {
     size_t errors_len;
 };
 
-/* Run the program, and wait until it ends.  Any thread may call this.  The
+/* Run the program, and wait until it ends.  Any thread may call this.  The calling
  * process must ignore SIGPIPE, and must not ignore SIGCHLD. */
 void program_run(const struct program *p, struct program_result *out);
 

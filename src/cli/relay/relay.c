@@ -90,10 +90,10 @@ static void feed_watchdog(struct relay *r, int interval_ms)
 
 /* ---- wait -------------------------------------------------------------- */
 
-/* The handler for SIGBUS.  SQLite maps the -shm file into memory, so a disk
- * error in that file raises SIGBUS (BUS_ADRERR) instead of returning an error.
- * The handler then prints the cause and exits.  The data survives that exit as
- * it survives a crash.  Any other SIGBUS takes its default action. */
+/* The handler for SIGBUS.  SQLite maps the -shm file into memory, so a disk error
+ * in that file raises SIGBUS with the code BUS_ADRERR.  For that code, the handler
+ * prints the cause and exits.  The exit is as safe for the data as a crash is.  Any
+ * other SIGBUS takes its default action. */
 static void explain_bus_error(int number, siginfo_t *info, void *context)
 {
     static const char text[] = "postbag relay: the -shm file cannot be used: "
@@ -149,10 +149,10 @@ static int wait_for_signal(struct relay *r, int timeout_ms)
     while (read(r->signals, &info, sizeof(info)) == (ssize_t)sizeof(info))
         has_come[info.ssi_signo] = 1;
 
-    /* Reap orphaned processes.  If the relay is a container's first process or a
-     * subreaper, the kernel makes orphans children of the main thread.  The
-     * consumers' programs are children of other threads, which need their exit
-     * codes.  __WNOTHREAD keeps this call from reaping those programs. */
+    /* Reap orphaned processes.  The main thread adopts orphans if the relay is a
+     * container's first process or a subreaper.  __WNOTHREAD limits this call to
+     * the main thread's children.  So it leaves each consumer's program to the
+     * thread that started the program and needs its exit code. */
     while (waitpid(-1, NULL, WNOHANG | __WNOTHREAD) > 0)
         continue;
 
@@ -208,8 +208,8 @@ static void release(struct served *d)
     d->args = NULL;
 }
 
-/* Return the slot that already serves the database `name`, or else assign it an
- * unused slot. */
+/* Return the slot of the database `name`.  If the database has no slot yet, assign
+ * an unused one. */
 static struct served *slot_for(struct relay *r, const char *name)
 {
     struct served *unused = NULL;

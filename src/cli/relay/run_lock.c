@@ -88,8 +88,8 @@ static int read_run(int fd, struct run *out)
  *   by POSTBAG_RUN in their environment.  Such a process may be a daemon that is
  *   meant to keep running. */
 
-/* Field numbers in /proc/PID/stat.  TICK_MS is the tolerance for a start time,
- * which is counted in clock ticks. */
+/* Field numbers in /proc/PID/stat, except for TICK_MS.  /proc counts a process's
+ * start time in whole clock ticks, so the time may be up to TICK_MS too early. */
 enum { STATE = 3, SESSION = 6, THREADS = 20, STARTED = 22, TICK_MS = 20 };
 
 struct process {
@@ -204,8 +204,8 @@ static void signal_member(struct search *s, const struct process *p)
         (void)kill(p->pid, s->signal);
 }
 
-/* Calls `visit` for each living process, except this one, that started no
- * earlier than the run s->run.  Returns 0 or an errno. */
+/* Calls `visit` for each living process that has started since s->run began.  The
+ * relay's own process is skipped.  Returns 0 or an errno. */
 static int walk(
     struct search *s, void (*visit)(struct search *, const struct process *))
 {
@@ -231,8 +231,8 @@ static int walk(
     return result;
 }
 
-/* Finds the processes that remain from `run`.  Unless `signal` is 0, it is sent
- * to those that are still in the run's session.  Returns 0, or an errno if some
+/* Finds the processes that remain from `run`.  Sends `signal`, unless it is 0, to
+ * the ones that are still in the run's session.  Returns 0, or an errno if some
  * processes could not be examined. */
 static int find_survivors(
     const struct run *run, int signal, struct survivors *out)
@@ -286,9 +286,9 @@ static void warn(const struct run_lock *l, const char *what, int pid)
     journal_write(POSTBAG_LOG_WARNING, l->db_name, text);
 }
 
-/* End the processes that remain from the interrupted run `old`: first with
- * SIGTERM, and in a later call with SIGKILL.  Returns 0 once the next run may
- * start, EAGAIN while it must wait, or another errno. */
+/* End the processes that remain from the interrupted run `old`.  The first call
+ * sends SIGTERM to the run's session, and calls after KILL_AFTER_MS send SIGKILL.
+ * Returns 0 if the program may start again, EAGAIN if not yet, or another errno. */
 static int end_survivors(struct run_lock *l, const struct run *old)
 {
     int is_first = l->waiting_since_ms == 0;

@@ -24,8 +24,8 @@ struct pid_space {
     /* The inode of the PID namespace.  It does not identify the namespace by
      * itself, because a later namespace can get the same inode. */
     uint64_t inode;
-    /* When process 1 started, which tells two namespaces with the same inode apart.
-     * It is 0 if /proc hides that process. */
+    /* The start time of process 1, or 0 if /proc hides that process.  This time
+     * distinguishes two namespaces that have the same inode. */
     int64_t init_started_ms;
 };
 
@@ -34,8 +34,8 @@ struct pid_space {
 struct run {
     struct pid_space space;
     int64_t session; /* the program's session id; 0 if there is no run */
-    /* The time since boot just before and just after the fork.  Comparing a
-     * process's start time with these helps to tell whether it belongs to the
+    /* The time since boot, taken just before and just after the fork.  These times
+     * help to decide from a process's start time whether the process belongs to the
      * run. */
     int64_t before_ms, after_ms;
     int64_t timeout_ms;

@@ -75,10 +75,10 @@ static int read_status(struct served *d, struct postbag_status *out)
     return CLI_OK;
 }
 
-/* Return the progress of --once.  There are two counts of delivered messages,
- * and the higher one is used.  This engine's count is more recent, but only the
- * database's count includes the deliveries of another relay.  After an error,
- * the result of the previous call is returned. */
+/* Return the progress of --once.  Both the engine and the database count delivered
+ * messages, and the higher count is used.  The engine's count is more recent, but
+ * it lacks the deliveries of another relay.  After an error, this returns the
+ * result of the previous call. */
 struct served_count served_count(struct served *d)
 {
     struct postbag_status s = {.struct_size = sizeof(s)};
@@ -119,11 +119,11 @@ static int count_untried(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/* Whether --once should still wait for the messages that were already held when
- * the engine started.
+/* Whether --once should still wait for the messages that were already held when the
+ * engine started.
  *
- * Just after it connects, the engine sends the retries and probes that are due.
- * This function assumes that they are over once both of these are true:
+ * Just after connecting, the engine sends the retries and probes that are due.
+ * This function assumes that those sends are over once both of these are true:
  * - No message is in flight.
  * - PROBE_WAIT_MS have passed since the first connection, and since the latest
  *   delivery. */
@@ -171,8 +171,8 @@ static int read_backlog(struct served *d, struct backlog *b)
     if (b->untried_count > 0)
         return CLI_OK;
 
-    /* A held message may have been delivered while the held messages were being
-     * listed.  So trust the list only if their number has not changed. */
+    /* A held message may have been delivered during the listing above.  So trust
+     * b->untried_count only if the number of held messages has not changed. */
     code = read_status(d, &b->status);
     b->were_held_all_tried = b->status.held == held_before;
     return code;
@@ -232,10 +232,10 @@ int served_outcome(struct served *d)
     /* Report an error if the destination is paused, since --once would wait for
      * ever.
      *
-     * One kind of pause ends by itself.  With receipts on, the database may
-     * pause the destination to stop an older relay that does not support them.
-     * This engine lifts such a pause before its first try to connect.  So with
-     * receipts on, report a pause only after that try. */
+     * One kind of pause ends by itself.  With receipts on, the database may pause
+     * the destination to stop an older relay that does not support receipts.  This
+     * engine lifts such a pause before it first tries to connect.  So with receipts
+     * on, report a pause only after that first attempt. */
     int has_tried_to_connect = stats.connects > 0 || stats.lost_network > 0 ||
                                stats.lost_refused > 0 || stats.lost_timeout > 0;
     int may_resume_itself = s->receipts && !has_tried_to_connect;
@@ -298,10 +298,10 @@ static int start_section(
     return code;
 }
 
-/* Pass the [forward] sections to the bridge, which forwards messages between
- * local brokers and the remote one.  Then connect to the local brokers, unless
- * is_once is set.  Returns an exit code.  It logs nothing if that code is
- * CLI_LOCKED. */
+/* Pass the [forward] sections to the bridge, which forwards messages between local
+ * brokers and the remote one.  Then connect to the local brokers, unless is_once is
+ * set.  Returns an exit code.  If the database is busy, this returns CLI_LOCKED and
+ * logs nothing. */
 static int configure_forwarding(
     struct bridge *b, const struct config *c, int is_once)
 {
@@ -320,8 +320,8 @@ static int configure_forwarding(
     }
     for (size_t i = 0; i < count; i++)
         list[i].keeps_session = list[i].retain && c->mqtt.client_id != NULL;
-    /* Passing an empty list would remove the [forward] sections that the regular
-     * relay has stored in the database.  A --once run must not do that. */
+    /* An empty list would remove the [forward] sections that an earlier run has
+     * stored in the database.  A --once run must leave them there. */
     if (is_once && count == 0)
         return CLI_OK;
     int err = bridge_configure(b, list, count, &why);
@@ -358,8 +358,9 @@ static int open_engine(struct served *d)
     char folder[RUN_DIR_BYTES];
     char path[PATH_MAX];
 
-    /* Change only a copy of the options.  If d->config changed, the next reload
-     * would see a difference from the file and restart the engine. */
+    /* Adjust a copy of the options, so that d->config still matches the
+     * configuration file.  Otherwise the next reload would see a difference and
+     * restart the engine. */
     struct postbag_config c = d->config.engine;
     no_proxy_apply(d->config.mqtt.uri);
     if (ini_transports_new(&c, &d->config, has_consumers, &why) != POSTBAG_OK)
@@ -505,16 +506,16 @@ void served_stop(struct served *d)
     d->bridge = NULL;
 }
 
-/* Try to apply the configuration `c` without restarting the engine.  Returns 1
- * if that worked.  Otherwise it stops the engine and returns 0.  The [forward]
- * sections are applied first, since stopping the engine may have to wait for a
- * consumer's program. */
+/* Try to apply the configuration `c` without restarting the engine, and return 1 if
+ * that worked.  Otherwise stop the engine and return 0.  The [forward] sections are
+ * applied before the stop, because the stop may have to wait for a consumer's
+ * program. */
 static int change_in_place(struct served *d, const struct config *c)
 {
     const struct postbag_config *old = &d->config.engine;
 
-    /* If one of these options has changed, forwarding needs a new database
-     * connection too.  So stop forwarding as well as the engine. */
+    /* If one of these options has changed, both the engine and the bridge need a
+     * new database connection.  So stop both. */
     if (d->postbag == NULL || strcmp(c->engine.db_path, old->db_path) != 0 ||
         c->engine.single_process != old->single_process ||
         c->engine.sector_padding != old->sector_padding) {

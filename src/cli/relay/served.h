@@ -69,10 +69,10 @@ void served_share_disk(struct served *d, unsigned neighbors);
 void served_stop(struct served *d);
 
 enum { SERVED_NOT_YET = -1 };
-/* For --once, while the engine runs.  Returns the exit code once there is
- * nothing left to wait for, or once the broker has refused something.  Until
- * then it returns SERVED_NOT_YET.  It does not wait for bulk messages that
- * option bulk_hours holds back, so those can still be pending after CLI_OK. */
+/* Check whether --once can exit.  Call this while the engine runs.  Returns the
+ * exit code if nothing is left to wait for, or if the broker has refused something.
+ * Otherwise returns SERVED_NOT_YET.  Bulk messages that option bulk_hours blocks
+ * are not waited for, so they can still be pending after CLI_OK. */
 int served_outcome(struct served *d);
 /* Return the progress of --once.  After the engine has stopped, this returns the
  * final counts. */
