@@ -44,9 +44,10 @@ struct postbag_property *frame_copy(
 /* Hashes the topic and the payload. */
 uint64_t frame_hash(const struct postbag_frame *f);
 
-/* Appends each user property as "N:name":"value", where N is its position, so that
- * the order and repeated names survive.  If but_stream is not NULL, our own
- * properties with that stream id are left out. */
+/* Appends each user property to `json` as "N:name":"value".  N is the property's
+ * position.  The number preserves the order and allows repeated names.  If
+ * but_stream is not NULL, a `sequence` or VIA property with that stream id is left
+ * out. */
 void frame_append_properties(struct jsonobject *json,
     const struct postbag_frame *f, const char *but_stream);
 

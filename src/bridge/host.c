@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Gives forwarding access to the engine and the log, from any thread. */
+/* Lets the forwarding code use the engine and logging, from any thread. */
 #include "bridge/host.h"
 
 #include <stdarg.h>

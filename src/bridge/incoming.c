@@ -35,12 +35,11 @@ static char *make_headers(
  * Adds the message to the inbox.  Set is_replay for a retained value that the
  * remote broker sent in response to a SUBSCRIBE.
  *
- * Such a value may be one that we forwarded to the remote broker earlier.  It
- * then has a user property that marks it as our own message.  The inbox row
- * omits this property, so the copy that we publish at the local broker lacks it
- * too.  Otherwise, when the local broker sent us that copy, echo_has_looped
- * would take it for a loop.  We could then never forward the value to the
- * remote broker again.
+ * We may have forwarded that value to the remote broker ourselves.  In that case,
+ * a user property marks the value as ours.  The inbox row omits this property,
+ * because the local broker may later send the value back to us.  If the property
+ * were still there, echo_has_looped would report a loop, and we could never
+ * forward the value to the remote broker again.
  */
 static int add_row(
     struct store *s, const struct crossing *c, int is_replay, int retain)
@@ -123,9 +122,9 @@ static int resend(struct bridge_context *ctx)
     return result < 0 ? result : POSTBAG_OK;
 }
 
-/* Stores which retained value the remote broker now has on the topic of `f`.
- * `actions` has a bit for each enum retained_action that a [forward] section took.
- * If a section chose RETAINED_WAIT, nothing is stored, because the value will be
+/* Records `f` as the remote broker's retained value on its topic.  `actions` has
+ * one bit for each enum retained_action that a [forward] section chose.  If any
+ * section chose RETAINED_WAIT, nothing is recorded, because the value will be
  * fetched and compared again later. */
 static int record(
     struct bridge_context *ctx, const struct postbag_frame *f, unsigned actions)
@@ -294,13 +293,14 @@ int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
 
     *out = NULL;
     (void)port->boot_id(port->ctx, boot);
-    /* The last two columns are the time until the row's retry, and the time
-     * until its expiry.
+    /* The last two columns are the time until the row's retry, and the time until
+     * its expiry.
      *
-     * The second of these depends on the row's age.  If the row arrived during
-     * this boot (?3), its age comes from the time since boot (?4).  Otherwise
-     * it comes from the wall clock (?5).  An arrival time below ?6 means that
-     * the wall clock was not set, and the age then counts as 0. */
+     * The time until expiry depends on the row's age.  If the row arrived during
+     * this boot (?3), the age is measured with the monotonic clock (?4).
+     * Otherwise it is measured with the wall clock (?5).  If received_ms is below
+     * ?6, the wall clock was not set when the row arrived, and the age counts as
+     * 0. */
     int result = SQL_SELECT(&ctx->store.db, &row,
         "SELECT arrival, topic, payload, content_type, response_topic,"
         " correlation_data, iif(json_valid(headers), headers, '{}'), attempts,"

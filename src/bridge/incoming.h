@@ -27,10 +27,11 @@ struct incoming {
 int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
     struct incoming **out);
 
-/* Removes a delivered row from the inbox, in the open transaction.  If it is the
- * inbox's newest row, it is only marked as done, because deleting it would let its
- * arrival number be reused.  That number is then saved in *kept, and a later call
- * deletes the row.  *kept must be 0 for the first call. */
+/* Removes a delivered row from the inbox, in the open transaction.  *kept must be
+ * 0 for the first call.
+ *
+ * The inbox's newest row is only marked as done, so that its arrival number is not
+ * reused.  The number is saved in *kept, and a later call deletes that row. */
 int incoming_finish(struct bridge_context *ctx, const struct route *r,
     int64_t arrival, int64_t *kept);
 

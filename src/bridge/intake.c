@@ -53,9 +53,9 @@ static int loop_watch_note(struct loop_watch *w, uint64_t hash, int64_t now_ms)
     struct loop_slot *s = &w->slots[(hash ^ hash >> 32) % LOOP_SLOTS];
     int64_t age_ms = now_ms - s->since_ms;
 
-    /* This slot of the hash table is counting another message, which is repeating.
-     * Do not take the slot over, or other traffic could hide that message's
-     * loop. */
+    /* Leave the slot alone if it belongs to a different message that keeps
+     * arriving.  That message may be in a loop, and resetting its count would hide
+     * the loop. */
     if (s->hash != hash && (s->count > 1 || s->seconds > 0) &&
         age_ms < FORGET_MS)
         return 0;
@@ -260,12 +260,13 @@ static int store_together(
     return err;
 }
 
-/* Adapts the largest group size to `err`, the result of a commit.  Returns 1 if the
+/* Adjusts in->group_max after a commit whose result was `err`.  Returns 1 if the
  * commit should be retried.
  *
- * Only ENOSPC is retried, because on a small disk it often means just that the WAL
- * is full.  Giving up would cost a reconnect.  So this function halves the group
- * size, and waits for the engine to checkpoint the WAL. */
+ * Only ENOSPC is retried.  On a small disk, that error often just means that the
+ * WAL is full, and giving up would cost a reconnect.  Before the retry, this
+ * function halves the group size and waits for the engine to checkpoint the
+ * WAL. */
 static int may_retry(struct intake *in, int err, size_t count)
 {
     if (err == POSTBAG_OK) {

@@ -54,12 +54,12 @@ enum stored {
 
 /*
  * A callback that stores one received message, in the open transaction.  It
- * returns an `enum stored`, or an error that it describes in the store's
- * db.fault.
+ * returns an `enum stored` or an error.  The details of an error go into the
+ * store's db.fault.
  *
- * After a permanent error (see intake_is_permanent), it may leave partial
- * writes in the transaction.  After any other error, it must have written
- * nothing, or else have ended the transaction.
+ * After a permanent error (see intake_is_permanent), the callback may leave
+ * partial writes in the transaction.  After any other error, the callback must
+ * either have written nothing or have ended the transaction.
  */
 typedef int intake_sink(void *arg, const struct arrival *a);
 /* Returns 1 if this error means that the message can never be stored.  Such a
@@ -92,10 +92,11 @@ struct loop_watch {
 };
 
 /* Detects extra copies of a message.  If several filters match a message, a broker
- * may send one copy per filter, one right after the other.  If the same message
- * arrives twice through the same filter, it was really published twice, and is not
- * a copy.  A copy that arrives after a disconnect is not detected, and counts as a
- * new message. */
+ * may send one copy per filter, one right after the other.
+ *
+ * Two equal messages that arrive through the same filter are not copies: both were
+ * published.  If a disconnect separates two copies, the second counts as a new
+ * message. */
 struct copy_watch {
     uint64_t hash;
     unsigned filters[COPIES_MAX], count;
@@ -135,8 +136,8 @@ void intake_begin(
 /* Call this on the transport's thread for each message that arrives.  It queues
  * the message or stores it at once. */
 int intake_accept(struct intake *in, const struct postbag_frame *f);
-/* Stores a group of queued messages if it is due.  Returns when to call again, in
- * microseconds since boot. */
+/* Stores the next group of queued messages, if that group is due.  Returns when to
+ * call again, in microseconds since boot. */
 int64_t intake_step(struct intake *in);
 /* Call this before disconnecting.  It stores and acknowledges the queued messages,
  * and queues no more QoS 1 messages. */

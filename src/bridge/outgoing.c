@@ -131,11 +131,10 @@ static int convert(struct store *s, const struct route_options *r,
         .is_text = f->is_text,
     };
     m->headers = out->headers = make_headers(s, f, has_own_id(s, f, out));
-    /* A new message can replace a waiting one that has the same m->coalesce.
-     * With the option `coalesce`, that field is set to the topic.  But a
-     * message without RETAIN must not replace a retained one.  So for a
-     * retained message, the field gets the prefix "#", which no topic can
-     * contain. */
+    /* With the option `coalesce`, a new message can replace a waiting one on the
+     * same topic.  The outbox matches the two by m->coalesce.  A message without
+     * RETAIN must not replace a retained one, so a retained message gets "#"
+     * before its topic in m->coalesce.  No topic can contain "#". */
     if (r->coalesce)
         m->coalesce = out->coalesce =
             mapping_topic(&(struct mapping){m->retain ? "#" : "", out->topic});
@@ -200,13 +199,14 @@ static int queue(struct bridge_context *ctx, const struct crossing *c,
     return err == POSTBAG_OK ? result : store_end(&ctx->store, err);
 }
 
-/* Returns 1 if a retained value that came from the remote broker may be sent
- * back, to restore it there.  That is allowed only if both conditions hold:
+/* Returns 1 if we may send a retained value back to the remote broker, to restore
+ * it there.  Call this for a value that we published at the local broker.  Both of
+ * these conditions must hold:
  * - The local broker has sent us the value in answer to a SUBSCRIBE.
  * - The value would return to the remote topic that it came from.
  *
- * A value that we restored at the local broker also counts as coming from the
- * remote broker.  So a rule that is added later does not forward it to another
+ * The conditions also apply to a local value that we have restored from the remote
+ * broker.  So a newly added rule cannot forward such a value to a different remote
  * topic. */
 static int may_restore(struct bridge_context *ctx, const struct crossing *c,
     const struct retained_facts *facts)
@@ -249,13 +249,13 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
 
     if (action < 0)
         return action;
-    /* We published this message at the local broker ourselves, so do not send
-     * it back to the remote broker.
+    /* We published this message at the local broker ourselves, so do not send it
+     * back to the remote broker.
      *
-     * A retained message may still need a record.  If no rule of this [forward]
-     * section publishes on the topic, another section published the message.
-     * Each section keeps its own records of the local broker's values, so
-     * record the value for this section too. */
+     * A retained message may still need a record, because each [forward] section
+     * keeps its own records of the local broker's values.  If this section has no
+     * rule that publishes on the topic, the message came from another section.  In
+     * that case, record the value for this section too. */
     if (facts.is_own && !may_restore(ctx, c, &facts))
         return f->retain && routes_count(&ctx->routes, c->route, REMOTE,
                                 RULE_REACHES, f->topic) == 0

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Turns a PUBLISH from the local broker into an outbox message, which is later
- * sent with the same payload and properties.  outbox/wire_form.c describes its
- * headers.  Callers hold the lock of ctx->store. */
+/* Turns a PUBLISH from the local broker into an outbox message.  The relay later
+ * sends that message with the same payload and properties.  outbox/wire_form.c
+ * describes the message's headers.  Callers hold the lock of ctx->store. */
 #ifndef POSTBAG_SRC_BRIDGE_OUTGOING_H
 #define POSTBAG_SRC_BRIDGE_OUTGOING_H
 

@@ -54,11 +54,12 @@ int reader_open(
  * Gets the broker to resend a message that we could not store.  This function
  * checks at intervals whether there is room for the message.  Once there is, it
  * asks for a reconnect, after which the broker resends the message.  Returns when
- * to call it again.
+ * to call again.
  *
- * A reconnect to the remote broker costs traffic.  So if a reconnect requested here
- * does not get any message stored, the wait before the next one grows.  Other
- * reconnects, as after an outage or a reload, do not lengthen the wait.
+ * A reconnect to the remote broker costs traffic.  So the wait before the next
+ * reconnect grows each time that we ask for one and still store nothing.
+ * Reconnects with other causes, such as an outage or a reload, do not lengthen the
+ * wait.
  */
 static int64_t step_refusal(struct reader *r, int64_t now_us)
 {
@@ -100,16 +101,16 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
 }
 
 /*
- * Call this once we have stored the backlog and the retained values of
- * `broker`, which is NULL for the remote broker.  It records that we know which
- * retained values that broker has.
+ * Notes that we know which retained values `broker` has.  `broker` is NULL for the
+ * remote broker.  Call this once we have stored those values, and the messages
+ * that `broker` had queued for our session.
  *
- * Until this point, a retained value meant for `broker` could not be
- * compared with the value there, and may have been skipped.  This function asks
- * each broker whose values were skipped to resend them.
+ * Before this call, a retained value from another broker could not be compared
+ * with the value at `broker`, so we may have skipped it.  This function asks the
+ * source of each skipped value to resend its retained values.
  *
  * If `broker` is the remote one, all local brokers are asked to resend their
- * retained values in two more cases:
+ * retained values in either of these cases:
  * - This connection is a reconnect.
  * - The outbox has dropped messages.
  */
@@ -163,10 +164,10 @@ static int64_t step_replay(struct reader *r, int64_t now_us)
     peer->is_read &= !r->intake.is_refusing;
     if (r->intake.is_refusing || end_us == INT64_MAX)
         return INT64_MAX;
-    /* The broker counts as having sent all its retained values at end_us.  Wait
-     * until every message that arrived before then is stored.  If end_us is in
-     * the future, ask to be called then.  Otherwise no timer is needed, because
-     * storing the queued messages causes another call. */
+    /* The broker's replay of retained values counts as over at end_us.  Wait until
+     * we have stored every message that arrived before end_us.  If end_us is in
+     * the future, set a timer for it.  If end_us has passed, no timer is needed:
+     * this function runs again when the queued messages are stored. */
     if (stored_us < end_us)
         return end_us > now_us ? end_us : INT64_MAX;
     if (!atomic_exchange(&r->is_replay_over, 1)) {

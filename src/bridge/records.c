@@ -255,10 +255,10 @@ static struct route *broker_at(const struct crossing *c, enum side side)
     return side == LOCAL ? c->route : NULL;
 }
 
-/* Returns 1 if a retained value on the topic of `c` is still on its way from us
- * to the broker that sent `c`.  Otherwise returns 0 or an error.  Call this if
- * we have no record of that broker's value on the topic, for example because
- * the forwarding rule is new. */
+/* Returns 1 if we are still forwarding a retained value to the broker that sent
+ * `c`, on the same topic.  Otherwise returns 0 or an error.  Call this when we
+ * have no record of that broker's value, for example because the forwarding rule
+ * is new. */
 static int has_unrecorded_row(
     struct bridge_context *ctx, const struct crossing *c, int target_state)
 {
@@ -292,9 +292,9 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
         f->is_awaited = found;
     }
     int has_own_value = r.exists && originates_at(target, r.carrier);
-    /* With the option retain = no, for example, a local value is forwarded
-     * without RETAIN.  The two brokers can then have different retained values.
-     * The local broker keeps its value until the remote value changes. */
+    /* If the option `retain` is off, a local value is forwarded without RETAIN.
+     * So the two brokers can have different retained values.  The local broker
+     * then keeps its own value until the remote value changes. */
     int stays_local = to == LOCAL && !c->route->options.retain;
     int may_conflict = f->value == VALUE_SAME || has_own_value || stays_local;
     if (!may_conflict || !routes_take(&ctx->routes, c->route, to, c->topic[to]))
@@ -325,21 +325,21 @@ static void compare_earlier(struct bridge_context *ctx,
 {
     struct route *broker = broker_at(c, c->from);
     const struct replay *replay = &peer_of(ctx, broker)->replay;
-    /* The message may be the old retained value that the broker had before we
-     * sent ours.  Two clues normally reveal such a value:
-     * - Its hash is in r->replaced, which has the hashes of earlier payloads.
-     * - The broker marks it with our Subscription Identifier, as a replayed
-     *   value.
+    /* The message may be the old retained value that the broker had before we sent
+     * ours.  Two clues normally reveal an old value:
+     * - Its hash is in r->replaced, among the hashes of earlier payloads.
+     * - The broker marks it as replayed, with our Subscription Identifier.
      *
-     * If we have no earlier hash and this broker gives no identifiers, we must
-     * assume that the message is the old value, unless it has the DUP flag. */
+     * Both clues are missing if r->replaced is empty and this broker sends no
+     * identifiers.  We must then assume that a message without the DUP flag is the
+     * old value. */
     int may_be_replaced = r->replaced[0] == 0 && !replay->has_ids &&
                           !replay->was_marked && !c->frame->dup;
-    /* Had the value that we forwarded reached the remote broker when we
-     * subscribed?  The outbox's cursor cannot always show that, because it
-     * passes held rows before they are delivered.  first_held is the seq of the
-     * oldest row that was held then.  Any row from that seq on may have been
-     * held too. */
+    /* may_be_held is set if the outbox row with our value may have been held when
+     * we subscribed.  The remote broker would then not have had the value yet.
+     * The outbox's cursor does not show this, because a cursor moves past held
+     * rows.  We know only first_held, the seq of the oldest row that was held at
+     * that time.  Any later row may have been held too. */
     int may_be_held = broker == NULL && r->carrier > 0 &&
                       r->carrier / LANES >= ctx->remote.first_held;
 
@@ -350,11 +350,10 @@ static void compare_earlier(struct bridge_context *ctx,
     if (may_be_held && facts->value == VALUE_CHANGED &&
         (facts->is_own || facts->is_replaced))
         facts->is_awaited = 1;
-    /* The code below decides whether this message may be a value that we sent.
-     * Skip it if a local broker has begun a new session for us, and our value
-     * was still unsent when we subscribed (is_awaited).  In a new session we
-     * subscribe before we publish anything, so this message cannot be that
-     * value. */
+    /* The rest of this function sets may_be_ours.  That flag stays 0 if our value
+     * still awaited delivery to a local broker when we subscribed in a new
+     * session.  In a new session we subscribe before we publish anything, so the
+     * broker cannot have replayed our value. */
     if (broker != NULL && facts->is_awaited && !replay->has_session)
         return;
 
@@ -383,25 +382,25 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
 
     if (state < 0)
         return state;
-    /* A record of the remote broker's value is *void* if both of these are
-     * true:
+    /* is_void is set if the record of the remote broker's value is useless for
+     * comparison.  That is the case if both of these are true:
      * - The outbox dropped the row with that value, so the broker never got it.
-     * - The record is marked as not yet forwarded (`way` is 0).
+     * - The record is marked as "must be forwarded again" (r.way is 0).
      *
-     * A void record cannot show whether the broker's value has changed.  So the
-     * incoming message counts as unchanged (VALUE_SAME), whatever its payload. */
+     * We then have no evidence that the broker's value has changed.  So the
+     * incoming message counts as unchanged (VALUE_SAME), even if its payload
+     * differs. */
     int is_void = broker == NULL && state == LOST && r.way == 0;
     int is_same = r.payload == now.payload || r.payload == 0 || is_void;
     if (r.exists)
         facts->value = is_same ? VALUE_SAME : VALUE_CHANGED;
     facts->expects_ours = r.exists && !originates_at(broker, r.carrier);
-    /* is_awaited means that the value which we forward to this broker had not
-     * arrived there when we subscribed.
+    /* is_awaited is set if we forwarded a value to this broker, and the value had
+     * not arrived there when we subscribed.
      *
-     * For a local broker, `carrier` shows this.  It is negative when an inbox
-     * row forwards the value.  Before each SUBSCRIBE, records_prepare sets it
-     * to 0 if that row has been delivered.  So a negative `carrier` means that
-     * the value had not arrived. */
+     * For a local broker, that is the case if r.carrier is negative, and so names
+     * an inbox row.  The reason is that records_prepare runs before each
+     * SUBSCRIBE, and resets the carrier to 0 if the row has been delivered. */
     facts->is_awaited =
         broker != NULL ? r.carrier < 0 : state != ARRIVED && !is_void;
     compare_earlier(ctx, c, &r, now.payload, facts);
@@ -433,10 +432,10 @@ int records_decide(struct bridge_context *ctx, const struct crossing *c,
     return (int)action;
 }
 
-/* The FROM and WHERE clauses that select the records of retained values that
- * still wait to be sent.  ?1 is the prefix of their keys.  If ?3 is set, the
- * values wait in the inbox.  Otherwise they wait in the outbox, for destination
- * ?2. */
+/* FROM and WHERE clauses that select each record whose retained value is still
+ * waiting to be sent.  ?1 is the prefix of the records' keys.  If ?3 is true, the
+ * query looks for values in the inbox.  Otherwise it looks in the outbox, for
+ * destination ?2. */
 #define AWAITED \
     " FROM outbox_meta" WITH_PREFIX " AND iif(?3, EXISTS (SELECT 1 FROM inbox" \
     " WHERE arrival = -" CARRIER " AND state = 'due'), " CARRIER \
@@ -468,12 +467,12 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker)
 
 /* ---- recording forwarded values ---- */
 
-/* Returns the enum carrier_state of `carrier`, a row that forwards a retained
- * value to `broker`, or an error.  Normally this is the row's current state.
+/* Returns an enum carrier_state for the row `carrier`, or an error.  The row
+ * forwards a retained value to `broker`.
  *
- * But the broker may be in a replay: it is still sending the retained values
- * that it had at our SUBSCRIBE.  The result is then the row's state at that
- * SUBSCRIBE.  For a local broker, that state is assumed to be UNDER_WAY. */
+ * Normally the result is the row's current state.  But while the broker is
+ * replaying its retained values, the result is the row's state at our SUBSCRIBE.
+ * For a local broker, that earlier state is assumed to be UNDER_WAY. */
 static int state_for_replay(
     struct bridge_context *ctx, struct route *broker, int64_t carrier)
 {
@@ -486,8 +485,8 @@ static int state_for_replay(
                : carrier_state(&ctx->store, carrier, ctx->remote.delivered);
 }
 
-/* Records the retained value of `c` for the broker that it is being forwarded to.
- * `carrier` is the outbox or inbox row that takes it there. */
+/* Records `c` as the retained value of the broker that we forward `c` to.
+ * `carrier` is the outbox or inbox row that forwards it. */
 static int note_sent(
     struct bridge_context *ctx, const struct crossing *c, int64_t carrier)
 {
@@ -517,10 +516,9 @@ static int note_sent(
     return save(ctx, broker, c->topic[to], &r);
 }
 
-/* For each topic, an entry in outbox_meta stores the seq or arrival number of the
- * newest row with RETAIN.  The entry is obsolete once that row and all older rows
- * are gone.  OUT_ENDED is the SQL condition for an obsolete outbox entry, and
- * IN_ENDED is the one for an obsolete inbox entry. */
+/* An order record stores the seq or arrival number of a topic's newest row with
+ * RETAIN.  The record is obsolete once that row and all older rows are gone.
+ * OUT_ENDED tests this in SQL for the outbox, and IN_ENDED for the inbox. */
 #define OUT_ENDED \
     " AND " RETAIN_SEQ " < (SELECT min(seq) FROM outbox)" \
     " AND NOT EXISTS (SELECT 1 FROM outbox_dest d CROSS JOIN outbox_held h" \
@@ -530,27 +528,26 @@ static int note_sent(
     " AND state IN ('due', 'deferred') AND arrival <= value) AND NOT EXISTS " \
     "(SELECT 1 FROM inbox WHERE consumer = ?3" \
     " AND state = 'dead' AND arrival <= value)"
-/* The start of a DELETE that removes a few obsolete entries from outbox_meta.
- * Each of these entries names a topic's newest row with RETAIN.  The DELETE
- * runs whenever such an entry is written, so the obsolete ones disappear
- * gradually.
+/* The start of a DELETE that removes a few obsolete order records (see records.h).
+ * It runs each time that an order record is written, so the obsolete ones
+ * disappear gradually.
  *
- * It examines only the four keys after `key`.  Keys are hashes, so these four
- * are a random sample.  The caller appends the condition for an obsolete entry:
- * OUT_ENDED or IN_ENDED. */
+ * The DELETE examines only the four keys after `key`.  Keys are hashes, so these
+ * four are a random sample.  The caller appends the condition for an obsolete
+ * record: OUT_ENDED or IN_ENDED. */
 #define DELETE_AFTER(key, end) \
     "DELETE FROM outbox_meta WHERE key IN (SELECT key FROM outbox_meta" \
     " WHERE key > " key " AND key < " end " ORDER BY key LIMIT 4)"
 
 /*
- * The next two functions record which row is a topic's newest one with RETAIN.
- * note_newest_out records an outbox row, and note_newest_in an inbox row.
+ * The next two functions write a topic's order record, which names the topic's
+ * newest row with RETAIN.  note_newest_out does so for an outbox row, and
+ * note_newest_in for an inbox row.
  *
- * A row with an older value of the same topic may be travelling in the opposite
- * direction, and waiting for a retry.  That older row must not replace the new
- * retained value.  So both functions also arrange that it is sent without
- * RETAIN.  They do so by changing the topic's entry for the opposite direction,
- * so that it points beyond all existing rows.
+ * An older row on the same topic may be waiting for a retry in the opposite
+ * direction.  That row must not replace the new retained value.  So both functions
+ * also move the order record of the opposite direction beyond all existing rows.
+ * The older row then counts as overtaken, and is sent without RETAIN.
  */
 static int note_newest_out(
     struct store *s, const struct crossing *c, int64_t seq)
@@ -565,10 +562,10 @@ static int note_newest_out(
             HASH(c->topic[REMOTE]));
     if (err != POSTBAG_OK)
         return err;
-    /* An inbox row waits for a retry if its column `attempts` is above 0.  But
-     * that column stays 0 if the local broker refuses the row's topic.  So
-     * while that broker refuses any topic (?3), every inbox row is treated as
-     * waiting for a retry. */
+    /* Move the inbox's order record, unless the row that it names is still waiting
+     * for its first attempt.  Normally `attempts` = 0 shows this.  But `attempts`
+     * also stays 0 when the local broker refuses the row's topic.  So while that
+     * broker refuses any topic (?3), the record is always moved. */
     return SQL_RUN(&s->db,
         "UPDATE outbox_meta SET value ="
         " (SELECT ifnull(max(arrival), 0) + 1 FROM inbox)"
@@ -637,9 +634,9 @@ int records_note_seen(struct bridge_context *ctx, struct route *broker,
     return err == POSTBAG_OK ? save(ctx, broker, f->topic, &r) : err;
 }
 
-/* The inbox row `arrival` counts as overtaken if its topic has a newer row with
- * RETAIN that may have been published first.  Rows are normally published in
- * order, so that is possible in two cases:
+/* The inbox row `arrival` is overtaken if a newer row with RETAIN on its topic may
+ * have been published before it.  Rows are normally published in order.  A newer
+ * row can go first in only two cases:
  * - The row `arrival` is being retried.
  * - The newer row has stopped waiting: it is gone, or its state is not `due`.
  *   This happens, for example, if the row `arrival` was dead and then requeued. */
@@ -778,9 +775,9 @@ static int is_obsolete(struct bridge_context *ctx, struct route *broker,
     return state == ARRIVED || (state == LOST && is_lacking);
 }
 
-/* Deletes up to SWEEP_GROUP obsolete records of retained values, starting after
- * the key *last, and advances *last.  Returns 1 if more records follow, 0 or an
- * error. */
+/* Deletes up to SWEEP_GROUP obsolete records of retained values.  Starts after the
+ * key *last, and advances *last.  Returns 1 if more records follow, 0 if none do,
+ * or an error. */
 static int sweep_group(struct bridge_context *ctx, struct route *broker,
     struct key *last, int *has_more)
 {
@@ -903,9 +900,9 @@ int records_sweep_orphans(struct bridge_context *ctx)
             " substr(key, 18, 16))"
             " AND NOT " IS_IN_INBOX,
             META_FORWARD_RETAINED);
-    /* outbox_meta has an entry for each topic's newest row with RETAIN.  Delete
-     * the entries that are obsolete because no older row is left.  The first
-     * statement does this for the outbox, and the second for the inbox. */
+    /* Delete the obsolete order records, first for the outbox and then for the
+     * inbox.  An order record is obsolete once its row and all older rows are
+     * gone. */
     if (result >= 0)
         CHANGE(result, s, "DELETE FROM outbox_meta", WITH_PREFIX OUT_ENDED,
             META_RETAIN_OUT);

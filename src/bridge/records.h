@@ -23,12 +23,13 @@
  * 2. A forwarded row with RETAIN commits together with its records, or not at
  *    all.  See records_note_stored for the one exception.
  * 3. A replay is compared only with the values that were delivered before its
- *    SUBSCRIBE.  If our own value for the topic was then still on its way, the
- *    replayed value is not forwarded.  Otherwise the two brokers would swap
- *    their values.
+ *    SUBSCRIBE.  If our own value for the topic was still on its way at that
+ *    time, the replayed value is not forwarded.  Forwarding it would make the
+ *    two brokers swap their values.
  * 4. While a forwarded row with RETAIN may still be sent, its topic has an
- *    order record.  The record's position is at least that of the row.  A row
- *    below that position loses RETAIN if it could arrive after the newer value.
+ *    order record.  The record has the position of that row, or a later one.
+ *    A later position means that there is a newer value.  The row then loses
+ *    RETAIN if it could arrive after that value.
  *
  * A missing value record is harmless: the value is just sent again.  A wrong
  * one hides a change, or lets an old value replace a newer one.  A record
@@ -67,12 +68,12 @@ int records_decide(struct bridge_context *ctx, const struct crossing *c,
 /* Returns 1 if a retained value that we forward to this broker is still waiting in
  * the outbox or the inbox, 0 if none is, or an error. */
 int records_are_awaited(struct bridge_context *ctx, const struct route *broker);
-/* Call this when we subscribe in a new MQTT session, to help distinguish new
- * messages from replayed retained values.
+/* Calls replay_rule_out for each topic on which this broker should have no
+ * retained value yet.  These are the topics whose first value from us is still on
+ * its way to the broker.
  *
- * It finds the topics for which our first retained value is still on its way to
- * this broker.  The broker should have no value to replay on such a topic, so
- * this function calls replay_rule_out for it. */
+ * Call this when we subscribe in a new MQTT session.  It helps to distinguish new
+ * messages from replayed retained values. */
 void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker);
 /* Records that a retained value is being forwarded.  Call it in the transaction
  * that stored the message, directly after the row was added.
@@ -104,30 +105,28 @@ int records_is_overtaken(struct store *s, const struct route *r,
  * - records_sweep and records_sweep_orphans always use their own transactions, so
  *   none may be open when you call them. */
 
-/* Marks the retained values of `broker` as not yet forwarded, so that they will
- * be forwarded again.  `broker` is the source of the values.  Call this when a
- * broker that we forwarded them to may have lost them.  Returns 1 if it marked
- * any, 0 if not, or an error. */
+/* Marks the retained values that came from `broker` as not yet forwarded, so that
+ * they will be forwarded again.  Call this when the receiving broker may have lost
+ * those values.  Returns 1 if any value was marked, 0 if none was, or an error. */
 int records_forget_crossings(
     struct bridge_context *ctx, const struct route *broker);
 /* Call this before each SUBSCRIBE.  It notes which of the retained values that we
  * forward to this broker have already arrived there. */
 int records_prepare(struct bridge_context *ctx, struct route *broker);
-/* Deletes the records of retained values that the broker no longer has.  Call it
+/* Deletes the records of retained values that the broker no longer has.  Call this
  * after the broker has sent its retained values for a SUBSCRIBE.
  *
- * A record must stay while we are forwarding a clear (an empty retained message) on
- * its topic.  The function then sets *has_more, and must be called again later. */
+ * A record must stay while we are forwarding an empty retained message to clear
+ * its topic.  If a record stays for this reason, the function sets *has_more, and
+ * must be called again later. */
 int records_sweep(
     struct bridge_context *ctx, struct route *broker, int *has_more);
 /* Deletes two kinds of records that are no longer needed:
- * - The records of retained values at brokers that no [forward] section uses
- *   any more.  Such a record stays while the inbox row that forwards its value
- *   is due or dead.
- * - The order records, each of which names a topic's newest row with RETAIN.
- *   One is deleted once that row and all older rows are gone.
+ * - The value records of each broker that no [forward] section uses any more.  A
+ *   record stays, however, while its carrier is a due or dead inbox row.
+ * - Each order record whose row is gone, once all older rows are gone too.
  *
- * It also enforces the limit on the number of order records. */
+ * This function also enforces the limit on the number of order records. */
 int records_sweep_orphans(struct bridge_context *ctx);
 /* Returns 1 if the database has any records of forwarded retained values, 0 if
  * not, or an error. */

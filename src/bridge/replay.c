@@ -19,9 +19,9 @@ enum {
     SLOTS_MAX = 1 << 18
 };
 
-/* Time limits for a replay: the retained values that a broker sends after a
- * SUBSCRIBE.  The MARKED limits are for a broker that marks these values with our
- * Subscription Identifier.  The UNMARKED limits are for other brokers. */
+/* A replay is the retained values that a broker sends after a SUBSCRIBE.  These
+ * are its time limits.  MARKED_* applies to a broker that marks the replayed
+ * values with our Subscription Identifier, and UNMARKED_* to other brokers. */
 enum {
     /* The replay counts as over after a silence of this length. */
     MARKED_QUIET_US = 200000,
@@ -150,11 +150,11 @@ int64_t replay_end_us(const struct replay *r)
            (r->was_marked ? MARKED_QUIET_US : UNMARKED_QUIET_US);
 }
 
-/* Guesses whether a retained message is newly published, or is an old value
- * that the broker replays after our SUBSCRIBE.  It is called for a message that
- * is not marked as replayed (POSTBAG_HINT_REPLAY).  The guess relies on how
- * this broker has behaved so far.  is_open is set while the replay may still be
- * going on. */
+/* Guesses whether a retained message is newly published, or is an old value that
+ * the broker replays after our SUBSCRIBE.  Call this only for a message that lacks
+ * POSTBAG_HINT_REPLAY, the mark of a replayed value.  The guess relies on how this
+ * broker has behaved so far.  is_open is set while the replay may still be going
+ * on. */
 static enum origin guess_unmarked(struct replay *r,
     const struct postbag_frame *f, unsigned hints, int is_open)
 {
@@ -227,16 +227,16 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     return guess_unmarked(r, f, hints, is_open && !is_old);
 }
 
-/* A replay counts as over after a silence, and some messages restart the wait
- * for that silence:
- * - A replayed value restarts the wait.
- * - A message that was queued in the broker's session restarts it too, because
- *   the replayed values come only after the queued messages.
- * - A new message does not.  Otherwise steady traffic could prolong the replay
- *   for ever.
+/* Returns the period after the SUBSCRIBE during which a message of this kind
+ * prolongs the replay, or 0 if it never does.
  *
- * Returns how long after the SUBSCRIBE a message of this kind can still restart
- * the wait, or 0 if it never does. */
+ * A replay counts as over after a silence.  A message prolongs the replay by
+ * restarting the wait for that silence:
+ * - A replayed value restarts the wait.
+ * - So does a message that was queued in the broker's session, because the
+ *   replayed values come only after the queued messages.
+ * - A new message does not restart the wait, because steady traffic could then
+ *   prolong the replay for ever. */
 static int64_t prolongs_us(
     const struct replay *r, unsigned hints, enum origin origin)
 {
