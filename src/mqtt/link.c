@@ -26,8 +26,9 @@ enum {
     BLIND_ATTEMPT_MS = 10000,
     LONGEST_ATTEMPT_MS = 600000,
     SUBACK_MS = 30000,
-    /* Incoming data counts as progress only if it is faster than one byte per
-     * this many milliseconds.  Slower data may be nothing but ping replies. */
+    /* While a SUBACK is awaited, incoming data counts as progress only above a
+     * minimum rate: one byte per PING_MS_PER_BYTE milliseconds.  Slower data may be
+     * just ping replies. */
     PING_MS_PER_BYTE = 16,
     INSPECT_US = 2000000,
     /* The wait before acting on a network change, since such changes come in
@@ -270,9 +271,9 @@ static void back_off(struct link *l, int64_t now_us)
         l->failures = 0;
     if (l->failures < 1000)
         l->failures++;
-    /* Move on to the next server after a redirect or an unstable connection.
-     * But stay if another client took over our session, which is not the
-     * server's fault. */
+    /* Move on to the next server after a redirect or an unstable connection.  A
+     * session takeover by another client is an exception, because the server is not
+     * at fault. */
     if (is_elsewhere || (!was_stable && !is_taken))
         l->server++;
     /* Follow a redirect at once.  But wait before a second redirect in a row,
@@ -343,9 +344,9 @@ static void connect_now(struct link *l, int64_t now_us)
     postbag__early_tries_take(&l->early, now_us);
     l->verdict = LINK_AGAIN;
     l->generation++;
-    /* Skip a generation whose low 16 bits are 0.  The token that identifies a
-     * sent message has only those 16 bits of the generation, and there 0 means
-     * "no connection". */
+    /* Skip a generation whose low 16 bits are 0.  A sent message's token keeps only
+     * those bits of the generation.  In a token, generation 0 means "no
+     * connection". */
     if ((l->generation & 0xffffu) == 0)
         l->generation++;
     c.generation = l->generation;
@@ -361,13 +362,14 @@ static void connect_now(struct link *l, int64_t now_us)
     back_off(l, now_us);
 }
 
-/* Sets l->error and l->verdict after a lost connection.  The reason code is
- * added to the error unless the transport's text has it already. */
+/* Sets l->error and l->verdict after a lost connection.  Appends the broker's
+ * reason code to l->error, unless l->lost.text already contains the code. */
 static void classify_loss(struct link *l, int was_up)
 {
     int reason = l->lost.reason;
-    /* Before the link is up, the reason is a CONNACK code.  MQTT 5 has no CONNACK
-     * codes 1 to 5, so these are read as codes of MQTT 3.1.1. */
+    /* If the link never came up, `reason` is a CONNACK code.  Codes 1 to 5 then
+     * have their MQTT 3.1.1 meanings, since MQTT 5 does not use them in a
+     * CONNACK. */
     const char *meaning = postbag_reason_text(reason, !was_up);
 
     set_error(l, l->lost.err, l->lost.text);
@@ -528,8 +530,8 @@ void postbag__link_update(struct link *l, int64_t now_us,
         postbag__link_fail(l, now_us, "the subscription failed");
 }
 
-/* Checks for the SUBACK, and ends the connection if it is overdue.  A connection
- * without subscriptions would look healthy, but deliver no commands. */
+/* Checks whether the SUBACK has arrived, and disconnects if it is overdue.  A
+ * connection without subscriptions would look healthy, but deliver no commands. */
 static enum link_change await_suback(struct link *l, int64_t now_us)
 {
     if (atomic_load(&l->subscribed_generation) == l->generation) {
@@ -537,8 +539,8 @@ static enum link_change await_suback(struct link *l, int64_t now_us)
         /* Count the SUBACK as proof that the connection works.  The first command
          * would also prove it, but may not come for weeks. */
         l->proved = 1;
-        /* A link with a persistent session receives commands, so this line
-         * calls it "inbound", whatever its name is. */
+        /* A link with a persistent session receives commands.  Log it as "inbound"
+         * here, even if it has another name. */
         if (!l->is_subscribed)
             postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
                 "%s link: subscribed",
@@ -589,9 +591,9 @@ static const char *take_news(struct link *l, int64_t now_us)
     if (POSTBAG__TRANSPORT_HAS(ops, is_stranded) &&
         ops->is_stranded(l->transport))
         return "the network has changed";
-    /* After a network change, a few connection attempts may skip the backoff
-     * (l->early).  Cancel those if the link is up.  The connection has survived
-     * the change, so a later disconnect must have another cause. */
+    /* If the link is still up, cancel the early attempts, which would skip the
+     * backoff.  The connection has survived the network change, so a later
+     * disconnect must have another cause. */
     if (l->state == LINK_UP)
         l->early.left = 0;
     postbag__link_inspect(l, now_us);
@@ -618,9 +620,9 @@ static enum link_change abandon(struct link *l, int64_t now_us, const char *why)
 
 /* ---- planned disconnects ---- */
 
-/* Returns when to leave a fallback server and return to the first server.  The
- * return is put off while the network is reported to be gone, because the new
- * connection would fail. */
+/* Returns the time at which to switch from a fallback server back to the first
+ * server.  The switch is postponed while the network is reported gone, because the
+ * new connection would fail. */
 static int64_t leave_us(const struct link *l)
 {
     int64_t at_us = l->up_us + (int64_t)l->options.first_server_s * 1000000;

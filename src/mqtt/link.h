@@ -37,8 +37,8 @@ enum link_state { LINK_OFF, LINK_WAITING, LINK_CONNECTING, LINK_UP };
 enum link_hint { HINT_NONE, HINT_GONE, HINT_BACK };
 enum link_change { LINK_SAME, LINK_CAME_UP, LINK_WENT_DOWN };
 
-/* The moments at which `observe` is called: right before connecting, after the
- * CONNACK, and before and after disconnecting. */
+/* The moments at which a link calls its `observe` callback: right before
+ * connecting, after the CONNACK, and before and after disconnecting. */
 enum link_phase { LINK_OPENING, LINK_OPENED, LINK_CLOSING, LINK_CLOSED };
 
 struct link_options {
@@ -72,8 +72,8 @@ struct link {
     /* No attempt is made before this time, because the network was reported
      * gone. */
     int64_t hold_us;
-    /* How many hints that the network is gone were logged during the current
-     * pause.  At most two are logged. */
+    /* The number of "network is gone" hints logged during the pause that ends at
+     * hold_us.  At most two are logged. */
     int holds;
     /* The wall clock minus the monotonic clock.  A jump in this difference shows
      * that the wall clock has been set. */
@@ -82,8 +82,8 @@ struct link {
     /* Set until the link makes its first attempt.  Network events and clock
      * changes do not shorten this first wait. */
     int is_first;
-    /* Set if the last redirect was followed without delay.  The next one must then
-     * wait for a backoff, because redirects may form a loop. */
+    /* Set if the last redirect was followed without delay.  If another redirect
+     * comes next, the link backs off first, because redirects may form a loop. */
     int is_hasty;
     /* Set if the last attempt ended with EAGAIN.  That error means that the
      * transport has changed its own settings, for example to the keep alive
@@ -139,8 +139,9 @@ struct link {
     unsigned news;
     int64_t news_us;
     struct early_tries early;
-    /* The server was reached but refused the connection.  A new network route
-     * would not help, so it causes no early retry. */
+    /* Set if the server was reached but refused the connection.  The link then does
+     * not retry early when a new network route appears, since a route would not
+     * help. */
     int is_rejected;
 
     /* The transport's callbacks write the fields below, and the engine thread
@@ -183,22 +184,22 @@ void postbag__link_note_network(
 /* Asks the transport for the state of the network path, such as its round-trip
  * time, and stores it in l->path. */
 void postbag__link_inspect(struct link *l, int64_t now_us);
-/* Returns when postbag__link_step must be called again. */
+/* Returns the time at which postbag__link_step must be called again. */
 int64_t postbag__link_deadline(const struct link *l);
 /* Abort the connection, log why and back off. */
 void postbag__link_fail(struct link *l, int64_t now_us, const char *why);
-/* Call when the cause of the failures has been removed.  Shortens the backoff as
- * if there had been only `failures` failures.  `why` is logged. */
+/* Shortens the backoff by lowering l->failures to `failures`, and logs `why`.  Call
+ * it when the cause of the link's failures has been removed. */
 void postbag__link_ease(
     struct link *l, int64_t now_us, uint32_t failures, const char *why);
 /* Call when the broker has refused a message because its topic is forbidden.
  * Some brokers read a client's rights only at login, so this starts a planned
  * reconnect if the connection is at least an hour old. */
 void postbag__link_note_denial(struct link *l, int64_t now_us);
-/* Completes a planned disconnect, which does not count as a failure.  Such a
- * disconnect first waits for outstanding PUBACKs.  So call this when nothing is
- * in flight any more, or when the deadline l->next_us has passed.  When it
- * returns, the transport has reported a result for every send. */
+/* Completes a planned disconnect (l->is_leaving), which does not count as a
+ * failure.  The caller must first wait until no PUBACK is outstanding, or until
+ * l->next_us has passed.  When this function returns, the transport has reported a
+ * result for every send. */
 void postbag__link_leave(struct link *l, int64_t now_us);
 /* Subscribe on a new connection and start the SUBACK timer. */
 void postbag__link_subscribe(
@@ -211,9 +212,9 @@ void postbag__link_update(struct link *l, int64_t now_us,
 /* Turn the link off, with a DISCONNECT unless owes_will is set. */
 void postbag__link_stop(struct link *l);
 
-/* Returns 1 if messages may be sent now.  Messages normally wait while a
- * SUBSCRIBE is unanswered.  If both were in flight and the broker hung up, we
- * would not know which of them was the cause.  sends_early turns this wait off. */
+/* Returns 1 if messages may be sent now.  Messages wait while a SUBSCRIBE is
+ * unanswered, unless l->sends_early is set.  Without this wait, we would not know
+ * whether a message or the SUBSCRIBE made the broker hang up. */
 static inline int postbag__link_may_send(const struct link *l)
 {
     return l->state == LINK_UP && !l->is_leaving &&

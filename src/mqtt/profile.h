@@ -17,8 +17,8 @@ struct profile_subject {
 
 /* What a service demands of the messages on some of its topics. */
 struct topic_rule {
-    /* The profile in which the rule applies.  NULL means all profiles, which is
-     * safe for topics that only one service uses. */
+    /* The profile in which the rule applies, or NULL for all profiles.  NULL is
+     * safe if only one service uses the topics of `filter`. */
     const char *profile;
     const char *filter;
     /* The service expects its own payload format, so the payload must not be
@@ -46,8 +46,8 @@ int postbag__profile_takes_batches(const struct postbag_profile *p);
 POSTBAG_CHECK int postbag__profile_check(const struct postbag_profile *p,
     const struct profile_subject *m, struct postbag_fault *why);
 
-/* Points *out at the n-th prefix (from 0) of a comma-separated list.  Returns
- * its length, or 0 after the last one. */
+/* Points *out at item n, counted from 0, of a comma-separated list of prefixes.
+ * Returns the item's length, or 0 if the list has no such item. */
 size_t postbag__profile_prefix(const char *list, size_t n, const char **out);
 
 #endif

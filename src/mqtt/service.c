@@ -26,10 +26,10 @@ static const struct request_rule requests[] = {
     {"aws", EXECUTION "response/accepted/#", .is_receipt = 1},
     {"aws", EXECUTION "response/rejected/#", .is_rejection = 1},
     /* The command's id includes queuedAt, the time at which the job was queued.
-     * The jobId is not enough, because that of a deleted job can be used again.
+     * The jobId is not enough, because a new job can reuse a deleted job's jobId.
      *
-     * A redelivery is recognized by its id alone (MATCH_ID).  Its content is no
-     * help, because a job's times, status and presigned URLs change from one
+     * A redelivery is recognized by its id alone (MATCH_ID).  The payloads cannot
+     * be compared, because a job's times, status and presigned URLs change from one
      * delivery to the next. */
     {"aws", JOBS "notify-next",
         .identity = JOB_ID "/{json:$.execution.queuedAt}," JOB_ID,
@@ -40,8 +40,8 @@ static const struct request_rule requests[] = {
     {"aws", JOBS "start-next/rejected", .is_rejection = 1, .rejects_poll = 1},
     {"aws", JOBS "+/update/accepted", .is_receipt = 1},
     {"aws", JOBS "+/update/rejected", .is_rejection = 1},
-    /* The topic ends in the message's properties, as a URL query.  They include
-     * its id and its expiry time. */
+    /* The topic ends in a URL query with the message's properties, such as its id
+     * ($.mid) and its expiry time ($.exp). */
     {"iothub", "devices/+/messages/devicebound/#", .identity = "query:$.mid",
         .expiry = "$.exp", .match = MATCH_PAYLOAD},
     /* $rid cannot identify a command, since the hub may reuse it. */

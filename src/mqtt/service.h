@@ -6,9 +6,8 @@
 
 #include "postbag/transport.h"
 
-/* When a command arrives with a known id, it is compared with the earlier command
- * of that id.  If they match, it is a redelivery.  Otherwise it is a conflict.
- * This enum says which parts are compared. */
+/* Which parts of two commands with the same id are compared.  If those parts are
+ * equal, the later command is a redelivery.  Otherwise it is a conflict. */
 enum request_match { MATCH_ALL, MATCH_PAYLOAD, MATCH_ID };
 
 /* Describes the messages that a cloud service sends on the topics of `filter`. */
@@ -40,15 +39,13 @@ struct request_rule {
     uint8_t is_rejection;
     /* Set together with is_rejection if the service rejected a poll. */
     uint8_t rejects_poll;
-    /* Some services announce only changes, so we must poll for a command that
-     * was already waiting.  A poll fetches and starts that command
-     * (inbox/polling.h).  The poll's topic is the command's topic, with the
-     * last level replaced by this text. */
+    /* The last level of the topic for a poll.  The other levels are those of the
+     * command's topic.  A poll fetches and starts a command that is already waiting
+     * (inbox/polling.h).  Polls are needed if a service announces only changes. */
     const char *poll;
-    /* Set for the topic on which the service answers a poll.  The answer is
-     * handled like a command that came on another topic.  This text replaces
-     * the last two levels of the answer's topic to give that other topic.  For
-     * example, .../start-next/accepted becomes .../notify-next. */
+    /* Set for the topic on which the service answers a poll.  The answer is handled
+     * as a command, after the last two levels of its topic are replaced by `alias`.
+     * For example, .../start-next/accepted becomes .../notify-next. */
     const char *alias;
 };
 
@@ -72,8 +69,9 @@ struct reply_rule {
  * gets a rule that is all zero.  `p` may be NULL. */
 const struct request_rule *postbag__request_rule(
     const struct postbag_profile *p, const char *topic);
-/* If the service refuses a subscription to `filter` as too narrow, returns the
- * rule that has the filter to use instead.  Otherwise returns NULL. */
+/* Some services refuse a subscription that is too narrow (is_only_filter).  If that
+ * applies to `filter`, returns a rule: subscribe to the rule's filter instead.
+ * Otherwise returns NULL. */
 const struct request_rule *postbag__subscription_rule(
     const struct postbag_profile *p, const char *filter);
 /* Returns the rule for replies on this topic, or NULL for an ordinary topic.  The

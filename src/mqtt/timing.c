@@ -6,16 +6,15 @@ enum {
     /* How long a connection attempt waits for a packet before it gives up.  That is
      * long enough for a link with a round trip of 10 s. */
     QUIET_MS = 13000,
-    /* The longer wait for a packet, in case the modem's radio is slow to wake
-     * up.  Connection attempts come in rounds, and one round tries each of the
-     * server's addresses.  The rounds alternate between QUIET_MS and this
-     * value. */
+    /* Replaces QUIET_MS in every second round of connection attempts, in case the
+     * modem's radio is slow to wake up.  One round tries each of the server's
+     * addresses. */
     QUIET_AGAIN_MS = 30000,
     QUIET_MAX_MS = 120000,
-    /* On a slow link, a connection attempt waits for a packet for this many
-     * round-trip times.  The number is high because the round-trip time is measured
-     * with a 60-byte packet, and a whole certificate chain takes far longer to
-     * arrive. */
+    /* On a slow network, a connection attempt waits up to this many round-trip
+     * times for a packet.  The number is high because the round-trip time is
+     * measured with a 60-byte packet.  A whole certificate chain takes far longer
+     * to arrive. */
     QUIET_TRIPS = 60,
     QUIET_OTHER_TRIPS = 4,
     EARLY_TRIES = 3,

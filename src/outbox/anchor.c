@@ -95,8 +95,8 @@ static enum anchor_change compare(
     read_stream(s, hex);
     if (a->stream[0] != '\0' && strcmp(hex, a->stream) != 0)
         return ANCHOR_STREAM;
-    /* The log was replaced if it now ends earlier than before, or if the seq that
-     * we remember as the newest now has another id. */
+    /* The log was replaced if it ends before a->newest, or if the row with that seq
+     * has a different id than we remember. */
     if (postbag__col_i64(s, NEWEST) < a->newest ||
         (read_id(s, KNOWN_ID, id) && memcmp(id, a->newest_id, sizeof(id)) != 0))
         return ANCHOR_LOG;
@@ -108,12 +108,12 @@ static enum anchor_change compare(
                                                      : ANCHOR_SAME;
 }
 
-/* Returns 1 if the log is corrupt, in that two ways of reading its newest row
- * give different ids.
+/* Returns 1 if two ways of reading the log's newest row give different ids.  The
+ * log is then corrupt.
  *
- * `s` has both ids.  NEWEST_ID comes from the log's last row.  KNOWN_ID comes
- * from looking up a->newest, the seq that we remember as the newest.  If the
- * log still ends at that seq, the two ids must be equal. */
+ * Column NEWEST_ID of `s` is the id of the log's last row.  Column KNOWN_ID is the
+ * id of the row whose seq is a->newest.  If the log still ends at that seq, the two
+ * ids must be equal. */
 static int has_two_newest(struct anchor *a, struct stmt *s)
 {
     uint8_t scanned[16];

@@ -5,11 +5,11 @@
  * the relay remembers for this comparison is called the anchor.
  *
  * The comparison has two parts:
- * - The newest row and the cursors are compared after every commit of another
- *   connection.
+ * - The newest row and the cursors are compared after every commit by another
+ *   database connection.
  * - The stream id and the lease's epoch matter only when the relay sends or writes.
- *   So if the other connection has only put messages, their comparison is postponed
- *   until the relay's next send or write.
+ *   So if the commit only added messages, this part is postponed until the relay's
+ *   next send or write.
  *
  * Only the engine's thread uses an anchor.
  */
@@ -25,7 +25,7 @@ enum anchor_change {
     /* The log is unchanged, but the cursors differ or the lease's epoch has gone
      * back. */
     ANCHOR_CURSORS,
-    /* Rows that we have seen are gone, so new rows reuse their seqs. */
+    /* The newest rows that we saw are gone, so new rows will get the same seqs. */
     ANCHOR_LOG,
     /* The database has a different stream id. */
     ANCHOR_STREAM
