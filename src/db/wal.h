@@ -23,7 +23,7 @@ POSTBAG_CHECK int postbag__pin(struct db *db);
 /* Like postbag__pin, but reads no table.  So the schema that postbag__db_slim has
  * freed is not loaded again. */
 POSTBAG_CHECK int postbag__pin_slim(struct db *db);
-/* Syncs the WAL.  This makes all commits durable that this connection can see. */
+/* Syncs the WAL, so that every commit visible to this connection is durable. */
 POSTBAG_CHECK int postbag__sync_wal(struct db *db);
 /*
  * Runs a PASSIVE checkpoint. *frames_out gets the number of frames in the WAL,
@@ -102,10 +102,10 @@ void postbag__db_grow_to(struct db *db, int64_t bytes);
  * `keep` bytes, unless `keep` is 0.  Pass *keep_out if the checkpoint has copied
  * the whole WAL, and 0 otherwise.
  *
- * `db` must hold the write lock from the first call to the second.  The reason
- * is that the first call makes SQLite round the file's size up to a multiple of
- * the size to keep.  If another writer enlarged the database beyond that size,
- * the checkpoint could therefore double the file.
+ * `db` must hold the write lock from the first call to the second, or the file's
+ * size could double.  The first call makes the checkpoint round the file's size up
+ * to a multiple of the size to keep.  Without the lock, another writer could grow
+ * the database just past that size, and the next multiple is twice as large.
  */
 POSTBAG_CHECK int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out);
@@ -123,8 +123,8 @@ void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep);
  */
 POSTBAG_CHECK int postbag__db_check_room(
     struct db *db, const struct postbag_port *port, int64_t bytes);
-/* Like postbag__db_check_room, but for a row that the relay writes in order to send
- * the backlog.  Such a row may use the margin. */
+/* Like postbag__db_check_room, but the row may use the margin for sending the
+ * backlog.  Use it for rows that the relay writes in order to send. */
 POSTBAG_CHECK int postbag__db_check_room_to_drain(
     struct db *db, const struct postbag_port *port, int64_t bytes);
 /* Reads the number of frames written since the WAL last restarted, including

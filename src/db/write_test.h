@@ -23,10 +23,9 @@ POSTBAG_CHECK int postbag__test_access(
 uint32_t postbag__uncommitted_frame(struct db *db);
 
 /*
- * Makes a small durable commit, to test whether writes succeed.  Set is_retry
- * if the previous test has failed; the commit is then always made.  Otherwise
- * it is made only if the WAL still ends with an uncommitted frame once the
- * write lock is taken.
+ * Makes a small durable commit, to test whether writes succeed.  It first takes the
+ * write lock, and commits only if the WAL still ends with an uncommitted frame.
+ * Set is_retry after a failed test, to commit in any case.
  */
 POSTBAG_CHECK int postbag__test_commit(
     struct db *db, struct shared *shared, int is_retry);

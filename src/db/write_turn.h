@@ -10,10 +10,10 @@
  * The parameter lock_ms limits each wait for another process during the turn.  With
  * 0, the connection's own timeout applies.
  *
- * If the engine finds the database locked, it tries again with backoff.  Other
- * connections may have committed meanwhile, which shows that the lock is free
- * at times.  The engine then polls the lock briefly, to get it between two of
- * their commits.
+ * If the engine finds the database locked, it tries again with backoff.  If another
+ * connection has committed since the last try, the lock is evidently free at times.
+ * The next try then polls the lock for up to TURN_POLL_MS, to get it between two
+ * commits.
  *
  * The engine would need the lock less often if each turn reserved more rows for
  * sending.  But a crash would then cause more duplicates.
@@ -53,9 +53,8 @@ POSTBAG_CHECK int postbag__turn_take(
  * turn that postbag__turn_take or postbag__turn_begin has started. */
 void postbag__turn_release(struct db *db, struct shared *shared);
 
-/* Sets how long the connection waits for another process's lock.  Do not call it
- * between postbag__turn_take and postbag__turn_release, which restores the old
- * value. */
+/* Sets how long the connection waits for another process's lock.  Do not call this
+ * during a turn, because postbag__turn_release would restore the old wait. */
 void postbag__set_lock_wait(struct db *db, uint32_t ms);
 
 #endif

@@ -22,10 +22,11 @@
  *     disk_space.h  reserves space for checkpoints while a relay runs
  *     spare.h       reserves space for checkpoints while no relay runs
  *
- * The last two parts reserve space because the application's writes to its own
- * tables have no limit.  Those writes can make the WAL fill the disk.  If a
- * relay has several databases on one disk, they share both reserves equally.
- * docs/caveats.md lists the cases that the disk budget does not cover.
+ * The last two parts are needed because the application's writes to its own tables
+ * have no limit.  Those writes can make the WAL fill the disk.  If a relay has
+ * several databases on one disk, each gets an equal part of the space for
+ * checkpoints.  docs/caveats.md lists the cases that the disk budget does not
+ * cover.
  *
  * Code in other folders includes only this header.  It may read the measurements in
  * the structs below, but must not change any field.  A program that only puts
@@ -142,16 +143,16 @@ enum space_level {
 /* The state for resizing the spare file, a placeholder for disk space (spare.h). */
 struct spare {
     /* Set while disk space is short.  The space for the next checkpoint is then
-     * preallocated in the database file.  At other times, a part of the spare
-     * file keeps that space.  That part is called the "share".
+     * preallocated in the database file.  Normally the spare file keeps that space,
+     * as its "share".
      *
-     * The space moves because the limit on inserts by plain SQL counts on it,
-     * even when no relay runs.  Space in the spare file is usable only if some
-     * program shrinks that file.  None would, if the relay crashed and the user
-     * went back to an older release. */
+     * The space moves to the database file because the trigger in sql_guard.h
+     * relies on that space, even when no relay runs.  Space in the spare file is
+     * usable only if a program shrinks that file.  No program would do so if the
+     * relay crashed and the user went back to an older release. */
     int has_no_share;
-    /* Set while an operator's command runs.  If the database has filled the disk,
-     * the spare file is then freed all at once.  Normally it is freed in parts. */
+    /* Set when an operator starts a purge.  If the database has filled the disk,
+     * the spare file is then freed all at once instead of in parts. */
     int releases_all;
     /* On a full disk, the earliest time at which the next part of the file is
        freed. */
@@ -188,8 +189,8 @@ struct disk_space {
      * is ample.  This limits what plain SQL may insert. */
     int64_t sure_bytes;
     int64_t bulk_bytes; /* roughly how much bulk puts may still add */
-    /* Set if the disk is nearly full.  The purge may then also delete the rows that
-     * keep_s or keep_rows would keep. */
+    /* Set if the disk is nearly full.  The purge may then delete even the rows that
+     * the options keep_s and keep_rows normally keep. */
     int must_yield;
     /* Set if the disk is so full that a database file above its target size must
      * shrink at once. */

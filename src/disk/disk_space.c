@@ -122,9 +122,9 @@ static void limit_wal(struct disk_space *s, int64_t capacity)
     const struct room *r = &s->room;
     int64_t bytes = least_wal_bytes(s);
 
-    /* Unless space is low, allow a larger WAL.  Bulk puts are refused when only
-     * bulk_floor bytes are left, so the WAL must leave that much of `capacity`
-     * free.  It may take up to half of the rest. */
+    /* Unless space is low, raise the limit to half of the space that the WAL could
+     * use.  That space excludes r->bulk_floor, because bulk puts are refused when
+     * only that much is left. */
     if (s->level < SPACE_LOW)
         bytes = greater(bytes, (capacity - r->bulk_floor) / 2 / r->databases);
     /* Checkpoint at half of the limit, which leaves space for further commits. */
@@ -171,10 +171,9 @@ static void divide_space(struct disk_space *s, int64_t now_us)
     if (!r->is_copy_on_write) {
         share = file_share(s, ahead, r->wal_bytes);
         /* `share` is the space to set aside for checkpoints.  The spare file
-         * already holds r->spare_share bytes of it, and the database file gets
-         * the rest.  Raise `share` if that would leave the database file too
-         * little.  That file must get at least SPARE_AHEAD_BYTES, or the whole
-         * result of file_share if that is less. */
+         * already holds r->spare_share bytes of it, and the database file gets the
+         * rest.  Raise `share` so that this rest is at least the smaller of
+         * SPARE_AHEAD_BYTES and the result of file_share. */
         share = greater(
             share, r->spare_share + lesser(share, SPARE_AHEAD_BYTES(r)));
         /* Preallocate the rest of `share` in the database file.  Do not grow the

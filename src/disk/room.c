@@ -103,10 +103,10 @@ static int measure_files(struct room *r)
 }
 
 /* Sets two limits that let the relay go on working when the disk is full:
- * - growth_bytes limits the database's growth, so that the WAL always has space for
- *   the largest message.  The WAL could not get that space back later, because
- *   deleting rows only frees pages inside the database file.
- * - put_bytes limits what puts may add, so that the relay can still copy the
+ * - r->growth_bytes limits the database's growth, so that the WAL always has space
+ *   for the largest message.  Space that the database file takes is lost to the
+ *   WAL, because deleting rows only frees pages inside that file.
+ * - r->put_bytes limits what puts may add, so that the relay can still copy the
  *   largest message to outbox_held.
  *
  * On a tiny disk, less is kept free.  At most a third of the space that Postbag can
@@ -269,10 +269,10 @@ int postbag__room_check(
 /* Shrinks the spare file to free disk space.  Returns 1 if the file got
  * smaller.
  *
- * Only the part that is meant for checkpoints (r->spare_share) may be freed.  A
- * negative ahead_bytes means that the next checkpoint must grow the database
- * file, so that much is kept.  `unused` is what remains.  If it exceeds
- * MARGIN_BYTES, one call frees only half of it. */
+ * Only the checkpoint part (r->spare_share) may be freed.  If r->ahead_bytes is
+ * negative, the next checkpoint must grow the database file, so the space for that
+ * growth is kept.  The rest of the checkpoint part is `unused`.  If `unused`
+ * exceeds MARGIN_BYTES, one call frees only half of that amount. */
 int postbag__room_shrink_spare(struct room *r)
 {
     int64_t unused = r->spare_share + lesser(r->ahead_bytes, 0);

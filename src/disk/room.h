@@ -18,10 +18,10 @@
  *
  * On a nearly full disk, two more rules apply:
  * - The message must fit into both the WAL and the database file.
- * - The message must leave space for the relay to hold the largest message for
- *   a retry, which copies that message to outbox_held.  On a tiny disk, a fixed
- *   fraction of the space is left instead.  The field put_bytes is the
- *   resulting limit.  A copy-on-write file system has no such limit.
+ * - The message must fit into put_bytes (in struct room).  That limit leaves space
+ *   for the relay to copy the largest message to outbox_held for a retry.  On a
+ *   tiny disk, the limit leaves a fixed fraction of the space instead.  This rule
+ *   does not apply on a copy-on-write file system.
  *
  * Exceptions:
  * - The room is checked before the put, so the last put may take it below the
@@ -41,8 +41,8 @@
 
 #include "disk/disk.h"
 
-/* Returns how many bytes of the spare file are never released for storing
- * messages.  Those bytes are kept so that a DELETE can run on a full disk. */
+/* Returns the size of the spare file's DELETE part: the space that is kept so that
+ * a DELETE can run on a full disk.  A put never frees this part. */
 int64_t postbag__room_last_spare(const struct room *r);
 /* Returns how much extra free space is needed before inserts by plain SQL are
  * accepted again after a refusal. */

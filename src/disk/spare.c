@@ -47,10 +47,9 @@ static int64_t usual_size(const struct spare *s, const struct room *r)
      * the database file, and need not be in the spare file. */
     int64_t half = (left + r->wal_bytes + r->ahead_bytes) / 2 / r->databases -
                    greater(r->ahead_bytes, SPARE_AHEAD_BYTES(r));
-    /* The space that puts do not need.  The spare file may take at most this
-     * much, in addition to its `last` bytes for a DELETE.  Otherwise the free
-     * space would come too close to bulk_floor, where bulk puts are refused.
-     * The value is negative if even the `last` bytes take too much. */
+    /* The most that the spare file may take beyond its `last` bytes.  Taking more
+     * would bring the free space too close to r->bulk_floor, where bulk puts are
+     * refused.  `unused` is negative if even `last` bytes are too many. */
     int64_t unused = left - r->bulk_floor - 2 * SPARE_AHEAD_BYTES(r);
     int64_t size =
         last +
@@ -193,10 +192,10 @@ int postbag__spare_step(struct spare *s, const struct room *r,
  * releases that space.  `wal` is the size of a WAL of default length, but at
  * most `open`.
  *
- * A checkpoint of that WAL grows the database file by up to `wal` bytes.  If
- * the spare file is at least that large, it can supply the space.  The result
- * is then 0, for "no limit".  Otherwise the database may grow only by the spare
- * file's size, plus what the WAL leaves of `open`. */
+ * A checkpoint of that WAL grows the database file by up to `wal` bytes.  If the
+ * spare file has at least `wal` bytes, it can supply that space, and the result is
+ * 0, for "no limit".  Otherwise the limit is the spare file's size plus the space
+ * that the WAL leaves free (open - wal). */
 int64_t postbag__spare_growth_limit(const struct room *r)
 {
     int64_t open = r->disk_free_bytes + r->wal_bytes + r->ahead_bytes;

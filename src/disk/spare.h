@@ -47,11 +47,11 @@
 
 /* Resizes the spare file according to the measurement in *r.  Returns 1 if the
  * file's size has changed, 0 if not, or an error.  The special cases are:
- * - If the database itself has filled the disk, the file shrinks in small
- *   steps.  Half of the space for a DELETE is kept for `postbag purge`.  If
- *   s->releases_all is set, the whole file is freed at once instead.
- * - If a checkpoint or the WAL runs out of space, the space for a DELETE can be
- *   freed too.
+ * - If the database itself has filled the disk, the file shrinks in small steps.
+ *   Half of its DELETE part stays, so that `postbag purge` can run.  But if
+ *   s->releases_all is set, the whole file is freed at once.
+ * - If a checkpoint or the WAL runs out of space, the whole DELETE part may be
+ *   freed.
  * - The file is deleted on a copy-on-write file system, or if free space is
  *   plentiful (ROOM_VAST_BYTES).
  * - If the free space is unknown, nothing is done. */

@@ -34,11 +34,11 @@ enum { SLACK_BYTES = 16 * 1024 };
     " FROM " PAGE_BOUNDS " CROSS JOIN outbox_meta" \
     " WHERE key IN ('" META_ROOM_SMALL "', '" META_ROOM_LARGE "'))"
 
-/* SQL: the size of a new row's text columns, other than topic and payload.  The
- * space estimates in PAGE_BOUNDS already include 64 bytes per row for these
- * columns.  If a row has more, the trigger subtracts this size from the
- * allowance, the bytes that plain SQL may still insert.  Other rows skip that
- * subtraction, because it costs a write. */
+/* SQL: the total size of a new row's text columns, other than topic and payload.
+ * PAGE_BOUNDS already counts 64 bytes per row for these columns.  If the total
+ * exceeds 64 bytes, the trigger subtracts it from the allowance (the bytes that
+ * plain SQL may still insert).  Smaller totals are not subtracted, because each
+ * subtraction costs a write. */
 #define EXTRA_BYTES \
     "length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key, '')" \
     " || ifnull(NEW.type, '') || ifnull(NEW.content_type, '')" \
@@ -119,19 +119,17 @@ static int64_t allowance(const struct disk_space *space)
         greater(space->bulk_bytes, 0) + space->room.max_payload + SLACK_BYTES);
 }
 
-/* Returns 1 if the allowance (the bytes that plain SQL may insert) must be
- * computed and stored anew, 0 if not, or an error.  Such a renewal costs a
- * write.  So it normally waits until half of the allowance is used, or until a
- * large message would be refused.
+/* Returns 1 if the allowance (the bytes that plain SQL may insert) must be renewed,
+ * 0 if not, or an error.  A renewal costs a write.  So it normally waits until half
+ * of the allowance is used, or until a large message would be refused.
  *
- * There are two estimates of the space that rows take, one for small rows and
- * one for large rows (PAGE_BOUNDS).  Each has its own stored allowance.  `left`
- * is what remains of the allowance that has more left, and `small` is what
- * remains of the one for small rows.
+ * Two allowances are stored, one for each estimate in PAGE_BOUNDS.  `small` is the
+ * remainder of the allowance for small rows.  `left` is the larger of the two
+ * remainders.
  *
- * Large rows use up `small` much sooner than `left`.  So a low `small` also
- * causes a renewal.  Otherwise a batch of small rows could be refused again and
- * again. */
+ * A low `small` also causes a renewal, because large rows can use up `small` while
+ * `left` is still high.  Without that renewal, a batch of small rows could be
+ * refused again and again. */
 static int needs_renewal(const struct disk_space *space)
 {
     int64_t wanted = allowance(space);
@@ -170,13 +168,12 @@ static int write_state(
         err = postbag__exec(db, triggers[state]);
     if (err != POSTBAG_OK || !is_metered(state))
         return err;
-    /* PAGE_BOUNDS gives two estimates, `small` and `large`, of the space for
-     * all rows put so far.  Store the allowance as a limit for each estimate:
-     * its current value plus allowed_bytes.
+    /* PAGE_BOUNDS gives two estimates, `small` and `large`, of the space for all
+     * rows put so far.  Store one limit for each: the estimate's current value plus
+     * allowed_bytes.
      *
-     * If the pages are larger than usual, rows can take up to twice as much
-     * space as `large` says.  So only half of allowed_bytes is then added to
-     * `large`. */
+     * With pages above DB_USUAL_PAGE_BYTES, rows can take up to twice the space
+     * that `large` estimates.  So `large` then gets only half of allowed_bytes. */
     return SQL_RUN(db,
         "REPLACE INTO outbox_meta SELECT column1,"
         " iif(column1 = '" META_ROOM_SMALL "', ?1 + small, ?2 + large)"

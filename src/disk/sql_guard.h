@@ -14,8 +14,8 @@
  *
  *     its payload size + all charges since the last renewal <= allowance
  *
- * The trigger never refuses a row from postbag_put.  Such a row is still charged
- * for its topic and payload.
+ * The trigger never refuses a row from postbag_put.  But the topic and payload of
+ * such a row still use up allowance.
  *
  * The allowance must be accurate.  If it were too large, rows would be
  * committed to the WAL, and no checkpoint would have space to copy them into
@@ -27,8 +27,8 @@
  *     allowance <= sure_bytes - margin
  *
  * The margin is 16 KiB or four pages, whichever is more.  It leaves space for other
- * tables, and for the last admitted row, of which only the payload was checked.
- * Urgent rows may use 8 KiB of the margin.
+ * tables.  It also covers the last admitted row, whose charge is larger than the
+ * payload size that the trigger checked.  Urgent rows may use 8 KiB of the margin.
  *
  * The housekeeper renews the allowance when half of it is used, or sooner.  It also
  * lowers the allowance when the room shrinks.  The allowance can be out of date in

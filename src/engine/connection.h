@@ -28,7 +28,7 @@ struct listener {
     connection_listener *deliver;
     void *arg;
     struct postbag_subscription request;
-    /* The number of the connection on which the last SUBSCRIBE was sent. */
+    /* The value of link.generation when the last SUBSCRIBE was sent. */
     uint32_t generation;
     unsigned unanswered; /* consecutive SUBSCRIBEs without an answer */
     int is_pending;
@@ -79,9 +79,9 @@ struct connection {
     int64_t subscriber_us; /* when subscriber->step is next due */
     /* Whether the link came up or went down in this step. */
     enum link_change change;
-    /* The number of the last connection that we closed ourselves, in order to
-     * refuse a command.  It is recorded so that neither the broker nor an outgoing
-     * message is blamed for the disconnect. */
+    /* To refuse a command, we close the connection.  This is the link.generation of
+     * the last connection that we closed for that reason.  That disconnect must not
+     * be blamed on the broker or on an outgoing message. */
     atomic_uint refused_generation;
 };
 
