@@ -58,10 +58,10 @@ struct tally {
     struct inbox_fill before; /* the size of the inbox before this frame */
 };
 
-/* The oldest command that we did not acknowledge, remembered to detect that a newer
- * command overtakes it.  MQTT requires the broker to resend it first on the next
- * connection.  But some brokers resend it on a timer, and deliver newer commands
- * meanwhile. */
+/* The oldest command that we did not acknowledge.  It is remembered so that we
+ * notice if a newer command overtakes it.  MQTT requires the broker to resend the
+ * unacknowledged command first on the next connection.  But some brokers resend on
+ * a timer, and deliver newer commands meanwhile. */
 struct refusal {
     int is_expected; /* 0 if no refused command is outstanding */
     uint8_t hash[SHA256_BYTES];
@@ -86,8 +86,8 @@ struct receiver {
     atomic_uint accepted;
     atomic_uint duplicates;
     atomic_uint conflicts;
-    /* A conflict is a command that has a known id but different content.  This
-     * says where the id of the latest such command was found, for the log. */
+    /* For the log: where in the message the latest conflict had its id.  A conflict
+     * is a command with a known id but different content. */
     _Atomic(const char *) conflict_place;
     atomic_uint dead;
     atomic_uint nacks;
@@ -177,9 +177,9 @@ static int answer_again(struct receiver *r, const struct inbox_arrival *a)
 {
     int err;
 
-    /* A retained copy of the command gets no reply, since nobody waits for one.  A
-     * reply to the command's own topic is skipped too, since it could come back as
-     * another duplicate. */
+    /* Do not answer a retained copy of the command, since nobody waits for that
+     * reply.  Do not reply on the command's own topic either, since the reply could
+     * come back as another duplicate. */
     if (a->is_retained || a->response_topic == NULL ||
         strcmp(a->response_topic, a->topic) == 0)
         return POSTBAG_OK;
@@ -201,8 +201,8 @@ static int store_row(struct receiver *r, const struct consumer *who,
     enum inbox_accepted what;
     size_t bytes =
         a->payload_len + (a->headers == NULL ? 0 : strlen(a->headers));
-    /* A duplicate needs space too.  It is counted in the original command's
-     * row, which rewrites that row. */
+    /* A duplicate needs disk space too.  It increments the column `seen` of the
+     * original command, so SQLite rewrites that row. */
     int err = postbag__inbox_check_room(
         &r->writer->gauge.room, &t->before, (int64_t)bytes);
 
@@ -397,8 +397,8 @@ static void log_warnings(
             " 2030-01-31T12:00:00Z",
             r->decoder.bad_expiry);
     /* Warn once if a command was treated as a duplicate because of an id in its
-     * payload.  Without the DUP flag, the command is not a redelivery by the
-     * broker.  So its sender has used the id twice, and may have meant a new
+     * payload.  A redelivery by the broker would have the DUP flag.  If that flag
+     * is clear, the sender has used the id twice, and may have meant a new
      * command. */
     if (t->json_repeats > 0 && !f->dup && !f->retain &&
         !r->has_warned_of_repeat &&
@@ -454,10 +454,11 @@ static void note_refusal(struct refusal *r, const struct postbag_frame *f)
     postbag__printable(r->topic, sizeof(r->topic), f->topic);
 }
 
-/* Call this after storing a QoS 1 command.  Returns 1 if the command has overtaken
- * an older one that we did not acknowledge.  Only the first such command is
- * reported.  Duplicates are ignored, because the broker rightly resends them first
- * if their PUBACKs were lost. */
+/* Returns 1 if `f` is the first new command to overtake the unacknowledged one in
+ * `r`.  Call this after storing a QoS 1 command.
+ *
+ * A duplicate does not count as overtaking.  If its PUBACK was lost, the broker is
+ * right to resend it first. */
 static int overtakes_refusal(
     struct refusal *r, const struct postbag_frame *f, int is_new)
 {

@@ -44,7 +44,8 @@ POSTBAG_CHECK int postbag__receiver_open(struct receiver **out,
 
 /*
  * Stores one message in one transaction, with a row for each consumer that it
- * matches.  If it repeats a done command, that command's reply is put again.
+ * matches.  If the message is a duplicate of a done command, the stored reply is put
+ * again.
  *
  * After POSTBAG_OK, send the PUBACK: the message is on disk, or no consumer
  * matches it.  After an error nothing was stored, so do not acknowledge it.
@@ -69,9 +70,9 @@ POSTBAG_CHECK int postbag__receiver_store(
 int postbag__receiver_refuse(struct receiver *r, uint32_t generation,
     const struct postbag_frame *f, int err);
 
-/* Log commands that were stored as dead: the first at once, then a count each
- * minute.  Returns when to call again, or INT64_MAX.  Call on the engine's
- * thread. */
+/* Logs how many commands were stored as dead since the last report.  The first
+ * report is immediate, and later ones are at least a minute apart.  Returns when to
+ * call again, or INT64_MAX.  Call on the engine's thread. */
 int64_t postbag__receiver_log(struct receiver *r, int64_t now_us);
 /* Copies the counters.  Any thread may call this. */
 void postbag__receiver_counts(struct receiver *r, struct receiver_counts *out);

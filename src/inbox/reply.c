@@ -93,8 +93,8 @@ static int check_topic(
     return POSTBAG_OK;
 }
 
-/* Some cloud services expect a three-digit status in the reply's topic.  This
- * replaces topic level `level` with `status`.  `buffer` holds the new topic. */
+/* Replaces level number `level` of m->topic with `status`, because some cloud
+ * services expect a three-digit status there.  `buffer` holds the new topic. */
 static void set_status(struct postbag_message *m, unsigned level,
     const char *status, char buffer[TEMPLATE_RESULT_SIZE])
 {
@@ -110,9 +110,9 @@ static void set_status(struct postbag_message *m, unsigned level,
     m->topic = buffer;
 }
 
-/* If the reply goes to a cloud service, gives it the form that the service
- * expects.  Such a reply is urgent by default, because the requester would time
- * out behind a backlog. */
+/* If the reply goes to a cloud service, adapts the reply to what that service
+ * expects.  Such a reply is urgent by default.  Otherwise the requester could time
+ * out while the reply waits behind a backlog. */
 static void adapt(struct postbag_message *m, const char *status,
     char buffer[TEMPLATE_RESULT_SIZE])
 {
@@ -343,12 +343,12 @@ static int is_half(int64_t value, int64_t limit)
     return limit > 0 && 2 * value >= limit;
 }
 
-/* Puts the reply to a repeated command.  If the outbox is full, the reply may wait
+/* Puts the reply to a duplicate command.  If the outbox is full, the reply may wait
  * in table inbox_reply, but only while the inbox is less than half full.
  *
- * That bound is needed because waiting replies take room in the inbox, and repeated
- * commands are accepted even when the inbox is full.  Without it, replies to
- * repeats could fill the inbox and shut out new commands. */
+ * Waiting replies count towards the inbox's limits, and even a full inbox accepts
+ * duplicates.  So without the half-full rule, replies to duplicates could fill the
+ * inbox and shut out new commands. */
 static int answer_repeat(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m)
 {
@@ -413,9 +413,9 @@ int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
     return err;
 }
 
-/* A reply that is not sent because its topic is forbidden is logged, but not
- * counted as dropped.  If it were counted, any sender could make
- * `postbag check` complain by naming such a topic. */
+/* A forbidden reply topic (EREFUSED) is logged, but does not count as a dropped
+ * reply.  Otherwise any sender could make `postbag check` complain by naming such a
+ * topic. */
 void postbag__reply_report_unsent(const struct inbox_config *c,
     const char *what, const struct postbag_fault *why)
 {

@@ -17,8 +17,8 @@ enum {
     BATCH_ROWS = 64,
     BATCH_PAUSE_US = 2 * 1000, /* lets other writers in */
     LOCKED_US = 50 * 1000,
-    /* The interval between retries if nothing is committed.  Retries are needed
-     * even then, because disk space can become free at any time. */
+    /* The interval between retries while the database does not change.  Retries are
+     * needed even then, because disk space can become free at any time. */
     WAIT_US = 2 * 1000 * 1000
 };
 
@@ -91,10 +91,9 @@ static int visit(struct reply_queue *q, struct batch *b, struct reply_row *r)
     }
     result = offer(q, b, r);
     if (result == 1 && !b->is_bulk_full && r->n >= b->bulk_upto)
-        /* The search for urgent replies skips the row numbers up to bulk_upto,
-         * because it has found only bulk replies there.  But deleting this
-         * reply may empty the table, and SQLite would then reuse those numbers
-         * for new rows.  So restart that search. */
+        /* Restart the search for urgent replies.  Deleting this reply may empty the
+         * table, and SQLite would then reuse the row numbers up to b->bulk_upto.
+         * The search skips those numbers, so it could miss a new urgent reply. */
         b->bulk_upto = 0;
     if (result != 0)
         return result;

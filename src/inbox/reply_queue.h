@@ -23,10 +23,10 @@ struct reply_queue {
     /* Filters for the topics that replies may use.  NULL allows no topic. */
     const char *reply_topics;
     int reply_dead;
-    /* Set if this engine has consumers.  It then drops a reply that the option
-     * reply_topics or reply_dead forbids.  An engine without consumers leaves such
-     * a reply in inbox_reply, so that the engine which runs the consumer can
-     * decide. */
+    /* Set if this engine has consumers.  Only such an engine drops a reply that is
+     * forbidden by the option reply_topics or reply_dead.  An engine without
+     * consumers leaves the reply in inbox_reply, for the consumer's own engine to
+     * judge. */
     int is_judge;
 
     /* When the next step is due, even if the database does not change. */

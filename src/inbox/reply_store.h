@@ -10,9 +10,9 @@
  * In both places, one column has the payload, and the column `reply` has the
  * message's other fields as JSON.
  *
- * A kept reply cannot wait in its command's row, because an older release would
- * purge that row once the command is done.  The table inbox_reply is created on
- * first use, by this module or by boards/host/examples/replies.sql.
+ * A kept reply cannot wait in its command's row, because an older Postbag version
+ * would purge that row once the command is done.  The table inbox_reply is created
+ * on first use, by this module or by boards/host/examples/replies.sql.
  *
  * Functions that write do so in the caller's transaction.
  */
@@ -22,10 +22,9 @@
 #include "inbox/inbox_store.h"
 #include "outbox/writer.h"
 
-/* Stores a reply in its command's row, to answer repeats of the command.  It
- * replaces an earlier reply.  A reply larger than POSTBAG_RESULT_MAX is not stored.
- * The earlier reply is deleted even then, so that a repeat does not get an outdated
- * answer. */
+/* Stores a reply in its command's row, to answer repeats of the command.  Any
+ * earlier reply is replaced.  If the payload exceeds POSTBAG_RESULT_MAX, the row is
+ * left with no reply at all, so that a repeat does not get an outdated answer. */
 POSTBAG_CHECK int postbag__reply_store(struct db *db, int64_t arrival,
     const struct postbag_message *m, const struct postbag_id *id);
 

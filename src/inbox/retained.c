@@ -9,13 +9,12 @@
 
 #include "schema/meta_keys.h"
 
-/* When a command is purged from the inbox, two short hashes of it are kept, so that
- * it is recognised if the broker sends it again as a retained message.  One hash
- * covers its content, and the other its id.
+/* The broker may resend a purged command as a retained message.  To recognise such
+ * a command, we keep two short hashes: one of its content, and one of its id.
  *
- * The hashes are stored in blocks in outbox_meta.  Each command has one slot in one
- * block, and its arrival number selects both.  A block is small enough to need no
- * overflow page, even with 1 KiB pages. */
+ * The hashes are stored in blocks in outbox_meta.  A command's arrival number
+ * selects a block and a slot in that block.  A block is small enough to need no
+ * SQLite overflow page, even with 1 KiB pages. */
 enum {
     CONTENT_BYTES = 8,
     NAME_BYTES = 4,
@@ -99,8 +98,8 @@ int postbag__retained_note_purged(struct stmt *row)
     int found;
     int err;
 
-    /* Skip damaged rows, and requests from postbag_inbox_claim, which have no
-       topic. */
+    /* Skip damaged rows.  Also skip rows without a topic, which come from
+     * postbag_inbox_claim. */
     if (!postbag__col_i64(row, 5) || content_len != SHA256_BYTES || arrival < 0)
         return POSTBAG_OK;
     found = read_block(row->db, first, block);
@@ -271,12 +270,12 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     if (err != POSTBAG_OK)
         return err;
     /* Find out whether we have received this message before.  If it equals the
-     * topic's previous retained message, it is a repeat.
+     * topic's last recorded message, it is a repeat.
      *
-     * Otherwise it was published after that previous message.  t.arrival was
-     * the inbox's newest arrival number when the previous message was recorded.
-     * So only commands with a higher number can be this message.  An earlier
-     * command is a different one, even if it has the same content. */
+     * Otherwise it is newer than the recorded message, but we may already have
+     * received it without the RETAIN flag.  So search the commands that arrived
+     * after t.arrival.  An earlier command is a different one, even if it has the
+     * same content. */
     found = t.is_same ? 1 : was_purged(db, consumer, identity, t.arrival);
     if (found == 0 && identity->is_random)
         found = index_contents(db, port, t.arrival);

@@ -11,9 +11,9 @@
  *   retained:*  for each consumer and topic, the last message with the flag
  *   purged:*    short hashes of the commands last purged from the inbox
  *
- * The second set includes commands that arrived without the flag.  A retained
- * message lacks the flag if it is published while we are subscribed, so any
- * command may come back as a retained one.
+ * The second set includes commands that arrived without the flag, because any of
+ * them may come back with it.  The broker clears the flag when it forwards a newly
+ * published retained message to an existing subscriber.
  *
  * Only messages with the RETAIN flag are looked up in these keys.  Every call
  * is part of the caller's write transaction.
@@ -46,8 +46,9 @@ POSTBAG_CHECK int postbag__retained_has_topic(
     "arrival, consumer, source, id, content_hash, topic NOT NULL"
 enum { RETAINED_COLUMN_COUNT = 6 };
 
-/* Remembers a hash of a deleted command, so that it does not run again if it
- * returns as a retained message.  `row` has POSTBAG__RETAINED_COLUMNS. */
+/* Stores hashes of a purged command, so that the command does not run again if the
+ * broker resends it as a retained message.  `row` must begin with the columns
+ * POSTBAG__RETAINED_COLUMNS. */
 POSTBAG_CHECK int postbag__retained_note_purged(struct stmt *row);
 
 #endif

@@ -16,9 +16,9 @@
 
 /* Do both topics end in a request number, and differ in nothing else? */
 int postbag__rpc_is_same_call(const char *a, const char *b);
-/* Returns `.../rpc/response/7` for the topic `.../rpc/request/7`.  It resets the
- * arena and stores the result there.  Returns NULL for any other topic, or with
- * out->err set if memory runs out. */
+/* Returns `.../rpc/response/7` for the topic `.../rpc/request/7`, and NULL for a
+ * topic of another form.  The arena `out` is reset, and then holds the result.  If
+ * memory runs out, returns NULL and sets out->err. */
 const char *postbag__rpc_response_topic(struct arena *out, const char *topic);
 
 #endif

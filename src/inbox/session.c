@@ -32,8 +32,8 @@ static void log_filter(const struct session *s, int level,
  * broker. */
 #define KEY "'" META_SESSION "' || ?1 || '/' || ?2"
 
-/* Copies the stored filter list, and appends a NUL in case a damaged value lacks
- * its last one. */
+/* Copies the stored filter list.  An extra NUL is appended, in case the list is
+ * damaged and lacks its final NUL. */
 static int copy_list(struct stmt *s, struct filter_list *out)
 {
     size_t len = 0;
@@ -115,9 +115,9 @@ static int is_stored(const struct session *s, const struct filter_list *list)
            memcmp(s->stored.bytes, list->bytes, list->len) == 0;
 }
 
-/* Saves the session's filters if they have changed.  If the stored list could not
- * be read, nothing is saved, so that it is not overwritten.  A failed save is
- * retried later, and does not delay commands. */
+/* Saves the session's filters if they have changed.  A stored list that could not
+ * be read is never overwritten.  A failed save is retried later, and does not delay
+ * commands. */
 static void save(struct session *s, int64_t now_us)
 {
     struct filter_list list = {0};

@@ -36,9 +36,8 @@ struct session {
     /* If the last command could not be stored, this identifies the connection on
      * which it came (see `generation` in link.h).  Otherwise it is 0. */
     atomic_uint refused_generation;
-    /* The time since which the link has been unable to receive commands.  It is
-     * used for the status report, and is 0 while the link is subscribed or turned
-     * off. */
+    /* When the link became unable to receive commands, for the status report.  The
+     * value is 0 while the link is subscribed or turned off. */
     int64_t down_us;
 
     int has_connected;

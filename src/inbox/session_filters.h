@@ -24,9 +24,9 @@ struct session_filter {
 
 /* Before the first use, set `link` and `is_bridge`, and zero the other fields. */
 struct session_filters {
-    /* Set while we close connections ourselves because an incoming message
-     * cannot be stored.  No filter is then suspected when a connection ends
-     * (see FILTER_STRIKES). */
+    /* Set while we close connections ourselves because an incoming message cannot
+     * be stored.  Such a disconnect gives no filter a strike (see
+     * FILTER_STRIKES). */
     int is_refusing;
     struct link *link;
     /* The value for postbag_subscription.is_bridge in each request.  It is nonzero
@@ -69,9 +69,9 @@ void postbag__filters_request_all(struct session_filters *s, int64_t now_us);
 void postbag__filters_request_refused(
     struct session_filters *s, int64_t now_us);
 
-/* Receives the broker's answer for filter f.  It must store the answer in f, or
- * remove f.  The reason POSTBAG_UNANSWERED means that FILTER_STRIKES connections
- * in a row have ended without an answer for f. */
+/* A callback that receives the broker's answer for filter `f`.  The callback must
+ * store the answer in `f`, or remove `f`.  If `reason` is POSTBAG_UNANSWERED, the
+ * broker has left `f` unanswered on FILTER_STRIKES connections in a row. */
 typedef void filter_answer_fn(void *arg, struct session_filter *f, int reason);
 /* Passes the broker's answers to `take`.  Call it when all requests are answered,
  * or when the connection has ended. */

@@ -57,11 +57,9 @@ struct mark {
        retry, or for an older command of their key. */
     int64_t from;
     int64_t repairs, since_ms, until_ms;
-    /* Used to find out whether a search may have seen uncommitted changes.  It
-     * is the database's data version when this writer last found or changed a
-     * command.  A commit changes the data version.  So while it is still the
-     * same, the open transaction may hold an uncommitted change to that
-     * command. */
+    /* The database's data version when this writer last found or changed a command.
+     * Each commit changes the data version.  So if this value is still current, the
+     * open transaction may hold an uncommitted change to that command. */
     unsigned version;
 };
 
@@ -147,11 +145,12 @@ static int select_next(struct postbag_writer *w, struct stmt *s,
         &w->db, s, consumer, lesser(m->from, newest), now, row);
     if (found < 0)
         return found;
-    /* Advance the search position only if this search cannot have seen
-     * uncommitted changes.  Otherwise the position could move past a command
-     * that a rollback makes due again.  It is safe outside a transaction.  It
-     * is also safe if there was a commit since this writer last found or
-     * changed a command, which a different data version shows. */
+    /* Advance m->from only if the search saw no uncommitted changes.  A rollback
+     * could otherwise make a command before m->from due again.  Advancing is safe
+     * in two cases:
+     * - No transaction is open.
+     * - The data version differs from m->version.  There has then been a commit
+     *   since this writer last found or changed a command. */
     if (is_valid && (!postbag__in_transaction(&w->db) ||
                         m->version != postbag__db_data_version(&w->db)))
         m->from = found ? row->arrival : newest;
@@ -279,11 +278,11 @@ int postbag_inbox_next(
     size = out->struct_size;
     err = find(w, &selected, consumer, &found);
     postbag__finish(&selected);
-    /* Set first_put to the seq of the first message that this command can cause.
-     * It is needed to detect feedback loops.
-     * - In a transaction, we hold the write lock.  So every later message is caused
-     *   by the command, even one inserted by plain SQL.
-     * - Outside a transaction, other writers may add messages too.  So first_put
+    /* To detect feedback loops, w->first_put records the seq of the first message
+     * that this command can cause.
+     * - In a transaction, we hold the write lock.  So the command causes every
+     *   later message, even one inserted by plain SQL.
+     * - Outside a transaction, other writers may add messages too.  So w->first_put
      *   stays 0 until this writer puts a message. */
     w->first_put = 0;
     if (err == POSTBAG_OK && postbag__in_transaction(&w->db))
@@ -390,9 +389,9 @@ int postbag_inbox_put_off(struct postbag_writer *w, int64_t arrival,
     if (err == POSTBAG_OK)
         err = postbag_begin(w);
     /* If a transaction was already open, postbag_begin has failed and set
-     * is_nested.  That flag stops the matching postbag_end from rolling back
-     * the open transaction, and postbag_end then clears it.  This function
-     * never calls postbag_end, so it clears the flag itself. */
+     * w->is_nested.  The flag is meant for a matching postbag_end, which would
+     * leave that transaction open and clear the flag.  No postbag_end follows here,
+     * so clear the flag directly. */
     w->is_nested = 0;
     if (err == POSTBAG_OK)
         err = end_own(w, 1, put_off(w, arrival, &mine, &is_dead));

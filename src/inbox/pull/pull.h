@@ -10,7 +10,8 @@
  * All of these are public, so postbag/inbox.h declares them.  The receiver and
  * the workers call nothing here.
  *
- * A pulled command needs no lease, because only one process can mark it done.
+ * Fetching a command does not lock it.  Two processes may fetch the same command,
+ * but only one of them can mark it done.
  */
 #ifndef POSTBAG_SRC_INBOX_PULL_H
 #define POSTBAG_SRC_INBOX_PULL_H

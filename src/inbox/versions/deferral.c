@@ -20,10 +20,10 @@
 
 /* ---- the last version of a key ----------------------------------------- */
 
-/* Selects the predecessor of `version`, for consumer ?1 and key ?2.  That is
- * normally the last accepted version.  But a version that an operator has discarded
- * can be the predecessor too, so that it does not look like a gap.  For example, if
- * 3 was accepted and 4 and 5 were discarded, the predecessor of 6 is 5. */
+/* Selects the predecessor of `version`, for consumer ?1 and key ?2.  This is
+ * normally the last accepted version.  But versions that an operator has discarded
+ * count too, so that they leave no gap.  For example, if 3 was accepted and 4 and 5
+ * were discarded, the predecessor of 6 is 5. */
 #define SELECT_PREVIOUS(version) \
     "WITH RECURSIVE come(v) AS (SELECT last_version FROM main.inbox_key" \
     "  WHERE consumer = ?1 AND key = ?2" \
@@ -122,10 +122,9 @@ static int release_row(struct db *db, const char *consumer, const char *key,
 
 /* Ends the wait of the key's deferred commands, lowest version first.
  *
- * A gap is a place where one or more versions are missing.  This function
- * passes over at most `gaps` of them, and the commands after the next gap stay
- * deferred.  A command is never refused here because of a gap, whatever the
- * option version_gap says. */
+ * A gap is a run of missing versions.  This function skips at most `gaps` gaps, and
+ * the commands after the next gap stay deferred.  It ignores the option
+ * version_gap, so a gap never makes a command dead here. */
 static int release_key(struct db *db, const struct consumer *who,
     const char *key, int64_t wall_ms, int64_t gaps)
 {
@@ -164,8 +163,9 @@ static int defer(
         SQL_INT(a->now.mono_ms + who->versions.defer_ms));
 }
 
-/* Defers the new row if lower versions of its key are deferred, so that it cannot
- * overtake them.  It gets the deadline of the highest of those versions.
+/* If lower versions of the new row's key are deferred, defers the new row too, so
+ * that it cannot overtake them.  The new row takes its deadline from the highest of
+ * those versions.
  *
  * This is called when the option version_gap is `accept`.  Deferred versions can
  * still exist then, left from a time when the option was `defer`. */
