@@ -27,10 +27,10 @@ enum {
 };
 
 struct progress {
-    /* Set once the consumer's handler has returned from a command's first attempt
-     * in this process.  Until then, each attempt is counted on disk before it runs,
-     * in case the handler crashes.  Afterwards, first attempts skip that write,
-     * which saves a sync. */
+    /* While this flag is clear, each attempt is counted on disk before the handler
+     * runs, in case the handler crashes.  Once it is set, a command's first attempt
+     * skips that write, which saves a sync.  handling.c may set the flag when the
+     * handler has returned from a first attempt in this process. */
     unsigned char is_proven;
     struct bookmark bookmark;
 };
@@ -66,9 +66,9 @@ struct worker_pool {
 
 /* ---- one worker -------------------------------------------------------- */
 
-/* Releases the application's optional lock around a command, which was taken
- * with consumer->try_lock.  The lock is kept if a command has done work outside
- * the database, and the result of that work is not yet committed. */
+/* Releases the application's lock, if one was taken with consumer->try_lock.  The
+ * lock stays held while a command's work outside the database has a result that is
+ * not yet committed. */
 static void unlock(const struct worker *w, const struct consumer *consumer)
 {
     if (consumer->unlock != NULL && w->handling.unrecorded.consumer == NULL)

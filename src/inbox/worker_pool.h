@@ -19,8 +19,8 @@ POSTBAG_CHECK int postbag__worker_pool_open(struct worker_pool **out,
 /* Starts a thread for each worker.  Call postbag__worker_pool_stop later, even if
  * this fails. */
 POSTBAG_CHECK int postbag__worker_pool_start(struct worker_pool *pool);
-/* Stops the threads, and waits for the commands that are running.  Accepts NULL,
- * and a pool that was never started. */
+/* Stops the threads, and waits for running commands to finish.  `pool` may be NULL,
+ * or a pool that was never started. */
 void postbag__worker_pool_stop(struct worker_pool *pool);
 /* For use without threads.  It runs each worker in turn, until one has handled a
  * command. */

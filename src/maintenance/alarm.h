@@ -24,10 +24,10 @@ POSTBAG_CHECK int postbag__alarm_step(
     struct alarm *a, int64_t now_us, int did_change);
 int64_t postbag__alarm_deadline(const struct alarm *a);
 
-/* Returns the new pressure level in percent (0, 50, 80, 95 or 100).  `level` is
- * the current one, and `fill` is in per mille.  The level rises when the fill
- * reaches a threshold.  It falls only well below that threshold, so it does not
- * flap. */
+/* Returns the new pressure level in percent (0, 50, 80, 95 or 100).  `level` is the
+ * current level, and `fill` is in thousandths.  Each level begins when `fill`
+ * reaches the level's percentage.  To prevent flapping, a level ends only when
+ * `fill` is well below that percentage. */
 int postbag__alarm_level(int level, int64_t fill);
 
 #endif

@@ -15,8 +15,8 @@ enum {
     LONG_COPY_FRAMES = 1000
 };
 
-/* Copies an error's fault from the connection `from` to c->db, because the engine
- * reports only the fault of c->db.  Returns err. */
+/* If `err` is an error, copies its details from from->fault to c->db->fault, the
+ * only fault that the engine reports.  Returns `err`. */
 static int pass_on(struct checkpointer *c, const struct db *from, int err)
 {
     return err == POSTBAG_OK ? err : postbag__pass(&c->db->fault, &from->fault);
@@ -148,9 +148,9 @@ int postbag__checkpointer_run(struct checkpointer *c, int64_t file_bytes)
 
 /* ---- when a checkpoint is due ---- */
 
-/* Returns 1 if a checkpoint is due.  A missing pin makes one due, whatever the
- * WAL's length.  The pin is the read transaction that guards against the
- * WAL-reset bug, and it is opened only after a checkpoint. */
+/* Returns 1 if a checkpoint is due.  The pin, the read transaction that guards
+ * against the WAL-reset bug, can begin only after a checkpoint.  So a checkpoint is
+ * always due while the pin is missing. */
 static int is_due(const struct checkpointer *c, const struct checkpoint_plan *p)
 {
     return c->frames >= p->frames || lacks_pin(c) ||

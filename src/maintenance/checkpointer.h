@@ -21,9 +21,9 @@
  * pin begins a few milliseconds after the engine starts, and until then there is no
  * protection.
  *
- * By default we checkpoint before the WAL reaches SQLite's own threshold of 1000
- * frames (option checkpoint_frames).  So other connections rarely checkpoint at
- * all.
+ * The option checkpoint_frames sets the WAL length at which we checkpoint.  Its
+ * default is below SQLite's own threshold of 1000 frames, so other connections
+ * rarely checkpoint at all.
  *
  * Never use RESTART or TRUNCATE with a busy timeout here.  Such a checkpoint blocks
  * all writers while it waits for a reader.
@@ -43,21 +43,22 @@ struct checkpointer {
      * writers are blocked for less time.  This field is the number of frames that
      * the WAL had at the last such copy. */
     int64_t precopied;
-    /* Set if a checkpoint was requested.  It is then due even if the WAL is
-     * short. */
+    /* Set if a checkpoint was requested.  The checkpoint is then due even if the
+     * WAL has few frames. */
     int is_requested;
     /* Runs the checkpoints, because `db` cannot do so while it holds the write
        lock. */
     struct db copier;
-    /* Keeps a read transaction open, which makes other programs' checkpoints safe
-       from the WAL-reset bug.  Open only if SQLite has that bug. */
+    /* This connection keeps a read transaction open, to protect other programs'
+     * checkpoints from the WAL-reset bug.  It is opened only if SQLite has that
+     * bug. */
     struct db pin;
 };
 
 struct checkpoint_plan {
     int64_t frames; /* WAL length at which a checkpoint is due */
-    /* If the WAL has more frames than this, the checkpoint waits briefly for a busy
-     * write lock.  With fewer, it tries again later. */
+    /* If the write lock is taken, the checkpoint is normally put off.  But if the
+     * WAL has more frames than this, the checkpoint waits briefly for the lock. */
     int64_t urgent_frames;
     /* Target size of the database file; 0 for the default. */
     int64_t file_bytes;

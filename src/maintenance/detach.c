@@ -86,8 +86,8 @@ static int find_over_bytes(struct detach *d)
 /* Finds a destination that has fallen behind by more than detach_after_s.
  *
  * In each lane, the query compares our cursor (m) with the other destination's
- * cursor (t).  It takes the oldest row that only our cursor has passed.  That row's
- * age says how far the other destination is behind.
+ * cursor (t).  The age of the oldest row between the two cursors says how far the
+ * other destination is behind.
  * - A row counts even if it is addressed to a third destination, because the
  *   lagging cursor still keeps it in the log.
  * - A row of unknown age counts as new.
@@ -204,8 +204,9 @@ static int drop(struct jump *j, struct lane *l, const struct scanned *row)
     return err;
 }
 
-/* Moves the cursor past one row.  The row is dropped, unless it is for another
- * destination or is held.  A held row stays in outbox_held. */
+/* Moves the slow destination's cursor past one row, and drops the row.  Two kinds
+ * of row are not dropped: a row that is not addressed to that destination, and a
+ * held row, which stays in outbox_held. */
 static int pass(struct jump *j, struct lane *l, const struct scanned *row)
 {
     struct detach *d = j->d;
@@ -289,11 +290,11 @@ static int jump_lane(struct jump *j, int lane)
     return err;
 }
 
-/* Moves the other destination's cursors.  It first raises that destination's epoch,
- * so that its relay cannot save the old cursors again.
+/* Moves the cursors of the destination d->other.  Its epoch is raised first, so
+ * that its relay cannot save the old cursors again.
  *
- * Returns 1 if rows were settled, or an error.  Returns 0 if there was nothing to
- * settle, or if the destination no longer exists. */
+ * Returns 1 if rows were settled, 0 if not, or an error.  The result is also 0 if
+ * the destination has been removed. */
 static int jump(struct jump *j)
 {
     struct detach *d = j->d;

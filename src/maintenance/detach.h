@@ -34,18 +34,18 @@ struct detach {
     int are_options_stored;
     int64_t next_us;
     struct limit_lag lag;
-    /* These fields schedule the check for a slow destination that fills the
-     * outbox.  lag_us is the time of the next check.  lag_changes is the count
-     * of puts and commits at the last check.  If that count changes while
-     * lag.can_occur is set, the check runs without waiting for lag_us. */
+    /* These fields schedule the check for a slow destination whose backlog fills
+     * the outbox.  The next check is at lag_us.  If lag.can_occur is set, a new put
+     * or commit also triggers the check.  To detect those, lag_changes holds the
+     * count of puts and commits at the last check. */
     int64_t lag_us, lag_changes;
     int is_lag_due; /* set if the relay must wake up for that check */
     /* Set while a detach is in progress, which can take several steps.  The detach
      * moves the cursors of the destination `other` to the seqs in `upto`. */
     int is_running;
-    /* Set if this is a partial detach, which makes room under overflow =
-     * drop_oldest.  It ends as soon as it has dropped as many rows and bytes as
-     * `lag` asks for. */
+    /* Set during a partial detach, which makes room in the outbox if the option
+     * `overflow` is drop_oldest.  A partial detach ends once the cursor has skipped
+     * both lag.rows rows and lag.bytes bytes. */
     int is_partial;
     int64_t upto[POSTBAG__LANES];
     int64_t rows, bytes; /* dropped so far */
@@ -54,8 +54,9 @@ struct detach {
 
 void postbag__detach_init(struct detach *d, struct db *db, struct lease *lease,
     const struct log *log, const struct detach_options *options);
-/* Call this on acquiring the lease.  The first check of the detach options waits
- * for a grace period, since the other relays may be starting too. */
+/* Call this on acquiring the lease.  The limits detach_after_s and
+ * detach_after_bytes are first checked after a grace period, since the other relays
+ * may be starting too. */
 void postbag__detach_begin(struct detach *d, int64_t now_us);
 /* Does the work that is due, in one short transaction. */
 POSTBAG_CHECK int postbag__detach_step(struct detach *d, int64_t now_us);

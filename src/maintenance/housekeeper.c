@@ -28,8 +28,8 @@ enum {
 };
 
 enum {
-    /* The file shrinks only if its free pages add up to this many bytes.  A
-     * smaller amount would soon be reused. */
+    /* The database file is shrunk only if its free pages add up to at least this
+     * many bytes.  A smaller amount would soon be reused. */
     SHRINK_FROM_BYTES = 1024 * 1024,
     /* A backlog counts as drained when fewer than this many rows are waiting. */
     DRAINED_ROWS = 256,
@@ -75,13 +75,12 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     return err;
 }
 
-/* Keeps disk space reserved while no relay runs.  It is called when the relay
- * stops.
+/* Called when the relay stops, to keep disk space reserved while no relay runs.
  *
- * Space that is preallocated in the database file is not safe without a relay.
- * Another program's checkpoint would truncate that file, and the WAL could then
- * take the space.  So this function frees the space, and grows the spare file
- * (the placeholder <db>-reserved-space) to occupy it. */
+ * Without a relay, the database file can lose its preallocated space: another
+ * program's checkpoint would truncate the file, and the WAL could then take the
+ * space.  So this function moves that space to the spare file, <db>-reserved-space.
+ * It truncates the database file, and then grows the spare file. */
 static int move_share_to_spare(struct housekeeper *h)
 {
     int err = postbag__turn_take(h->db, h->shared, TURN_GATE_MS, TURN_POLL_MS);

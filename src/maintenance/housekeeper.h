@@ -58,11 +58,11 @@ struct housekeeper {
     /* NULL while another engine is the housekeeper. */
     struct postbag_lock *lock;
     int64_t lock_us; /* time of the next try for the lock */
-    /* When the last commit was seen.  The pause before a job is retried after EBUSY
-     * depends on how long ago that was. */
+    /* The time at which the last commit was seen.  The longer ago that was, the
+     * longer a job waits to retry after EBUSY. */
     int64_t changed_us;
-    /* Housekeeping is reported as failing until this time. 0 if it is not
-       failing. */
+    /* The metrics report housekeeping as failing until this time.  The value is 0
+     * while they report no failure. */
     int64_t failing_us;
     /* When to retry each job; 0 if its last run succeeded. */
     int64_t retry_us[JOB_COUNT];
@@ -102,7 +102,8 @@ void postbag__housekeeper_note_commit(
 void postbag__housekeeper_note_full(struct housekeeper *h, int64_t now_us);
 /* The database was restored: all jobs start again. */
 void postbag__housekeeper_rewind(struct housekeeper *h);
-/* Does what is due.  A job that meets EBUSY is retried without an error. */
+/* Runs the jobs that are due.  If a job fails with EBUSY, it is retried later, and
+ * that error is not returned. */
 POSTBAG_CHECK int postbag__housekeeper_step(
     struct housekeeper *h, int64_t now_us, const struct housekeeper_news *news);
 int64_t postbag__housekeeper_deadline(const struct housekeeper *h);

@@ -56,18 +56,18 @@ void postbag__purge_pace_note_step(
         p->next_us = now_us + STEP_US;
 }
 
-/* Returns the WAL length, in frames, at which a checkpoint is due.  The
- * argument `frames` is the usual length.
+/* Returns the WAL length, in frames, at which a checkpoint is due.  The argument
+ * `frames` is the usual length.
  *
- * A checkpoint delays commits, and its duration depends on the number of
- * distinct pages in the WAL.  Most distinct pages come from the purge, because
- * other writers mostly rewrite the same few pages.
+ * A checkpoint delays commits, and its duration depends on the number of distinct
+ * pages in the WAL.  Most distinct pages come from the purge, because other writers
+ * mostly rewrite the same few pages.
  *
- * So while the purge is slowed, its own writes decide.  Once it has written
- * CHECKPOINT_FRAMES frames and another connection commits, the result is 0,
- * which asks for a checkpoint at once.  Until then, the result is twice the
- * usual length, to put off the checkpoint.  A usual length of LONG_WAL_FRAMES
- * or more is not doubled. */
+ * So while the purge is slowed, checkpoints are timed by the purge's writes:
+ * - Once the purge has written CHECKPOINT_FRAMES frames and another connection
+ *   commits, the result is 0.  That asks for a checkpoint at once.
+ * - Until then, the result is 2 * `frames`, to put off the checkpoint.  But
+ *   `frames` is doubled only if it is below LONG_WAL_FRAMES. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames)
 {

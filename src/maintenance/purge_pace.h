@@ -28,8 +28,8 @@ struct purge_pace {
     /* Set if a checkpoint is due now, because the slowed purge has written enough
      * WAL frames. */
     int wants_checkpoint;
-    /* Set once the purge has deleted all that it could, at least once since the
-     * start.  Until then, the purge is never slowed. */
+    /* Set when a step first leaves no rows to purge, and never cleared.  The purge
+     * can be slowed only after that. */
     int has_caught_up;
 };
 

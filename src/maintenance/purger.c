@@ -99,9 +99,10 @@ static void plan_next(struct purger *p, int64_t now_us)
 
 /* Purges one batch of rows in a transaction.
  *
- * Normally it gives up at once if the write lock is taken.  But a writer that never
- * pauses would then lock the purge out, and the log would keep growing.  So it
- * waits for the lock if the purge is far behind and a writer has just committed. */
+ * If the write lock is taken, this function normally gives up at once.  But it
+ * waits for the lock if the purge is far behind and a writer has just committed.
+ * Otherwise a writer that never pauses would lock the purge out, and the log would
+ * keep growing. */
 static int commit_step(struct purger *p, int64_t now_us, struct purge *next)
 {
     struct moment now = postbag__moment_now(p->shared->port, p->boot);

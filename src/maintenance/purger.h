@@ -34,8 +34,8 @@ struct purger {
     int64_t due_us;
     /* Rows per step.  It is lowered while the WAL has no space. */
     uint32_t most_rows;
-    /* The time since which the disk has been too full to delete even one row, or 0
-     * if it is not.  The longer this lasts, the longer the pause between tries. */
+    /* The time at which the disk became too full to delete even one row, or 0 if it
+     * is not that full.  The pause between tries grows with the time since then. */
     int64_t stuck_us;
     int64_t tried_us;
     struct log_limit log_limit;

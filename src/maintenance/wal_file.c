@@ -9,7 +9,7 @@ enum {
     /* The WAL file's usual size, in frames, is checkpoint_frames times this
      * factor. */
     USUAL_CHECKPOINTS = 4,
-    /* The -shm file can index this many frames when it is opened. */
+    /* A newly opened -shm file has space to index this many WAL frames. */
     FIRST_SHM_FRAMES = 4062,
     SHM_AHEAD_FRAMES = 2000,
     RETRY_US = 5 * 1000 * 1000,

@@ -20,15 +20,16 @@ struct wal_file {
     int64_t usual_bytes;
     int64_t shm_frames; /* frames that the -shm file can index */
     int64_t retry_us;   /* earliest time of the next truncation, or 0 */
-    /* Set if disk space was short at the last check.  When that changes, the next
-     * truncation does not wait for retry_us. */
+    /* Set if disk space was short at the last check.  If a shortage begins or ends,
+     * the next truncation does not wait for retry_us. */
     int was_short;
 };
 
 void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
     const struct disk_space *space, uint32_t checkpoint_frames);
 
-/* Both return 1 if a file has changed its size, 0 if not, or an error. */
+/* The next two functions return 1 if they have resized a file, 0 if not, or an
+ * error. */
 POSTBAG_CHECK int postbag__wal_file_grow(struct wal_file *w);
 POSTBAG_CHECK int postbag__wal_file_cut(struct wal_file *w, int64_t now_us);
 int64_t postbag__wal_file_deadline(const struct wal_file *w);

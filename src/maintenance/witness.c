@@ -102,9 +102,9 @@ static int is_other_file(uint64_t a, uint64_t b)
 enum witness_verdict postbag__witness_judge(const struct witness_note *current,
     const struct witness_note *record, const struct witness_note *note)
 {
-    /* The database has no stored machine and file ids, so no relay has opened
-     * it yet.  But if <db>-witness shows that there were messages, then this
-     * database has replaced another one, or is a very early backup. */
+    /* A NULL `record` means that no relay has opened this database yet.  But if
+     * <db>-witness shows earlier messages, then the database is a very early backup
+     * or has replaced another database. */
     if (record == NULL)
         return note != NULL && note->newest > 0 ? WITNESS_OTHER : WITNESS_NEW;
     if (is_other_machine(current->machine, record->machine))
@@ -182,8 +182,8 @@ static int read_current(struct file_witness *w)
 
 /* ---- what the database and the witness file have recorded ---- */
 
-/* Reads the machine id and file id that are stored in the database.  Returns 1, 0
- * if there are none, or an error. */
+/* Reads the machine id and file id that are stored in the database.  Returns 1 if
+ * they were found, 0 if not, or an error. */
 static int read_record(struct file_witness *w, struct witness_note *out)
 {
     struct stmt s;
@@ -305,9 +305,9 @@ static int update_record(struct file_witness *w,
 static int compare(struct file_witness *w)
 {
     struct witness_note file;
-    /* Read <db>-witness before the database.  A <db>-witness that is newer than
-     * the database would look like a restore.  This order rules that out,
-     * because other relays write the database first and <db>-witness second. */
+    /* Read <db>-witness first and the database second.  Other relays write them in
+     * the opposite order.  So a concurrent write cannot make <db>-witness seem
+     * newer than the database, which would look like a restore. */
     const struct witness_note *note = read_note(w, &file) ? &file : NULL;
     enum witness_verdict verdict = WITNESS_SAME;
     int err = read_current(w);

@@ -2,8 +2,8 @@
 /*
  * Detects a database that was restored from a backup, copied or cloned.  Such a
  * database may use a seq a second time.  It therefore gets a new stream id, so
- * that no value of the `sequence` attribute names two messages.  Nothing else
- * in it is changed.
+ * that no value of the `sequence` attribute names two messages.  The messages
+ * and the application's tables are not changed.
  *
  * There are two checks:
  * - The database's stream id and newest seq are compared with those in a
@@ -25,8 +25,8 @@
 
 enum { WITNESS_NOTE_BYTES = 256 };
 
-/* The content of <db>-witness, the file with which a database is compared to
- * detect a restore or a copy. */
+/* The content of the file <db>-witness.  Comparing it with the database reveals a
+ * restore or a copy. */
 struct witness_note {
     uint8_t stream[16];
     uint8_t machine[16]; /* hash of the machine id; all zeros if unknown */
@@ -35,8 +35,8 @@ struct witness_note {
     /* A hash of the database's path.  A new path together with a new file id
      * reveals a copy. */
     uint64_t path;
-    /* The newest seq that was known to be on disk.  A database that ends before it
-     * has lost rows. */
+    /* The newest seq that was known to be on disk.  If the database's newest seq is
+     * lower, rows have been lost. */
     int64_t newest;
 };
 
@@ -58,12 +58,11 @@ struct file_witness {
      * functions, and the check is then off. */
     char *path;
     struct witness_note current;
-    int64_t next_us; /* earliest time to write that file again */
+    int64_t next_us; /* earliest time to rewrite <db>-witness */
     int is_failure_logged;
-    /* The lowest value that may be written to <db>-witness as the newest seq.
-     * This limit is needed because a damaged log can report a seq that is too
-     * low.  It is the seq that the file had at the last check for a restore, or
-     * 0 if the file did not match the database. */
+    /* The seq that <db>-witness held at the last check for a restore, or 0 if that
+     * file did not match the database.  A lower seq is never written to the file.
+     * This guards against a damaged log, which can report a seq that is too low. */
     int64_t noted;
     /* Set if the check at opening found that the database had lost rows.  It is
      * cleared when that loss is reported. */
@@ -99,10 +98,11 @@ size_t postbag__witness_format(
  * truncated. */
 POSTBAG_CHECK int postbag__witness_parse(
     const char *text, struct witness_note *out);
-/* Decides whether the database was restored or copied.  `current` describes it
- * now.  `record` has the machine and file ids that are stored in the database.
- * `note` is the content of <db>-witness.  The last two are NULL if they are
- * missing. */
+/* Decides whether the database was restored or copied.
+ * - `current` describes the database as it is.
+ * - `record` has the machine and file ids that are stored in the database, or is
+ *   NULL if there are none.
+ * - `note` is the content of <db>-witness, or NULL if that file is missing. */
 enum witness_verdict postbag__witness_judge(const struct witness_note *current,
     const struct witness_note *record, const struct witness_note *note);
 
