@@ -43,8 +43,8 @@ static void log_change(struct repair *r, int64_t now_us)
 
 /*
  * Clears the lease's owner in a database that was restored or edited.  The
- * relay is about to acquire the lease again.  If it found an owner still
- * stored, it would conclude that this owner had crashed.
+ * relay is about to acquire the lease again.  If an owner were still stored, the
+ * relay would conclude that this owner had crashed.
  *
  * The owner is cleared in two cases:
  * - The owner is this relay.
@@ -87,10 +87,10 @@ static int adopt_database(struct repair *r)
             postbag__witness_recheck(r->witness, anchor->change == ANCHOR_LOG);
     if (err != POSTBAG_OK)
         return err;
-    /* The database has got a new stream id above, if it needed one.  If a step
-     * below fails, this function runs again, and must not replace the stream id
-     * a second time.  So lower anchor->change to ANCHOR_CURSORS.  That value
-     * means that the log is unchanged, so no new stream id is needed. */
+    /* The call above has replaced the stream id, if that was needed.  If anything
+     * below fails, this function runs again, and must not replace the stream id a
+     * second time.  So lower anchor->change to ANCHOR_CURSORS, a level at which the
+     * stream id is kept. */
     postbag__anchor_set_change(anchor, ANCHOR_CURSORS);
     err = postbag__settings_restore(r->settings);
     return err == POSTBAG_OK ? fix_tables(r) : err;
@@ -154,11 +154,11 @@ static int is_unbalanced(const struct lease *lease)
  * set.
  *
  * A gap can be a false alarm, because the count of settled messages comes from
- * our copy of the ledger.  If another connection drops rows, that copy misses
- * the drops until we next save the cursors.  So the function returns 1 only if
+ * our copy of the ledger.  If another connection drops rows, our copy does not
+ * count them until we next save the cursors.  So the function returns 1 only if
  * the gap remains after both of these have happened:
  * - Every lane's cursor has moved past the gap.
- * - At least one cursor has been saved at such a position.
+ * - At least one cursor has been saved after it moved past the gap.
  */
 static int check_for_gap(struct repair *r)
 {
@@ -200,10 +200,10 @@ static void after_rebuild(struct repair *r, const struct recovered *done)
     postbag__storage_note_rebuild(r->storage);
     if (!done->is_end_lost)
         return;
-    /* The newest rows are lost, so new messages will reuse their seqs.  The
-     * lost rows may already have been sent under those seqs, and the back end
-     * must not confuse them with the new messages.  So record the change as at
-     * least ANCHOR_LOG, which forces a new stream id. */
+    /* The newest rows are lost, so new messages will reuse their seqs.  The lost
+     * rows may already have been sent under those seqs, and the back end must not
+     * confuse them with the new messages.  So the database needs a new stream id.
+     * Raising anchor.change to ANCHOR_LOG forces one. */
     if (r->ctx->lease->anchor.change < ANCHOR_LOG)
         postbag__anchor_set_change(&r->ctx->lease->anchor, ANCHOR_LOG);
     r->is_reload_logged = 1;
@@ -253,9 +253,9 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
         log_discarded(r, done.lost);
     }
     postbag__sender_refresh_after_commit(r->sender);
-    /* The ledger is correct after postbag__recovery_run.  If it counts
-     * unsettled messages although the lanes have nothing to send, the lanes
-     * have missed rows.  Recording ANCHOR_CURSORS makes the relay reload its
+    /* The ledger is correct after postbag__recovery_run.  So if the ledger counts
+     * unsettled messages but the lanes have nothing to send, the lanes have missed
+     * rows.  Setting anchor.change to ANCHOR_CURSORS makes the relay reload its
      * lanes from the database. */
     if (r->ctx->lease->anchor.change == ANCHOR_SAME &&
         is_unbalanced(r->ctx->lease))

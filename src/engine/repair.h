@@ -35,21 +35,20 @@ struct repair {
 POSTBAG_CHECK int postbag__repair_reload(struct repair *r, int64_t now_us);
 /* Schedules a check for damage.  Call it when SQLite has reported corruption. */
 void postbag__repair_schedule(struct repair *r, int64_t now_us);
-/* Counts a restore in the metrics, if the engine found at its start that the
- * database had been restored.  Only the first call has an effect.  The engine
- * calls this function in each step.  It also calls it at shutdown, in case it
- * stops before its first step. */
+/* Counts a restore in the metrics, if the database was restored before the engine
+ * started.  Only the first call has an effect.  The engine calls this function in
+ * each step, and also at shutdown in case no step has run. */
 void postbag__repair_count_restore(struct repair *r, int64_t now_us);
 /* Checks for damage and missing rows if that is due, and rebuilds damaged
  * tables. */
 POSTBAG_CHECK int postbag__repair_step(struct repair *r, int64_t now_us);
 /* Returns 1 if rows are missing and the check for damage has not run yet.  Nothing
- * may be purged meanwhile, because that could delete the damaged page before the
+ * may be purged meanwhile, because a purge could delete the damaged page before the
  * check sees it. */
 int postbag__repair_suspects_damage(const struct repair *r);
 int64_t postbag__repair_deadline(const struct repair *r);
-/* Sets the metric database_damage to how often damage was found in the database
- * since its last vacuum. */
+/* Loads the metric database_damage from the database.  The metric counts how often
+ * damage was found since the last vacuum. */
 POSTBAG_CHECK int postbag__repair_read_damage(struct repair *r);
 
 #endif

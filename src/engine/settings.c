@@ -104,8 +104,8 @@ static int check_transport(const struct engine_context *ctx,
                : postbag__fail(&ctx->db->fault, err, "%s", why.text);
 }
 
-/* Fails if both connections have the same client id.  That easily happens when a
- * configuration is copied.  The check is needed because brokers do not report this
+/* Fails if the outbound and the inbound connection have the same client id.  That
+ * easily happens when a configuration is copied, and brokers do not report the
  * mistake. */
 static int check_client_ids(const struct engine_context *ctx)
 {
@@ -284,9 +284,9 @@ static int store_inbox_limits(const struct engine_context *ctx)
     return POSTBAG_OK;
 }
 
-/* Warns if a size limit allows more data than fits into `space` bytes.  The
- * estimate is that a row takes up to twice its size in the file, and seldom less
- * than 128 bytes. */
+/* Warns if a size limit allows more data than fits into `space` bytes.  A byte
+ * limit is doubled, because a row can take twice its size in the file.  A row limit
+ * is multiplied by 128 bytes, because a row seldom takes less. */
 static void warn_if_too_large(const struct engine_context *ctx, int64_t space,
     const char *prefix, uint32_t rows, uint32_t bytes)
 {
@@ -399,9 +399,9 @@ static int store_profile(struct settings *s)
     return err == POSTBAG_OK ? check_profile(s) : err;
 }
 
-/* Warns if sector_padding is on but a page is smaller than a sector.  A power cut
- * during a checkpoint of one page can then damage the other pages in its sector,
- * and the WAL has no copy of those. */
+/* Warns if sector_padding is on but a page is smaller than a sector.  Several pages
+ * then share a sector.  A power cut while a checkpoint writes one of them can
+ * damage the others, and the WAL has no copy of the others. */
 static int warn_of_small_pages(const struct engine_context *ctx)
 {
     enum { SECTOR_BYTES = 4096 };

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Handles the options during postbag_open.  It first checks them.  Then it stores
- * the destination, the profile and the limits in the database, because these apply
- * to every program that uses the database.
+ * Checks the options during postbag_open.  Then stores the destination, the
+ * profile and the limits in the database, because these apply to every program
+ * that uses the database.
  *
  * postbag/options.h defines the options and their ranges.
  */

@@ -36,8 +36,8 @@ struct storage_state {
 /* Updates has_moved if a check is due.  Returns 1 if this call has found that
  * the database file was moved. */
 int postbag__storage_check_file(struct storage_state *s, int64_t now_us);
-/* Tests whether the database can be written, if that test is due.  Set has_changed
- * if there was a commit since the last call.  Returns 1 if a test commit has
+/* Tests whether the database can be written, if that test is due.  has_changed says
+ * whether there was a commit since the last call.  Returns 1 if a test commit has
  * failed.  The caller should then try a checkpoint, which may make writes work
  * again. */
 int postbag__storage_test_writes(struct storage_state *s, int64_t now_us,

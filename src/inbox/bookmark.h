@@ -26,11 +26,10 @@ struct bookmark {
     /* The arrival number of the newest unfinished command when the search began.
      * If the search finds nothing, `after` moves to this number. */
     int64_t newest;
-    /* The search can go back to a command that it skipped earlier, for example
-     * because its retry is due.  If that command has a key, later commands of
-     * the key may be waiting for it.  So its arrival number is kept here.  When
-     * the command is finished, the search restarts from this number to find
-     * them. */
+    /* The arrival number of a skipped command that the search has gone back to, for
+     * example because its retry was due.  It is set if the command has a key,
+     * because later commands of that key may be waiting.  Once the command is
+     * finished, the search restarts from this number to find those later commands. */
     int64_t retried;
     int64_t repairs;
     int64_t until_ms;

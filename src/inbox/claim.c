@@ -4,7 +4,8 @@
  * as an inbox row that no worker handles.  The functions run in the caller's
  * transaction, on the caller's connection and thread.
  *
- *     claim --> claimed --> done         (deleted by inbox_retention.h)
+ * A row's state goes from `claimed` to `done`.  inbox_retention.h describes when
+ * done rows are deleted.
  *
  * A single INSERT claims a request.  If the request was claimed earlier, the
  * table's UNIQUE constraint makes that same statement detect it.  So no other

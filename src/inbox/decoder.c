@@ -71,9 +71,9 @@ static int write_json(
     return *out == NULL ? POSTBAG_ENOMEM : POSTBAG_OK;
 }
 
-/* Sets d->headers to the user properties as a JSON object.  If a cloud service
- * sends an expiry time in the topic, that becomes the header expirytime, unless
- * the command's own is earlier.  Returns OK or ENOMEM. */
+/* Sets d->headers to the user properties as a JSON object.  A cloud service may
+ * send an expiry time in the topic.  That time becomes the header expirytime,
+ * unless the command carries an earlier expiry time.  Returns OK or ENOMEM. */
 static int make_headers(struct command_decoder *d)
 {
     const struct postbag_frame *f = d->frame;

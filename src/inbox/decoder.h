@@ -55,8 +55,8 @@ void postbag__decoder_close(struct command_decoder *d);
  * then gives the reason. */
 POSTBAG_CHECK int postbag__decode(struct command_decoder *d,
     const struct postbag_frame *f, const struct consumer *who);
-/* Call after the frame's last consumer, also after an error.  Invalidates
- * `arrival`. */
+/* Call this once the frame has been decoded for all its consumers, even if decoding
+ * failed.  It invalidates d->arrival. */
 void postbag__decoder_end_frame(struct command_decoder *d);
 
 #endif

@@ -86,9 +86,9 @@ static int count_duplicate(struct db *db, const struct inbox_arrival *a)
 /* Stores a command that has a known id but different content.  It is stored as
  * a dead command, under a new id that is derived from the known one.
  *
- * An operator needs to find the earlier command that has the known id.  If that
- * id is text, the dead row's error message includes it.  If it is not text, the
- * operator can search by the correlation data. */
+ * An operator must be able to find the earlier command.  So the dead row's error
+ * message includes the known id, if that id is text.  Otherwise the operator can
+ * search by the correlation data. */
 static int store_conflict(struct db *db, struct inbox_arrival a,
     const struct identity *identity, enum inbox_accepted *out)
 {

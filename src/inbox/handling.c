@@ -73,7 +73,7 @@ static uint32_t retry_delay_ms(const struct handling *h, int64_t failures)
         h->config.retry_base_ms, h->config.retry_cap_ms);
 }
 
-/* Is this an error of the storage or a size limit?  The handler is not to blame
+/* Is `err` a storage error or an exceeded size limit?  The handler is not to blame
  * for those, and a later attempt may succeed. */
 static int is_storage_error(int err)
 {
@@ -202,9 +202,9 @@ static const char *status_of(const struct outcome *o)
     return o->is == POSTBAG_REJECT ? "rejected" : "failed";
 }
 
-/* Puts the reply to a dead command.  That can fail, for example if the topic is not
- * allowed.  The command then becomes dead without a reply, because it should not
- * run again just to get one. */
+/* Puts the reply to a dead command.  The put can fail, for example if the topic is
+ * not allowed.  The command then becomes dead without a reply, because a missing
+ * reply is no reason to run the command again. */
 static int reply_dead(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
@@ -241,10 +241,11 @@ static int finish_dead(
                : err;
 }
 
-/* Rolls back, then records the failure in a new transaction.  That commit is
- * synced if the command is dead, because later commands of its key may then run.
- * A retry needs no sync: if a power cut undoes it, the next attempt only comes
- * earlier. */
+/* Rolls back, then records the failure in a new transaction.
+ * - If the command is dead, the commit is synced.  Later commands of its key may
+ *   then run, so a power cut must not bring the command back.
+ * - If the command will be retried, no sync is needed.  A power cut that undoes the
+ *   commit only makes the next attempt come earlier. */
 static int record_failure(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
@@ -390,11 +391,11 @@ static int handle(struct handling *h, const struct consumer *consumer,
         postbag__log(&h->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the handler of consumer %s left a statement open: reset",
             row->command.consumer);
-    /* Here is_uncounted means that the handler failed on a storage error or a
-     * size limit.  has_acted means that the consumer's `slow` function has
-     * already had an effect outside the database.  If both are set, an ordinary
-     * retry would repeat that effect.  So return the error.  The caller then
-     * keeps the result of `slow`, and retries only the handler. */
+    /* If the handler failed on a storage error or a size limit (o.is_uncounted),
+     * the command is normally retried.  But if `slow` has already had an effect
+     * outside the database (row->has_acted), a retry would repeat that effect.  So
+     * return the error instead.  The caller then keeps the result of `slow`, and
+     * retries only the handler. */
     if (o.is_uncounted && row->has_acted)
         return abandon(h, postbag__pass(&h->db.fault, &o.why));
     if (o.is == POSTBAG_DONE) {
@@ -514,15 +515,15 @@ static int handle_slow(
  * returns 1 if the handler may run, 0 if another process has finished the
  * command meanwhile, or an error.
  *
- * That commit costs a sync, so a command's first attempt is not recorded if
+ * The commit costs a sync, so a command's first attempt is not recorded if
  * is_proven is set.  is_proven means that this process has already run the
- * handler on a new command without a crash.  The flag is never set for a
- * consumer that has effects outside the database or its own max_attempts.
+ * handler on a new command without a crash.  The flag is never set if the
+ * consumer has its own max_attempts, or has effects outside the database.
  *
- * A command could thus crash the process in an attempt that was not recorded.
- * That cannot repeat forever.  Each new process starts with is_proven clear, so
- * it records its attempt on the oldest command that has no recorded attempt.
- * Sooner or later, that is the command that caused the crash.
+ * A command can thus crash the process in an unrecorded attempt, but not
+ * forever.  Each new process starts with is_proven clear.  So it does record the
+ * first attempt of one command: the oldest one with no recorded attempt.  After
+ * enough restarts, the command that causes the crashes is that oldest one.
  */
 static int count_attempt_first(
     struct handling *h, struct inbox_row *row, int is_proven)
@@ -604,9 +605,9 @@ static int is_refused(const struct handling *h, const struct inbox_row *row,
     return 1;
 }
 
-/* Sets h->echo, which tells whether this command is an echo.  An echo is a message
- * that one of our own handlers has put, and that has come back as a command.  Only
- * the first echo causes a warning, because echoes may be intended. */
+/* Finds out whether this command is an echo, and sets h->echo.  An echo is a
+ * message that one of our own handlers has put, and that has come back as a
+ * command.  Only the first echo causes a warning, because echoes may be intended. */
 static int trace_echo(struct handling *h, const struct inbox_row *row)
 {
     char topic[128];

@@ -76,16 +76,15 @@ struct handling {
     /* The number of consecutive retries that a storage error or a size limit has
        caused.  They do not count as attempts. */
     uint32_t uncounted_retries;
-    /* The arrival number of the command whose attempt was counted in advance but
-     * has no recorded result yet, or 0.  It is needed to take the count back after
-     * a storage error. */
+    /* An attempt can be counted before the handler runs.  Until its result is
+     * recorded, this field holds the command's arrival number, so that the count
+     * can be undone after a storage error.  Otherwise it is 0. */
     int64_t open_attempt;
     uint32_t max_attempts; /* of the current consumer */
     struct unrecorded unrecorded;
-    /* If set, a command's result is committed even if that leaves too little
-     * disk space to drain the outbox.  It is set only during the last try to
-     * commit the result of a `slow` function, which waits in `unrecorded`.  If
-     * that try fails, the result is lost. */
+    /* Allows a commit that leaves too little disk space to drain the outbox.  The
+     * flag is set only for the last try to commit `unrecorded`, because the result
+     * of `slow` is lost if that try fails. */
     int may_use_reserve;
 };
 
@@ -99,9 +98,10 @@ void postbag__handling_close(struct handling *h);
  * Handles the consumer's next command, if one is still due.
  *
  * from       The arrival number at which the search starts (bookmark.h).
- * is_proven  A flag that the caller keeps for each consumer, initially 0.  It is
- *            set once the handler has returned from a command's first attempt.
- *            From then on, first attempts are not counted in advance.
+ * is_proven  A flag that the caller keeps for each consumer, initially 0.  This
+ *            function sets it once the handler has got through a first attempt
+ *            without a crash.  While it is set, a command's first attempt is not
+ *            counted before the handler runs.
  * did_out    Set to 1 if a handler ran or a command was dead-lettered.
  *
  * Returns OK or an error.  After EBUSY, EIO, ENOSPC, ENOMEM or ECORRUPT, the
@@ -116,8 +116,8 @@ POSTBAG_CHECK int postbag__handling_run(struct handling *h,
  * After an error the result is kept, unless is_last_try is set. */
 POSTBAG_CHECK int postbag__handling_record(struct handling *h, int is_last_try);
 
-/* Releases a command that has waited too long for an earlier version of its key to
- * arrive, so that it can be handled. */
+/* Lets a deferred command run if it has waited too long for a missing earlier
+ * version of its key. */
 POSTBAG_CHECK int postbag__handling_release_overdue(
     struct handling *h, const struct consumer *consumer);
 

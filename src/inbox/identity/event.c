@@ -125,10 +125,11 @@ static int copy_members(
         return err;
     /* Read the JSON members.  Two kinds are left out, because SQLite would alter
      * their values:
-     * - A text with a NUL would be cut short.  The query replaces each NUL by
-     *   \u0001.  That is invalid in a property, so the loop below skips the member.
-     * - A numeric id might be rounded.  The query omits an id if that can
-     *   happen. */
+     * - A string with a NUL would be cut short.  The query replaces each NUL by
+     *   \u0001, which is invalid in a property.  So the loop below skips the
+     *   member.
+     * - A numeric id might be rounded.  The query omits an id that SQLite reads as
+     *   a floating-point number. */
     err = SQL_SELECT(e->db, &s,
         "SELECT key, iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
         " FROM json_each("
@@ -211,9 +212,9 @@ static void read_response_topic(struct postbag_frame *f)
 }
 
 /* Could the payload be a structured CloudEvent, that is, JSON that holds the
- * event's attributes?  A frame with the user property specversion normally has
- * its attributes in user properties instead ("binary mode").  Its payload is
- * then only data, even if it looks like an event. */
+ * event's attributes?  It could if the content type says so.  Otherwise, a user
+ * property named specversion rules it out.  Such a frame is in binary mode, so its
+ * payload is only data, even if the payload looks like an event. */
 static int may_be_structured(const struct postbag_frame *f)
 {
     return postbag__frame_is_structured(f) ||

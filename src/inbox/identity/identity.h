@@ -9,8 +9,9 @@
  *
  * The option `identity` lists the locations that are searched for the id, in order.
  * An empty value does not count as an id.  The possible locations are:
- *   cloudevents  the user properties `id` and `source`, if both exist; or those
- *                members of a payload of type application/cloudevents+json
+ *   cloudevents  the user properties `id` and `source`, if both exist.  If the
+ *                content type is application/cloudevents+json, the payload's
+ *                members `id` and `source` are used instead.
  *   id           user property `id`
  *   correlation  MQTT 5 correlation data
  *   json:PATH    a string or integer in a JSON payload
@@ -31,9 +32,9 @@
  *   hash         The id is that same hash, but `found` is 1.
  *   unprotected  The id is 16 random bytes.
  *
- * If the id came from the payload, the source is the payload's member `source`.
- * If the id came from elsewhere or that member is missing, the source is the
- * user property `source`, or else "".
+ * The source is the payload's member `source`, if that member exists and the id
+ * also came from the payload.  Otherwise the source is the user property `source`.
+ * Without that property, the source is "".
  *
  * Only one thread at a time may use a struct identifier.
  */
@@ -75,10 +76,10 @@ int postbag__identifier_is_default(const struct identifier *i);
  * arguments may be NULL.
  * - `identity` and `no_identity` are a consumer's own options, and must be
  *   valid.  They replace the options that the identifier was opened with.
- * - `rule` describes the commands of the broker's cloud service.  If `identity`
- *   is NULL, the rule can add one location to search for the id.  That location
- *   is searched first if the identifier was opened with the default list of
- *   locations, and otherwise last. */
+ * - `rule` describes the commands of the broker's cloud service.  It can name one
+ *   more location for the id, which is used only if `identity` is NULL.  That
+ *   location is searched before the default list of locations, but after a list
+ *   that the user has configured. */
 void postbag__identifier_set_rules(struct identifier *i,
     const struct request_rule *rule, const char *identity,
     const char *no_identity);
@@ -108,11 +109,11 @@ const struct postbag_frame *postbag__identified_frame(
 POSTBAG_CHECK int postbag__identifier_expand(
     struct identifier *i, const char *text, char out[TEMPLATE_RESULT_SIZE]);
 /* Returns 1 if a stored command has the same content as the frame that was last
- * passed to postbag__identify.  `hash` is the stored command's hash.  It may match
- * either the frame's content hash or its stable hash.
+ * passed to postbag__identify.  `hash` is the stored command's hash.  It is
+ * compared with both of the frame's hashes: the content hash and the stable hash.
  *
- * The frame is hashed as if its topic were `topic`.  Its real topic may differ,
- * because a repeated request can have a new request number in its topic. */
+ * The frame is hashed with `topic` in place of its own topic.  So the caller can
+ * recognize a repeated request that has a new request number in its topic. */
 int postbag__identity_matches(const struct identifier *i, const char *topic,
     const uint8_t hash[SHA256_BYTES]);
 
