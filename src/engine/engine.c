@@ -46,8 +46,8 @@ static int set_up_tables(struct engine *e)
 }
 
 /* Tries to free disk space, because the WAL may have filled the disk while no relay
- * ran.  It first resizes the spare file, which sets space aside for a full disk.
- * Then it runs a checkpoint. */
+ * ran.  First resizes the spare file, a placeholder that shrinks when the disk is
+ * full.  Then runs a checkpoint. */
 static int make_room(struct engine *e)
 {
     int err = postbag__spare_adjust(&e->db, e->ctx.port, 0);
@@ -57,11 +57,12 @@ static int make_room(struct engine *e)
                : err;
 }
 
-/* Frees space if the disk is full when the engine starts, because the later
- * stages of the start may need to write.
+/* Frees space if the disk is full when the engine starts, because the later stages
+ * of the start may need to write.
  *
- * This function checks the free space itself.  Setting up the tables may write
- * nothing, so that stage can succeed even on a full disk. */
+ * The free space must be measured here, although set_up_tables has succeeded.  That
+ * function may have had nothing to write, so its success does not prove that there
+ * is space. */
 static void make_room_if_full(struct engine *e)
 {
     if (postbag__db_check_room(&e->db, e->ctx.port, 0) != POSTBAG_ENOSPC)
@@ -100,8 +101,8 @@ static int open_database(struct engine *e)
         make_room_if_full(e);
     if (err == POSTBAG_OK)
         err = postbag__witness_open(&e->witness, &e->db, c->port, &e->log);
-    /* From now on, never wait for a lock.  A step that finds the database locked
-     * schedules a retry. */
+    /* From here on, do not wait for a lock by default.  A step that finds the
+     * database locked schedules a retry. */
     postbag__set_lock_wait(&e->db, 0);
     return err;
 }
@@ -382,8 +383,8 @@ static int step_lease(struct engine *e, int64_t now_us)
 
 /* ---- the step ---- */
 
-/* Looks for new messages in the database.  Returns 1 if another connection has
- * committed. */
+/* Looks for new messages in the database.  Returns 1 if another database connection
+ * has committed. */
 static int refresh(struct engine *e, int64_t now_us, unsigned reasons)
 {
     int changed = 0;
@@ -638,8 +639,8 @@ int postbag__engine_is_drained(const struct engine *e)
     return status.in_flight == 0 && !status.has_unsaved;
 }
 
-/* Releases the lease at shutdown.  If another writer holds the write lock, it
- * retries here, because there will be no later step to do so. */
+/* Releases the lease at shutdown.  If another writer holds the write lock, this
+ * function retries in a loop, because no later step will retry. */
 static int release_lease(struct engine *e)
 {
     int err = POSTBAG_EBUSY;

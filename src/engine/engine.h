@@ -67,8 +67,8 @@ struct engine {
 };
 
 /* Opens the engine.  Borrows `config` and `consumers`.  Takes ownership of the
- * transports in `config`, even on failure.  Every option is checked before storage
- * is touched, which `postbag relay --check` relies on. */
+ * transports in `config`, even on failure.  Checks every option before it touches
+ * storage.  `postbag relay --check` relies on that order. */
 POSTBAG_CHECK int postbag__engine_open(struct engine *e,
     const struct postbag_config *config, const struct consumers *consumers,
     struct postbag_fault *why);
@@ -81,7 +81,7 @@ int postbag__engine_step(
 int postbag__engine_is_drained(const struct engine *e);
 /* Disconnect, save what can be saved and release the lease. */
 void postbag__engine_shut(struct engine *e);
-/* Destroy the transports of a config that no engine has taken. */
+/* Destroys the transports in `config`.  Use it if no engine has taken them over. */
 void postbag__destroy_transports(const struct postbag_config *config);
 
 #endif

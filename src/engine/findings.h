@@ -27,8 +27,8 @@ struct findings {
 /* Grades finding `id` as OK, warning or critical, by comparing `value` with the
  * thresholds in POSTBAG_FINDING_MAP. */
 void postbag__findings_set(struct findings *f, int id, int64_t value);
-/* Grades each problem counter in *stats as OK, warning or critical.  The caller
- * must have filled *stats with postbag__losses_stats. */
+/* Grades each problem counter in *stats as OK, warning or critical.  Call
+ * postbag__losses_stats first, to fill *stats. */
 void postbag__findings_take_stats(
     struct findings *f, struct postbag_stats *stats, uint32_t now_s);
 /* Reads the database, and grades the findings that depend on its contents.  Also
@@ -37,8 +37,9 @@ void postbag__findings_take_stats(
 POSTBAG_CHECK int postbag__findings_read(struct findings *f,
     const struct engine_context *ctx, const struct moment *now,
     struct postbag_status *status);
-/* Writes the JSON members "problems" and "losses", each after a comma and only
- * if it is not empty.  Returns the end of the text, which has no NUL. */
+/* Writes the JSON members "problems" and "losses" to `out`, each with a leading
+ * comma.  An empty member is left out.  Returns a pointer to the end of the text.
+ * The text is not NUL-terminated. */
 char *postbag__findings_describe(
     const struct findings *f, struct postbag_stats *stats, char *out);
 

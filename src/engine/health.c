@@ -12,8 +12,9 @@
  * pause, up to 43 minutes. */
 enum { REST_US = 5 * 1000000, DOUBLINGS = 9 };
 enum { READ_US = 60 * 1000000 };
-/* The inbound link is reported as down only after this time, because after an
- * outage it usually comes up just after the outbound link. */
+/* The inbound link must be down for this long before the health message reports it.
+ * After an outage, that link usually comes up a little later than the outbound
+ * link. */
 enum { INBOUND_GRACE_MS = 10000 };
 
 /* ---- the payload ---- */
@@ -113,16 +114,16 @@ void postbag__health_settle(
         h->is_refused = result->err == POSTBAG_EREFUSED;
     if (result->err == POSTBAG_OK)
         h->accepted = h->link->generation;
-    /* If the connection was lost, the health message may be the cause.  Store
-     * the connection's number in h->cut, so that no outbox message becomes a
-     * suspect because of this disconnect.
+    /* If the connection was lost, the health message may be the cause.  Store the
+     * connection's number in h->cut, so that no outbox message becomes a suspect
+     * because of this disconnect.
      *
-     * Do not do so if outbox messages are the likelier cause.  They are if both
-     * of these are true:
+     * There is one exception.  Outbox messages are the likelier cause if both of
+     * these are true:
      * - The broker accepted an earlier health message on this connection
      *   (h->accepted is this connection's number).
-     * - Outbox messages were in flight ahead of this health message (h->behind
-     *   is not 0). */
+     * - Outbox messages were in flight ahead of this health message (h->behind is
+     *   not 0). */
     if (result->err == POSTBAG_ELINK &&
         (h->behind == 0 || h->accepted != h->link->generation))
         h->cut = h->link->generation;

@@ -61,12 +61,12 @@ struct health {
      * becomes 0 and the health message's PUBACK timeout starts. */
     uint64_t behind;
     uint32_t failures; /* consecutive failures */
-    /* Identifies the last connection whose loss a health message may have caused,
-     * by its link->generation.  Outbox messages are not blamed for that
+    /* The number (link->generation) of the last connection that may have broken
+     * because of a health message.  Outbox messages are not blamed for that
      * disconnect. */
     uint32_t cut;
-    /* Identifies the last connection on which the broker accepted a health message,
-     * by its link->generation.  It is 0 if the broker has accepted none yet. */
+    /* The number (link->generation) of the last connection on which the broker
+     * accepted a health message, or 0 if there is none. */
     uint32_t accepted;
     int is_refused; /* the last PUBACK was a refusal */
     char text[HEALTH_BASE_BYTES + FINDINGS_BYTES];

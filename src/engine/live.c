@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Implements live.h.  It runs on the engine's thread. */
+/* Implements live.h.  Its functions are called on the engine's thread. */
 #include "engine/live.h"
 
 #include <stdarg.h>
@@ -112,8 +112,8 @@ static void describe(struct live *l, struct live_facts *f)
     append(l, FORMAT_AND_ARGS(LIVE_LAST_VALUES));
 }
 
-/* Writes the state file.  If there is a writer thread, this runs on it, so that a
- * hanging file system does not stall the engine. */
+/* Writes the state file.  This function runs on the writer thread if there is one,
+ * so that a hung file system does not stall the engine. */
 static void write_file(struct live *l)
 {
     const struct postbag_port *port = l->port;

@@ -11,7 +11,7 @@
  * stop delivery.
  *
  * A reader may trust the file only if its key `boot` names the current boot, and
- * the relay still holds its lock.
+ * the relay's lock file is still locked.
  *
  * live_values.h and stats.h list the values.  A histogram is written as its sum in
  * milliseconds, followed by its buckets.  A problem counter is written as its
@@ -60,10 +60,10 @@ struct live {
     int64_t rate_us;    /* when the current measurement of the rate began */
     int64_t rate_milli; /* messages per 1000 s; -1 until measured */
     int is_off;
-    /* The longest time between two engine steps.  A heartbeat, the regular
-     * rewrite of the state file, has to wait for a step.  So this time is added
-     * to the heartbeat interval that the file announces to its readers.  Set it
-     * after postbag__live_open. */
+    /* The longest time between two engine steps.  A heartbeat (the regular rewrite
+     * of the state file) happens only in a step, so it can be late by this much.
+     * The heartbeat interval that the file states therefore includes poll_ms.  Set
+     * this field after postbag__live_open. */
     uint32_t poll_ms;
     int64_t heartbeat_us; /* when to rewrite the file even if nothing changed */
 

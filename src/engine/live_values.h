@@ -24,7 +24,7 @@
     /* The delivery rate in messages per 1000 s, or -1 if not measured yet. */ \
     NUMBER(rate_delivered_milli) \
     TEXT(error, 280)       /* why the link is down; "": no error */ \
-    /* State of the inbound link: as for `link`, or "subscribing" or "off". */ \
+    /* State of the inbound link: any value of `link`, "subscribing" or "off". */ \
     TEXT(inbound, 16) \
     NUMBER(wal_frames) \
     /* The connected broker's position in the server list, from 1; 0 if none. */ \
@@ -45,16 +45,17 @@
     /* The database is meant to be in RAM: it is under /tmp, /run or /dev/shm. */ \
     FLAG(ram_chosen) \
     TEXT(inbound_error, 280) /* why the inbound link is down */ \
-    NUMBER(inbound_down_ms)  /* when the subscription ended; 0 if up or off */ \
+    /* When the inbound link's outage began; 0 while it is subscribed or off. */ \
+    NUMBER(inbound_down_ms) \
     NUMBER(session_expiry_s) /* as granted by the broker; -1 if unknown */ \
     FLAG(jitter)           /* the first connect still waits for start_jitter_ms */ \
     TEXT(refusal, 200)     /* topic and reason of the last refusal, or "" */ \
     NUMBER(refusal_ms)     /* the time of that refusal */ \
-    NUMBER(needs_receipts) /* a lane's receipt window is full */ \
-    /* The time since which receipt requests have had no answer, or 0. */ \
+    NUMBER(needs_receipts) /* 1 if a lane has reached its receipt_window limit */ \
+    /* When a repeated, unanswered receipt request was first sent, or 0. */ \
     NUMBER(unanswered_ms) \
-    NUMBER(unsaved)        /* delivered messages not yet saved as delivered */ \
-    NUMBER(save_ms)        /* when the `unsaved` messages will be saved */ \
+    NUMBER(unsaved)        /* delivered messages still pending in the database */ \
+    NUMBER(save_ms)        /* when those messages will be marked as delivered */ \
     NUMBER(batch_wait_ms)  /* the value of the option batch_wait_ms */ \
     NUMBER(asked_ms)       /* when a missing receipt was first requested, or 0 */ \
     /* State of the last receipt request: "none", "open" or "answered". */ \

@@ -13,13 +13,12 @@ static const struct meter_problem *meter_of(const struct losses *l, int kind)
         (enum postbag_problem_id)postbag__loss_ids[kind]);
 }
 
-/* Sets *total to the stored total for this kind of loss, plus the losses that
- * are not saved yet.
+/* Sets *total to the stored total for this kind of loss, plus the unsaved losses.
+ * Returns the metrics' count of this kind of loss, which covers only this run.
  *
- * The metrics count this run's losses, and l->saved[kind] says how many of
- * those the stored total already includes.  Returns the current count in the
- * metrics.  After a save, the caller copies that count to l->saved[kind], so
- * that the same losses are not added again. */
+ * l->saved[kind] says how many of this run's losses are already in the stored
+ * total.  After a save, the caller copies the return value to l->saved[kind], so
+ * that no loss is added twice. */
 static uint32_t add_unsaved(
     const struct losses *l, int kind, struct postbag_problem *total)
 {
@@ -97,14 +96,13 @@ static void save(struct losses *l, const struct moment *now, uint32_t now_s)
         return;
     memcpy(l->stored, totals, sizeof(totals));
     memcpy(l->saved, counts, sizeof(counts));
-    /* Each total is saved with the age of its last loss.  The real age keeps
-     * growing, so the saved age falls behind.  Schedule another save to update
-     * it.  That save is due when the uptime (now_s) has doubled, or after
-     * MAX_AGE_S if that is sooner.
+    /* Each total is saved with the age of its last loss.  That saved age goes out
+     * of date, so schedule another save.  It is due when the uptime (now_s) has
+     * doubled, but at the latest in MAX_AGE_S seconds.
      *
-     * So at a power cut, the saved age of a recent loss is behind by at most
-     * half of the uptime.  The exception is the first MIN_AGE_S of uptime,
-     * during which must_save skips these updates. */
+     * At a power cut, the saved age of a recent loss is thus too low by at most
+     * half of the uptime.  This does not hold in the first MIN_AGE_S seconds of
+     * uptime, when must_save skips these updates. */
     l->age_s = now_s + (now_s < MAX_AGE_S ? now_s : MAX_AGE_S);
 }
 

@@ -29,7 +29,7 @@ struct losses {
     int is_loaded, is_current;
     uint32_t read_s, save_s; /* earliest times for the next read and save */
     uint32_t pause_s; /* pause between saves; doubles while losses go on */
-    uint32_t age_s;   /* when to save the age of recent losses again */
+    uint32_t age_s;   /* when to update the saved ages of recent losses */
 };
 
 /*

@@ -58,8 +58,8 @@ static int record_results(struct outbound *o, int64_t now_us, int has_ended)
     return first;
 }
 
-/* Decides, from the cause of a disconnect, how far the messages in flight are
- * suspected of having caused it. */
+/* Translates the link's verdict on a disconnect for the sender.  The result decides
+ * how strongly the messages in flight are suspected of being the cause. */
 static enum suspicion_end classify_disconnect(enum link_verdict verdict)
 {
     switch (verdict) {
@@ -213,20 +213,20 @@ int64_t postbag__outbound_deadline(
     if (o->sender->flow.cork.is_on)
         at = earlier(at, o->sender->flow.cork.until_us);
     if (is_draining)
-        return at; /* postbag_stop has its own timeout */
+        return at; /* during a stop, the engine's loop wakes up regularly */
     if (o->connection->subscriber != NULL)
         at = earlier(at, o->connection->subscriber_us);
     at = earlier(at, postbag__health_deadline(&o->health));
     return earlier(at, postbag__sender_deadline(o->sender, now_us));
 }
 
-/* Returns 1 if the broker seems to forbid one of our topics.  That is so if it has
- * refused an outbox message, the health message or a topic filter.  There are also
- * two indirect signs:
- * - The login was refused.  Some brokers refuse it if the will's topic is
+/* Returns 1 if the broker seems to forbid one of our topics.  The direct sign is
+ * that the broker has refused an outbox message, the health message or a topic
+ * filter.  There are also two indirect signs:
+ * - The login was refused.  Some brokers refuse a login if the will's topic is
  *   forbidden.
- * - A receipt is missing, and we use MQTT 3.1.1.  The broker may have refused the
- *   message, because with that version it cannot report a refusal. */
+ * - A receipt is missing, and we use MQTT 3.1.1.  That version has no way to report
+ *   a refusal, so the broker may have refused the message silently. */
 static int is_refused(const struct outbound *o,
     const struct sender_status *sender, const struct live_facts *facts)
 {

@@ -13,7 +13,7 @@
 struct postbag {
     struct consumers consumers;
     const char *db_path;     /* absolute; borrowed from the engine */
-    struct loss_mark losses; /* earlier losses, which postbag_drain ignores */
+    struct loss_mark losses; /* postbag_drain reports only losses after these */
     struct postbag_thread *thread;
     /* An event that is never signalled.  Waiting on it is a way to sleep
      * briefly. */
@@ -22,8 +22,8 @@ struct postbag {
     int is_prepared; /* the inbox is open; no consumer can be added */
     int is_running;
     int is_drained; /* the last stop left nothing in flight or unsaved */
-    /* When the engine thread's next or current step is due.  postbag_late_s uses it
-     * to tell how late that thread is. */
+    /* When the engine's next step is due.  During a step, this is when that step
+     * began.  postbag_late_s compares this time with the current time. */
     atomic_uint due_s;
     /* Whether the engine held the lease after its last step.  postbag_is_owner
      * reads it from other threads. */
@@ -43,8 +43,7 @@ static inline struct shared *postbag__engine_shared(struct postbag *p)
 }
 
 /* Returns 1 and logs an error if the caller is a forked child.  A child must not
- * use the handle: it lacks the threads, and the sockets and locks are the
- * parent's. */
+ * use the handle, because the threads, sockets and locks belong to the parent. */
 int postbag__refuse_fork(const struct postbag *p);
 
 #endif

@@ -61,8 +61,8 @@ static int free_some(struct reclaim *r)
     int result = postbag__evict_expired(&r->outbox, r->sender, most);
 
     /* Delete unexpired data only if disk space is short and deleting would help.
-     * Even then, delete none if the WAL has grown large, because shrinking the WAL
-     * will free space without losing any data. */
+     * If the WAL is over twice its size limit, delete nothing more: shrinking the
+     * WAL will free space without losing any data. */
     if (result != 0 || !h->space.must_yield || !would_help(room) ||
         room->wal_bytes / 2 > h->space.wal_bytes)
         return result;

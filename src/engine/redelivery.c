@@ -20,10 +20,10 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
     struct postbag_transport *t = r->connection->link.transport;
 
     if (err == POSTBAG_OK) {
-        /* If an earlier command failed on a full disk, space may still be
-         * short.  Storing this command may have used up the free part of the
-         * WAL, but its handler needs to write too.  So ask for a checkpoint,
-         * which lets SQLite reuse the WAL. */
+        /* If an earlier command failed on a full disk, space may still be short.
+         * The command just stored may have filled the WAL, and the command's
+         * handler needs to write too.  So ask for a checkpoint, which lets SQLite
+         * reuse the WAL. */
         if (r->failures > 0 && r->err == POSTBAG_ENOSPC)
             postbag__note_full(ctx->shared);
         r->failures = 0;
@@ -124,9 +124,10 @@ void postbag__redelivery_step(struct redelivery *r, int64_t now_us)
     if (!is_waiting(r))
         return;
     if (r->planned != l->generation) {
-        /* Use the longest backoff, not a random one, to make reconnects rare.  A
-         * cloud service delivers a command only a limited number of times, and each
-         * reconnect uses up one delivery. */
+        /* Backoff normally picks a random delay.  Use the longest possible one
+         * instead, to make reconnects rare.  A cloud service delivers a command
+         * only a limited number of times, and each reconnect uses up one
+         * delivery. */
         uint32_t delay_ms =
             postbag__backoff_ms(r->failures, l->options.reconnect_base_ms,
                 l->options.reconnect_cap_ms, UINT32_MAX);

@@ -27,10 +27,10 @@ struct redelivery {
     /* Identifies the last connection that withheld a PUBACK.  Each connection has a
      * number, called its generation. */
     atomic_uint generation;
-    /* Ends the wait for a command that did not fit on the disk.  The field is
-     * cleared when we reconnect to get that command again, and set when any
-     * command arrives.  While it is clear, the WAL is kept empty to leave space
-     * for the command, but only until expected_us. */
+    /* 0 while we wait for the redelivery of a command that did not fit on the disk.
+     * The field is cleared at the reconnect, and set when any command arrives.
+     * During the wait, the WAL is kept empty to leave space for the command.  The
+     * wait ends at expected_us at the latest. */
     atomic_int has_arrived;
     /* The generation of the last connection on which a command was stored.  It is
      * used to set was_interrupted. */
@@ -41,9 +41,9 @@ struct redelivery {
     atomic_int was_interrupted;
 
     /* These three fields schedule the reconnect:
-     * - planned is the generation of the connection that is to be replaced.
+     * - `planned` is the generation (number) of the connection to be replaced.
      * - since_us is when we began to wait for the reconnect.
-     * - check_us is when we next check whether a command could be stored. */
+     * - check_us is when we next check whether storing is likely to work. */
     uint32_t planned;
     int64_t since_us, check_us;
     /* Until this time, we expect the redelivery of a command that did not fit on
@@ -51,8 +51,9 @@ struct redelivery {
     int64_t expected_us;
 };
 
-/* Returns 1 if a command's PUBACK is withheld on this connection.  Later commands
- * must then not be acknowledged either, because PUBACKs must stay in order. */
+/* Returns 1 if connection number `generation` has withheld a command's PUBACK.  The
+ * PUBACKs of later commands must then be withheld too, because PUBACKs must stay in
+ * order. */
 int postbag__redelivery_is_due(const struct redelivery *r, uint32_t generation);
 /* Records the result `err` of an attempt to store a QoS 1 command.  Returns the
  * value that the transport's `arrived` callback must return.  This function and

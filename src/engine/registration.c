@@ -62,8 +62,8 @@ int postbag_queue_kept_replies(struct postbag *p)
     return POSTBAG_OK;
 }
 
-/* Chooses the text of a version rule: the consumer's own if it has one, and
- * otherwise the value of the engine's option. */
+/* Returns the setting of one version rule, such as "accept".  The consumer's own
+ * setting, if there is one, overrides the engine's version_* option. */
 static const char *word(const char *own, const char *option)
 {
     return own != NULL ? own : option;
