@@ -14,9 +14,9 @@
  * - A row that was queued again for lack of a receipt.  It also has `revived`
  *   set, and may be replaced. */
 #define MAY_REPLACE " AND (NOT h.replay OR h.revived)"
-/* SQL condition: the held row waits to be sent.  Do not merge the two
- * comparisons, for example into NOT IN.  SQLite uses the partial index
- * outbox_held_alike only if the query has the exact term state <> 'dead'. */
+/* SQL condition: the held row waits to be sent.  SQLite uses the partial index
+ * outbox_held_alike only if the query has the exact term state <> 'dead'.  So do
+ * not merge the two comparisons, for example into NOT IN. */
 #define WAITS(alias) alias ".state <> 'dead' AND " alias ".state <> 'suspect'"
 
 /* clang-format off */

@@ -3,9 +3,9 @@
  * Queries for coalescing.  They find out whether a newer row replaces an older one.
  *
  * A row replaces the older rows that have the same `coalesce`, key and lane, but
- * only for its own destinations.  For example, a row for destination A replaces an
- * older row for A and B only at A.  B still needs the older row, so the coalescing
- * trigger does not delete it.
+ * only for its own destinations.  For example, suppose that an old row is for the
+ * destinations A and B, and a new row is for A alone.  B still needs the old row,
+ * so the coalescing trigger does not delete it.
  */
 #ifndef POSTBAG_SRC_COALESCE_STORE_H
 #define POSTBAG_SRC_COALESCE_STORE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A destination's name and a database connection.  The store functions that
- * work on one destination take it as their first argument. */
+/* Defines struct dest: a destination's name and a database connection.  This struct
+ * is the first argument of the store functions that work on one destination. */
 #ifndef POSTBAG_SRC_OUTBOX_DEST_H
 #define POSTBAG_SRC_OUTBOX_DEST_H
 

@@ -87,9 +87,9 @@ static int add(struct db *db, const char *name, enum postbag_from from)
 
 /* ---- removing ---- */
 
-/* Deletes a destination's rows from every table except the log.  The other
- * destinations skip the log rows that were addressed to it alone, so those rows
- * are later deleted like any settled row. */
+/* Deletes a destination's rows from every table except the log.  The log may still
+ * have rows for this destination alone.  The other destinations skip those rows,
+ * which are then deleted like any settled row. */
 static int delete_rows(struct db *db, const char *name)
 {
     int err = SQL_RUN(

@@ -22,9 +22,10 @@ POSTBAG_CHECK int postbag__dest_from(const char *word, enum postbag_from *out);
 POSTBAG_CHECK int postbag__dest_add(
     struct db *db, const char *name, enum postbag_from from);
 
-/* Removes a destination with its ledger, held rows and profile, in a
- * transaction of its own.  The caller holds the relay's lock.  Returns
- * ENOTFOUND if it does not exist, and ESTATE if it is the last destination. */
+/* Removes a destination with its ledger, held rows and broker profile, in a
+ * transaction of its own.  The caller must have locked LEASE_FIRST and LEASE_SECOND
+ * (lease_locks.h), so that no relay owns the destination.  Returns ENOTFOUND if the
+ * destination does not exist, and ESTATE if it is the only one. */
 POSTBAG_CHECK int postbag__dest_remove(struct db *db, const char *name);
 
 /* Pauses or resumes a destination, in a transaction of its own.  Returns

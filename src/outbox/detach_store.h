@@ -4,9 +4,10 @@
  * outbox_detach, for the other relays to read.  The first relay that has such an
  * option creates the table.
  *
- * With these options, a relay drops the backlog of another destination that lags.
- * A relay that waits for a fuller batch lags on purpose.  So it reads the other
- * relays' options, and sends before they would drop its backlog.
+ * These options make a relay drop another destination's backlog if that destination
+ * lags.  But a relay may lag on purpose, while it waits for a fuller batch.  Such a
+ * relay reads the stored options, so that it can send before its backlog is
+ * dropped.
  */
 #ifndef POSTBAG_SRC_OUTBOX_DETACH_STORE_H
 #define POSTBAG_SRC_OUTBOX_DETACH_STORE_H
@@ -22,8 +23,8 @@ struct detach_options {
  * Writes nothing if the stored options are the same. */
 POSTBAG_CHECK int postbag__detach_store_save(
     struct db *db, struct lease *lease, const struct detach_options *options);
-/* Lowers each value in *limits to the lowest limit that the relay of any other
- * destination has stored. */
+/* Reads the limits that the other destinations' relays have stored.  Each field of
+ * *limits is replaced if a stored limit is stricter. */
 POSTBAG_CHECK int postbag__detach_store_tighten(
     const struct dest *d, struct detach_options *limits);
 

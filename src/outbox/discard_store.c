@@ -13,13 +13,12 @@
 /* SQL condition: a discard request covers the held row h. */
 #define IS_REQUESTED \
     "EXISTS (SELECT 1" REQUESTS " AND r.topic = h.topic AND upto >= h.seq)"
-/* Selects the topics that the broker refuses, among topic ?2 and the topics below
- * it.  A topic counts if it has a held row that was refused or is a suspect.
+/* Selects the refused topics among topic ?2 and its subtopics.  A topic counts as
+ * refused if it has a held row that was refused or is a suspect.
  *
- * Dead rows do not count, and neither do refused rows that were requeued.  The
- * error text cannot show that a row was requeued, because a requeue keeps that
- * text.  Instead, the query recognizes such a row by its having no attempts and no
- * due time. */
+ * Dead rows are ignored, and so are refused rows that were requeued.  A requeued
+ * row keeps its error text, so the query recognizes it by other signs: it has no
+ * attempts and no due time. */
 #define REFUSED_TOPICS \
     "SELECT DISTINCT topic FROM outbox_held WHERE dest = ?1" \
     " AND state <> 'dead' AND " TOPIC_IS_WITHIN( \

@@ -75,8 +75,8 @@ POSTBAG_CHECK int postbag__discard_next_held(
 /* Returns 1 if the saved cursors have passed all rows up to the seq `upto`. */
 POSTBAG_CHECK int postbag__discard_is_passed(
     const struct dest *d, int64_t upto);
-/* Deletes the destination's discard requests.  If they have changed since
- * `known` was loaded, all stay, so that a new request is not lost. */
+/* Deletes the destination's discard requests, but only if they are unchanged since
+ * `known` was loaded.  Otherwise a new request could be lost. */
 POSTBAG_CHECK int postbag__discard_finish(
     const struct dest *d, const struct discard_summary *known);
 

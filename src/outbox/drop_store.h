@@ -7,8 +7,9 @@
 #include "db/db.h"
 #include "schema/fragments.h"
 
-/* SQL condition: the log row o may be dropped.  No relay has reserved it for
- * sending, and it is not the newest row, which must stay to mark the log's end. */
+/* SQL condition: the log row `o` may be dropped.  Two kinds of rows must stay: a
+ * row that any relay has reserved for sending, and the newest row, which marks the
+ * end of the log. */
 #define POSTBAG__MAY_DROP \
     "o.seq < " POSTBAG__LAST_SEQ " AND o.seq > (SELECT max(c.sent_hi)" \
     " FROM outbox_cursor c WHERE c.lane = o.priority)"

@@ -15,11 +15,11 @@ int64_t postbag__bulk_part(int64_t limit)
     return limit - urgent;
 }
 
-/* Returns how full the outbox is, in thousandths.  `waits` is the size of the
- * backlog and `limit` is its maximum, both in rows or both in bytes.
+/* Returns how full the outbox is, in thousandths of the part of `limit` that bulk
+ * messages may use.  Below 1000, no put is refused because of `limit`.
  *
- * Bulk messages may use only a part of `limit`.  A result of 1000 means that this
- * part is full.  While the result is below 1000, this limit refuses no put. */
+ * `waits` is the size of the backlog and `limit` is its maximum, both in rows or
+ * both in bytes. */
 static int64_t fill(int64_t waits, int64_t limit)
 {
     return limit == 0 ? 0 : waits * 1000 / postbag__bulk_part(limit);

@@ -38,8 +38,8 @@
  * the limit itself is 1. */
 int64_t postbag__bulk_part(int64_t limit);
 
-/* Sets the backlog's rows and bytes in *out, with the limit of each and how much
- * of that limit is used. */
+/* Reads the backlog's size in rows and in bytes into *out.  Also sets max_rows,
+ * max_bytes, rows_fill and bytes_fill. */
 POSTBAG_CHECK int postbag__pressure_read(
     struct db *db, struct postbag_pressure *out);
 

@@ -47,22 +47,23 @@
 /* ---- refusals ---- */
 
 #define HELD_REFUSED "refused: "
-/* For printf: the name of the reason code, the code, a separator and the
- * broker's Reason String. */
+/* The printf format for a refusal's error text.  The arguments are the reason
+ * code's name, its value, a separator and the broker's Reason String. */
 #define HELD_REFUSED_FORMAT HELD_REFUSED "%s (0x%02x)%s%s"
 
 /* SQL condition: the row's last refusal had a temporary reason, either "quota
  * exceeded" or "packet id in use". */
 #define HELD_WAS_TURNED_DOWN "error GLOB '" HELD_REFUSED "*(0x9[17])*'"
-/* SQL condition: the broker refused the row, but did not call the message itself
- * invalid.  The excluded reasons are a packet that is too large and an invalid
- * payload format. */
+/* SQL condition: the broker refused the row for a reason other than "packet too
+ * large" or "payload format invalid".  Those two reasons mean that the message
+ * itself is invalid. */
 #define HELD_WAS_REFUSED_THOUGH_VALID \
     "error GLOB '" HELD_REFUSED "*' AND error NOT GLOB '*(0x9[59])*'"
-/* SQL condition: a row in the state 'retry' waits because the broker refused
- * the row, refused its topic, or disconnected while the row was in flight.  A
- * requeued dead letter does not match: it keeps its error text, but its
- * attempts are reset to 0. */
+/* SQL condition for a row in the state 'retry': the broker refused the row, refused
+ * its topic, or disconnected while the row was in flight.
+ *
+ * A requeued dead letter keeps its error text.  It is not taken for a refused row,
+ * because the requeue resets `attempts` to 0. */
 #define HELD_WAITS_AFTER_REFUSAL \
     "(" HELD_IS_PARKED " OR attempts AND error GLOB 'refused*'" \
     " OR error = '" HELD_HANG_UP_SUSPECT "')"

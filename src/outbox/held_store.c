@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The SQL for the table outbox_held, which has the messages that wait for a
- * later attempt and the dead letters.  Its rows are copies of log rows, so that
- * a refused message never prevents the deletion of old rows from the log. */
+/* The SQL for the table outbox_held, which stores dead letters and the rows that
+ * wait for a retry.  These rows are copies of log rows.  A refused message
+ * therefore never prevents the deletion of old rows from the log. */
 #include "outbox/held_store.h"
 
 #include <string.h>
@@ -25,7 +25,8 @@ const struct due postbag__parked = {.boot = no_boot};
 
 int postbag__held_stats(const struct dest *d, struct held_stats *out)
 {
-    /* The table is usually empty, and checking that is quicker than the sums. */
+    /* The table is usually empty.  Testing for that is quicker than computing the
+     * sums. */
     int found = SQL_FIND(d->db, "SELECT 1 FROM outbox_held");
 
     if (found == 0)
@@ -196,11 +197,11 @@ int postbag__held_dead_letter(const struct dest *d, int64_t seq,
     return err;
 }
 
-/* Records when a held row was delivered.  The table outbox_acks only says when the
- * cursor passed a row, and a held row is delivered later than that.  So its time
- * goes into the table outbox_late.
+/* Records the delivery time of a held row in outbox_late.  The usual table,
+ * outbox_acks, records only when the cursor moved past a row.  A held row is
+ * delivered later than that.
  *
- * Nothing is recorded in three cases, because no query could use that time:
+ * Nothing is recorded in three cases, because no query could use the time:
  * - the row is no longer in the log;
  * - outbox_acks has no record that the cursor has reached the row;
  * - the row had already been delivered once. */
@@ -314,7 +315,8 @@ int postbag__held_fetch(
 }
 
 /* SQL: the rows of destination ?1 and lane ?2 that wait for a retry.  Each SELECT
- * below adds a condition that is a single range in the index on due times. */
+ * below adds a condition on the due time.  Each condition selects one contiguous
+ * range of the index on due times. */
 #define RETRIES \
     " FROM outbox_held WHERE dest = ?1 AND state = 'retry' AND priority = ?2"
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* SQL of outbox_held: rows that wait for a retry, and dead letters. */
+/* Reads and writes the table outbox_held, which stores dead letters and the rows
+ * that wait for a retry. */
 #ifndef POSTBAG_SRC_HELD_STORE_H
 #define POSTBAG_SRC_HELD_STORE_H
 
@@ -14,8 +15,8 @@ struct due {
     int64_t ms;
     /* The fields below are used only in a search for due rows.  For such a search,
      * `boot` and `ms` are the current time. */
-    /* The latest plausible due time.  A later one must have been stored before
-     * the clock was reset, so its row counts as due now. */
+    /* The latest plausible due time.  A row with a later time counts as due now,
+     * because that time must have been stored before a reset of the clock. */
     int64_t furthest_ms;
     int first_lane; /* the search skips lower lanes */
 };
@@ -55,8 +56,8 @@ struct held_info {
  * not held, it returns 0 and zeroes *out. */
 POSTBAG_CHECK int postbag__held_info(
     const struct dest *d, int64_t seq, struct held_info *out);
-/* Counts the held rows that are older than the log row `seq` and have its key and
- * lane.  Dead rows do not count.  Returns the count, at most `most`, or an
+/* Counts the older held rows that have the same key and lane as the log row `seq`.
+ * Dead rows are ignored, and counting stops at `most`.  Returns the count or an
  * error. */
 POSTBAG_CHECK int postbag__held_before(
     const struct dest *d, int64_t seq, uint32_t most);

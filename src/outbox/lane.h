@@ -66,16 +66,16 @@ struct entry {
     uint8_t turned_down;
     unsigned outcome : 3;
     unsigned coalesces : 1; /* a newer row may replace this row by coalescing */
-    /* Limits the number of rows in this row's next batch.  It is raised when a
-     * batch with this row fails, and a higher value means a smaller batch. */
+    /* A higher value makes this row's next batch smaller.  The value rises when a
+     * batch that contains the row fails. */
     unsigned splits : 2;
     /* If the row is in flight in a batch: the number of that batch's window
      * slot, counted from 1.  It is 0 if the row is in no batch. */
     unsigned batch : 10;
     union {
-        /* Valid if `turned_down` is not 0.  It is the sender's count of delivered
-         * messages at this row's last refusal, and shows whether any message was
-         * delivered since. */
+        /* How many messages the sender had delivered when this row was last
+         * refused.  A comparison with the current count shows whether any was
+         * delivered since.  Valid only if `turned_down` is not 0. */
         uint32_t delivered_at_refusal;
         uint32_t reason; /* in state ENTRY_REFUSED: the PUBACK's reason code */
         uint32_t topic;  /* in all other cases: the hash of the row's topic */
@@ -85,13 +85,13 @@ struct entry {
 /* A range of dropped rows.  It is empty if n is 0. */
 struct lost {
     int64_t lo, hi, n, bytes;
-    /* Set if the rows had been queued for a second delivery, so the broker may have
-     * received them before.  The table outbox_lost then only counts them, and does
-     * not list their seqs as dropped. */
+    /* Set if the rows had been queued for a second delivery.  The broker may
+     * already have them, so outbox_lost records only their number and does not list
+     * their seqs as dropped. */
     int is_replay;
 };
 
-/* Counts of the rows that the cursor has passed since the last save. */
+/* Counts the rows that the cursor has moved past since its last save. */
 struct lane_gain {
     int64_t rows, bytes, delivered, passed, dropped;
     /* The rows that were dropped as expired, damaged or discarded.  A lane can
@@ -153,14 +153,14 @@ void postbag__lane_settle(
  *   -1  if the entry cannot join that range, so the cursor must be saved first. */
 int postbag__lane_can_drop(
     struct lane *l, const struct entry *e, enum outcome why);
-/* Changes every ENTRY_REFUSED entry to ENTRY_READY, so that the sender checks
- * again whether its topic is refused. */
+/* Changes every ENTRY_REFUSED entry to ENTRY_READY.  The sender then checks again
+ * whether the broker refuses each entry's topic. */
 void postbag__lane_reconsider(struct lane *l);
 /* Call this when nothing is in flight any more.  Changes every ENTRY_FLYING and
  * ENTRY_REFUSED entry to ENTRY_READY. */
 void postbag__lane_release(struct lane *l);
-/* Records that all rows up to seq were scanned.  If the lane is empty, its
- * cursor moves there. */
+/* Records that the log was scanned up to `seq`.  If the ring is empty, the cursor
+ * l->acked moves to the last scanned seq. */
 void postbag__lane_scanned_to(struct lane *l, int64_t seq);
 
 #endif

@@ -14,9 +14,9 @@
  * - The owner is alive but hung.  That is so if its lease has expired, and messages
  *   have waited for lease_ms while no cursor has moved.
  *
- * To take over, a relay locks the lock file, raises the epoch in a synced commit,
- * and then connects.  If it raised the epoch before locking, two relays that start
- * together could both send.
+ * To take over, a relay locks the lock files, raises the epoch in a synced commit,
+ * and then connects.  Locking must come first.  Otherwise a second relay could find
+ * the files unlocked and take over too, and both relays would send.
  *
  * Every transaction of the owner first checks that the epoch is unchanged, so a
  * replaced owner writes nothing.  That check cannot stop a PUBLISH.  So an owner
@@ -49,10 +49,9 @@ struct lease {
     const char *dest; /* borrowed */
     uint8_t owner[16], boot[16];
     uint32_t lease_ms;
-    /* An optional callback that runs in the transaction which acquires the
-     * lease.  It lets the new owner make its first writes while it has the
-     * write lock.  If the application writes constantly, a second transaction
-     * might never get that lock. */
+    /* An optional callback for the new owner's first writes.  It runs in the
+     * transaction that acquires the lease, because a second transaction might never
+     * get the write lock if the application writes constantly. */
     int (*on_acquire)(void *arg);
     void *arg;
 
@@ -61,8 +60,8 @@ struct lease {
     /* Set if this relay has ever been a standby.  It may then inherit the receipt
      * options of the previous owner. */
     int has_stood_by;
-    /* Set if this relay failed to start after it acquired the lease, and
-     * outbox_dest still names it as the owner. */
+    /* Set if this relay acquired the lease but failed to start, so that outbox_dest
+     * still names it as the owner.  It stays 0 if `follows_crash` is set. */
     int is_unused;
     int follows_crash; /* the previous owner did not stop cleanly */
     int64_t epoch;     /* the epoch at which we acquired the lease */
@@ -86,8 +85,9 @@ void postbag__lease_close(struct lease *l);
 POSTBAG_CHECK int postbag__lease_step(
     struct lease *l, int64_t now_us, int has_work);
 int64_t postbag__lease_deadline(const struct lease *l, int has_work);
-/* Call this before sending.  If our lease may have expired, it checks in the
- * database that no other relay has taken over.  Returns EFENCED if one has. */
+/* Checks that no other relay has taken over, and returns EFENCED if one has.  Call
+ * it before sending.  It reads the database only if our lease may have expired or
+ * l->anchor.is_partial is set. */
 POSTBAG_CHECK int postbag__lease_verify(struct lease *l, int64_t now_us);
 /* Gives up ownership of the lease.  The next attempt to acquire it comes a second
  * later. */
@@ -95,9 +95,9 @@ void postbag__lease_lose(struct lease *l, int64_t now_us);
 /* Like postbag__lease_lose, for a relay that acquired the lease but then could not
  * load its state. */
 void postbag__lease_note_failed_start(struct lease *l, int64_t now_us);
-/* Call this at a clean stop.  After a failed start, outbox_dest may still name this
- * relay as the owner.  This function then clears the owner, so that the next relay
- * does not assume a crash. */
+/* Removes this relay as the owner in outbox_dest after a failed start, so that the
+ * next relay does not assume a crash.  Call it at a clean stop.  It does nothing
+ * unless l->is_unused is set. */
 POSTBAG_CHECK int postbag__lease_give_back(struct lease *l);
 /* These two give up the lease at a clean stop.  Call postbag__lease_free in a
  * transaction from postbag__lease_begin, and postbag__lease_freed after the

@@ -4,8 +4,8 @@
  * locks of a dead process.  Each destination has two lock files for the owner of
  * its lease, and one for a standby.
  *
- * The owner normally locks the file LEASE_FIRST.  But if a relay hangs and is
- * replaced, it keeps that lock.  The new owner then locks LEASE_SECOND until
+ * The owner normally locks the file LEASE_FIRST.  But a hung relay keeps that lock
+ * even after it is replaced.  The new owner then keeps LEASE_SECOND locked until
  * LEASE_FIRST is free.  Without a lock of its own, the new owner would look dead as
  * soon as the hung relay died.
  */
@@ -37,9 +37,9 @@ POSTBAG_CHECK int postbag__lease_locks_open(struct lease_locks *k,
     const char *dest);
 void postbag__lease_locks_close(struct lease_locks *k);
 
-/* Locks both LEASE_FIRST and LEASE_SECOND, or neither.  OK proves that no other
- * relay owns the destination or is taking it over.  EBUSY means that another relay
- * does.  Any other error proves nothing. */
+/* Locks both LEASE_FIRST and LEASE_SECOND, or neither.  Returns EBUSY if another
+ * relay owns the destination or is taking it over.  OK proves that there is no such
+ * relay.  Any other error proves nothing. */
 POSTBAG_CHECK int postbag__lease_locks_claim(struct lease_locks *k);
 /* Called by the lease's owner.  Locks LEASE_FIRST if that file is free, and
  * otherwise LEASE_SECOND. */

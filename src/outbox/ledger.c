@@ -103,12 +103,11 @@ static int64_t positive(int64_t n)
     return n > 0 ? n : 0;
 }
 
-/* Balances the ledger by adding `d`, the rows and bytes that its counters do not
- * account for.  Missing rows count as dropped.
+/* Balances the ledger by adding the deficit `d` to its counters.  Missing rows
+ * count as dropped.
  *
- * If a cursor was moved back, rows that were already counted will be sent again.
- * They are added to `replayed`, the counter of messages that count a second
- * time. */
+ * If a cursor was moved back, some rows will be sent and counted a second time.
+ * Their number is added to the counter `replayed`. */
 static int count(const struct dest *dest, const struct deficit *d)
 {
     return SQL_RUN(dest->db,
@@ -120,8 +119,8 @@ static int count(const struct dest *dest, const struct deficit *d)
         SQL_INT(positive(-d->rows) + positive(-d->held)));
 }
 
-/* Returns the part of a range of unreadable seqs that is above the cursor `acked`,
- * and was therefore still pending. */
+/* Returns the part of `gap` that was still pending: its seqs above the cursor
+ * `acked`. */
 static struct lost pending_in(const struct gap *gap, int64_t acked)
 {
     struct lost lost = {
@@ -131,9 +130,9 @@ static struct lost pending_in(const struct gap *gap, int64_t acked)
     return lost;
 }
 
-/* Records the missing log rows in outbox_lost.  If the unreadable ranges
- * (fix->gaps) account for exactly that many rows, each range gets an entry.
- * Otherwise one summary entry counts them all. */
+/* Records the d->rows missing log rows in outbox_lost.  If the unreadable ranges
+ * (fix->gaps) contain exactly d->rows pending rows, each range gets its own entry.
+ * Otherwise one summary entry counts all missing rows. */
 static int record_log(const struct dest *dest, const struct deficit *d,
     const struct ledger_fix *fix)
 {

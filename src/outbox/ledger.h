@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Makes a destination's counters agree with the rows again, after rows were lost
- * or something other than the relay moved the cursors.  Every row that was put
- * must be either settled or stored above a cursor.  A row that is neither is lost:
- * it is counted as dropped and recorded in outbox_lost.
+ * Makes a destination's counters agree with the stored rows.  This is needed after
+ * rows were lost, or after something other than the relay moved the cursors.
+ *
+ * Every row that was put must either be settled, or be in the log above its lane's
+ * cursor.  Any other row is counted as dropped and recorded in outbox_lost.
  */
 #ifndef POSTBAG_SRC_LEDGER_H
 #define POSTBAG_SRC_LEDGER_H
