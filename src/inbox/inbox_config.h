@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The settings of the receiver and the workers.  options.h describes most. */
+/* The settings of the inbox's receiver and workers.  Most of these settings are
+ * described in options.h. */
 #ifndef POSTBAG_SRC_INBOX_CONFIG_H
 #define POSTBAG_SRC_INBOX_CONFIG_H
 

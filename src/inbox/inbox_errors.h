@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The texts in the inbox's column `error` that the code acts on.  Other releases
- * read these rows too, so the texts are part of the database format.  In this
- * table, "..." means that more text may follow.
+ * The values of the column inbox.error that have a meaning to the code.  Other
+ * releases read this column too, so the values are part of the database format.
+ * Below, "..." means that more text may follow.
  *
  *   What happened to the command        state  error
  *   a column had an impossible value    dead   INBOX_DAMAGED...
@@ -10,7 +10,7 @@
  *   it arrived without a usable id      dead   INBOX_NO_ID...
  *   an operator discarded it            done   INBOX_DISCARDED
  *   dropped, as too many were dead      done   INBOX_DROPPED + its old error
- *   a full disk forced out its reply    done   INBOX_REPLY_DELETED
+ *   its reply was deleted (disk full)   done   INBOX_REPLY_DELETED
  */
 #ifndef POSTBAG_SRC_INBOX_INBOX_ERRORS_H
 #define POSTBAG_SRC_INBOX_INBOX_ERRORS_H
@@ -37,8 +37,9 @@ static inline int inbox_error_is_no_id(const char *error)
 }
 
 #define INBOX_DISCARDED "discarded"
-/* Do not change this condition.  The partial index inbox_discarded in existing
- * databases has the same one, and SQLite uses that index only if they match. */
+/* Do not change this condition.  Existing databases have it in the partial index
+ * inbox_discarded.  SQLite uses that index only if the query has the same
+ * condition. */
 #define INBOX_IS_DISCARDED "state = 'done' AND error = '" INBOX_DISCARDED "'"
 
 #define INBOX_DROPPED "dropped: "

@@ -34,10 +34,10 @@ POSTBAG_CHECK int postbag__add_kept_replies(
 
 POSTBAG_CHECK int postbag__inbox_fill(struct db *db, struct inbox_fill *out);
 
-/* Store the options inbox_max_rows and inbox_max_bytes.  0 keeps the stored
- * limit, and POSTBAG__NO_LIMIT (limit_store.h) removes it.  Uses a transaction
- * of its own, and writes only if a limit changes.  On success, *was and *now
- * hold the old and the new values. */
+/* Stores the options inbox_max_rows and inbox_max_bytes.  Pass 0 to keep a stored
+ * limit, or POSTBAG__NO_LIMIT (limit_store.h) to remove the limit.  The function
+ * writes only if a limit changes, and uses its own transaction.  On success, *was
+ * holds the old values and *now the new ones. */
 POSTBAG_CHECK int postbag__inbox_limits_take(struct db *db, uint32_t max_rows,
     uint32_t max_bytes, struct inbox_fill *was, struct inbox_fill *now);
 

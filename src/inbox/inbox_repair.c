@@ -11,10 +11,10 @@
 #include "inbox/bookmark.h"
 #include "inbox/inbox_store.h"
 
-/* A WHERE clause for the commands that an operator has chosen.  It normally
- * matches only dead commands.  But if the operator names a command by its
- * arrival number or id, it need not be dead, provided that it meets the SQL
- * condition `named`.  Bind ?1 to ?4 with CHOICE_ARGS. */
+/* A WHERE clause for the commands that an operator has chosen.  It normally matches
+ * only dead commands.  A command that is chosen by arrival number or id also
+ * matches if it meets the SQL condition `named`.  Bind ?1 to ?4 with
+ * CHOICE_ARGS. */
 #define CHOSEN(named) \
     " WHERE (?1 = 0 OR arrival = ?1) AND (?2 IS NULL OR consumer = ?2)" \
     " AND (?3 IS NULL OR CAST(id AS BLOB) = ?3)" \
@@ -45,13 +45,13 @@ static int count_changes(struct db *db, int err, int64_t *count_out)
     return *count_out > 0 ? postbag__bookmarks_reset(db) : err;
 }
 
-/* Records the versions of the commands that are about to be requeued.  The
- * table inbox_key holds the last accepted version of each key.  This function
- * raises it to the highest requeued version.  Otherwise later commands with the
- * same key would be refused for ever.
+/* Records the versions of the commands that are about to be requeued.  The table
+ * inbox_key holds each key's last accepted version.  This function raises that
+ * version to the highest one among the key's requeued commands.  Otherwise later
+ * commands with that key would be refused for ever.
  *
- * Only commands that were refused on arrival need this, because their versions
- * were never recorded.  The query recognises them by their NULL processed_ms. */
+ * This is needed only for commands that were refused on arrival, because their
+ * versions were never recorded.  Such commands have a NULL processed_ms. */
 static int take_versions(
     struct db *db, const struct postbag_inbox_choice *which)
 {

@@ -229,14 +229,14 @@ int postbag__inbox_cap_dead(
 }
 
 /*
- * Counting the dead commands is slow, so ENDED is used to avoid most counts.
- * It is the SQL for the number of commands that are dead or deleted.  That
- * number is quick to compute: it is all arrivals minus the unfinished and the
- * done commands.
+ * ENDED is the SQL for the number of commands that are dead or deleted.  It is
+ * quick to compute: all arrivals, minus the unfinished and the done commands.
+ * Counting the dead commands alone is slow, so ENDED is used to skip most such
+ * counts.
  *
- * Each new dead command raises ENDED by one.  So the dead commands need to be
- * counted again only if their last count, plus the rise of ENDED since then,
- * exceeds dead_max_rows.  They are also counted again if ENDED has fallen.
+ * Each new dead command raises ENDED by one.  So the last count (r->dead) plus the
+ * rise of ENDED since then is an upper bound on the dead commands.  They are
+ * counted again only if that bound exceeds dead_max_rows, or if ENDED has fallen.
  */
 #define ENDED \
     "(SELECT max(arrival) FROM main.inbox) - total(open_rows + done_rows)" \

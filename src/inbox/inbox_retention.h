@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Limits how many done and dead commands the inbox keeps, and for how long.  It
- * works on a few rows at a time, on the housekeeper's thread and connection.
+ * Limits how many done and dead commands the inbox keeps, and for how long.  This
+ * module works on a few rows at a time, on the housekeeper's thread and connection
+ * (maintenance/housekeeper.h).
  *
- * Its commits are not synced.  If a power cut undoes one, the work is repeated,
- * and until then the rows are only kept longer than necessary.
+ * Its commits are not synced.  If a power cut undoes a commit, the work is repeated
+ * later.  The only effect is that some rows stay longer than necessary.
  */
 #ifndef POSTBAG_SRC_INBOX_RETENTION_H
 #define POSTBAG_SRC_INBOX_RETENTION_H
@@ -33,7 +34,8 @@ struct inbox_sweep {
     int64_t youngest_ms; /* the age of the youngest of those rows */
 };
 
-/* The caller sets the fields from `db` to `options`, and zeroes the rest. */
+/* The caller sets the first five fields (`db` to `options`), and zeroes the
+ * rest. */
 struct inbox_retention {
     struct db *db;
     struct shared *shared;
@@ -45,10 +47,9 @@ struct inbox_retention {
      * exceeded. */
     int is_due;
     struct inbox_sweep sweep;
-    /* Counting the dead commands is slow, so `dead` caches the last count.  A
-     * related number is quick to read: how many commands are either dead or
-     * deleted.  `ended` is that number at the time of the last count.  If the
-     * number has since risen by n, at most n more commands are dead. */
+    /* `dead` is the number of dead commands at the last count.  `ended` is the
+     * number of dead or deleted commands at the same time.  Together they let most
+     * batches skip the slow count; see ENDED in inbox_retention.c. */
     int64_t dead, ended;
     int has_logged_forgotten;
     int64_t discarded; /* dead commands discarded and not yet logged */
@@ -63,13 +64,14 @@ int64_t postbag__inbox_retention_deadline(const struct inbox_retention *r);
 /* Restarts the search for old commands at the oldest row.  Call it after a
  * restore. */
 void postbag__inbox_retention_rewind(struct inbox_retention *r);
-/* Logs how many dead commands were discarded since the last such log line.  It
- * ignores the log's rate limit. */
+/* Call this at shutdown.  It logs the number of discarded dead commands that have
+ * not been logged yet, and ignores the log's rate limit. */
 void postbag__inbox_retention_end(struct inbox_retention *r);
 
 /* ---- the two halves of a batch ----
- * Each begins a transaction only if it has work.  They return OK, EBUSY
- * (nothing changed) or another SQLite error. */
+ * A batch runs postbag__inbox_purge and postbag__inbox_cap_dead.  Each function
+ * begins a transaction only if it has work.  Each returns OK, EBUSY (nothing was
+ * changed) or another SQLite error. */
 
 struct inbox_purge {
     struct moment now;
@@ -80,18 +82,19 @@ struct inbox_purge {
 };
 
 /*
- * Examines the next batch of rows, and deletes the commands that have certainly
- * been done for longer than keep_ms.
+ * Examines the next batch of rows, and deletes the done commands whose age is
+ * certainly above p->keep_ms.
  *
- * A command's age depends on when it was done:
- * - In the current boot, the age is measured with the time since boot.  So a jump
- *   of the wall clock does not change it.
- * - If the wall clock was not set when the command was done, the stored time is
- *   corrected once the clock is set.  If there was a reboot in between, the
- *   true time is unknown, and the current time is stored instead.
+ * The age is the time since the command was done:
+ * - If it was done in the current boot, the age is measured with the time since
+ *   boot.  So a jump of the wall clock does not change the age.
+ * - If it was done before the wall clock was set, its stored time is corrected once
+ *   the clock is set.  If there was a reboot in between, the true time is unknown,
+ *   and the current time is stored instead.
  *
- * If there are more than done_max_rows done commands, the oldest are deleted,
- * whatever their age.  The column inbox_sum.forgotten counts these.
+ * If there are more than p->done_max_rows done commands, the oldest are deleted
+ * even if they are younger than p->keep_ms.  The column inbox_sum.forgotten counts
+ * these early deletions.
  *
  * *more_out is 0 if the sweep has reached the end.  The next call then starts again
  * at the oldest row.

@@ -9,10 +9,10 @@ enum {
      * unfinished commands, and replies that wait for room in the outbox. */
     FEW_ROWS = 256,
     FEW_BYTES = 64 * 1024,
-    /* A done command leaves a row with its id, to detect duplicates.  If the
-     * inbox has at most this many such ids, they do not count as a backlog.
-     * The purge of old done commands always keeps that many
-     * (INBOX_KEEP_NEWEST). */
+    /* A done command keeps its id in the inbox, so that duplicates are detected.
+     * These ids can count as a backlog only if there are more than FEW_IDS.  The
+     * value equals INBOX_KEEP_NEWEST, the number of commands that are kept at any
+     * age. */
     FEW_IDS = 1000,
     /* Marking a command as done may need this much disk space, in addition to the
      * size of its row. */
@@ -42,12 +42,13 @@ static int reaches_alarm_space(const struct room *r, int64_t headroom)
 {
     int64_t reserve = room_reserve(r);
     int64_t inbox_half = reserve / 2;
-    /* The relay releases preallocated space as the disk fills, so count that
-     * space as free.  It is in the spare file (spare_share) and in the database
-     * file (ahead_bytes).  But the database file keeps about 2 * DB_AHEAD_BYTES
-     * even on a full disk.  Half of that is its usual preallocation, and the
-     * rest is needed to checkpoint a small WAL (see file_share in
-     * disk/disk_space.c). */
+    /* Count preallocated space as free, because the relay releases it as the disk
+     * fills.  Two files have such space:
+     * - The spare file can release r->spare_share bytes.
+     * - The database file has r->ahead_bytes, but keeps about 2 * DB_AHEAD_BYTES
+     *   even on a full disk.  One DB_AHEAD_BYTES is its usual preallocation.  The
+     *   other is needed to checkpoint a small WAL (see file_share in
+     *   disk/disk_space.c). */
     int64_t file_surplus = r->ahead_bytes - (int64_t)2 * DB_AHEAD_BYTES;
     int64_t releasable = r->spare_share + greater(file_surplus, 0);
 
@@ -56,20 +57,19 @@ static int reaches_alarm_space(const struct room *r, int64_t headroom)
      * files must have filled it, and limiting the inbox would not help. */
     if (reserve < lesser(r->max_payload, DB_AHEAD_BYTES))
         return 0;
-    /* Check whether the room, including the releasable bytes, is at most
-     * `headroom` above the space for alarms.  That space ends inbox_half bytes
-     * below bulk_floor.  The function below adds bulk_floor to its argument. */
+    /* The space for alarms ends at r->bulk_floor - inbox_half.  So the test is
+     *     r->bytes + releasable <= r->bulk_floor - inbox_half + headroom
+     * postbag__room_is_below adds r->bulk_floor itself. */
     return postbag__room_is_below(r, headroom - inbox_half - releasable);
 }
 
 /*
- * Returns 1 if there is space to store a row of this size, and also to mark it
- * as done later.
+ * Returns 1 if there is space to store a row of this size, and also to mark it as
+ * done later.
  *
  * Marking the row as done needs space in the WAL, so the database file must not
- * take the whole disk.  r->growth_bytes is how much that file can grow and
- * still leave the WAL that space.  So the row must fit into the database's free
- * pages plus r->growth_bytes.
+ * take the whole disk.  The database file may grow by only r->growth_bytes.  So the
+ * row must fit into the database's free pages plus r->growth_bytes.
  */
 static int can_finish(const struct room *r, int64_t bytes)
 {

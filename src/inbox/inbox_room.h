@@ -15,9 +15,9 @@ enum { INBOX_ROW_BYTES = 300 };
  * row of this size. */
 POSTBAG_CHECK int postbag__inbox_check_room(
     struct room *r, const struct inbox_fill *fill, int64_t bytes);
-/* Returns ENOSPC if no command should start now.  That is so if many replies
- * already wait for room in the outbox, and one more would use the disk space that
- * is reserved for alarms. */
+/* Returns ENOSPC if commands must wait for disk space before they start.  They must
+ * wait if many replies are already kept for lack of room in the outbox, and one
+ * more reply would use the space that is reserved for alarms. */
 POSTBAG_CHECK int postbag__inbox_check_reply_room(struct room *r);
 
 #endif

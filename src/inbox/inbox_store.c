@@ -224,9 +224,9 @@ int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now)
 {
     struct moment at = {.wall_ms = now->wall_ms, .mono_ms = now->mono_ms};
-    /* If the clock is not set now, compare the attribute expirytime with the
-     * time of arrival.  The clock may have been set when the command arrived,
-     * and a reboot may have reset it since. */
+    /* If the wall clock is not set now, compare the attribute expirytime with the
+     * time of arrival instead.  That time can still be valid: the clock may have
+     * been correct at arrival, and then lost its time in a reboot. */
     int64_t wall_ms = now->wall_ms >= POSTBAG_CLOCK_IS_SET_MS
                           ? now->wall_ms
                           : row->received.wall_ms;

@@ -7,8 +7,8 @@
  *        +--------------------> dead           (until requeued or discarded)
  *
  * duplicates.h inserts the rows, and the code in versions/ manages the deferred
- * ones.  Calls that write are part of the caller's transaction.  Only one
- * thread at a time may use a connection.
+ * ones.  The functions below write in the caller's transaction.  Only one thread
+ * at a time may use a connection.
  */
 #ifndef POSTBAG_SRC_INBOX_STORE_H
 #define POSTBAG_SRC_INBOX_STORE_H
@@ -33,8 +33,8 @@
     " expires_ms = NULL, due_boot = NULL, due_ms = NULL"
 
 /* Add this to an UPDATE that shrinks a row, so that the freed space can be reused.
- * SQLite merges half-empty pages only when it deletes a row.  Assigning to the
- * primary key forces it to delete and reinsert the row.  The cost is one more write
+ * SQLite merges half-empty pages only when it deletes a row.  An assignment to the
+ * primary key makes SQLite delete and reinsert the row.  The cost is one more write
  * to the index. */
 #define POSTBAG__INBOX_REPACK " arrival = arrival,"
 
@@ -93,7 +93,7 @@ struct inbox_now {
     const uint8_t *boot; /* 16 bytes */
     int64_t mono_ms;
     int64_t wall_ms;
-    /* A stored retry time beyond this one is implausible, and counts as due now. */
+    /* The latest plausible retry time.  A row with a later one is due at once. */
     int64_t furthest_ms;
 };
 /* The largest allowed value of retry_cap_ms and version_defer_ms. */
@@ -151,7 +151,7 @@ struct inbox_row {
     int64_t sent_ms;
     int64_t expiry_time_ms; /* the attribute expirytime, or 0 */
     struct moment received;
-    /* If the row is damaged, only `consumer` is set in `command`. */
+    /* In a damaged row, command.consumer is the only valid field of `command`. */
     struct inbox_damage damage;
     struct postbag_command command;
 };
@@ -186,9 +186,10 @@ POSTBAG_CHECK int postbag__inbox_reload(
 POSTBAG_CHECK int postbag__command_copy(
     struct arena *a, struct postbag_command *c);
 
-/* Returns 1 if the command's Message Expiry Interval or its attribute expirytime
- * has passed.  expirytime is checked only if the clock is set.  The caller then
- * stores INBOX_COMMAND_EXPIRED as the error. */
+/* Returns 1 if the command has expired, by its Message Expiry Interval or by its
+ * attribute expirytime.  The caller then stores INBOX_COMMAND_EXPIRED as the error.
+ * expirytime is checked only if the wall clock is set now, or was set when the
+ * command arrived. */
 int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now);
 /* Updates the metrics for a command that became dead.  The cause was expiry or,
@@ -207,7 +208,8 @@ POSTBAG_CHECK int postbag__inbox_earliest(struct db *db, const char *consumer,
  * count of attempts:
  * - 1 is the normal value.
  * - 0 is for an attempt that does not count, or was counted in advance.
- * - -1 takes back an attempt that was counted in advance. */
+ * - -1 takes back an attempt that was counted in advance.  postbag__inbox_done
+ *   does not accept this value. */
 POSTBAG_CHECK int postbag__inbox_done(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts);
 POSTBAG_CHECK int postbag__inbox_retry(struct db *db, int64_t arrival,

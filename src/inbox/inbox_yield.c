@@ -8,12 +8,11 @@
 
 enum { LOG_US = 600 * 1000 * 1000 };
 
-/* Deletes the stored reply of a done command.
- *
- * A row from postbag_inbox_claim holds the result of a request that did not
- * come by MQTT.  Such a row is deleted whole, unless it is the inbox's newest
- * row.  Deleting only its result would be wrong: a repeat of the request would
- * be answered as "done" with an empty result. */
+/* Deletes the stored result of a done command.  There are two cases:
+ * - If the result is a reply, the row stays and only the reply is deleted.
+ * - If the row is a claim (postbag_inbox_claim), the whole row is deleted.  A claim
+ *   without its result would answer a repeated request with "done" and an empty
+ *   result.  A claim that is the inbox's newest row is left unchanged. */
 static int delete_result(const struct inbox_retention *with, int64_t arrival)
 {
     struct db *db = with->db;

@@ -15,11 +15,12 @@
 POSTBAG_CHECK int postbag__jobs_withdraw_others(
     struct db *db, const struct inbox_arrival *a, int has_id);
 
-/* If `m` is a status report on an AWS job, adds executionNumber to its payload.
+/* If `m` is a status report on an AWS job, adds executionNumber to m->payload.
  * Without that number, AWS would apply the report to the job's latest execution.
- * The number is read from the command's id, because the command's payload may be
- * gone by now.  `s` must be zeroed.  It holds the new payload until the caller
- * finishes the statement. */
+ * The number is read from cmd->id, because cmd->payload may be gone by now.
+ *
+ * Pass a zeroed statement as `s`.  The new m->payload is valid until the caller
+ * finishes `s`. */
 POSTBAG_CHECK int postbag__job_name_execution(struct db *db, struct stmt *s,
     const struct postbag_command *cmd, struct postbag_message *m);
 

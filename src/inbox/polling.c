@@ -39,14 +39,13 @@ static int find_topic(
 
 /* ---- the transport's thread ---- */
 
-/* The service has announced a job on the topic `announcement`.  Returns 1 if we
- * can request that job, and use the service's answer as the command.
+/* The service has announced a job on the topic `announcement`.  Returns 1 if we can
+ * request that job, and use the service's answer as the command.
  *
- * That works only if the answer reaches the same consumers as the announcement.
- * The answer arrives on another topic, but is normally handled as if it had the
- * announcement's topic.  The exception is an answer whose own topic matches a
- * consumer's filter.  Such an answer keeps its topic, so this function returns
- * 0. */
+ * The answer must reach the same consumers as the announcement.  Normally it does:
+ * it arrives on another topic, but is handled under the announcement's topic.
+ * However, if a consumer's filter matches the answer's own topic, the answer keeps
+ * that topic.  In that case this function returns 0. */
 static int answer_replaces(const struct polling *p, const char *announcement)
 {
     const struct consumers *c = p->consumers;
@@ -65,12 +64,12 @@ int postbag__polling_take(struct polling *p, const char *topic)
     const struct request_rule *rule =
         postbag__request_rule(p->consumers->profile, topic);
 
-    /* p->unanswered counts our job requests that the service has yet to accept.
-     * A request is repeated only while this count is above 0.
-     * - An acceptance (its rule has an `alias`) lowers the count.
+    /* p->unanswered counts our job requests that the service has yet to accept.  A
+     * request is repeated only while this count is above 0.
+     * - An acceptance lowers the count.  Only an acceptance has a rule->alias.
      * - A rejection raises the count to at least 1, so that the request is
-     *   repeated.  The count may have been too low, because a late acceptance
-     *   of an earlier request lowers it too. */
+     *   repeated.  This is needed because a late acceptance of an earlier request
+     *   may already have lowered the count to 0. */
     if (rule->alias != NULL)
         p->unanswered--;
     else if (rule->rejects_poll && p->unanswered <= 0)

@@ -28,9 +28,9 @@ struct polling {
     struct link *link;
     struct lease *lease;
     const struct consumers *consumers;
-    /* The option reply_topics.  A request is sent only if this option allows its
-     * topic.  NULL turns requests off; pass NULL if their answers would arrive on
-     * another connection. */
+    /* The option reply_topics.  A job request is sent only to a topic that this
+     * option allows.  NULL turns requests off.  Pass NULL if the service's answers
+     * would arrive on another connection. */
     const char *topics;
     /* Set when a job request was put into the outbox.  It signals to the engine
      * that the outbox has changed.  The engine clears it. */
@@ -49,8 +49,8 @@ struct polling {
 };
 
 /* Inspects an incoming message, on the transport's thread.  Returns 1 if the
- * message only announces that the service's list of jobs has changed.  It is then
- * not a command, and the caller must wake the engine. */
+ * message only announces that the service's list of jobs has changed.  Such a
+ * message is not a command, and the caller must wake the engine. */
 int postbag__polling_take(struct polling *p, const char *topic);
 /* Call after each step of the link, with that step's result. */
 void postbag__polling_step(

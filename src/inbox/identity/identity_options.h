@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Parses the options `identity` and `no_identity`, which say where a command's id
- * is found (identity.h).  Every engine checks them, even one that links no inbox.
- * This module does no I/O. */
+ * is found (identity.h).  Every engine checks these options, even if the program
+ * does not link the inbox code.  This module does no I/O. */
 #ifndef POSTBAG_SRC_IDENTITY_OPTIONS_H
 #define POSTBAG_SRC_IDENTITY_OPTIONS_H
 
@@ -20,8 +20,8 @@ struct id_location {
     const char *path; /* JSON path, query name or template; borrowed */
     size_t path_len;
     uint32_t segment; /* ID_IN_TOPIC: 1 is the first level */
-    /* Points to where this location is written in the option's value.  The word
-     * ends at a comma or NUL. */
+    /* The text of this location, inside the value of the option `identity`.  The
+     * text ends at a comma or NUL. */
     const char *word;
 };
 

@@ -206,8 +206,8 @@ static int is_quoted_json(const struct postbag_frame *f)
 #define ID_TWICE "json_extract(?1, ?2, ?2)"
 #define ID_DIGITS "substr(" ID_TWICE ", 2, instr(" ID_TWICE ", ',') - 2)"
 
-/* Selects the id at `path`, the source, and the id's JSON type.  Returns 1, or 0 if
- * the text is not JSON, or an error. */
+/* Selects three columns: the id at `path`, the member "source", and the id's JSON
+ * type.  Returns 1 on success, 0 if `json` is not valid JSON, or an error. */
 static int select_member(struct db *db, struct stmt *s, const char *json,
     size_t len, const char *path, size_t path_len)
 {
@@ -361,8 +361,8 @@ static void add_text(struct sha256 *h, const char *text)
 }
 
 /* Hashes the content of the frame that was last passed to postbag__identify.  If
- * `stable` is not NULL, that text is hashed in place of the payload.  It lets the
- * caller leave out the parts that change between deliveries. */
+ * `stable` is not NULL, it is hashed in place of the payload.  The caller can thus
+ * omit the parts of the payload that change between deliveries. */
 static void hash_content(const struct identifier *i, const char *topic,
     const char *stable, uint8_t out[SHA256_BYTES])
 {
@@ -504,12 +504,12 @@ int postbag__identify(
     i->requester = NULL;
     if (err == POSTBAG_OK)
         err = search_all(i, f, out);
-    /* If the frame is a structured CloudEvent and no id was found, search a
-     * second time.  This time the event's attributes count as user properties
-     * (event.h).  The first search leaves them out for compatibility: a command
-     * must get the same id as in an earlier release, which may have stored it.
+    /* If no id was found in a structured CloudEvent, search again.  This time,
+     * treat the event's attributes as user properties (event.h).  The first search
+     * omits this step, so that a command gets the same id as in earlier releases.
+     * Such a release may already have stored the command.
      *
-     * If the second search finds no id either, *out keeps the `source` from the
+     * If the second search also finds no id, out->source keeps its value from the
      * first search. */
     if (err == POSTBAG_OK && !out->found && i->event.stable != NULL) {
         struct identity other = *out;

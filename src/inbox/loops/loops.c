@@ -138,9 +138,9 @@ static int find_echo(struct db *db, struct stmt *command, struct echo *out)
     /* A command is normally matched to a recorded echo by its id.  It is also
      * matched by its payload in two cases:
      * - The command has no id.
-     * - Its payload is a CloudEvent.  If such an event was sent with the raw
-     *   envelope, the command may have the id from the payload, and not the
-     *   message's id that we recorded. */
+     * - The payload is a CloudEvent, which contains an id of its own.  If the event
+     *   was sent with the raw envelope, the command may have the event's id.  But
+     *   the echo was recorded with the outbox message's id. */
     int may_match_payload =
         postbag__col_is_null(command, 3) || postbag__col_i64(command, 4);
     uint8_t payload[SHA256_BYTES];
@@ -245,13 +245,13 @@ static int spend_budget(struct db *db, const struct echo *cause,
  * a message. */
 enum { CONSUMER, FILTER, BUDGET, TOPIC, MESSAGE_ID, PAYLOAD };
 
-/* Records that a message is expected to come back as a command.  `pair` holds
- * the message and the consumer that will receive it.  `cause` is the command
- * whose handler put the message.
+/* Records that a message is expected to come back as a command.  `pair` holds the
+ * message and the consumer that will receive it.  `cause` is the command whose
+ * handler put the message.
  *
- * That command counts only once towards the loop limit, however many messages
- * its handler puts.  So pass the same *spent in all calls for one command.  It
- * is 0 until the command is counted, and then holds the loop's new count. */
+ * `cause` counts only once towards the loop limit, even if its handler puts many
+ * messages.  So pass the same `spent` in all calls for one `cause`.  *spent is 0
+ * until `cause` is counted, and then holds the loop's new count. */
 static int record_echo(
     struct db *db, struct stmt *pair, const struct echo *cause, int64_t *spent)
 {

@@ -45,7 +45,7 @@
 /* Counts our own messages that come back.  Start with all zeros. */
 struct echo_counter {
     uint32_t count;
-    /* When the current counting period ends, and `count` starts again from 0. */
+    /* The end of the current counting period.  `count` then restarts from 0. */
     int64_t end_us;
 };
 
@@ -62,9 +62,9 @@ void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
 /* ---- when a command is handled ---- */
 
 /* An echo is a message that one of our handlers put, and that comes back as a
- * command.  Its handler may put further echoes.  All echoes that descend from the
- * same first one form a chain.  For a command that is not an echo, this struct is
- * all zeros. */
+ * command.  The handler of that command may put further echoes.  The first echo and
+ * all its descendants form a chain.  For a command that is not an echo, this struct
+ * is all zeros. */
 struct echo {
     int64_t serial; /* the number of the echo's record in outbox_meta, or 0 */
     int64_t chain;
