@@ -35,8 +35,8 @@ static int take_time(const char **at)
     return hours * 60 + (mm[0] - '0') * 10 + (mm[1] - '0');
 }
 
-/* Parses one span, such as 22:00-06:00.  Returns the text after it, or NULL if it
- * is invalid. */
+/* Parses one span, such as 22:00-06:00.  Returns a pointer to the rest of the text,
+ * or NULL if the span is invalid. */
 static const char *take_span(struct schedule *s, const char *text)
 {
     int from = take_time(&text);

@@ -16,7 +16,7 @@ enum { SCHEDULE_SPANS = 8 };
 
 struct schedule {
     struct {
-        int from, minutes; /* start, as a minute of the day, and length */
+        int from, minutes; /* start (minutes after midnight) and length */
     } spans[SCHEDULE_SPANS];
     int count;
     int is_always;

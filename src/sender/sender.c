@@ -165,10 +165,9 @@ void postbag__sender_close(struct sender *s)
 
 /* ---- the lease and the database ---- */
 
-/* This runs in the transaction that acquires the lease.  It returns an error only
- * if that error has ended the transaction.  Other errors are ignored here.  They
- * are not lost, because postbag__sender_load makes the same calls again and reports
- * their errors. */
+/* This runs in the transaction that acquires the lease.  An error is returned only
+ * if it has ended that transaction.  Any other error can be ignored here, because
+ * postbag__sender_load repeats these calls and reports their errors. */
 int postbag__sender_store_source(void *sender)
 {
     struct sender *s = sender;

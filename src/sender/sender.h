@@ -43,8 +43,7 @@ struct sender_setup {
     const struct log *log;
     struct lease *lease;
     struct link *link;
-    /* A text that says why the device's name may be wrong.  It is "" or NULL if
-     * there is no such doubt. */
+    /* Why the device's name may be wrong, or "" or NULL if the name seems right. */
     const char *name_mismatch;
     const struct postbag_profile *profile;
 };
@@ -58,9 +57,9 @@ POSTBAG_CHECK int postbag__sender_open(
 /* Call this also after a failed configure or open. */
 void postbag__sender_close(struct sender *s);
 
-/* Stores the option `source` in the database.  It is the lease's on_acquire
- * callback, so it runs in the transaction that acquires the lease.  `sender` is
- * a struct sender. */
+/* Stores the option `source` in the database.  This function is the lease's
+ * on_acquire callback, so it runs in the transaction that acquires the lease.
+ * `sender` points to a struct sender. */
 int postbag__sender_store_source(void *sender);
 /* Call this after acquiring the lease.  The sender continues at the saved
  * cursors. */
@@ -107,8 +106,8 @@ POSTBAG_CHECK int postbag__sender_step(struct sender *s, int64_t now_us);
 POSTBAG_CHECK int postbag__sender_save(
     struct sender *s, int64_t now_us, int force);
 
-/* Returns when postbag__sender_step or postbag__sender_save must be called
- * next. */
+/* Returns the time at which postbag__sender_step or postbag__sender_save must next
+ * be called. */
 int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us);
 
 struct sender_status postbag__sender_status(const struct sender *s);

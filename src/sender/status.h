@@ -36,7 +36,7 @@ struct sender_status {
     int is_paused;   /* an operator has paused sending */
     int bulk_waits;  /* bulk may not be sent at this time */
     int has_unsaved; /* a cursor has moved since it was saved */
-    /* A damaged row was dropped, and that is not logged yet. */
+    /* A damaged row was dropped, and no log line has reported the drop yet. */
     int has_dropped_damaged;
     int has_id_conflict; /* the broker says that a packet id is in use */
 };
@@ -54,12 +54,12 @@ struct sender_waits {
      * the request is unanswered and has been repeated. */
     int64_t unanswered_us;
     /* When we first asked the back end for a receipt that is still missing.  If
-     * several are missing, this is the earliest such time.  It is negative for a
-     * time before this boot. */
+     * several receipts are missing, the earliest time is used.  A time before this
+     * boot is negative. */
     int64_t asked_us;
     /* State of the last request for receipts: "none", "open" or "answered". */
     const char *question;
-    int needs_receipts; /* a lane's receipt window is full */
+    int needs_receipts; /* a lane has no room for more unconfirmed messages */
     /* Number of delivered rows that the database still shows as pending. */
     int64_t unsaved;
     int64_t save_us; /* the deadline for saving the cursors */

@@ -9,7 +9,8 @@ enum {
     /* Bytes to subtract from a packet's computed size, which is only an upper
      * bound. */
     SLACK = 64,
-    REACTION_MS = 1500, /* a broker's time to react, beyond two round trips */
+    /* The time allowed for a broker to react, in addition to two round trips. */
+    REACTION_MS = 1500,
     /* How many bytes may have to arrive before the broker can see a packet's
      * header.  The broker reads only whole TLS records, of up to 16 KiB.  The rest
      * is a margin. */

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tracks how much of a packet the peer has received.  This is done for a suspect,
- * which is a message that seems to cause disconnects.  If the connection ends, the
- * packet's progress helps to tell whether the suspect or the network was to
- * blame. */
+/* Tracks how much of a suspect's packet the peer has received.  A suspect is a
+ * message that seems to cause disconnects.  If the connection ends, the packet's
+ * progress helps to decide whether to blame the suspect or the network. */
 #ifndef POSTBAG_SRC_SENDER_TRANSFER_H
 #define POSTBAG_SRC_SENDER_TRANSFER_H
 
@@ -16,9 +15,9 @@ enum transfer_state {
     /* The transfer has only just begun.  The broker may have read the packet's
      * header a moment ago, so a disconnect may be its reaction to that header. */
     TRANSFER_BEGUN,
-    /* The transfer is incomplete.  It has either stalled, or gone far beyond the
-     * packet's header.  A disconnect in this state is normally blamed on the
-     * network. */
+    /* The packet has arrived only in part.  Either the transfer has stalled, or the
+     * broker saw the packet's header too long ago to be reacting to it.  So a
+     * disconnect in this state is normally blamed on the network. */
     TRANSFER_CUT
 };
 

@@ -9,9 +9,9 @@
 #include "mqtt/profile.h"
 #include "outbox/outbox_store.h"
 
-/* Checks a frame against the limits of the broker and of its profile.  A row
- * that was put before the profile was chosen may break them, and the broker
- * would then disconnect. */
+/* Checks a frame against the limits of the broker and of the broker's profile.  A
+ * row may exceed these limits if it was put before the profile was chosen.  Sending
+ * that row would make the broker disconnect. */
 static int check_frame(struct sender_context *ctx,
     const struct postbag_frame *frame, size_t packet)
 {
@@ -26,10 +26,11 @@ static int check_frame(struct sender_context *ctx,
     return postbag__profile_check(ctx->profile, &subject, &ctx->db->fault);
 }
 
-/* Hands the frame to the transport.  If the transport returns EINVAL, it gives no
- * reason, so this function supplies an error text.  Sizes and texts have been
- * checked already.  So for a retained frame with MQTT 5, the cause must be that the
- * broker does not support RETAIN.  Any other frame is reported as malformed. */
+/* Hands the frame to the transport.  The transport gives no reason for an EINVAL,
+ * so this function supplies the error text.  The frame's sizes and strings have
+ * already been checked.  So if an MQTT 5 frame has RETAIN set, the cause must be
+ * that the broker does not support RETAIN.  Any other rejected frame is reported as
+ * malformed. */
 static int publish(struct sender_context *ctx,
     const struct postbag_frame *frame, uint32_t token)
 {

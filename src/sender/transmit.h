@@ -22,9 +22,9 @@ struct transmit {
  * says why. */
 POSTBAG_CHECK int postbag__transmit_row(struct transmit *x,
     const struct turn *t, const struct row *row, int is_held, int is_alone);
-/* postbag__transmit_row consists of the two functions below.  The code that sends
- * batches calls them separately.  The first fills in a slot of the send window
- * for a row, and the second sends a frame. */
+/* These are the two halves of postbag__transmit_row.  Batch code calls them
+ * separately.  postbag__transmit_slot fills in a slot of the send window for a row.
+ * postbag__transmit_frame sends a frame. */
 struct slot postbag__transmit_slot(
     const struct transmit *x, const struct row *row, const struct moment *now);
 POSTBAG_CHECK int postbag__transmit_frame(struct transmit *x,

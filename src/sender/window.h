@@ -30,8 +30,7 @@ struct slot {
     uint32_t flight;
     uint32_t generation;
     uint32_t topic; /* hash of the topic */
-    /* For a batch, the number of its rows after the first.  `seq` names the
-     * first. */
+    /* For a batch, the number of rows in addition to the first row (`seq`). */
     uint16_t more;
     uint8_t used;
     uint8_t lane;

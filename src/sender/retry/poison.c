@@ -90,8 +90,9 @@ void postbag__poison_note_answer(
 {
     struct poison *p = &r->poison;
 
-    /* A message is accepted after a suspect was set aside or a topic was refused.
-     * So the cause of the disconnects has been found. */
+    /* If the broker accepts a message after a suspect was set aside or a topic was
+     * refused, then that suspect or topic caused the disconnects.  The search for
+     * the cause is over. */
     if (result->err == POSTBAG_OK && p->suspicion.set_aside + p->hang_ups > 0)
         p->searches = 0;
     postbag__suspicion_forget(&p->suspicion, slot->seq);
@@ -213,11 +214,11 @@ static void reconnect_sooner(struct retry *r, int is_refused, int64_t age_us)
     int was_stable = p->suspicion.was_acked &&
                      age_us >= (int64_t)r->ctx->config->stable_ms * 1000;
 
-    /* Stop shortening the backoff if many suspects have failed in a row.  Without
-     * this check, suspects of many topics could end one connection after another,
-     * and the backoff would never grow.  The reason is that the backoff grows with
-     * the count hang_ups, which is reset once a connection has lasted YOUNG_US.  A
-     * suspect may wait that long before it is sent. */
+    /* Stop shortening the backoff if many suspects have failed in a row.
+     * p->hang_ups alone would not make the backoff grow: it is reset once a
+     * connection has lasted YOUNG_US, and a suspect may wait that long to be sent.
+     * Suspects of many topics could then end one connection after another, always
+     * with a short backoff. */
     if (is_refused && r->flow->is_alone && age_us < INT64_C(2) * YOUNG_US &&
         ++p->failed_suspects > QUICK_SUSPECTS)
         return;
@@ -290,10 +291,9 @@ int postbag__poison_check_held(
 
     if (found < 0)
         return found;
-    /* The crash count in the database may be one too high.  It is raised before
-     * each send, in case the send crashes, and an earlier attempt may have raised
-     * it without sending.  The crash mark in RAM has the true count, so use
-     * that. */
+    /* Prefer the crash count in RAM, because the count in the database may be one
+     * too high.  A crash is counted there in advance of each send, and an earlier
+     * attempt may have stopped between counting and sending. */
     if (marks->marks[MARK_HELD].seq == seq)
         out->crashes = postbag__marks_crashes(marks, MARK_HELD, seq);
     if (out->crashes - CRASHES_SUSPECT >=
@@ -308,9 +308,9 @@ int postbag__poison_check_held(
         return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
     }
     if (out->is_suspect && !may_try_suspect(r, age_us)) {
-        /* The suspect must wait.  A parked row gets only one chance to be sent in
-         * each round of probes, and a parked suspect would miss that chance.  So
-         * give it a retry time instead, and make it due at once. */
+        /* The suspect must wait.  If it is parked, it thereby misses its only
+         * chance to be sent in this round of probes.  So unpark it, by setting its
+         * retry time to the current time. */
         const struct due now = sender_due_in(r->ctx, 0);
         int err = out->is_parked ? postbag__held_queue_reschedule(
                                        r->held, seq, &now, NULL, ATTEMPTS_KEEP)
@@ -330,9 +330,9 @@ int postbag__poison_check_held(
     return ATTEMPT_PROCEED;
 }
 
-/* Records that the row is about to be sent, so that a crash can be counted against
- * it.  If the row is already suspected of crashes, the crash counts only if the
- * broker has accepted another message on this connection. */
+/* Records that the row is about to be sent, so that a crash can be blamed on the
+ * row.  A row that is already suspected of crashes is blamed only if the broker has
+ * accepted another message on this connection. */
 int postbag__poison_mark(
     struct retry *r, int which, int64_t seq, const struct held_info *against)
 {

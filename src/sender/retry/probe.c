@@ -32,9 +32,9 @@ enum {
     /* The most waiting rows that a lane sends as probes after one backoff.  This
      * bounds the traffic if many topics are refused. */
     ROUND_PROBES = 12,
-    /* A search for probes skips the held rows that it cannot send.  It ends the
-     * round after ROUND_SKIPS such rows, and pauses after every STEP_SKIPS of
-     * them. */
+    /* The search for rows to send as probes skips parked rows that must still wait.
+     * After every STEP_SKIPS skipped rows, the search pauses until the next step.
+     * After ROUND_SKIPS skipped rows, the round ends. */
     ROUND_SKIPS = 16384,
     STEP_SKIPS = 1024,
     /* After the broker has hung up because it refuses a topic, probes back off as
@@ -194,19 +194,20 @@ int postbag__probe_is_patient(const struct retry *r)
     return r->ctx->config->max_attempts == 0 && may_park(r);
 }
 
-/* Decides whether a refusal is the fault of the topic (returns 1) or of the message
- * (returns 0).  A message that is at fault uses up an attempt.  After repeated
- * refusals, this function also blocks the topic.
+/* Returns 1 if a refusal is the topic's fault.  Returns 0 if it is the message's
+ * fault, which costs the message an attempt.
  *
- * The first rule that applies decides:
- * - If the topic is blocked, even by this call, the topic is at fault.
- * - If is_denial ("not authorized") is 0, the message is at fault.  Such refusals
- *   block a topic only after more than FIRST_REFUSALS messages were refused.
- * - If the broker has accepted a later message of the topic, the refused message is
- *   at fault.
- * - If this is the message's first refusal (is_new), and the broker has accepted an
- *   earlier message of the topic, the refused message is at fault.
- * - Otherwise the topic is at fault. */
+ * First, this function blocks the topic if there were repeated refusals.  is_denial
+ * means that the refusal was "not authorized".  Other refusals block a topic only
+ * after more than FIRST_REFUSALS messages were refused.
+ *
+ * Then the first rule that applies decides who is at fault:
+ * - The topic, if it is blocked.
+ * - The message, if is_denial is 0.
+ * - The message, if the broker has accepted a later message of the topic.
+ * - The message, if this is its first refusal (is_new) and the broker has accepted
+ *   an earlier message of the topic.
+ * - Otherwise the topic. */
 static int is_topics_fault(
     struct retry *r, struct topic *topic, int is_denial, int is_new)
 {
@@ -297,14 +298,15 @@ void postbag__probe_note_hang_up(
  * Call this on a new connection.  If the reconnect was requested, for example by a
  * reload, all probes are due at once.
  *
- * If the broker ended the last connection to refuse a topic, a refused probe would
- * end this one too.  So the round is over, and the probes wait for a long backoff
- * while other topics use the connection.  The backoff stays short in two cases:
- * - No message is getting through, so another disconnect interrupts nothing.  The
- *   cause may be an outage.
- * - This is the lane's first probe.  The broker may have disconnected only because
- *   an access token had expired.  This case does not apply to the bulk lane while
- *   there is a backlog, which another disconnect would interrupt.
+ * If the broker refused a topic by ending the last connection, a refused probe
+ * would end the new connection too.  So the round ends, and the probes wait for a
+ * long backoff while other topics use the connection.  The backoff stays short in
+ * two cases:
+ * - No message was delivered between the last two hang-ups.  Another disconnect
+ *   would interrupt nothing, and the cause may be an outage.
+ * - The lane has not yet begun a round of probes.  The broker may have disconnected
+ *   only because an access token had expired.  But a bulk lane with a backlog still
+ *   gets the long backoff, because another disconnect would interrupt the drain.
  */
 void postbag__probe_link_up(struct retry *r)
 {
@@ -318,8 +320,8 @@ void postbag__probe_link_up(struct retry *r)
 
         if (round->due_ms == INT64_MAX)
             continue;
-        /* Restart a sweep of the parked rows from the first row.  The rows that it
-         * sent on the old connection may have got no answer. */
+        /* If a sweep is sending all parked rows, restart it from the first row.
+         * The rows sent on the old connection may be unanswered. */
         if (round->is_sweep) {
             round->after = 0;
             round->is_walking = 1;
@@ -414,15 +416,13 @@ int postbag__probe_is_waiting(struct retry *r, const struct slot *slot)
 
 /* Decides whether a row is sent normally, is sent as a probe, or waits.
  *
- * `known` is the entry of the row's topic in the table of topics, or NULL.  Without
- * an entry, the row is usually sent normally.  But if another refusal would be
- * costly (is_dear), the row is treated as if its topic were blocked.  That is so in
- * two cases:
- * - The row is parked, and the relay has not begun a sweep.  A sweep sends all
- *   parked rows after a successful probe.
+ * `known` is the topic's entry in the table of topics, or NULL.  A topic without an
+ * entry counts as blocked only if another refusal would be costly (is_dear).  There
+ * are two such cases:
+ * - The row is parked, and no sweep has begun.  A sweep sends all parked rows after
+ *   a successful probe.
  * - The row is not parked, space for held rows is scarce, and the broker seems to
- *   refuse everything.  It seems so if a topic is blocked and no message was
- *   accepted since. */
+ *   refuse everything: it has accepted no message since a topic was blocked. */
 static enum admission admission_of(
     struct retry *r, int lane, const struct topic *known, int is_parked)
 {
@@ -476,13 +476,13 @@ int postbag__probe_take(struct retry *r, int lane)
 
 /* Allows the lane to probe each topic once more.
  *
- * The exception is a topic that the broker refuses by hanging up.  A round probes
- * only one such topic, so these topics must take turns.  Such a topic is therefore
- * not probed again until every blocked topic has been probed.
+ * Topics that the broker refuses by hanging up must take turns, because a round
+ * probes only one of them.  So they are allowed again only when the lane has probed
+ * every blocked topic.
  *
- * Also unblocks each topic that has had no refusal for many rounds.  Its messages
- * may be too deep in the backlog to be chosen as probes, so the topic could
- * otherwise stay blocked for ever. */
+ * This function also unblocks each topic that has had no refusal for many rounds.
+ * Otherwise a topic could stay blocked for ever, if its messages are too deep in
+ * the backlog to be chosen as probes. */
 static void renew_topics(struct probe *p, int lane)
 {
     int forgets = p->rounds[lane].number % IDLE_ROUNDS == 0;

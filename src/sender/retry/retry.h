@@ -5,7 +5,7 @@
  *
  *   message.c    a single message: its attempts, and its key's order
  *   probe.c      keeps a refused topic's messages back, and probes the topic
- *   pass.c       lets other messages pass those that wait in the log
+ *   pass.c       lets messages overtake rows that must wait in the log
  *   hang_up.c    a broker that refuses a topic by ending the connection
  *   poison.c     a message that ends the connection or the process
  *   suspicion.c  distinguishes such a message from a bad link (pure)
@@ -17,7 +17,7 @@
 
 #include "sender/retry/parts.h"
 
-/* ---- before a send (message.c): an attempt_result or an error ---- */
+/* ---- before a send (message.c): each returns attempt_result or an error ---- */
 
 /* Checks a reserved row of the log before its contents are read.  The row is kept
  * back if an older row of its key is held, or if the row is suspected of crashing
@@ -40,9 +40,8 @@ POSTBAG_CHECK int postbag__retry_admit_held(struct retry *r,
  * once for the result of each send, including a batch. */
 void postbag__retry_note_result(struct retry *r, const struct slot *slot,
     const struct settled *result, int64_t now_us);
-/* Stores the result of a send.  For a held row, pass every result.  For a row of
- * the log, pass only failures.  If this returns an error, it may be called
- * again. */
+/* Stores the result of a send.  Call it for every result of a held row, but only
+ * for the failures of a row in the log.  If the call fails, you may repeat it. */
 POSTBAG_CHECK int postbag__retry_record(
     struct retry *r, const struct slot *slot, const struct settled *result);
 
@@ -51,16 +50,16 @@ POSTBAG_CHECK int postbag__retry_record(
 /* Begins the probes that are due.  Returns a bit mask of the lanes that have
  * parked rows (held rows that wait for a probe) to try, or an error. */
 POSTBAG_CHECK int postbag__retry_begin_sends(struct retry *r, int64_t now_us);
-/* Fetches the lane's next held row that waits for a probe.  Returns 1, 0 if
- * there is none, or an error.  It returns the same row until
+/* Fetches the lane's next parked row into *out.  Returns 1 if it fetched a row, 0
+ * if there is none, or an error.  Each call fetches the same row until
  * postbag__retry_note_tried is called. */
 POSTBAG_CHECK int postbag__retry_next_parked(
     struct retry *r, int lane, struct row *out);
 void postbag__retry_note_tried(struct retry *r, int lane, int64_t seq);
 POSTBAG_CHECK int postbag__retry_end_sends(struct retry *r, int64_t now_us);
-/* Some refused rows wait in the log.  This moves them to the held queue if they
- * block other messages.  Unless `force` is set, it may postpone the move until more
- * rows can be moved together. */
+/* Moves refused rows from the log to the held queue, if they block other messages.
+ * Unless `force` is set, the move may be postponed until more rows can be moved
+ * together. */
 POSTBAG_CHECK int postbag__retry_save(
     struct retry *r, int64_t now_us, int force);
 /* Returns when the next probe is due, or INT64_MAX if no row waits for one. */
@@ -72,8 +71,8 @@ int64_t postbag__retry_deadline(
 
 /* ---- the start (pass.c) and the connection (poison.c) ---- */
 
-/* Restores the state from the held rows.  Call it after
- * postbag__held_queue_refresh. */
+/* Restores the count of refusals and the need for probes from the held rows.  Call
+ * it after postbag__held_queue_refresh. */
 POSTBAG_CHECK int postbag__retry_load(struct retry *r);
 void postbag__retry_link_up(struct retry *r);
 /* Call this when the connection has ended, after the results of all its sends have

@@ -78,18 +78,18 @@ static void count_disconnect(
         s->disconnects = SUSPICION_DISCONNECTS;
     if (s->disconnects >= SUSPICION_DISCONNECTS && s->to_isolate < lost)
         s->to_isolate = lost;
-    /* The oldest message has already made us send to_isolate rows one at a time,
-     * yet it has failed again with others in flight.  So those rows came from other
-     * lanes, and this message's turn did not come.  Send more rows one at a time
-     * than before. */
+    /* We have already sent rows one at a time because of the oldest message, yet it
+     * has failed again with others in flight.  So rows of other lanes must have
+     * used up s->to_isolate before this message's turn came.  Allow for those rows
+     * this time. */
     if (shared > SUSPICION_FAILURES)
         s->to_isolate = lost + OTHER_LANES_ROWS;
 }
 
 /* Counts a failure of the oldest message in flight.  After SUSPICION_FAILURES
- * failures, it returns SUSPICION_SET_ASIDE, and the caller should hold the message
- * as a suspect.  Holding it may fail, so the count is not reset.  The message's
- * next failure then gives the same verdict again. */
+ * failures, returns SUSPICION_SET_ASIDE: the caller should hold the message as a
+ * suspect.  The count is not reset, because the caller may be unable to hold the
+ * message.  The next failure then gives the same verdict again. */
 static enum suspicion_verdict count_failure(struct suspicion *s)
 {
     if (++record_of(s, s->oldest)->failures < SUSPICION_FAILURES)
@@ -99,14 +99,14 @@ static enum suspicion_verdict count_failure(struct suspicion *s)
     return SUSPICION_SET_ASIDE;
 }
 
-/* Handles a PUBACK timeout.  The timeout counts as a failure of the oldest message
- * in flight in these cases:
- * - The broker has answered a later message, and so has skipped this one.
+/* Handles a PUBACK timeout.  `lost` is the number of messages in flight.  The
+ * timeout counts as a failure of the oldest one in these cases:
+ * - The broker has skipped the message and answered a later one.
  * - The message was alone in flight because we are sending one at a time.
  * - The message was alone in flight, and other messages were waiting for it.
  *
- * If several messages were in flight and blocked others, the timeout counts as a
- * disconnect instead.  Repeated disconnects make us send one message at a time. */
+ * Otherwise, if other messages were waiting, the timeout counts as a disconnect.
+ * Repeated disconnects make us send one message at a time. */
 static enum suspicion_verdict count_timeout(
     struct suspicion *s, uint32_t lost, int blocks_others)
 {

@@ -29,8 +29,8 @@ enum {
     SUSPICION_DISCONNECTS = 2,
     /* After this many failures, a message becomes a suspect. */
     SUSPICION_FAILURES = 3,
-    /* The number of messages whose failures are remembered.  One is not enough,
-     * because messages of different lanes, and held messages, may fail in turn. */
+    /* The number of messages whose failures are remembered.  Several messages may
+     * fail in turn, because each lane and the held queue may have a bad one. */
     SUSPICION_ROWS = 32
 };
 
@@ -79,9 +79,9 @@ struct suspicion {
     uint32_t set_aside;  /* suspects set aside since the last success */
     /* Until this time, the link counts as unreliable because of a recent outage. */
     int64_t unreliable_until_us;
-    /* Set if the last verdict was SUSPICION_COUNT and may still be withdrawn.  It
-     * is withdrawn if the reconnect fails, because the disconnect was then an
-     * outage. */
+    /* Set if the last verdict was SUSPICION_COUNT and may still be withdrawn.  If
+     * the reconnect fails, the disconnect is taken to be an outage, and the verdict
+     * is withdrawn. */
     int is_provisional;
     struct suspicion_record records[SUSPICION_ROWS];
     /* The number of records created so far.  It selects the entry of `records` to
@@ -103,7 +103,8 @@ void postbag__suspicion_link_up(struct suspicion *s);
  * the connection works, since some brokers hang up after a refusal. */
 void postbag__suspicion_answered(
     struct suspicion *s, uint64_t nth, int is_success);
-/* The broker has answered this message, so it is not the cause of disconnects. */
+/* Forgets the failures of message `seq`.  Call it when the broker answers the
+ * message, which shows that the message does not cause disconnects. */
 void postbag__suspicion_forget(struct suspicion *s, int64_t seq);
 /* Call for each message that was in flight at a disconnect. */
 void postbag__suspicion_lost(struct suspicion *s, int64_t seq, uint64_t nth);
