@@ -105,10 +105,9 @@ void postbag__flow_note_more(struct flow *f)
 /* Returns 1 if this send must leave part of the send window free for urgent
  * messages: one slot, and an eighth of the bytes.
  *
- * Only bulk must leave that room.  But the option lane_share gives bulk an
- * occasional turn ahead of waiting urgent messages (t->is_owed).  In such a
- * turn, bulk may use the whole window, so that the urgent messages wait
- * less. */
+ * Only bulk must leave that room.  The exception is a turn that the option
+ * lane_share gives to bulk (t->is_owed).  Urgent messages wait until that turn is
+ * over, so restricting bulk would delay them too. */
 static int leaves_room(const struct turn *t)
 {
     return t->lane == 0 && !t->is_owed;
@@ -182,9 +181,9 @@ int postbag__flow_admit(
     return ATTEMPT_END_STEP;
 }
 
-/* Takes a slot for the message.  The broker's limit on bytes in flight is checked
- * here, because it applies to encoded packets.  postbag__flow_admit cannot check
- * it, since it runs before the encoding. */
+/* Takes a slot for the message, and checks the broker's limit on bytes in flight.
+ * That limit counts encoded packets.  It cannot be checked in postbag__flow_admit,
+ * which runs before the message is encoded. */
 int postbag__flow_take(struct flow *f, const struct turn *t,
     const struct slot *message, uint32_t *token_out)
 {
@@ -309,9 +308,9 @@ void postbag__flow_note_puback(struct flow *f, int64_t now_us)
  * the packet id is in use.  Throttling halves the send window, which may leave a
  * single slot.
  *
- * A single slot is normally avoided, because Paho may then send each message a
- * second late.  That is why the option `window` is at least 16.  Here the delay is
- * acceptable, because a throttled link is slow anyway. */
+ * With a single slot, Paho may delay each message by one second.  To avoid that,
+ * the option `window` is at least 16.  Here the delay is acceptable, because a
+ * throttled link is slow anyway. */
 void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us)
 {
     if (postbag__verdict(reason) != VERDICT_THROTTLE) {
@@ -327,12 +326,11 @@ void postbag__flow_back_off(struct flow *f, int64_t now_us)
     f->retry_us = now_us + STORAGE_RETRY_US;
 }
 
-/* Returns 1 if an alarm seems to be in flight.  The transport must then not
- * collect packets to write them together ("corking"), since that would delay
- * the alarm.
+/* Returns 1 if an alarm seems to be in flight: some messages in flight are urgent,
+ * but no more than half.  A larger part suggests a backlog of urgent messages.
  *
- * Urgent messages in flight count as an alarm unless they outnumber the bulk
- * messages in flight.  If they do, they count as a backlog. */
+ * The transport must not be corked (flow.h) while an alarm is in flight, because
+ * corking would delay the alarm. */
 static int has_alarm(const struct flow *f)
 {
     uint32_t urgent = f->window.used - f->bulk.in_flight;

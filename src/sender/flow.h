@@ -22,8 +22,8 @@
 /* A lane's turn to send. */
 struct turn {
     int lane;
-    /* 1 if the lane has this turn because of lane_share, although higher lanes
-     * wait. */
+    /* Set if the option lane_share gave the lane this turn, ahead of higher lanes
+     * that are waiting. */
     int is_owed;
     int64_t now_us;
 };
@@ -72,17 +72,17 @@ struct flow {
     int64_t
         throttled_us; /* while the broker throttles: time of the next send */
     int64_t retry_us; /* after a local failure: time of the next send */
-    /* When the rate limits (bulk_rate, bulk_bytes_rate) let the next waiting row
-     * be sent.  INT64_MAX if no row waits for them. */
+    /* The time at which the rate limits (bulk_rate, bulk_bytes_rate) allow the next
+     * send.  INT64_MAX if these limits are not delaying a row. */
     int64_t paced_us;
     struct bucket pace_rows, pace_bytes;
 
     struct ack_timeout ack_timeout;
     struct transfer transfer;
     struct overtaking overtaking;
-    /* The time since which the transport has rejected every send, although nothing
-     * is in flight; 0 if it accepts sends.  If that lasts too long, the connection
-     * is closed. */
+    /* When the transport began to reject every send with nothing in flight, or 0 if
+     * it accepts sends.  If the rejections go on too long, the connection is
+     * closed. */
     int64_t rejected_us;
     /* Set if a PUBACK said that our packet id is in use.  The connection must then
      * be closed. */
@@ -134,9 +134,8 @@ int postbag__flow_defers(struct flow *f, const struct turn *t, int err);
 int postbag__flow_has_room_aside(const struct flow *f);
 void postbag__flow_sent_aside(struct flow *f);
 
-/* Call when the result of a send arrives.  Returns the send's slot in the
- * window, or NULL if the result is not for a row that was sent on this
- * connection. */
+/* Call when the result of a send arrives.  If the send was a row on the current
+ * connection, returns its slot in the window.  Otherwise returns NULL. */
 struct slot *postbag__flow_answer(
     struct flow *f, uint32_t token, int64_t now_us);
 void postbag__flow_note_puback(struct flow *f, int64_t now_us);
@@ -147,8 +146,8 @@ void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us);
  * its row is not resent in a tight loop. */
 void postbag__flow_back_off(struct flow *f, int64_t now_us);
 
-/* Tells the transport whether to collect outgoing packets until the next PUBACK
- * ("cork").  Call it in every step, even if the step sends nothing. */
+/* Corks or uncorks the transport (see the top of this file).  Call it in every
+ * step, even if the step sends nothing. */
 void postbag__flow_cork(struct flow *f, int64_t now_us);
 int64_t postbag__flow_ack_timeout_us(const struct flow *f);
 /* Returns why the connection must be closed, or NULL if it may stay open. */

@@ -140,8 +140,8 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
     return POSTBAG_OK;
 }
 
-/* Returns the option if the user has set it.  Otherwise returns the default if
- * uses_default is set, or UINT32_MAX for no limit. */
+/* Returns `option` if the user has set it.  An unset option gives by_default if
+ * uses_default is set, and UINT32_MAX (no limit) otherwise. */
 static uint32_t limit_of(uint32_t option, int uses_default, uint32_t by_default)
 {
     if (option != 0)
@@ -190,9 +190,9 @@ int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
     l->max_dead_bytes =
         limit_of(c->dead_max_bytes, !l->dead_use_share, HELD_DEFAULT_BYTES);
 
-    /* The default limits also apply if the queue exceeds its share of the disk
-     * and the caller does not drop the excess rows.  Without those limits, the
-     * queue would keep growing. */
+    /* Fall back on the default limits if the queue exceeds its share of the disk
+     * and the caller keeps the excess rows.  Otherwise nothing would stop the queue
+     * from growing. */
     uses_defaults = l->is_fixed || (l->excess > trimmed && !drops_excess);
     l->max_rows = limit_of(c->held_max_rows, uses_defaults, HELD_DEFAULT_ROWS);
     l->max_bytes =
@@ -200,8 +200,8 @@ int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
     l->max_per_key =
         limit_of(c->held_max_per_key, uses_defaults, DEFAULT_PER_KEY);
     if (l->is_fixed)
-        /* Fixed limits apply, and their values are known only now.  So compute
-         * is_ample again, from those limits. */
+        /* With fixed limits, is_ample depends on l->max_rows and l->max_bytes.
+         * Those have only just been set, so compute is_ample again. */
         l->is_ample = !is_at(l, held->live, held->live_bytes, HALF_FULL);
     return err;
 }

@@ -10,11 +10,10 @@
  *   own size plus the free space.
  * - The options keep_s and keep_rows keep delivered messages.  Their space counts
  *   as free, because they are deleted first when the disk is full.
- * - Even on a nearly full disk, the share is at least 16 MiB.  If an eighth of the
- *   disk is less than that, the minimum is that eighth.
+ * - Even on a nearly full disk, the share has a minimum: 16 MiB or an eighth of the
+ *   disk, whichever is less.
  * - The options max_rows and max_bytes also limit the queue, but never to less than
- *   10,000 rows or 16 MiB.  These are the defaults of held_max_rows and
- *   held_max_bytes.
+ *   HELD_DEFAULT_ROWS (10,000) or HELD_DEFAULT_BYTES (16 MiB).
  *
  * Dead letters may use the part of the share that the other held rows leave free.
  * Beyond that, the oldest dead letters are dropped.  Dead letters have fixed limits
@@ -41,8 +40,8 @@ struct held_limit {
     uint32_t max_rows, max_bytes, max_per_key; /* UINT32_MAX means no limit */
     /* The oldest dead letters beyond these limits must be dropped. */
     uint32_t max_dead_rows, max_dead_bytes;
-    /* Set if the share of the disk limits the dead letters, and no fixed limit
-     * does. */
+    /* Set if dead letters are limited by the queue's share of the disk, instead of
+     * by fixed limits. */
     int dead_use_share;
     /* Set while new bulk messages must wait.  That begins when the held queue
      * reaches 7/8 of a limit, and ends when it is below 6/8 again. */
@@ -52,9 +51,9 @@ struct held_limit {
      * unknown.  A limit that the user has not set then has its default value. */
     int is_fixed;
     /* Set if the queue is far from full, so that rows may be moved into it freely.
-     * With fixed limits, the queue must be below half of them.  With a share of the
-     * disk, it must be very small, or take less than an eighth of the space that it
-     * could use. */
+     * With fixed limits, this means less than half full.  With a share of the disk,
+     * it means that the queue is very small, or fills less than an eighth of the
+     * space that it could use. */
     int is_ample;
     /* The number of rows to drop because the queue exceeds its share of the disk.
      * It stays 0 until the queue itself grows, so that no row is dropped merely

@@ -153,11 +153,11 @@ void postbag__held_queue_invalidate(struct held_queue *h)
 
 /* The relay renews its lease only while it has work.
  *
- * An unsaved cursor must count as work.  A standby sees only the saved cursors,
- * so it believes that messages are waiting until the save.  The save can be
- * delayed by ack_delay_ms, which may be longer than lease_ms.  Without a
- * renewal, the lease would then run out, and the standby would conclude that
- * this relay hangs. */
+ * An unsaved cursor must count as work.  A standby sees only the saved cursors, so
+ * until the save, the delivered messages still look like a backlog.  The save can
+ * be delayed by ack_delay_ms, which may be longer than lease_ms.  Without a renewal,
+ * the lease would then run out, and the standby would conclude that this relay
+ * hangs. */
 int postbag__held_queue_has_work(const struct held_queue *h)
 {
     return h->stats.live > 0 || h->cursor->unsaved_us != 0 ||
@@ -174,9 +174,9 @@ static int finish(struct held_queue *h, int err)
     return err;
 }
 
-/* Returns the sync level for the commit that holds a row with this error text.  If
- * the text marks the row as a suspect, the commit is synced, so that this mark
- * survives a power cut. */
+/* Returns the sync level for storing a held row with this error text.  If the text
+ * marks the row as a suspect, the commit is synced, so that the mark survives a
+ * power cut. */
 static enum db_sync sync_for(const char *error)
 {
     return error != NULL && held_error_is_suspect(error) ? DB_FULL : DB_NORMAL;
@@ -198,11 +198,11 @@ static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
 /* Rows in flight count against the held queue's limit, because they may be
  * refused and then be held.
  *
- * A full queue could block a lane for ever.  A held row cannot be retried until
- * the cursor has passed it.  But the cursor cannot move until the lane's first
- * row is settled, which may need room in the queue.  So that first row is
- * allowed beyond the limit if nothing is in flight and all held rows wait for
- * the cursor. */
+ * A full queue could deadlock a lane.  The held rows cannot be retried until the
+ * cursor has passed them.  The cursor waits for the lane's first row to be settled.
+ * That row may in turn wait for room in the queue.  To break this cycle, the first
+ * row may exceed the limit if nothing is in flight and all held rows are waiting
+ * for the cursor. */
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e)
 {
@@ -370,9 +370,8 @@ int postbag__held_queue_remove(
     return POSTBAG_OK;
 }
 
-/* Removes the rows that h->delivered lists from outbox_held.  After an error
- * they stay on the list for the next try.  Removing a row twice does no
- * harm. */
+/* Deletes from outbox_held the rows in h->delivered.  After an error, they stay in
+ * h->delivered for the next try.  Deleting a row twice does no harm. */
 static int remove_delivered(struct held_queue *h)
 {
     int err =
@@ -390,7 +389,7 @@ static int remove_delivered(struct held_queue *h)
 
 /* To save commits, delivered rows are collected and removed from outbox_held in
  * groups.  But a row is removed at once in each of these cases:
- * - The queue has at most HELD_FEW live rows.
+ * - The queue has at most HELD_FEW rows, not counting dead letters.
  * - Receipts are on.  The relay starts to wait for a row's receipt only after the
  *   row's removal.
  * - Messages are being sent one at a time, to find one that causes disconnects or

@@ -6,10 +6,10 @@
  * is a held row too.  When the queue is full, new messages stay in the log.
  *
  * When a held row is delivered, dropped or made dead, an SQL trigger releases the
- * next row of its key.  The trigger chooses the oldest message.  That need not be
- * the one that was held first, because after a crash rows can enter the queue out
- * of order.  The commit is synced (DB_FULL), so that a power cut cannot undo it
- * after the released row has been sent.
+ * next row of its key.  The transaction is synced (DB_FULL), so that a power cut
+ * cannot undo it after the released row has been sent.  The trigger chooses by seq,
+ * not by the order in which the rows were held.  The two orders can differ after a
+ * crash.
  *
  * struct held_queue caches the table's state.  That state is read again
  * ("refreshed") after each commit.
@@ -130,7 +130,7 @@ POSTBAG_CHECK int postbag__held_queue_save(
     struct held_queue *h, int64_t now_us, int force);
 int64_t postbag__held_queue_save_deadline(const struct held_queue *h);
 void postbag__held_queue_abandon(struct held_queue *h);
-/* Sets the time of the next attempt.  If `due` is NULL, that is after
+/* Sets the time of the row's next attempt.  If `due` is NULL, the row waits for
  * retry_cap_ms, so that other rows get a turn. */
 POSTBAG_CHECK int postbag__held_queue_reschedule(struct held_queue *h,
     int64_t seq, const struct due *due, const char *error,
@@ -154,7 +154,8 @@ POSTBAG_CHECK int postbag__held_queue_requeue(
 /* Requeues one dead letter, if it is still dead.  Later held rows of its key wait
  * behind it again.  Nothing may be in flight. */
 POSTBAG_CHECK int postbag__held_queue_revive(struct held_queue *h, int64_t seq);
-/* Drops a batch of the oldest dead letters beyond their limits (held_limit.h). */
+/* If the dead letters exceed their limits (held_limit.h), drops some of the
+ * oldest. */
 POSTBAG_CHECK int postbag__held_queue_trim(struct held_queue *h);
 int postbag__held_queue_must_trim(const struct held_queue *h);
 /* Drops some of the rows by which the queue exceeds its share of the disk.  Dead

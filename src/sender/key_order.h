@@ -8,8 +8,8 @@
  *
  * Some rows must be the only row of their key in flight:
  * - A retained or coalescing row.  Otherwise an old value could arrive last.
- * - A row that the broker has refused for a reason that concerns the send rate or
- *   the connection.  Otherwise more and more rows would overtake it.
+ * - A row that the broker has refused because of the send rate or the connection.
+ *   Otherwise more and more rows would overtake it.
  */
 #ifndef POSTBAG_SRC_SENDER_KEY_ORDER_H
 #define POSTBAG_SRC_SENDER_KEY_ORDER_H
@@ -24,10 +24,10 @@ void postbag__key_note_topic(struct entry *e, const struct row *row);
  * fetched.  Returns TOPIC_ALONE if no other row of its key may be in flight with
  * it. */
 uint32_t postbag__key_topic(const struct entry *e);
-/* Returns 1 if the older rows of this row's key allow it to be sent now.  Each
- * older row must be settled or in the same batch.  With is_pipelined, it may also
- * be in flight on the same topic.  If the row's topic is not known yet, call this
- * again after fetching the row. */
+/* Returns 1 if no older row with the same key blocks the row `e`.  Each older row
+ * must be settled, or in the same batch as `e`.  With is_pipelined, an older row may
+ * also be in flight on the same topic.  If the topic of `e` is not known yet, call
+ * this function again after fetching the row. */
 int postbag__key_may_follow(
     struct lane *l, const struct entry *e, int is_pipelined);
 

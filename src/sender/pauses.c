@@ -33,7 +33,7 @@ int postbag__pauses_follow_schedule(struct pauses *p, int64_t now_us)
         return 0;
     p->bulk_waits = waits;
     m->bulk_waits = (unsigned)waits;
-    if (!waits) /* 1 is added below, because 0 means "never began" */
+    if (!waits) /* add 1, because a bulk_began_s of 0 means "never" */
         m->bulk_began_s = (uint32_t)(now_us / 1000000) + 1;
     postbag__log(p->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
         "the bulk window is %s", waits ? "closed" : "open");

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The user's reasons not to send: `postbag pause`, and the *bulk window*, which
- * is the time in which bulk may be sent (bulk_hours, postbag_allow_bulk). */
+/* The two ways in which the user can suspend sending:
+ * - `postbag pause` stops all messages.
+ * - Bulk is sent only during the *bulk window* (bulk_hours, postbag_allow_bulk). */
 #ifndef POSTBAG_SRC_SENDER_PAUSES_H
 #define POSTBAG_SRC_SENDER_PAUSES_H
 
@@ -18,9 +19,9 @@ struct pauses {
 };
 
 POSTBAG_CHECK int postbag__pauses_refresh(struct pauses *p);
-/* Updates bulk_waits.  Returns 1 if the time in which bulk may be sent has just
- * begun or ended.  This is called every poll_ms, so the schedule needs no timer
- * of its own, and follows a jump of the wall clock. */
+/* Updates bulk_waits.  Returns 1 if the bulk window has just opened or closed.
+ * This function is called every poll_ms.  The schedule therefore needs no timer of
+ * its own, and adapts if the wall clock jumps. */
 int postbag__pauses_follow_schedule(struct pauses *p, int64_t now_us);
 
 #endif

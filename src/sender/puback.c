@@ -38,7 +38,7 @@ static int apply_to_log(
     return err;
 }
 
-/* Passes a result to the metrics, the detection of suspects and flow control.
+/* Updates the metrics, flow control and the search for suspects with this result.
  * This runs once per result, even if storing the result has to be retried. */
 static void note_result(struct sender *s, struct slot *slot,
     const struct settled *result, int64_t now_us)

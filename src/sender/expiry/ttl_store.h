@@ -16,15 +16,15 @@ struct ageing {
     int is_ours; /* addressed to this destination, or to all */
 };
 
-/* Starts the statement `s`, and returns as SQL_SELECT does.  It selects at most
- * `limit` rows of a lane after the seq `after`, in order.  postbag__ttl_read reads
- * the current row. */
+/* Starts the query `s`, which selects up to `limit` rows of the lane, in order,
+ * after the seq `after`.  The return value is that of SQL_SELECT.  Read each row
+ * with postbag__ttl_read. */
 POSTBAG_CHECK int postbag__ttl_select_ahead(const struct dest *d,
     struct stmt *s, int lane, int64_t after, uint32_t limit);
 void postbag__ttl_read(struct stmt *s, struct ageing *out);
 
-/* Finds the next held row after the seq `after` that has a ttl_ms and is not dead.
- * Returns 1 if there is one, 0 if not, or an error. */
+/* Finds the next held row that has a ttl_ms and is not dead.  The search starts
+ * after the seq `after`.  Returns 1 if there is such a row, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__ttl_held(
     const struct dest *d, int64_t after, struct ageing *out);
 

@@ -32,9 +32,9 @@ int postbag__receipts_check_options(
     return POSTBAG_OK;
 }
 
-/* Reads the receipt options of the last relay from the database into r->inherited,
- * and returns 1.  Returns 0 if the destination uses no receipts.  Returns
- * ENOTFOUND if it uses receipts but the options are missing, or another error. */
+/* Reads the last relay's receipt options from the database into r->inherited.
+ * Returns 1 on success, 0 if the destination uses no receipts, or an error.
+ * ENOTFOUND means that the destination uses receipts but its options are missing. */
 static int inherit(struct receipts *r)
 {
     struct db *db = r->ctx->db;

@@ -43,9 +43,9 @@ static int is_due(const struct receipt *row, int64_t now_us)
 /* Returns 1 if the next question may list this row.
  *
  * A row is *due* if it is time to ask for its receipt.  Due rows may always be
- * listed.  Other rows may be added only if the last question had room for all rows.
- * Otherwise they could fill every question, and crowd out the due rows after
- * them. */
+ * listed.  Rows that are not yet due may be listed only if the last question had
+ * room for all rows.  Without this rule, they could fill every question and crowd
+ * out the due rows. */
 static int may_ask(
     const struct question *q, const struct receipt *row, int64_t now_us)
 {
@@ -211,10 +211,9 @@ static int format_question(struct question *q, int64_t floor)
     return out->err == POSTBAG_OK ? ranges : out->err;
 }
 
-/* Returns how long to wait before repeating the question.  The delay is a backoff,
- * of which one half is fixed and the other half is random.  The backoff's base
- * includes twice the time that the last answer took, to give a slow back end time
- * to answer. */
+/* Returns how long to wait before repeating the question.  The delay is an
+ * exponential backoff, half fixed and half random.  To give a slow back end time to
+ * answer, the initial backoff includes twice the last round trip. */
 static int64_t repeat_delay_us(const struct question *q)
 {
     const struct postbag_port *port = q->ctx->port;
@@ -253,8 +252,8 @@ void postbag__question_send(struct question *q, int64_t floor, int64_t now_us)
     int ranges;
     int err;
 
-    /* If q->cost is set, this question was sent before and got no answer.  It may
-     * have been too large, so lower the size limit. */
+    /* q->cost is nonzero only if this question was tried before and got no answer.
+     * The question may have been too large, so lower the size limit. */
     if (q->cost > MIN_COST)
         q->max_cost = q->cost / 4 > MIN_COST ? q->cost / 4 : MIN_COST;
     ranges = format_question(q, floor);
@@ -287,10 +286,10 @@ void postbag__question_close(struct question *q)
         postbag__free(atomic_exchange(&q->arrivals[i], NULL));
 }
 
-/* On a new connection, repeat the question at once, because the consumer's answer
- * was probably lost with the old connection.  The exception is a question that may
- * itself have caused the disconnect.  It keeps its backoff, so that messages can be
- * sent before it is repeated. */
+/* On a new connection, repeat the question at once, because the back end's answer
+ * was probably lost with the old connection.  But if the question may have caused
+ * the disconnect, keep its backoff.  Outbox messages can then be sent before the
+ * question is repeated. */
 void postbag__question_link_up(struct question *q)
 {
     if (!q->was_cut) {

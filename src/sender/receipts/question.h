@@ -40,9 +40,8 @@ struct question {
     /* The highest seq that the question may list.  It is lowered to shorten a
      * question that is too large. */
     int64_t upto;
-    /* The most bytes that the answer can need for its list of seqs.  It is computed
-     * each time that the question is sent, to keep the answer within the size
-     * limit. */
+    /* The worst-case size, in bytes, of the list of seqs in the answer.  Each send of
+     * the question recomputes `cost`, to keep the answer within the size limit. */
     size_t cost;
     /* The upper limit for `cost`, or 0 for no limit.  It is lowered when a question
      * gets no answer. */
@@ -67,7 +66,7 @@ struct question {
 
 /* Starts a new question, and sets is_asked on each row that it asks about. */
 POSTBAG_CHECK int postbag__question_open(struct question *q, int64_t now_us);
-/* Sends or repeats the open question.  No transaction may be open. */
+/* Sends or repeats the open question.  Call it outside a transaction. */
 void postbag__question_send(struct question *q, int64_t floor, int64_t now_us);
 /* Forgets the question, and frees the payloads in `arrivals`. */
 void postbag__question_close(struct question *q);
