@@ -111,9 +111,9 @@ static int clear_held(struct sender_context *ctx, int64_t seq, int needs_index)
 
 /* ---- rows of other lanes ---- */
 
-/* Returns the seq up to which the lane has finished with its log rows.  With
- * even_after_crash, it counts only the rows that a crash would not make the relay
- * send again. */
+/* Returns the seq up to which the lane has finished with its log rows.  If
+ * even_after_crash is set, a row that would be sent again after a crash counts as
+ * unfinished. */
 static int64_t settled_to(struct lane *l, int even_after_crash)
 {
     if (even_after_crash && l->gain.rows != 0)
@@ -124,12 +124,13 @@ static int64_t settled_to(struct lane *l, int even_after_crash)
 /* The broker has accepted the retained row in `slot`.  Returns 1 if another lane
  * may still send an older retained row of the same topic, 0 if not, or an error.
  *
- * Even an older row that was already sent may be sent again after a crash, because
- * the relay then resends the log from the saved cursors.  Whether that matters
- * depends on where the accepted row came from:
- * - A row of the log would be resent too.  So the search ignores crashes.
- * - A held row would not be resent, and the older value would replace it at the
- *   broker.  So the search starts at the saved cursors. */
+ * After a crash, the relay resends the log from the saved cursors.  So an older row
+ * that was already sent may be sent again.  There are two cases:
+ * - The accepted row is in the log.  It would be resent too, so the search ignores
+ *   crashes.
+ * - The accepted row is a held row.  It would not be resent, so the older value
+ *   would replace it at the broker.  The search therefore starts at the saved
+ *   cursors. */
 static int may_have_overtaken(struct cursor *c, const struct slot *slot)
 {
     int64_t from = slot->seq;

@@ -19,9 +19,9 @@
 enum {
     MIN_WINDOW = 4,
     UNIT_BYTES = 4096,
-    /* The `confirmed` cursors are saved after this delay, unless an answer of the
-     * consumer causes an earlier save.  They can advance without an answer, for
-     * example when the delivered rows need no receipt. */
+    /* The delay before the lanes' `confirmed` cursors are saved.  An answer from
+     * the consumer causes an earlier save.  But the cursors can also advance
+     * without an answer, for example past rows that need no receipt. */
     SAVE_US = 5 * 1000 * 1000,
     /* After a start, no receipt is reported as overdue until this long after the
      * relay's first request for receipts.  That gives the consumer time to
@@ -64,12 +64,12 @@ static uint32_t first_sends_in_flight(const struct receipts *r, int lane)
     return weight;
 }
 
-/* Returns 1 if the lane has room for another unconfirmed row.  Two limits
- * apply:
+/* Returns 1 if the lane has room for another unconfirmed row.  `unsent` is the room
+ * already taken by a batch that is being built.  Two limits apply:
  * - The option receipt_window limits all unconfirmed rows of the lane.
  * - The lane's own `window` shrinks when rows are lost.  Rows that are still
- *   missing after a resend (`resting`) do not count against it.  Otherwise a
- *   few rows that never reach the back end could stop the lane. */
+ *   missing after a resend (`resting`) do not count against this limit.  Otherwise
+ *   a few rows that never reach the back end could stop the lane. */
 static int has_room(const struct receipts *r, int lane, uint32_t unsent)
 {
     const struct lane_receipts *sums = &r->list.lanes[lane];
@@ -386,10 +386,10 @@ static void apply_answer(struct receipts *r, int64_t now_us)
     r->save_us = now_us + (int64_t)r->ctx->config->ack_delay_ms * 1000;
 }
 
-/* Returns the "floor", a seq that each question carries.  It tells the back end
- * that the relay will not send any row up to that seq again, even after a crash.
- * Held rows are the exception: if a held row below the floor is sent later, the
- * floor falls. */
+/* Returns the *floor*, a seq that is sent with each question.  The floor is a
+ * promise to the back end: no row up to that seq will be sent again, even after a
+ * crash.  The promise does not cover held rows.  If the relay later sends a held
+ * row below the floor, it lowers the floor. */
 static int64_t find_floor(const struct receipts *r)
 {
     const struct window *w = &r->flow->window;
@@ -502,11 +502,11 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
     if (may_adopt(r))
         err = adopt_options(r);
     else
-        /* A change of the receipt options checks the rows of outbox_owed in
-         * several steps, and owed_after is its position.  If the change is
-         * interrupted, it must start again from the first row, because its
-         * checks may become outdated.  A save may add rows to that table, and a
-         * reconnect may change the MQTT version. */
+        /* A change of the receipt options checks the rows of outbox_owed over
+         * several steps, and owed_after records its progress.  An interrupted
+         * change must start again from the first row, because its checks may be out
+         * of date.  A save may have added rows to that table, or a reconnect may
+         * have changed the MQTT version. */
         r->change.owed_after = 0;
     if (err >= 0 && !may_adopt(r))
         err = read_log(r);
@@ -586,8 +586,9 @@ static int may_record(const struct receipts *r, const struct receipt *row)
            row->seq <= r->cursor->lanes[row->lane].saved;
 }
 
-/* Copies the unconfirmed rows that hold up the purge to outbox_owed, up to about
- * RECEIPT_COPY_BYTES.  Sets *last to the seq of the last copied row. */
+/* Makes a copy in outbox_owed of each unconfirmed row that holds up the purge.
+ * Stops after about RECEIPT_COPY_BYTES.  Sets *last to the seq of the last copied
+ * row. */
 static int copy_rows(const struct receipts *r, int64_t *last)
 {
     int64_t copied = 0;
@@ -608,8 +609,9 @@ static int copy_rows(const struct receipts *r, int64_t *last)
     return POSTBAG_OK;
 }
 
-/* Records the rows that were dropped or confirmed, and copies the rows that hold
- * up the purge to outbox_owed.  Then saves how far each lane is confirmed. */
+/* Records the rows that were dropped or confirmed.  If an unconfirmed row holds up
+ * the purge, copies it to outbox_owed.  Then saves how far each lane is
+ * confirmed. */
 static int write_all(const struct receipts *r, int64_t *last_copied)
 {
     static const char *const reasons[] = {[RECEIPT_EXPIRED] = "ttl",

@@ -36,11 +36,13 @@ static struct receipt *next_lost(struct receipts *r, int lane)
     return NULL;
 }
 
-/* Returns 1 if the row may move to the held queue, which it can only once the saved
- * cursor has passed it.  The reason is that a row's first delivery is counted when
- * the cursor is saved.  Suppose that the row moved earlier, and the relay crashed
- * before the save.  The next relay would find the row already in outbox_held, and
- * would never count that delivery. */
+/* Returns 1 if the lane's saved cursor has passed the row.  Only then may the row
+ * move to the held queue.
+ *
+ * The reason is that a row's first delivery is counted when the cursor is saved.
+ * Suppose that the row moved earlier, and the relay crashed before the save.  The
+ * next relay would find the row already in outbox_held, and would never count that
+ * delivery. */
 static int is_saved(const struct receipts *r, const struct receipt *row)
 {
     return row->seq <= r->cursor->lanes[row->lane].saved;
@@ -205,8 +207,8 @@ int postbag__receipts_resend(struct receipts *r, const struct turn *t)
     note_resending(r, lost);
     if (err == POSTBAG_OK)
         return ATTEMPT_SENT;
-    /* The row could not be sent.  That counts as a resend, and the row waits for a
-     * receipt again. */
+    /* EINVAL means that the row cannot be sent.  Treat the attempt like a resend
+     * that was lost: it counts, and the row waits for a receipt again. */
     await_receipt(r, lost);
     postbag__unconfirmed_update(&r->list);
     return ATTEMPT_SETTLED;

@@ -4,10 +4,11 @@
  * so, the topic waits for a probe (probe.c).
  *
  * Some brokers hang up without giving a reason.  A forbidden topic then looks like
- * one bad message at first, and that message becomes a suspect (poison.c).  If the
- * broker also hangs up on another message of the same topic, the topic is blocked.
- * Because its topic may be at fault, the suspect itself waits for a probe.  That
- * wait ends when the broker accepts a later message of the topic.
+ * one bad message at first, and that message becomes a suspect (poison.c).  The
+ * topic may be at fault, so the suspect waits for a probe.  Other messages of the
+ * topic then decide the matter:
+ * - If the broker hangs up on one of them too, the topic is blocked.
+ * - If the broker accepts a later one, the suspect stops waiting.
  *
  * The topic is not blamed in this way for a message that may be too large.  The
  * size is then the likely cause, and the message would be costly to send as a
@@ -24,7 +25,7 @@ enum { HANG_UP_US = 2 * 1000000 };
 /* A packet up to this size is cheap enough to send as a probe.  It costs about as
  * much as the TLS handshake of the reconnect that follows a refused probe. */
 enum { SMALL_BYTES = 8192 };
-/* How many rows after a suspect are searched for another one of its topic. */
+/* How many rows look_behind searches for a later message of a suspect's topic. */
 enum { WITNESS_ROWS = 4096 };
 
 /* Returns 1 if a hang-up on this message may be blamed on its topic.  For that, the
@@ -87,17 +88,17 @@ static int park_lost(struct retry *r, int reason)
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* Looks at the messages that wait after a suspect in its lane, to answer two
- * questions.
+/* Looks at the messages that come after the suspect `slot` in its lane.
  *
- * Can another message show whether the suspect's topic is allowed?  If so,
- * *has_witness is set.  That message must have the same topic.  It must not have
- * the suspect's key, or it would have to wait for the suspect.
+ * Sets *has_witness if one of them can show whether the suspect's topic is allowed.
+ * Such a message has the suspect's topic, but not the suspect's key.  (A message
+ * with the same key would have to wait for the suspect.)
  *
- * If the suspect becomes dead, can it be requeued later without breaking the order
- * of its key?  If so, *keeps_order is set.  That is the case if the suspect has no
- * key.  It is also the case if the key's next message has the same topic, because a
- * refusal of the topic then stops all later messages of the key. */
+ * Sets *keeps_order if the suspect could become dead and be requeued later without
+ * breaking the order of its key.  That is true in two cases:
+ * - The suspect has no key.
+ * - The key's next message has the suspect's topic.  If the broker refuses the
+ *   topic, that message waits, and so do all later messages of the key. */
 static int look_behind(struct retry *r, const struct slot *slot,
     int64_t *has_witness, int64_t *keeps_order)
 {

@@ -99,13 +99,13 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
         return restart_lane(
             r, postbag__held_queue_add(r->held, lane, e, HOLD_PARKED, error));
     }
-    /* After repeated crashes, we look for the row that causes them.  So every row
-     * that may have been in flight at the last crash is sent without batching.
-     * These are the rows up to the seq `upto`.
+    /* After repeated crashes, we look for the row that causes them.  So do not
+     * batch a row that may have been in flight at the last crash.  These are the
+     * rows up to the `upto` of the lane's crash mark.
      *
-     * Checking postbag__flow_isolates is not enough.  It is true only for as many
-     * rows as the send window has slots.  With batches, more rows than that may
-     * have been in flight. */
+     * postbag__flow_isolates alone would miss some of these rows.  It stays true
+     * for only one row per slot of the send window, but a slot may have held a
+     * whole batch. */
     *may_batch = r->ctx->config->batch_max > 1 && admission == MAY_SEND &&
                  !postbag__flow_isolates(r->flow) &&
                  !(marks->did_isolate && e->seq <= marks->marks[lane].upto);
@@ -113,11 +113,11 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
     return postbag__poison_mark(r, lane, e->seq, &against);
 }
 
-/* Keeps a held row from being sent while the broker keeps refusing its topic.  The
- * row is parked, which means that it waits for a probe.
+/* Parks a held row whose topic is blocked, so that the row waits for a probe.  A
+ * row that is parked already is sent only if postbag__probe_admit allows it.
  *
- * For example, a row may have waited behind an older row of its key.  It becomes
- * due when that row leaves the held queue, even if its topic is refused. */
+ * A held row can become due even though its topic is blocked.  For example, it
+ * becomes due when the older row of its key leaves the held queue. */
 static int check_topic(struct retry *r, int lane, const struct row *row)
 {
     uint32_t topic = postbag__outbox_hash(row->topic);
@@ -176,8 +176,9 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
 {
     int is_turned = is_turned_down(result);
 
-    /* The answer to a resend for a missing receipt is not used to detect suspects.
-     * A resend that fails is repeated as a held row. */
+    /* A resend is a row that is sent again because its receipt is missing.  The
+     * broker's answer to a resend is not used to detect suspects.  If a resend
+     * fails, the row is normally retried as a held row. */
     if (!is_answer(result)) {
         postbag__poison_note_lost(r, slot);
     } else if (!slot->is_resend) {

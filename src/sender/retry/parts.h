@@ -34,9 +34,9 @@ struct topic {
     /* Bit i is set if lane i has probed this topic in its current round.  A lane
      * sends only one probe per topic and round. */
     uint8_t probed;
-    /* Used to unblock a topic that is no longer being refused.  Every IDLE_ROUNDS
-     * rounds, probe.c sets this flag, and a refusal clears it.  If the flag is
-     * still set the next time, the topic is unblocked. */
+    /* Set if the topic has had no refusal since the last check.  probe.c checks
+     * every IDLE_ROUNDS rounds.  If it finds the flag set, it unblocks the
+     * topic. */
     uint8_t is_idle;
 };
 
@@ -44,9 +44,9 @@ struct probe_round {
     /* When the lane's next round of probes begins; INT64_MAX if no row waits for
      * a probe. */
     int64_t due_ms;
-    /* This round takes its probes only from rows after this seq.  Often the seq is
-     * chosen at random.  If every round began at the oldest row, a few bad messages
-     * there could make all probes fail. */
+    /* This round takes its probes only from rows after this seq, which is often
+     * chosen at random.  If every round began with the oldest rows, a few bad
+     * messages among them could make all probes fail. */
     int64_t from;
     /* A round goes through the held rows that wait for a probe ("parked" rows),
      * in seq order.  This is the seq of the last one that it has tried or
@@ -75,24 +75,23 @@ struct probe {
      * FIRST_REFUSALS (probe.c), the relay blames the broker instead of single
      * messages, and stops counting. */
     uint32_t refusals;
-    int reason; /* reason code of the last refusal; 0 for a bare hang-up */
-    /* Set if the broker has accepted a message since it last began to refuse a
-     * topic.  This shows that the broker refuses only some messages, not all. */
+    int reason; /* reason code of the last refusal; 0 if a hang-up gave none */
+    /* Set if the broker refuses only some messages, not all.  An accepted message
+     * sets this flag.  It is cleared when the broker begins to refuse a topic. */
     int accepts;
     /* Set if the broker keeps refusing messages.  It is cleared when the broker
      * accepts a held row. */
     int is_refusing;
     /* The broker ended the last connection because it refuses a topic. */
     int has_hung_up;
-    /* The count of delivered messages (flow->delivered) at the last two hang-ups
-     * that concerned a topic.  delivered[0] belongs to the later one.  If the
-     * counts differ, messages were delivered in between, so another hang-up would
-     * probably interrupt deliveries. */
+    /* The value of flow->delivered at each of the last two hang-ups that concerned
+     * a topic; [0] is the more recent.  If the values differ, messages are getting
+     * through, so another hang-up would probably interrupt deliveries. */
     uint32_t delivered[2];
-    uint32_t renewals; /* link->renewals when the connection came up */
-    /* When the refusals may be forgotten.  After this time, the table `topics` is
-     * cleared as soon as no row is held.  Each refusal sets this time to one day
-     * after that refusal. */
+    uint32_t renewals; /* requested reconnects, as of the last connect */
+    /* When the refusals may be forgotten.  From then on, `topics` is cleared as
+     * soon as no row is held.  Each refusal sets end_ms to one day in the
+     * future. */
     int64_t end_ms;
     struct probe_round rounds[POSTBAG__LANES];
 };
@@ -123,9 +122,8 @@ struct passing {
      * risen since, a topic may have been unblocked, so each lane restarts its
      * search for a row to send. */
     uint32_t changes;
-    /* Shows when is_filling, below, must be computed again.  This is the sum of the
-     * counters held->refreshes and cursor->saves when is_filling was last computed.
-     * If the sum has changed since, is_filling is out of date. */
+    /* The value of held->refreshes + cursor->saves when is_filling was last
+     * computed.  If that sum has changed, is_filling must be computed again. */
     uint32_t refreshes;
     /* Set if the backlog has reached half of max_rows or max_bytes.  Waiting rows
      * may then be moved to the held queue, so that the log keeps room for new
@@ -136,13 +134,13 @@ struct passing {
 
 struct poison {
     struct suspicion suspicion;
-    /* Counts the disconnects by which the broker has refused a topic.  The count
-     * sets the delay before reconnecting.  An accepted message resets it, and so
-     * does a connection that lasts. */
+    /* Counts how often the broker has hung up because it refuses a topic.  The
+     * count sets the delay before reconnecting.  It is reset when the broker
+     * accepts a message, or when a connection has lasted YOUNG_US (poison.c). */
     uint32_t hang_ups;
-    /* Counts the disconnects that an unknown message may have caused.  Like
-     * hang_ups, it sets the delay before reconnecting.  It is reset when a
-     * connection has been stable, or when the cause has been found. */
+    /* Counts the disconnects that some message, not yet identified, may have
+     * caused.  Like hang_ups, the count sets the delay before reconnecting.  It is
+     * reset when a connection has been stable, or when the cause is found. */
     uint32_t searches;
     /* Counts the suspects on which the broker hung up soon after the connect.  An
      * accepted message resets it. */
@@ -181,18 +179,18 @@ struct retry {
     struct probe probe;
     struct passing passing;
     struct poison poison;
-    /* Counts how often one held row was refused with a reason that blames the send
-     * rate or the connection.  The count helps to find out whether the row itself
-     * is the real cause (message.c). */
+    /* The broker may refuse a row with a reason that blames the send rate or the
+     * connection.  This entry counts such refusals for one held row, to find out
+     * whether the row itself is the real cause (message.c). */
     struct entry watched;
 };
 
 /* ---- probe.c ---- */
 
 POSTBAG_CHECK int postbag__probe_load(struct retry *r);
-/* Returns 1 if a message may wait for a probe of its topic after only one refusal,
- * without using up attempts.  The options max_attempts and held_max_* can prevent
- * that. */
+/* Returns 1 if a single refusal is enough to let a message wait for a probe.  A
+ * waiting message uses up no attempts.  Returns 0 if the option max_attempts is
+ * set, or if the held queue has a fixed limit that is reached or very low. */
 int postbag__probe_is_patient(const struct retry *r);
 /* Returns what is known about a topic.  An unknown topic has an entry of zeros. */
 struct topic postbag__probe_topic(struct retry *r, uint32_t hash);
@@ -202,16 +200,18 @@ struct topic postbag__probe_topic(struct retry *r, uint32_t hash);
 int postbag__probe_note_refusal(
     struct retry *r, const struct slot *slot, int reason, int is_new);
 /* Call when the broker has hung up, probably because it refuses this message's
- * topic.  `reason` is the broker's reason code, or 0.  If must_block is set, the
- * topic is blocked.  Probes then become rare, because each refused probe would end
+ * topic.  `reason` is the broker's reason code, or 0.  Blocks the topic if
+ * must_block is set.
+ *
+ * After such a hang-up, probes become rare, because each refused probe would end
  * the connection again. */
 void postbag__probe_note_hang_up(
     struct retry *r, const struct slot *slot, int reason, int must_block);
 /* Call when a message has become a suspect by ending connections. */
 void postbag__probe_note_suspect(struct retry *r, const struct slot *slot);
 /* Call when a suspect is about to become dead, although its topic may be the real
- * cause.  This resets the topic's count of suspects, so that a hang-up on its next
- * message does not block the topic at once. */
+ * cause.  Resets the topic's count of suspects.  Otherwise a hang-up on the topic's
+ * next message would block the topic at once. */
 void postbag__probe_note_given_up(
     struct retry *r, const struct slot *slot, int may_return);
 void postbag__probe_link_up(struct retry *r);
@@ -222,8 +222,8 @@ void postbag__probe_note_waiting(struct retry *r, int lane);
 /* Starts a *sweep*, which sends all held rows that wait for a probe, unless
  * their topic is still blocked. */
 void postbag__probe_sweep(struct retry *r);
-/* Returns 1 if the broker keeps refusing messages.  Returns 0 during a sweep, that
- * is, while the waiting rows are being sent after a successful probe. */
+/* Returns 1 if the broker keeps refusing messages.  While a sweep is running, it
+ * always returns 0. */
 int postbag__probe_is_refusing(const struct retry *r);
 /* Returns 1 if this refused message must wait for a probe.  Returns 0 if it is
  * retried in the normal way, which uses up its attempts. */
@@ -231,8 +231,8 @@ int postbag__probe_is_waiting(struct retry *r, const struct slot *slot);
 int postbag__probe_is_blocked(struct retry *r, uint32_t topic);
 /* Returns 1 if the broker is known to accept this topic.  Two things must be true:
  * - The broker accepted the topic's last message.
- * - The broker has accepted some message since it last began to refuse any
- *   topic. */
+ * - The broker has not begun to refuse any topic since it last accepted a
+ *   message. */
 int postbag__probe_is_accepted(struct retry *r, uint32_t topic);
 /* Says whether a row must wait, may be sent normally, or may be sent only as a
  * probe.  A probe must be sent by itself, not in a batch. */
@@ -258,8 +258,8 @@ void postbag__pass_note_puback(struct retry *r, const struct slot *slot);
 int postbag__hang_up_is_probe(struct retry *r, const struct slot *slot);
 /* Returns 1 if the broker refused a topic just before the connection ended. */
 int postbag__hang_up_follows_denial(const struct retry *r);
-/* Returns 1 if the broker hung up because it refuses a topic, 0 if not, or an
- * error.  The topic's message then waits for a probe. */
+/* Returns 1 if the broker hung up because it refuses a topic.  The message that
+ * caused the hang-up then waits for a probe.  Otherwise returns 0 or an error. */
 POSTBAG_CHECK int postbag__hang_up_is_refusal(
     struct retry *r, enum suspicion_end end);
 
@@ -275,9 +275,9 @@ void postbag__poison_note_lost(struct retry *r, const struct slot *slot);
  * and postpones its next attempt. */
 POSTBAG_CHECK int postbag__poison_set_aside(
     struct retry *r, int lane, int64_t seq, const char *error);
-/* Call before a held row is sent.  If the row is a suspect, this may postpone its
- * send.  If too many crashes are blamed on the row, this makes it dead.  Returns
- * an attempt_result or an error. */
+/* Call before a held row is sent.  May postpone the send if the row is a suspect.
+ * Makes the row dead if it is blamed for too many crashes.  Returns an
+ * attempt_result or an error. */
 POSTBAG_CHECK int postbag__poison_check_held(
     struct retry *r, int64_t seq, int64_t now_us, struct held_info *out);
 /* Call right before a row is sent.  If the relay has crashed before, this commits

@@ -255,10 +255,10 @@ static int find_candidate(struct retry *r, int lane)
     postbag__finish(&s);
     if (found < 0 || waits < 0)
         return found < 0 ? found : waits;
-    /* If the search has not reached the end of the log, ask for another step.  That
-     * step continues the search, or sends the candidate.  There is no need to ask
-     * if we have a candidate and messages are in flight, because the next PUBACK
-     * starts a step anyway. */
+    /* If the search has not reached the end of the log, ask for another step, to
+     * continue the search or to send the candidate.  One exception: we have a
+     * candidate, and messages are in flight.  The next PUBACK then starts a step
+     * anyway. */
     if (found == 0)
         w->searched_to = greater(w->searched_to, r->cursor->newest);
     else if (waits == 1 || r->flow->window.used == 0)
@@ -326,18 +326,19 @@ void postbag__pass_note_puback(struct retry *r, const struct slot *slot)
         r->passing.lanes[slot->lane].accepted = slot->seq;
 }
 
-/* Tests whether it is worth copying a lane's waiting rows to the held queue.  The
- * copies would clear the way for the *candidate*, the first row beyond the
- * look-ahead that need not wait.  They are useless if the broker then refuses the
- * candidate too.
+/* Sends each lane's *candidate* out of turn, as a probe, if that is needed.  The
+ * candidate is the first row beyond the look-ahead that need not wait.
  *
- * So the candidate is first sent out of turn, as a probe, when nothing is in
- * flight.  It is sent again when the cursor reaches it.  No probe is needed if
- * is_worth_passing is already true, as it is while the held queue is far from full
- * (held_limit.h).
+ * To reach the candidate, the lane must copy its waiting rows to the held queue.
+ * Those copies are wasted if the broker then refuses the candidate, so the probe
+ * tests that first.  No probe is needed if is_worth_passing is already true, for
+ * example because the held queue is far from full (held_limit.h).
  *
- * If the broker accepts the probe, the held queue may grow until it fills the disk
- * space that is allowed for held rows.  postbag__retry_save drops the excess. */
+ * The probe is sent only when nothing is in flight.  The candidate is sent again
+ * when the cursor reaches it.
+ *
+ * If the broker accepts the probe, the held queue may grow until it fills its share
+ * of the disk.  postbag__retry_save drops the excess. */
 int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 {
     int first_lane = r->held->pauses->bulk_waits ? 1 : 0;
@@ -366,11 +367,12 @@ int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 
 /* ---- when to copy ---- */
 
-/* Returns 1 if the cursor should get past the row `e`, even though the waiting rows
- * up to `e` must be copied to the held queue for that.  That is so if `e` is
- * delivered.  If may_copy is true, it is also so in these cases:
+/* Returns 1 if moving the cursor past the row `e` is worth the cost.  The cost is
+ * that the waiting rows up to `e` must be copied to the held queue.
+ *
+ * It is always worth it if `e` is delivered.  The other cases require may_copy:
  * - `e` is held.
- * - `e` must be dropped, and the next rows of its key must wait for that.
+ * - `e` must be dropped, and the next rows of its key wait for that drop.
  * - The broker has refused `e` itself, and not just other rows of its topic. */
 static int justifies_copies(const struct retry *r, const struct entry *e)
 {
@@ -490,14 +492,14 @@ int postbag__retry_save(struct retry *r, int64_t now_us, int force)
 
     r->passing.due_us = INT64_MAX;
     /*
-     * If the held rows take more disk space than they are allowed, drop the excess.
-     * Do so only if the broker refuses some messages and accepts others.  Dead
-     * messages are dropped first.  Then the oldest held messages are dropped,
-     * starting with bulk.
+     * If the held queue exceeds its share of the disk, drop the excess.  Do so only
+     * if the broker refuses some messages and accepts others.  Dead messages are
+     * dropped first, then the oldest held messages, starting with bulk.
      *
-     * To learn that the broker accepts other messages, we must keep sending.  But
-     * the default held_max_* limits could stop all sends.  So as soon as the broker
-     * refuses messages, we set the flag drops_excess, which turns those limits off.
+     * Only further sends can show that the broker accepts other messages.  But a
+     * queue that exceeds its share normally falls under the default held_max_*
+     * limits, and those could stop all sends.  Setting drops_excess keeps those
+     * limits off, so set it as soon as the broker refuses messages.
      */
     postbag__held_queue_set_drops_excess(r->held, is_refusing);
     if (r->held->limit.excess > 0 && is_refusing && r->probe.accepts)
