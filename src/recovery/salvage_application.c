@@ -39,8 +39,8 @@ static const char internal_tables[] =
     " ('sqlite_stat1', '(tbl,idx,stat)'),"
     " ('sqlite_stat4', '(tbl,idx,neq,nlt,ndlt,sample)'))"
     " WHERE column1 IN (SELECT name FROM lines)";
-/* Selects the invalid entries of the old schema.  An index without SQL is
- * valid, because SQLite stores a constraint's index that way. */
+/* Selects the invalid entries of the old schema.  An index entry whose `sql` is
+ * NULL is valid: SQLite stores the index of a constraint that way. */
 static const char no_lines[] =
     "SELECT 'schema', 'line ' || rowid, NULL FROM lines WHERE NOT ifnull("
     "typeof(name) = 'text' AND type IN ('table', 'index', 'trigger', 'view')"
@@ -104,9 +104,9 @@ static int create(struct salvage *s, const struct line *l, int *whole_out)
                : err;
 }
 
-/* Copies any object except a virtual table.  If a table has lost rows, its name
- * is added to the table `spoilt`.  take_virtual later leaves out each virtual
- * table that keeps its data in a spoilt table. */
+/* Copies one schema object other than a virtual table.  If the object is a table
+ * that lost rows, its name is added to the list `spoilt` in s->lines.  take_virtual
+ * uses that list to leave out virtual tables whose data is incomplete. */
 static int take_plain(struct salvage *s, const struct line *l)
 {
     int is_whole = 1;

@@ -12,7 +12,7 @@ struct copying {
     int is_log;
 };
 
-/* Notes a range of lost log rows in a temporary table.  It is recorded in
+/* Saves the seq range of lost log rows in temp.gone.  The range is recorded in
  * outbox_lost later, once the cursors are known. */
 static int note_gone(struct db *to, int64_t lo, int64_t hi)
 {

@@ -2,16 +2,15 @@
 /*
  * Makes Postbag's salvaged tables consistent with each other.
  *
- * The ledger's counters are recomputed from the salvaged rows.  A settled row
- * is counted in the first of these ways that applies:
- * - as held, if it is in outbox_held;
- * - as dropped, if the new outbox_lost records it;
- * - as delivered, but no more rows than the old database counted as delivered;
- * - as passed.  This takes all the rest, even rows that had in fact been
- *   dropped.
+ * The ledger's counters are recomputed from the salvaged rows.  Each destination's
+ * settled rows are counted in this order:
+ * - Rows in outbox_held count as held.
+ * - Rows that the new outbox_lost records count as dropped.
+ * - Other rows count as delivered, up to the old database's delivered count.
+ * - The rest count as passed, even if they were in fact dropped.
  *
- * If a cursor is lost, it restarts at the destination's first row.  Messages
- * may then be sent again, with the same ids.
+ * A lost cursor restarts at the destination's first row.  Messages may then be sent
+ * again, with the same ids.
  */
 #include "recovery/salvage_ledger.h"
 
@@ -251,14 +250,13 @@ static int read_known(struct salvage *s)
     return err;
 }
 
-/* Finds the rows that the log has lost, and adds their seq ranges to temp.gone.
- * Seqs are consecutive, so each gap is a loss, with two exceptions:
+/* Adds the seq ranges of lost log rows to temp.gone.  Seqs are consecutive, so each
+ * gap in the log is a loss, with two exceptions:
  * - Seqs that the old database had recorded as dropped.
- * - Seqs so old that their rows may have been settled and purged.
+ * - Seqs up to `floor`, whose rows may have been settled and purged.
  *
- * The query calls the highest of those old seqs `floor`, and computes it from
- * the cursors.  If a cursor is lost, `floor` is at least the log's first stored
- * seq. */
+ * The query computes `floor` from the cursors.  If a cursor was lost, the query
+ * raises `floor` to at least the log's first stored seq. */
 static int find_gaps(struct salvage *s)
 {
     int err = read_known(s);
@@ -298,8 +296,9 @@ static int count_lost(struct db *to, const char *dest, const struct lost *lost)
 }
 
 /*
- * Records each result row (lo, hi, n, is_replay) of `x` in outbox_lost with the
- * reason "damaged", and finishes `x`.  `err` is the result of SQL_SELECT.
+ * Records each result row (lo, hi, n, is_replay) of the query `x` in outbox_lost,
+ * with the reason "damaged".  Then finishes `x`.  Pass as `err` the result of the
+ * SQL_SELECT that started `x`.
  */
 static int note_each(
     struct salvage *s, const struct dest *d, struct stmt *x, int err)
@@ -323,10 +322,9 @@ static int note_each(
 }
 
 /*
- * Records a destination's losses in outbox_lost.  Of each lost seq range, it takes
- * the part above the destination's lowest cursor, because that part may not have
- * been delivered.  A row does not count as lost if it is still in the log or in
- * outbox_held.
+ * Records a destination's lost log rows in outbox_lost.  Only seqs above the
+ * destination's lowest cursor count, because all others are already settled.  A row
+ * that is still in the log or in outbox_held is not lost.
  */
 static int note_lost_log_rows(struct salvage *s, const struct dest *d)
 {
@@ -363,11 +361,11 @@ static int note_lost_held_rows(struct salvage *s, const struct dest *d)
     return note_each(s, d, &x, found);
 }
 
-/* Carries one entry of the old outbox_lost over to the new database.  `old` is
- * positioned on that entry, with the columns lo, hi, n, reason and at_ms.
+/* Carries one entry of the old outbox_lost over to the new database.  The current
+ * row of `old` holds the entry's lo, hi, n, reason and at_ms.
  *
- * The new entry covers only the dropped rows that are still in the log.
- * Without it, `postbag ls` would show those rows as published. */
+ * The range is narrowed to the rows that are still in the log.  Those rows need the
+ * entry, or `postbag ls` would show them as published. */
 static int keep_drop(struct salvage *s, const struct dest *d, struct stmt *old)
 {
     const char *reason = postbag__col_string(old, 3);

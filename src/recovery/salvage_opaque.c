@@ -12,9 +12,9 @@
 #define STAGE "`postbag stage`"
 /* An empty table whose B-tree becomes the new index. */
 #define TREE "postbag tree"
-/* The table through which we insert the index entries into the B-tree of TREE.
- * It is what SQLite calls an "imposter table": a second table definition for an
- * existing B-tree.  The entries may contain NULL. */
+/* An imposter table on the B-tree of TREE.  ("Imposter table" is SQLite's term for
+ * a second table definition on an existing B-tree.)  We insert the index entries
+ * through this table.  The entries may contain NULL. */
 #define ENTRIES "`postbag entries`"
 /* An imposter table on the B-tree of the indexed table.  It shows only the rows'
  * keys, to check which index entries belong to an existing row. */
@@ -78,12 +78,13 @@ static int plan_of_table(struct db *from, struct stmt *plan, const char *name)
 }
 
 /*
- * Plans the copy of a WITHOUT ROWID table whose key uses one of the
- * application's own collations.  We lack that collation, so the new table uses
- * a substitute that sorts each new key last.  This keeps the old order.
+ * Plans the copy of a WITHOUT ROWID table whose key uses one of the application's
+ * own collations.  We lack that collation.  The new table uses a substitute
+ * collation, which sorts each inserted key after all existing keys.  So the rows
+ * keep their old order.
  *
- * In a damaged file, a misplaced page can repeat keys.  The substitute cannot
- * detect such duplicates, so the plan removes them with GROUP BY.
+ * In a damaged file, a misplaced page can make a key appear twice.  The substitute
+ * collation cannot detect duplicates, so the plan removes them with GROUP BY.
  */
 static int plan_of_ordered_table(
     struct db *from, struct stmt *plan, const char *name)
@@ -108,9 +109,10 @@ static int plan_of_ordered_table(
 }
 
 /*
- * Generates the statements that copy the index ?1 of the table ?2.  In the SQL,
- * `ks` lists the table's primary key columns, and is NULL for a rowid table.
- * `refs` lists the fields of the index that hold that key or the rowid.
+ * Generates the statements that copy the index `name` of `table`.  In the SQL:
+ * - `ks` lists the table's primary key columns.  It is NULL for a rowid table.
+ * - `refs` lists the index fields that identify a table row.  They hold the row's
+ *   primary key or its rowid.
  */
 static int plan_of_index(
     struct db *from, struct stmt *plan, const char *name, const char *table)
@@ -186,14 +188,14 @@ static int find_line(struct job *j)
 }
 
 /*
- * Returns 1 if a table or index is "opaque": our SQLite might compute different
- * values from its definition than the application's SQLite did.  That is so in
- * two cases:
- * - The table has a generated column.  Its expression may fail for an old row,
- *   or give a value that differs from the stored one.
- * - The application has replaced NOCASE, RTRIM, lower, upper or LIKE, as ICU
- *   does.  We assume so if an index uses one of these, and integrity_check
- *   reports rows as missing from an index.
+ * Returns 1 if a table or index is "opaque".  This means that our SQLite and the
+ * application's SQLite might evaluate its definition differently.  There are two
+ * cases:
+ * - The table has a generated column.  The column's expression may fail for an old
+ *   row, or give a value that differs from the stored one.
+ * - The application has replaced NOCASE, RTRIM, lower, upper or LIKE, as ICU does.
+ *   We assume this if an index uses one of them and integrity_check also finds rows
+ *   missing from any index of the same table.
  */
 int postbag__salvage_is_opaque(struct salvage *s, const char *name)
 {
@@ -325,9 +327,10 @@ static int fill_index(struct job *j)
     return err == POSTBAG_ESCHEMA || err == POSTBAG_ENOTFOUND ? 0 : err;
 }
 
-/* Installs the copied index of a UNIQUE or PRIMARY KEY constraint.  The table
- * needs that index, so it is kept even if it is incomplete.  If we can evaluate
- * its definition, REINDEX rebuilds it, which is more reliable than the copy. */
+/* Installs the copied index of a UNIQUE or PRIMARY KEY constraint.  Even an
+ * incomplete copy is installed, because the table needs the index.  We then try
+ * REINDEX, since a rebuilt index is more reliable than a copy.  REINDEX is skipped
+ * if the copy is complete and the index is opaque. */
 static int adopt_constraint(struct job *j, int is_complete)
 {
     int err = adopt(j, TREE);

@@ -74,8 +74,8 @@ struct salvage_sql {
  *       names     the list of columns
  *       marks     the list of parameters, one per column
  *       id        a name for the rowid: _rowid_, rowid or oid.  If columns have
- *                 taken all three names, the INTEGER PRIMARY KEY column is used.
- *                 The query recognizes it as a primary key without an index.
+ *                 taken all three names, `id` is the INTEGER PRIMARY KEY column.
+ *                 The query finds that column as the primary key that has no index.
  *       up, down  the ORDER BY terms for ascending and descending key order
  *       same      a condition that compares the key with the parameters
  */
@@ -210,11 +210,10 @@ static int make_plan(struct salvage_sql *q)
 
 /*
  * Limits on the search for readable rows.
- *
- * If one end of the table is unreadable, we do not know where its rowids end.
- * The search then goes GUESS rowids beyond the last known one.
- *
- * The search tries at most SEEKS ranges of rowids.  The rest count as lost.
+ * - GUESS applies if the table's first or last row is unreadable.  The search then
+ *   extends this many rowids beyond the nearest row that was read.
+ * - SEEKS is the most rowid ranges that the search tries.  Any remaining ranges
+ *   count as lost.
  */
 enum { GUESS = 1 << 16, SEEKS = 1 << 18 };
 
@@ -225,7 +224,7 @@ struct range {
 struct walk {
     struct salvage_table *t;
     struct salvage_sql sql;
-    int64_t lowest, highest; /* range of the keys that were read */
+    int64_t lowest, highest; /* range of the rowids that were read */
     /* The highest rowid to search, if the table's last row is unreadable. */
     int64_t guess;
     int is_out_of_order; /* a key appeared in the wrong place */
@@ -243,9 +242,9 @@ struct walk {
 /* ---- one row ---- */
 
 /*
- * Returns 1 if this read error may be limited to the current row, so that the copy
- * should go on with other rows.  Even EIO may be, because a single storage block
- * can be bad.
+ * Returns 1 if the copy should go on after the read error `err`, because other rows
+ * may still be readable.  EIO is such an error, since it can come from a single bad
+ * storage block.
  */
 static int is_damage(int err)
 {
@@ -297,7 +296,7 @@ static int take_back(struct walk *w, int64_t key)
 /* ---- a walk along the rowids ---- */
 
 struct stretch {
-    int64_t last; /* key of the last row that was read */
+    int64_t last; /* rowid of the last row that was read */
     int taken;
     int beyond; /* how many rows in succession lay outside the range */
 };
@@ -317,8 +316,9 @@ static int lose_row(struct walk *w, int64_t key)
                                        : t->lost(t->ctx, t->name, key, key);
 }
 
-/* Handles two rows with the same rowid, which means that a rowid is damaged or
- * a page is misplaced.  It keeps the row that a lookup of that rowid finds. */
+/* Handles two rows that have the same rowid, `key`.  It looks up that rowid in the
+ * damaged table, and keeps the row that it finds.  Such duplicates come from a
+ * damaged rowid or a misplaced page. */
 static int resolve_duplicate(struct walk *w, int64_t key)
 {
     int64_t damaged = w->t->damaged;
@@ -403,10 +403,10 @@ static int walk(
     return err;
 }
 
-/* Checks whether the last rowid that a scan read can be trusted.  The scan stopped
- * at damage, so a seek to the next rowid should meet that damage and fail.  If the
- * seek succeeds, the last rowid was itself damaged.  is_doubtful is then set, which
- * widens the search. */
+/* Checks whether x->last, the last rowid that a scan read, can be trusted.  The
+ * scan stopped at damage, so a seek to the next rowid should also fail.  If the
+ * seek succeeds, x->last may itself be damaged.  The function then sets
+ * w->is_doubtful to widen the search. */
 static void confirm_stop(struct walk *w, int down, const struct stretch *x)
 {
     if (x->taken == 0 || x->last == (down ? INT64_MIN : INT64_MAX))
@@ -513,14 +513,14 @@ static int search(struct walk *w, int64_t lo, int64_t hi)
     return err == POSTBAG_OK ? report_lost(w) : err;
 }
 
-/* Returns the lowest rowid to search in the gap between the upward and the
- * downward scan.  Normally that is the last rowid that the upward scan read.
+/* Returns the lowest rowid to search in the gap between the two scans.  Normally
+ * that is up->last, where the upward scan stopped.
  *
- * If the upward scan read nothing, the table's first rowid is unknown.  The
- * search then starts GUESS rowids below the point where the downward scan
- * stopped, but not below 1.  There are two special cases:
- * - If the downward scan read nothing either, the search starts at 1.
- * - If it stopped at a rowid below 1, the search starts at INT64_MIN. */
+ * If the upward scan read nothing, the table's first rowid is unknown.  The result
+ * then depends on the downward scan:
+ * - It read nothing either: 1.
+ * - It stopped at a positive rowid: down->last - GUESS, but at least 1.
+ * - It stopped at any other rowid: INT64_MIN. */
 static int64_t first_of(const struct stretch *up, const struct stretch *down)
 {
     if (up->taken)
@@ -633,9 +633,9 @@ static int copy_by_key(struct walk *w)
 
 /* ---- the whole table ---- */
 
-/* Runs SQLite's quick_check to detect a misplaced page, in a table whose rowids we
- * cannot read.  In other tables, we notice such a page ourselves, because the
- * rowids come out of order. */
+/* Runs SQLite's quick_check to detect a misplaced page.  Only SALVAGE_BY_NOTHING
+ * needs this check.  In the other modes, the copy notices such a page because the
+ * rowids or keys arrive out of order. */
 static int run_quick_check(struct walk *w)
 {
     int err = SQL_FIND(w->t->from,

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Copies the readable rows of one table from a damaged database into a new one.  It
- * runs on the caller's thread, with one connection to each database.
+ * Copies the readable rows of one table from a damaged database into a new one.
+ * The copy runs on the caller's thread, with one connection to each database.
  *
- * It reads the table from both ends until it meets damage.  It then searches the
- * part in between for readable rows, by bisection.  So normally only the rows of
- * the unreadable pages are lost.  But the search can miss rows next to such a page
- * if their keys are far apart.
+ * The table is read from each end up to the first damage.  The part in between is
+ * then searched for readable rows, by bisection.  So normally only the rows on
+ * unreadable pages are lost.  But where rowids are far apart, the search can also
+ * miss readable rows next to such a page.
  *
  * SQLite's own tools cannot do this job: .recover fails on Debian 12, and .dump
  * stops at the first bad page.

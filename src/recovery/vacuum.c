@@ -88,10 +88,10 @@ int postbag__vacuum_check(struct db *reader)
     return err;
 }
 
-/* Returns ESCHEMA if an index is not in the order of SQLite's own collations.  That
- * happens if the application has replaced a built-in collation, as ICU does.
- * VACUUM sorts every non-BINARY index again with SQLite's own collations, which
- * would break such an index for the application. */
+/* Returns ESCHEMA if an index is out of order according to SQLite's built-in
+ * collations.  That happens if the application has replaced one of them, as ICU
+ * does.  VACUUM re-sorts every non-BINARY index with the built-in collations.  It
+ * would therefore break such an index for the application. */
 static int check_collations(struct db *db)
 {
     struct stmt s;
@@ -132,8 +132,8 @@ static int rewrite(struct db *db)
         err = check_collations(db);
     if (err == POSTBAG_OK)
         err = run_generated(db, add_indexes);
-    /* Checkpoint the new indexes before the VACUUM.  Its WAL may fill the disk,
-     * and the database file could then not grow to hold those indexes. */
+    /* Checkpoint now, to move the new indexes into the database file.  Later the
+     * file may be unable to grow, because VACUUM can fill the disk with its WAL. */
     if (err == POSTBAG_OK)
         err = postbag__wal_truncate(db);
     if (err == POSTBAG_OK)

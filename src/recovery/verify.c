@@ -18,8 +18,9 @@
 
 /* ---- definitions ---- */
 
-/* The definitions are compared with a model: a database in memory, which this
- * library creates with the same options. */
+/* The database's definitions are compared with those of a "model".  The model is a
+ * fresh in-memory database, created with the options of the database being
+ * checked. */
 
 /* Returns `err`, the result of a call on `model`.  If it is an error, the model's
  * fault is copied to db->fault, where the caller looks for it. */
@@ -211,8 +212,8 @@ static int check_definitions(struct db *db, const struct postbag_verify *v)
     "  AND priority = c.lane AND seq > c.acked)))"
 #define ROWS_ABOVE ABOVE("count(*)")
 #define BYTES_ABOVE ABOVE("ifnull(sum(" ROW_BYTES "), 0)")
-/* True if the held row h has an older row of its key and lane that is not
- * dead. */
+/* True if outbox_held has a row that is older than `h` and not dead, with the same
+ * destination, key and lane. */
 #define OLDER_LIVE \
     "EXISTS (SELECT 1 FROM outbox_held e WHERE e.dest = h.dest" \
     " AND e.key = h.key AND e.key IS NOT NULL AND e.priority = h.priority" \
@@ -314,10 +315,10 @@ static const struct verify_rule rules[] = {
         "  FROM (SELECT seq, bytes, lag(seq) OVER w AS was,"
         "   lag(bytes) OVER w AS had FROM outbox_sum"
         "   WINDOW w AS (ORDER BY seq)) s WHERE was IS NOT NULL)"
-        /* `got` is the size of the n stored rows between two running totals.  It
-         * must equal bytes - had, the difference of those totals.  But the totals
-         * may still include deleted rows.  So if some rows are missing, `got` may
-         * be smaller. */
+        /* `had` and `bytes` are two consecutive running totals.  `got` is the size
+         * of the n rows that are still stored between them.  If no row there was
+         * deleted, `got` must equal bytes - had.  Otherwise `got` may also be
+         * smaller, because the totals can include deleted rows. */
         " WHERE got > bytes - had OR (n = seq - was AND got <> bytes - had)"},
     {"total",
         "SELECT NULL, printf('of the totals at each 256th row from %lld to"
@@ -479,10 +480,9 @@ static int check_table(
 }
 
 /*
- * Reports SQLite's findings about pages for a database that was repaired.  A repair
- * leaves unused pages until the next vacuum, so nothing is reported if all findings
- * are about unused pages.  SQLite lists unused pages last.  So if the first finding
- * is about an unused page, all of them are.
+ * Like report_pages, but for a repaired database.  A repair leaves unused pages
+ * until the next vacuum, so a `text` that lists only unused pages is ignored.
+ * Checking its first finding is enough, because SQLite lists unused pages last.
  */
 static int report_pages_after_repair(void *ctx, const char *text)
 {

@@ -146,9 +146,9 @@ static const char outbox_triggers[] =
      * large payload.  To get the current total, a reader then adds up only the few
      * small rows after the last entry.
      *
-     * It also refuses an insert that sets seq to -1.  The BEFORE trigger
-     * outbox_check cannot do that.  In a BEFORE trigger, NEW.seq is also -1 for a
-     * normal insert, which leaves the seq for SQLite to assign. */
+     * It also refuses an insert that explicitly sets seq to -1.  The BEFORE trigger
+     * outbox_check cannot detect that case, because it also sees NEW.seq = -1
+     * whenever an insert omits seq. */
     "CREATE TRIGGER outbox_total AFTER INSERT ON outbox"
     " WHEN NEW.seq % 256 = 0 OR length(NEW.payload) > 4096"
     "  OR NEW.seq < 1 BEGIN"
@@ -280,8 +280,8 @@ static const char check_trigger[] =
  *   becomes dead, it is not requeued automatically again.
  * - `deaths` counts the relay crashes that the row is suspected of causing.
  * - `replay` is 1 if an operator's replay queued the row.
- * A row that is queued again for lack of a receipt has `revived` and `replay`
- * set too. */
+ * Both `revived` and `replay` are also set when a row is queued again because its
+ * receipt is missing. */
 static const char held_table[] =
     "CREATE TABLE outbox_held("
     " dest TEXT NOT NULL, seq INTEGER NOT NULL,"
@@ -378,10 +378,10 @@ static const char held_triggers[] =
 /* ---- dropped messages ---- */
 
 /*
- * Selects a destination's oldest exact entry in outbox_lost, if the destination
- * has more than 1000 exact entries.  An entry is "exact" if it names a range of
- * dropped seqs.  The count of exact entries is kept in outbox_cursor, because
- * that page is written anyway when an entry is added.
+ * Selects a destination's oldest exact entry in outbox_lost, if the destination has
+ * more than 1000 exact entries.  An entry is "exact" if it names a range of dropped
+ * seqs.  The column outbox_cursor.losses counts these entries.  It is in that table
+ * because the cursor's page is written anyway when an entry is added.
  */
 #define FROM_SURPLUS \
     " FROM outbox_lost WHERE dest = NEW.dest AND exact" \
@@ -392,11 +392,11 @@ static const char held_triggers[] =
 _Static_assert(POSTBAG__LOST_MOST == 1000, "as in FROM_SURPLUS");
 
 static const char lost_table[] =
-    /* The last column in this declaration must stay outside the primary key,
-     * because of a bug in quick_check of SQLite 3.40.  A WITHOUT ROWID table
-     * stores its key columns first.  But quick_check assumes that the last
-     * declared column is also the last one stored, and reads any columns stored
-     * after it as NULL. */
+    /* The last declared column must not be part of the primary key.  This avoids a
+     * bug in SQLite 3.40, whose quick_check assumes that the last declared column
+     * is also stored last.  It reads all columns stored after that one as NULL.  A
+     * key column would trigger the bug, because WITHOUT ROWID tables store the key
+     * first. */
     "CREATE TABLE outbox_lost("
     " dest TEXT NOT NULL, lo INTEGER NOT NULL, hi INTEGER NOT NULL,"
     " n INTEGER NOT NULL, bytes INTEGER NOT NULL, reason TEXT NOT NULL,"
@@ -466,8 +466,9 @@ static const char expiry[] =
 
 /* ---- inbox ---- */
 
-/* Deletes a key's last accepted version from inbox_key, once the command with
- * that version has left the inbox and no command of the key is deferred. */
+/* Deletes the inbox_key row that holds a key's last accepted version.  The row
+ * stays while the inbox still has the command with that version, or any deferred
+ * command of the key. */
 #define FORGET_KEY \
     " DELETE FROM inbox_key WHERE consumer = old.consumer AND key = old.key" \
     "  AND NOT EXISTS (SELECT 1 FROM inbox i" \

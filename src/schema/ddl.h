@@ -10,8 +10,9 @@ enum { POSTBAG__MAX_PAYLOAD_DEFAULT = 65536 };
 /* Creates all tables, indexes and triggers, and the destination "main". */
 POSTBAG_CHECK int postbag__schema_create(struct db *db);
 
-/* Indexes that were added after release 0.3.0.  They only save time: every query
- * works without them, and older releases keep them up to date. */
+/* Indexes that were added after release 0.3.0.  They are optional: queries are only
+ * slower without them.  They stay up to date even if an older release writes to the
+ * database. */
 #define POSTBAG__ADDED_INDEXES \
     "'outbox_alike', 'outbox_held_alike', 'inbox_retry'"
 enum { POSTBAG__ADDED_INDEX_COUNT = 3 };

@@ -27,11 +27,10 @@
 /*
  * Counts the dropped rows as settled in each destination's cursor for `lane`.
  *
- * The bytes of the newest rows need care, to keep the ledger balanced.  The total
- * of bytes put (POSTBAG__BYTES_PUT) is the last running total in outbox_sum, plus
- * the size of the stored rows after that entry.  Deleting one of those later rows
- * lowers the total of bytes put.  So the bytes of such a row must not also be
- * counted as settled.
+ * settled_bytes leaves out rows that are newer than the last entry of outbox_sum.
+ * POSTBAG__BYTES_PUT counts such a row only while the row is stored.  So deleting
+ * the row already takes its bytes out of the ledger.  Counting them as settled too
+ * would unbalance the ledger.
  */
 #define DROP_COUNT(rows, lane) \
     "UPDATE outbox_cursor SET" \

@@ -103,17 +103,17 @@ enum { POSTBAG__LOST_MOST = 1000 };
 #define POSTBAG__LOST_COVERS_ROW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact AND l.reason <> 'limit')"
 /*
- * True if the outbox_lost entry `l` proves that the row `o` was dropped.  It does
- * if its range includes `o`, and its count shows that every row in the range was
- * dropped.
+ * True if the outbox_lost entry `l` proves that the row `o` was dropped.  The
+ * entry's range must include `o`.  Its count l.n must also show that every row in
+ * the range was dropped.
  */
 #define POSTBAG__LOST_NAMES_ROW \
     "(" POSTBAG__LOST_COVERS_ROW " AND l.n > l.hi - l.lo)"
-/* The condition by which the view outbox_status decides that the row `o` was
- * dropped.  Unlike the two macros above, it lets an entry with the reason "limit"
- * match a bulk row.  If that entry's range includes a row that was not dropped, the
- * view could wrongly show the row as dropped.  postbag__lost_correct repairs such
- * entries. */
+/* True if the view outbox_status takes the entry `l` to mean that `o` was dropped.
+ * Unlike in the two macros above, an entry with the reason "limit" can match a bulk
+ * row.  A trigger from earlier releases can write a "limit" range that includes
+ * rows that were not dropped.  postbag__lost_correct removes such ranges, so that
+ * the view does not show those rows as dropped. */
 #define POSTBAG__LOST_NAMES_ROW_IN_VIEW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact" \
     " AND (o.priority = 0 OR l.reason <> 'limit'))"
