@@ -49,10 +49,14 @@ int postbag__is_event(const struct wire_rules *rules, const struct row *row)
            (rules->mqtt_version != 4 || !must_stay_bare(rules, row));
 }
 
-/* Returns 1 if receipts cannot work for a forwarded message, because it has a user
- * property `sequence`, or a user property `source` that differs from ours.  Such a
- * property replaces Postbag's attribute of the same name.  The back end would
- * record the message under that value, and so could never confirm our row.
+/* Returns 1 if a forwarded message cannot get a receipt.  That is the case if it
+ * has either of these user properties:
+ * - "sequence", with any value;
+ * - "source", with a value other than ours (the parameter `source`).
+ *
+ * Such a property replaces Postbag's attribute of the same name.  The back end
+ * would record the message under the property's value, and so could never confirm
+ * our row.
  *
  * In `headers`, each property has the form ,"N:name":"value". */
 static int has_foreign_name(const char *headers, const char *source)

@@ -8,8 +8,9 @@
 #include "mqtt/profile.h"
 #include "outbox/row.h"
 
-/* The options that decide, with envelope = cloudevents, whether a row is sent as a
- * CloudEvent and needs a receipt.  All pointers are borrowed. */
+/* The options that decide whether a row is sent as a CloudEvent, and whether it
+ * needs a receipt.  They apply if the option `envelope` is "cloudevents".  All
+ * pointers are borrowed. */
 struct wire_rules {
     const char *raw_topics;
     const char *receipt_topics;

@@ -33,8 +33,9 @@ struct postbag_writer {
      * may use all free disk space, because their data is already stored. */
     int is_draining;
     int64_t newest; /* seq of the last put of this transaction */
-    /* The seq of the first message that was put for the command being handled,
-     * or 0 if there is none.  It is used to detect feedback loops. */
+    /* The lowest seq that a message put for the current command can have.  It may
+     * stay 0 until the first such put.  It is used to detect feedback loops, in
+     * which a handler's messages come back as commands (inbox/loops/loops.h). */
     int64_t first_put;
     /* The topic filters that replies to commands may use, or NULL if none were
      * given. */
@@ -48,9 +49,9 @@ struct postbag_writer {
      * before the first pull. */
     struct pull_bookmarks *bookmarks;
     struct {
-        /* How many times in a row PRAGMA synchronous was found to be below FULL.
-         * Reading it is slow, so after many such results the writer assumes the
-         * same result until refresh_us. */
+        /* The number of consecutive reads that found PRAGMA synchronous below FULL.
+         * Each read is slow.  So once this number is high, the writer skips the
+         * reads until refresh_us, and assumes that the setting is unchanged. */
         unsigned low_reads;
         int64_t refresh_us;
     } level; /* limits how often PRAGMA synchronous is read */

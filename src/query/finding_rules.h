@@ -29,7 +29,8 @@ static inline int is_recent(
     return p->count != 0 && (int32_t)(now_s - p->last_s) < span_s;
 }
 
-/* Whether row `id` of POSTBAG_PROBLEM_MAP is also in POSTBAG_LOSS_MAP. */
+/* Whether the problem with index `id` in POSTBAG_PROBLEM_MAP is also in
+ * POSTBAG_LOSS_MAP. */
 static inline int problem_is_loss(size_t id)
 {
 #define IS_ID(name) id == POSTBAG_PROBLEM_##name ||
@@ -38,9 +39,9 @@ static inline int problem_is_loss(size_t id)
 
 enum problem_kind { KIND_COUNTER, KIND_STATE };
 
-/* Grades the value of row `id` of POSTBAG_PROBLEM_MAP.  A problem of the kind
- * STATE is reported while it lasts.  One of the kind COUNTER is reported for a
- * while after its count last rose. */
+/* Grades the problem `p`, whose index in POSTBAG_PROBLEM_MAP is `id`.  A KIND_STATE
+ * problem is reported as long as its count is nonzero.  A KIND_COUNTER problem is
+ * reported for a while after its count last rose. */
 static inline enum grade problem_grade(
     size_t id, const struct postbag_problem *p, uint32_t now_s)
 {
@@ -73,14 +74,15 @@ static inline int database_is_short_of_room(const struct postbag_database *d)
 /* Returns how long a bulk message of this age has been due for sending.  Two
  * intended waits do not count:
  * - the wait for a fuller batch;
- * - the wait for the next window.  A "window" here is a period in which bulk
- *   may be sent.
+ * - the wait for the next window.  A "window" here is a period in which bulk may be
+ *   sent.
  *
- * is_closed is set between two windows.  The result is then 0, unless the
- * message has missed a window: it was already queued when the last one opened.
+ * is_closed is set while no window is open.  A message is then due only if it has
+ * missed a window, by being put before the last one opened.  For any other message
+ * the result is 0.
  *
- * opened_s is when the last window opened, or 0 if there has been none.  now_ms
- * and opened_s count from boot. */
+ * opened_s is when the last window opened, or 0 if there has been none.  now_ms and
+ * opened_s count from boot. */
 static inline int64_t bulk_due_ms(int64_t age_ms, int64_t now_ms,
     uint32_t opened_s, int is_closed, int64_t batch_wait_ms)
 {

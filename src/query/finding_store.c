@@ -18,9 +18,10 @@ enum { USUAL_WAL_BYTES = 4 << 20 };
  * is still free then is about RESERVE_BYTES plus twice max_payload. */
 enum { RESERVE_BYTES = 192 * 1024 };
 
-/* Returns how full the disk is, in per mille of the space that Postbag can use.
- * min_free_bytes and the space kept for urgent messages count as used.  So the
- * result reaches 1000 when bulk puts are refused. */
+/* Returns how full the disk is, in thousandths of the space that Postbag can use.
+ * Bulk messages must leave some space free: min_free_bytes, and the reserve for
+ * urgent messages.  That space counts as used, so the result reaches 1000 when bulk
+ * puts are refused. */
 static int64_t disk_fill(const struct room *r, int64_t pages, int64_t wal_bytes)
 {
     int64_t used = pages * r->page_size - r->free_page_bytes + r->bulk_floor;
@@ -59,9 +60,9 @@ int postbag__disk_read(struct db *db, const struct postbag_port *port,
     return err == POSTBAG_EFULL ? POSTBAG_OK : err;
 }
 
-/* Reads which of our tables are missing, and which were recently recreated.  If
- * a table was recreated before the last reboot, only the wall clock shows how
- * long ago that was.  While that clock is not set, such a table is left out. */
+/* For a table that was recreated before the last reboot, only the wall clock can
+ * show whether that was recent.  While the wall clock is not set, out->recreated
+ * omits such tables. */
 int postbag__dropped_tables_read(
     struct db *db, const struct moment *now, struct postbag_database *out)
 {

@@ -8,17 +8,17 @@
 
 typedef int (*postbag__each_row)(void *ctx, const struct postbag_row *row);
 
-/* Call the functions below in a read transaction.  The destination must not be
- * NULL.  They return OK, an error, or the nonzero result of `each`. */
+/* The functions below return OK, an error, or the nonzero result of `each`.  Call
+ * them in a read transaction, with a destination that is not NULL. */
 
 /* Calls `each` for every message that matches the filter, in seq order.  Returns
  * ENOTFOUND if the destination does not exist. */
 POSTBAG_CHECK int postbag__list_rows(struct db *db,
     const struct postbag_row_filter *filter, postbag__each_row each, void *ctx);
 
-/* Calls `each` for the message with this id, or with this seq if `id` is NULL, and
- * returns its result.  Returns ENOTFOUND if the message or the destination does not
- * exist. */
+/* Calls `each` for one message, and returns the result of `each`.  The message is
+ * selected by `id`, or by `seq` if `id` is NULL.  Returns ENOTFOUND if the message
+ * or the destination does not exist. */
 POSTBAG_CHECK int postbag__show_row(struct db *db, const char *dest,
     int64_t seq, const struct postbag_id *id, postbag__each_row each,
     void *ctx);

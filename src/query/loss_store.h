@@ -16,12 +16,12 @@ enum { POSTBAG_LOSS_MAP(LOSS_INDEX) LOSS_TOTALS };
 extern const uint8_t postbag__loss_ids[LOSS_TOTALS];
 
 /*
- * For each kind of loss, reads the stored count and the time of the latest
- * loss, in seconds since this boot.
+ * Reads the stored count of each kind of loss, and the time of its latest
+ * occurrence.  The times are in seconds since this boot.
  *
- * The count of messages dropped by a size limit comes from outbox_lost instead.
- * The relay cannot count these drops itself, because a trigger makes them
- * inside the transaction of the program that puts a message.
+ * One count comes from outbox_lost instead: the messages dropped by a size limit.
+ * The relay does not see these drops happen, because a trigger drops the messages
+ * inside the transaction of the program that puts a new one.
  */
 POSTBAG_CHECK int postbag__losses_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_problem out[LOSS_TOTALS]);

@@ -123,8 +123,8 @@ static int read_lost(
     "(length(CAST(h.topic AS BLOB)) + length(CAST(h.payload AS BLOB)))"
 
 /* Reads the counts and bytes of held and dead messages, from the totals in
- * outbox_cursor.  A held row that its lane's cursor has not yet passed is already
- * counted as pending.  The query subtracts such rows, so that none counts twice. */
+ * outbox_cursor.  These totals include held rows that are still above their lane's
+ * cursor.  Such rows also count as pending, so the query subtracts them here. */
 static int read_held(
     struct db *db, const char *dest, struct postbag_status *out)
 {
@@ -144,11 +144,11 @@ static int read_held(
         SQL_TO(&out->dead_bytes));
 }
 
-/* Counts the messages that are suspected of crashing the relay.  The column
- * `deaths` has the number of such crashes.  It exists in two tables:
- * - In outbox_held, it refers to the held message itself.
- * - In outbox_cursor, it refers to the message whose seq is in the column
- *   `tried`.  That message counts only until the cursor has passed it. */
+/* Counts the messages that are suspected of crashing the relay.  The number of
+ * crashes blamed on a message is in a column `deaths`, which two tables have:
+ * - In outbox_held, `deaths` belongs to the held message itself.
+ * - In outbox_cursor, `deaths` belongs to the message whose seq is in the column
+ *   `tried`.  That message is counted only while it is above the cursor. */
 static int read_trial(
     struct db *db, const char *dest, struct postbag_status *out)
 {
@@ -179,8 +179,8 @@ static int read_trial(
     "SELECT count(*) FROM outbox WHERE seq > " CURSOR( \
         acked) " AND seq <= " CURSOR(sent_hi) lane " AND" OURS
 
-/* If `s` has found a row that is older than the oldest one in *out, stores that
- * row's time and age in *out.  Finishes the statement. */
+/* Updates out->oldest_ms and out->oldest_age_ms if the row of `s` is the oldest so
+ * far.  `found` is the result of the SQL_SELECT that opened `s`.  Finishes `s`. */
 static int take_oldest(struct stmt *s, int found, const struct moment *now,
     struct postbag_status *out)
 {
@@ -248,9 +248,10 @@ static int64_t per_1000_s(int64_t rows, int64_t ms)
 /*
  * Estimates the rate of puts, per 1000 s.
  *
- * Seqs have no gaps, so any row's seq and age give the average rate since its put.
- * The loop steps back 1, 2, 4... rows from the newest, until it finds a row that is
- * at least RATE_WINDOW_MS old.
+ * Seqs have no gaps, so a row's seq shows how many puts have followed it.  That
+ * number divided by the row's age is an average rate.  The loop steps back 1, 2,
+ * 4... rows from the newest, until it finds a row that is at least RATE_WINDOW_MS
+ * old.
  *
  * If a long silence followed that row, the average would hide a recent burst.  So
  * the function also computes a rate from the younger rows that the loop visited,

@@ -123,13 +123,12 @@ static int read_rowid(
 }
 
 /*
- * Sets *next to the lowest rowid that is at least `from`, or to INT64_MAX at
- * the end of the table.
+ * Sets *next to the lowest rowid that is at least `from`, or to INT64_MAX at the
+ * end of the table.
  *
- * If a valid page is in the wrong place, SQLite can skip rows without reporting
- * an error.  To detect that, this function makes a check whenever *next differs
- * from `from`.  It looks up the row before *next, and returns ECORRUPT unless
- * that is the last copied row.
+ * If a valid page is in the wrong place, SQLite can skip rows without reporting an
+ * error.  So if *next differs from `from`, this function looks up the row before
+ * *next.  That row must be the last one copied.  Otherwise the result is ECORRUPT.
  */
 static int find_next(struct copy *c, int64_t from, int64_t *next)
 {
@@ -164,13 +163,12 @@ static int copy_row(struct copy *c, int64_t rowid)
 }
 
 /*
- * Chooses the next rowid to try after the rowid `failed` was unreadable.  Near
- * the last copied row, that is simply failed + 1.
+ * Chooses the rowid to try after `failed`, which was unreadable.  Near the last
+ * copied row, *next is simply failed + 1.
  *
- * Further away, trying every rowid would take too long.  So this function
- * considers skipping a whole range of rowids after `failed`.  It searches
- * backwards from the end of that range, and skips the range unless it finds a
- * row there.
+ * Further away, trying every rowid would take too long.  So this function searches
+ * backwards from a higher rowid, `far`.  If it finds a row above `failed`, *next is
+ * still failed + 1.  Otherwise *next skips to far + 1.
  */
 static int step_over(struct copy *c, int64_t failed, int64_t *next)
 {
@@ -274,10 +272,10 @@ static int copy_table(struct copy *c, const char *table)
 
 /* ---- the schema ---- */
 
-/* Creates a temporary table with as many indexes as `table` has.  Its empty
- * B-trees will replace the damaged ones.  The columns need not match, because all
- * empty B-trees of one kind look the same.  Each index's name ends in the
- * sqlite_schema rowid of the index that it will replace. */
+/* Creates the empty table BLANK, with as many indexes as `table` has.  The new
+ * B-trees will replace those of the damaged table.  The columns need not match,
+ * because all empty B-trees of one kind look the same.  The name of each new index
+ * ends in a number: the sqlite_schema rowid of the index to be replaced. */
 static int create_blanks(struct db *db, struct db *reader, const char *table)
 {
     struct stmt s;

@@ -72,17 +72,17 @@ struct job {
 
 /*
  * Appends a marker row to a log that has lost its newest rows.  A put takes the seq
- * after the log's newest row, so without the marker it would reuse the seq of a
- * lost row.
+ * after the log's newest row.  Without the marker, the next put would reuse the seq
+ * of a lost row.
  *
  * The marker's seq is above every seq that is known to have been used, and leaves a
  * gap for at least one lost row.  The marker is addressed to no destination.  Its
  * topic and payload are unique, since the application may have a UNIQUE index on
  * them.
  *
- * There may have been lost rows with even higher seqs, of which no trace is left.
- * They may have been sent, and their seqs will be reused.  So the same commit
- * changes the stream id, which keeps the old and new messages apart.
+ * Some seqs may be reused all the same, because rows with even higher seqs may have
+ * been sent and then lost without trace.  So the same commit changes the stream id,
+ * which keeps the old and new messages apart.
  */
 static int mark_end(struct job *j)
 {
@@ -104,13 +104,12 @@ static int mark_end(struct job *j)
 }
 
 /*
- * Saves the original auto-vacuum mode in outbox_meta, so that a later vacuum
- * can restore it.
+ * Checks that the file's header is masked, and fails if not.  Then saves the
+ * original auto-vacuum mode in outbox_meta, so that a later vacuum can restore it.
  *
- * The rebuild needs auto-vacuum to be off, and a damaged freelist to appear
- * empty.  header_mask.h arranges both, by altering the file's header as SQLite
- * reads it.  This function first checks that this has worked, and fails if not.
- * For example, it cannot work under a VFS that encrypts the header.
+ * The rebuild needs auto-vacuum to be off, and a damaged freelist to appear empty.
+ * The mask (header_mask.h) arranges both, by altering the header as SQLite reads
+ * it.  Masking can fail, for example under a VFS that encrypts the header.
  */
 static int note_auto_vacuum(struct job *j)
 {
@@ -195,13 +194,13 @@ static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
     return err;
 }
 
-/* Records in outbox_lost that unconfirmed messages of this destination were
- * lost.
+/* Records in outbox_lost that unconfirmed messages of this destination were lost.
  *
- * The ledger must stay balanced: the messages put or `replayed` must equal the
- * sum of the messages in all states.  The lost messages already count as
- * delivered, and this function also counts them as `dropped`.  So it adds them
- * to `replayed` too, as if they had been queued a second time. */
+ * The ledger must stay balanced: the number of puts plus the counter `replayed`
+ * must equal the sum of the messages in all states.  The lost messages end up in
+ * two states, since they stay in `delivered` and are added to `dropped`.  To
+ * balance that, they are also added to `replayed`, as if they had been queued a
+ * second time. */
 static int record_unconfirmed(
     struct job *j, const char *dest, struct ledger_fix *fix)
 {
@@ -286,10 +285,10 @@ static int check(struct job *j)
 }
 
 /*
- * Checks that the disk has space for the rebuild. The copy of the log is
- * written to the WAL and then to the database file. If the second write did not
- * fit, the WAL could never be emptied again. The size is estimated from the
- * running totals, plus 64 bytes per row.
+ * Checks that the disk has space for the rebuild.  The copy of the log needs space
+ * twice: first in the WAL, and then in the database file.  If the database file had
+ * no space for the copy, the WAL could never be emptied again.  The copy's size is
+ * estimated from the running totals in outbox_sum, plus 64 bytes per row.
  */
 static int check_room(struct job *j, const struct postbag_port *port)
 {

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lets an unattended relay recover from damage in the message tables.  It runs on
- * the engine's thread, in three stages:
+ * Lets an unattended relay recover from damage in the message tables.  Recovery
+ * runs on the engine's thread, in three stages:
  * - The engine meets damage, or finds that its counters do not add up.  It then
  *   schedules a check.  The pause between checks doubles each time, up to an hour.
- * - The check reads the tables through a new connection.  This keeps a passing read
- *   error or a stale cache from being mistaken for damage.
+ * - The check reads the tables through a new connection.  This keeps a transient
+ *   read error or a stale cache from being mistaken for damage.
  * - One transaction rebuilds the damaged tables (rebuild.h) and records the missing
  *   messages as lost (ledger.h).
  *
  * The damaged pages stay in the file, and auto-vacuum would fail on them.  So a
- * rebuild switches auto-vacuum off.  It also empties the list of free pages if that
- * list is damaged or cannot be checked.  header_mask.h does both.
+ * rebuild switches auto-vacuum off.  A rebuild also empties SQLite's freelist if
+ * that list is damaged or cannot be checked.  header_mask.h makes both changes.
  */
 #ifndef POSTBAG_SRC_RECOVERY_H
 #define POSTBAG_SRC_RECOVERY_H

@@ -98,10 +98,12 @@ static int open_model(struct job *j)
     return of_model(j, err);
 }
 
-/* Creates one of our objects, unless it exists.  Fails if an object of the
- * application has its name.  An existing object counts as ours if its
- * definition starts with the same 64 characters, ignoring the quotes that a
- * rename adds.  The rest may differ by an option's value or an added column. */
+/* Creates one of our objects, unless it exists.  Fails if one of the application's
+ * objects has the same name.
+ *
+ * An existing object counts as ours if its definition matches `sql` in the first 64
+ * characters.  Double quotes are ignored, because a rename adds them.  The rest of
+ * the definition may differ, by an option's value or an added column. */
 static int create_if_missing(
     struct job *j, const char *name, const char *sql, int is_table)
 {
@@ -213,8 +215,8 @@ static int next_dest(struct db *db, char *dest, size_t size)
 }
 
 /*
- * Restores the triggers that enforce limits and profiles.  Each missing trigger is
- * created in a separate transaction.
+ * Restores the triggers that enforce limits and profiles.  The limits are restored
+ * in one transaction, and each profile in a transaction of its own.
  */
 static int restore_options(struct db *db)
 {
@@ -361,8 +363,8 @@ static const struct step {
         " OR '" META_RECEIPTS "' || dest"
         " IN (SELECT key FROM outbox_meta)", NULL},
 
-    /* The remaining steps recompute what triggers and a unique index normally
-     * keep up to date, since those may have been dropped too. */
+    /* Triggers and a unique index normally keep some data consistent, but they may
+     * have been dropped too.  The remaining steps recompute that data. */
     {"",
         "REPLACE INTO outbox_sum SELECT " POSTBAG__LAST_SEQ ", max(bytes)"
         " FROM (SELECT bytes FROM outbox_sum"
@@ -431,11 +433,11 @@ static int reconcile_rows(struct job *j)
 
 /* ---- the loss ---- */
 
-/* After outbox_lost was recreated, the cursors still show how many rows were
- * dropped earlier, but their seqs are unknown.  Dropped rows that are still in
- * the log would therefore be listed as published.  This function adds an entry
- * to outbox_lost whose range of seqs covers them, so that they are listed as
- * dropped. */
+/* Call this after outbox_lost was recreated.  The cursors still count the rows that
+ * were dropped earlier, but the seqs of those rows are lost.  A dropped row that is
+ * still in the log would therefore be listed as published.  To prevent that, this
+ * function adds an entry to outbox_lost whose range includes every row that may
+ * have been dropped. */
 static int cover_earlier_drops(struct db *db)
 {
     struct stmt s;
@@ -545,8 +547,8 @@ int postbag__recreate(struct db *db, const struct postbag_port *port,
 
     if (err == 1)
         err = transact(&j);
-    /* A relay (`dest` is set) can start despite these errors if no table is
-     * missing.  Once it runs, it can repair the damage or free some space. */
+    /* If no table is missing, let a relay (dest != NULL) start despite damage or a
+     * full disk.  A running relay can repair the damage or free some space. */
     if (dest != NULL && j.table_count == 0 &&
         (err == POSTBAG_ECORRUPT || err == POSTBAG_ENOSPC))
         return POSTBAG_OK;

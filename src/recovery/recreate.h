@@ -15,10 +15,11 @@
  * this before postbag__schema_ensure.  It writes nothing if the outbox is complete
  * or never existed.  Returns ESCHEMA if the application uses one of our names.
  *
- * If all destinations were lost, this adds the destination `dest`.  A relay passes
+ * `dest` is the destination to add if all destinations were lost.  A relay passes
  * its own destination.  postbag_admin_init passes NULL, which stands for "main".
- * If `dest` is NULL, this also restores the view outbox_status and the triggers
- * that enforce options.
+ *
+ * If no table is missing, only a call with NULL repairs anything.  That call
+ * restores the view outbox_status and the triggers that enforce options.
  */
 POSTBAG_CHECK int postbag__recreate(struct db *db,
     const struct postbag_port *port, const struct log *log, const char *dest);

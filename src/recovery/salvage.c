@@ -265,13 +265,13 @@ static int sweep(struct salvage *s)
 /*
  * Keeps new messages from wrongly losing their RETAIN flag.
  *
- * The table outbox_overtaken records retained messages that have overtaken
- * older ones of their topic.  A message loses RETAIN if the entry for its topic
- * has a higher seq.  If the log has lost its last rows, their seqs are reused,
- * so a new message could look older than an entry.  This step therefore lowers
- * each seq in that table that lies beyond the log's end.
+ * The table outbox_overtaken records retained messages that have overtaken older
+ * ones of their topic.  A message loses RETAIN if its seq is lower than the seq
+ * recorded for its topic.  If the log has lost its last rows, new messages reuse
+ * their seqs, and so could fall below a recorded seq.  This step therefore caps the
+ * recorded seqs at the seq of the next put.
  *
- * It must run after postbag__salvage_application, which copies
+ * This step must run after postbag__salvage_application, which copies
  * outbox_overtaken.
  */
 static int limit_overtaken(struct salvage *s)
@@ -297,9 +297,10 @@ static int copy_all(struct salvage *s)
 }
 
 /* Restores limits and profiles, and removes the new database's "unfinished" mark.
- * Someone may move the database file to the relay's path without its WAL.  So this
- * checkpoints before and after removing the mark, which makes the file complete by
- * itself. */
+ *
+ * The database file must be complete without its WAL, because someone may move only
+ * that file to the relay's path.  So a checkpoint runs before the mark is removed,
+ * and another afterwards. */
 static int finish(struct salvage *s)
 {
     static const char settle[] = "PRAGMA main.wal_checkpoint(TRUNCATE)";

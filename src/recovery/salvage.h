@@ -12,9 +12,12 @@
 
 #include "recovery/salvage_copy.h"
 
-/* Copies all that is readable from s->from to s->to.  Returns OK, ECORRUPT if
- * not even the old schema can be read, an error of s->to, or a callback's
- * nonzero result.  After a failure, s->to is unusable. */
+/* Copies all that is readable from s->from to s->to.  Returns one of these:
+ * - OK;
+ * - ECORRUPT if even the schema of s->from is unreadable;
+ * - an error from the connection s->to;
+ * - a callback's nonzero result.
+ * After a failure, s->to is unusable. */
 POSTBAG_CHECK int postbag__salvage(struct salvage *s);
 
 #endif
