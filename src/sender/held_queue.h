@@ -5,11 +5,11 @@
  * an older row of its key, or is a dead letter.  A message that an operator replays
  * is a held row too.  When the queue is full, new messages stay in the log.
  *
- * When a held row is delivered, dropped or made dead, an SQL trigger releases the
- * next row of its key.  The transaction is synced (DB_FULL), so that a power cut
- * cannot undo it after the released row has been sent.  The trigger chooses by seq,
- * not by the order in which the rows were held.  The two orders can differ after a
- * crash.
+ * When a held row is delivered, dropped or made dead, the same transaction releases
+ * the next row of its key (outbox/held_store.c).  The transaction is synced
+ * (DB_FULL), so that a power cut cannot undo it after the released row has been
+ * sent.  The next row is chosen by seq, not by the order in which the rows were
+ * held.  The two orders can differ after a crash.
  *
  * struct held_queue caches the table's state.  That state is read again
  * ("refreshed") after each commit.
