@@ -37,9 +37,9 @@ int postbag__cursor_init(struct cursor *c)
     return err;
 }
 
-/* Corrects each entry of outbox_lost whose range of seqs wrongly includes rows that
- * were not dropped.  A relay normally corrects such an entry when its cursor passes
- * it, but releases up to 0.2.0 did not. */
+/* Corrects the entries of outbox_lost that wrongly list a row as dropped.  A relay
+ * normally corrects such an entry when the bulk cursor passes the entry's seqs.
+ * But relays of release 0.2.0 or older leave these entries uncorrected. */
 static int correct_lost(struct sender_context *ctx, int64_t acked)
 {
     int is_too_wide = postbag__lost_is_too_wide(&ctx->dest, 0, acked);
@@ -90,11 +90,10 @@ int postbag__cursor_begin(struct cursor *c)
 {
     int err;
 
-    /* `begun` is the highest seq of a lane that may have been sent.
-     * postbag__cursor_load has set it to the end of the previous relay's
-     * reservation.  But a relay reserves seqs in advance, even beyond the end of
-     * the log.  Rows that do not exist cannot have been sent, so limit `begun` to
-     * the newest seq. */
+    /* A lane's field `begun` is the highest seq that may have been sent.
+     * postbag__cursor_load has set `begun` to the end of the previous relay's
+     * reservation, which can lie beyond the end of the log.  Rows that do not exist
+     * cannot have been sent, so limit `begun` to the newest seq. */
     for (int i = 0; i < POSTBAG__LANES; i++)
         c->lanes[i].begun = lesser(c->lanes[i].begun, c->newest);
     c->is_offline = 1;
@@ -167,10 +166,10 @@ static int is_idle(const struct cursor *c, int lane)
            (c->pauses->is_paused && c->flow->window.used == 0);
 }
 
-/* Returns the seq up to which the lane's rows are to be reserved for sending.  The
- * reservation must reach the cursor and the seq `wanted`.  Unless the lane is idle,
- * it reaches two send windows further, so that the next regular save extends it
- * before it runs out. */
+/* Returns the seq up to which the lane's rows should be reserved for sending.  The
+ * reservation must reach both the cursor and the seq `wanted`.  Unless the lane is
+ * idle, two send windows are added as a margin.  The margin should last until the
+ * next regular save extends the reservation. */
 static int64_t reservation(const struct cursor *c, int lane, int64_t wanted)
 {
     int64_t from = greater(wanted, c->lanes[lane].acked);
@@ -221,9 +220,9 @@ static int write_lane(struct cursor *c, int lane, int64_t wanted)
 }
 
 /* Returns 1 if the lane's cursor needs saving.  There are two cases:
- * - The lane has settled rows since the last save.
- * - The bulk cursor has skipped many urgent rows.  Bulk rows have no index, so each
- *   search that starts at the saved cursor would have to scan those urgent rows
+ * - Rows of the lane have been settled since the last save.
+ * - The bulk cursor has skipped many urgent rows.  Bulk rows have no index.  So
+ *   until the save, each search from the saved cursor scans those urgent rows
  *   again. */
 static int has_moved(const struct cursor *c, int lane)
 {
@@ -279,9 +278,9 @@ static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
             "window");
 }
 
-/* Saves the cursors in one commit.  In two cases the commit is synced, because it
- * must survive a crash during the next send:
- * - It stores a crash mark, which blames the next crash on a row.
+/* Saves the cursors in one commit.  The commit is synced if it must survive a crash
+ * during the next send.  There are two such cases:
+ * - The commit stores a crash mark, which blames the next crash on a row.
  * - Rows are being sent one at a time because of earlier crashes. */
 static int save_all(struct cursor *c, int wanted_lane, int64_t wanted)
 {
@@ -329,7 +328,8 @@ int postbag__cursor_sync(struct cursor *c, int lane, int64_t seq)
     return POSTBAG_OK;
 }
 
-/* Has an idle lane reserved rows that it has not begun to send? */
+/* Returns 1 if the lane is idle, and its reservation goes beyond the rows that it
+ * has begun to send. */
 static int has_spare(const struct cursor *c, int lane)
 {
     return c->lanes[lane].sent_hi > c->lanes[lane].begun && is_idle(c, lane);
@@ -519,10 +519,10 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
     struct lane *l = &c->lanes[lane];
     uint32_t limit = l->size - l->count;
     uint32_t rows = 0;
-    /* The scan moves the cursor past rows that are for other destinations.  But the
-     * cursor may pass a row only once it is reserved.  So the scan stops at such a
-     * row if it is not reserved yet.  This variable is then the row's seq, and
-     * otherwise 0. */
+    /* The seq of the unreserved row at which the scan stops, or 0.  The scan moves
+     * the cursor past rows for other destinations, but the cursor may pass only
+     * reserved rows.  So if such a row is unreserved, the scan stops and reserves
+     * it. */
     int64_t unreserved = 0;
     struct scanned row;
     struct scan scan;

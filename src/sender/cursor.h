@@ -8,11 +8,11 @@
  * later, in postbag__cursor_save.
  *
  * The relay and the SQL triggers must not both settle the same row.  So each lane
- * has a *reservation*, the seq sent_hi.  Triggers drop only rows above that seq.
- * Before the relay sends, drops or passes such a row, it raises the reservation and
- * commits.  There are two special cases:
- * - A probe may send a row beyond the look-ahead (retry/pass.c) without reserving
- *   it, because such a probe settles nothing.
+ * has a *reservation*: the rows up to the lane's sent_hi belong to the relay.
+ * Triggers drop only unreserved rows.  Before the relay sends, drops or passes an
+ * unreserved row, it raises sent_hi and commits.  There are two special cases:
+ * - A row beyond the look-ahead may be sent as a probe (retry/pass.c).  That row
+ *   needs no reservation, because the probe does not settle it.
  * - While the link is down, the reservation is lowered, so that the triggers can
  *   drop more rows.
  */
@@ -45,9 +45,9 @@ struct cursor {
     int is_stalled[POSTBAG__LANES]; /* the lane waits for receipts */
     struct lane lanes[POSTBAG__LANES];
     struct crash_marks marks;
-    /* The highest seq in outbox_overtaken, which lists the retained messages that
-     * have overtaken older ones on their topic.  It saves queries: a row with a
-     * higher seq cannot have been overtaken. */
+    /* The highest seq in outbox_overtaken.  That table lists the retained messages
+     * that have overtaken older ones on their topic.  A row above this seq cannot
+     * have been overtaken, so the table need not be queried for that row. */
     int64_t overtaken_to;
 };
 
@@ -96,8 +96,8 @@ POSTBAG_CHECK int postbag__cursor_drop(
  * Frequent saves would wear the flash, and rare ones would mean many duplicates
  * after a crash.  So a save is due:
  * - after ack_batch rows or ack_delay_ms;
- * - when the settled but unsaved rows reach a quarter of max_rows or max_bytes,
- *   because they count towards those limits until the save;
+ * - when the rows settled since the last save reach a quarter of max_rows or
+ *   max_bytes, because these rows count towards the limits until the next save;
  * - after each row, while rows are sent one at a time because of crashes.
  *
  * Between two saves, a lane sends at most 2 * window + 1 new rows, or more with

@@ -80,7 +80,8 @@ static int read_trace(
     return err;
 }
 
-/* Reads the topic as printable text, cut to fit.  It is "?" after an error. */
+/* Copies the row's topic to `out` as printable text, truncated to fit.  After an
+ * error, `out` is "?". */
 static int read_topic(
     struct sender_context *ctx, int64_t seq, char *out, size_t size)
 {

@@ -26,23 +26,23 @@ struct delivery_log {
  * deleted, because it may read the row. */
 void postbag__delivery_log_attempt(struct delivery_log *d,
     const struct slot *slot, const struct settled *result, int64_t now_us);
-/* Reports the topic of a refused row.  `reason` is 0 if the broker has only hung
- * up.  At most one refusal per second is kept for the status, and at most one per
- * minute is logged. */
+/* Reports the topic of a refused row.  `reason` is the broker's reason code, or 0
+ * if the broker disconnected instead of answering.  The report is stored in
+ * d->refusal at most once per second, and is logged at most once per minute. */
 void postbag__delivery_log_refusal(
     struct delivery_log *d, int64_t seq, int reason, int64_t now_us);
 void postbag__delivery_log_dead(struct delivery_log *d, const char *error);
 void postbag__delivery_log_count(
     struct delivery_log *d, enum loss kind, int rows);
-/* Logs the counts of dead and dropped messages: the first at once, and then one
- * summary every ten seconds. */
+/* Logs how many messages have become dead or were dropped.  The first loss is
+ * logged at once.  Later losses are summed up in a report every ten seconds. */
 void postbag__delivery_log_flush(
     struct delivery_log *d, int64_t now_us, int is_final);
 int64_t postbag__delivery_log_deadline(const struct delivery_log *d);
 
-/* Formats the error that is stored for a refusal; its form is part of the
- * database format.  `reason` is 0 for a hang-up, and `text` is the broker's Reason
- * String. */
+/* Formats the error text that is stored with a refused row.  The wording is part of
+ * the database format.  `reason` is the broker's reason code, or 0 if the broker
+ * disconnected instead of answering.  `text` is the broker's Reason String. */
 void postbag__describe_refusal(
     char out[HELD_ERROR_MAX + 1], int reason, const char *text);
 

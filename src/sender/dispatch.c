@@ -205,15 +205,14 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
     if (result == ATTEMPT_SENT && s->ctx.is_pipelined)
         remove_from(p->seen, key);
     if (result == ATTEMPT_SETTLED) {
-        /* A key in the set `seen` makes later rows of that key wait.  This row is
-         * settled, so remove its key.  But keys with the same hash bucket share one
-         * bit in the set.  If the bucket is also in `stuck`, another key may have a
-         * row that cannot be sent soon.  Leave the bit set then, so that the later
-         * rows of that key go on waiting. */
+        /* This row is settled, so let the later rows of its key go: remove the key
+         * from p->seen.  The exception is a key whose hash bucket is also in
+         * p->stuck.  Another key in that bucket may have a row that cannot be sent
+         * soon.  Both keys share one bit in p->seen, so that bit must stay set. */
         if (key != 0 && !is_in(p->stuck, key))
             remove_from(p->seen, key);
-        /* Settling may have removed rows from the front of the lane's list.  Move
-         * the index back by that many rows. */
+        /* Settling may have removed rows from the front of the look-ahead.  Move
+         * p->at back by that many rows. */
         p->at -= count - l->count;
         postbag__flow_note_more(&s->flow);
     }
@@ -316,11 +315,12 @@ int postbag__dispatch_step(struct sender *s, int64_t now_us)
     read_ahead_forget(&s->read_ahead);
     postbag__worst_note(
         &r.worst, postbag__held_queue_requeue(&s->held, now_us));
-    /* A row that the broker has just turned down (see was_just_turned_down) would
-     * normally be the first to be sent again.  It could then block all other rows,
-     * if only one message may be in flight or if the connection is new.  In those
-     * two cases, r.defers makes the first run_passes skip that row.  If nothing is
-     * in flight afterwards, the second run_passes tries the row after all. */
+    /* A row that the broker has just turned down (see was_just_turned_down) is
+     * normally resent first.  That row could block all others in two cases: only
+     * one message may be in flight, or nothing has been sent on this connection
+     * yet.  In those cases, r.defers makes the first call of run_passes skip the
+     * row.  If nothing is in flight afterwards, a second call tries the row after
+     * all. */
     r.defers = f->allowed == 1 || f->window.sends == 0;
     run_passes(s, &r);
     if (r.has_deferred && f->window.used == 0) {

@@ -46,9 +46,9 @@ static void set_time(
     postbag__rfc3339(put_ms, out->when);
     out->time = put_ms == 0 ? NULL : out->when;
     out->time_quality = put_ms == 0 ? "unset" : NULL;
-    /* "unsynced" marks a time that was read from a clock that was set but not
-     * synchronized.  A row that was put before the clock was set does not get
-     * this mark, because its time is computed afterwards. */
+    /* The quality is "unsynced" if, at the put, the clock was set but not
+     * synchronized.  If the clock was not set at all, this quality does not apply:
+     * the row's time is then computed later, once the clock is set. */
     if (row->is_unsynced && row->created_ms >= POSTBAG_CLOCK_IS_SET_MS)
         out->time_quality = "unsynced";
 }
@@ -100,8 +100,8 @@ static int add(struct envelope *e, const char *name, const char *value)
 
     if (value == NULL)
         return POSTBAG_OK;
-    /* If a forwarded message has a property of this name, it keeps that
-     * property, and Postbag's attribute is left out. */
+    /* A forwarded message may already have a property of this name.  If so, keep
+     * that property and leave out Postbag's attribute. */
     for (size_t i = 0; i < e->header_count; i++)
         if (strcmp(postbag__arena_at(&e->text, e->pending[i].name), name) == 0)
             return POSTBAG_OK;
@@ -162,7 +162,8 @@ static int set_response_topic(struct envelope *e, const char *topic)
     return e->text.err;
 }
 
-/* Some headers map to MQTT properties; the rest become user properties. */
+/* Adds a header to the message.  A few headers have an MQTT 5 property of their
+ * own, such as Response Topic.  The others become user properties. */
 static int add_header(struct envelope *e, const char *name, const char *value)
 {
     if (name == NULL || value == NULL)
@@ -276,7 +277,8 @@ static int build_properties(struct envelope *e, const struct row *row,
         err = add_attributes(e, row, now);
     if (err != POSTBAG_OK)
         return err;
-    /* The arena no longer moves, so its offsets can become pointers. */
+    /* Nothing more is added to e->text, so its buffer cannot move.  Its offsets can
+     * therefore become pointers. */
     for (size_t i = 0; i < e->count; i++) {
         e->properties[i].name = postbag__arena_at(&e->text, e->pending[i].name);
         e->properties[i].value =
@@ -373,8 +375,8 @@ static int has_parameter(const char *query, const char *name)
     return 0;
 }
 
-/* Adds the message id to the URL query at the end of the topic.  Leaves the
- * topic unchanged if it has an id already, or if it would become too long. */
+/* Adds the message id to the URL query at the end of the topic.  Does nothing if
+ * the query has an id already, or if the topic would become too long. */
 static int add_id_to_topic(struct envelope *e, const struct row *row,
     const struct topic_rule *rule, struct postbag_frame *out)
 {

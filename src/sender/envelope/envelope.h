@@ -46,8 +46,8 @@ struct pack {
 struct envelope {
     struct db *db;
     enum envelope_kind kind;
-    /* Filters for the topics that are sent without an envelope; borrowed, or
-     * NULL. */
+    /* Topics that match these filters are sent without an envelope.  The string is
+     * borrowed, and may be NULL. */
     const char *raw_topics;
     /* The option `source`; borrowed. */
     const char *source;
@@ -67,8 +67,9 @@ struct envelope {
      * these. */
     size_t header_count;
     int is_forwarded; /* the row has the header postbag.forwarded */
-    /* Set if the row has its own header `time` or `timequality`.  Postbag then
-     * leaves out its attribute of that name. */
+    /* Set if the row has its own header `time` or `timequality`, respectively.
+     * Either header suppresses Postbag's attribute `timequality`.  The header
+     * `time` also suppresses Postbag's attribute `time`. */
     int has_time, has_quality;
     ptrdiff_t response_topic, correlation;
     size_t correlation_len;
@@ -96,8 +97,9 @@ struct envelope {
 POSTBAG_CHECK int postbag__envelope_build(struct envelope *e,
     const struct row *row, unsigned mqtt_version, const struct moment *now,
     struct postbag_frame *out);
-/* If a raw payload happens to begin like a batch, wraps it in a batch of one
- * message, so that the consumer does not misread it. */
+/* Wraps a raw payload in a batch of one message, if the payload happens to start
+ * with a batch's magic bytes.  Otherwise the back end would mistake the payload for
+ * a batch. */
 POSTBAG_CHECK int postbag__envelope_escape(
     struct envelope *e, const struct row *row, struct postbag_frame *frame);
 /* Bytes that the frame takes on the wire, at most. */
@@ -122,12 +124,13 @@ POSTBAG_CHECK int postbag__envelope_pack_finish(
 POSTBAG_CHECK int postbag__envelope_check_options(
     const struct postbag_config *config, struct postbag_fault *why);
 POSTBAG_CHECK int postbag__envelope_open(struct envelope *e, struct db *db);
-/* Borrows the context.  Call it again whenever ctx->config is replaced. */
+/* Applies the options in ctx->config, and keeps the pointer `ctx`.  Call this
+ * function again whenever ctx->config is replaced. */
 void postbag__envelope_use_options(
     struct envelope *e, const struct sender_context *ctx);
-/* Stores the option `source`, and reads its earlier values.  A row that may
- * already have been sent must keep the source that it was sent with.  The
- * caller must hold the lease. */
+/* Stores the option `source` in the database, and loads the option's earlier
+ * values.  They are needed because a resent row must carry the same source as
+ * before.  The caller must hold the lease. */
 POSTBAG_CHECK int postbag__envelope_load_sources(
     struct envelope *e, struct lease *lease);
 /* Sets the stream id with which each row's attribute `sequence` begins.

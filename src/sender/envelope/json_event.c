@@ -331,9 +331,9 @@ static int find_form(struct db *db, const struct row *row)
         SQL_TEXT_N(row->payload, row->payload_len));
     if (valid != 0)
         return valid < 0 ? valid : DATA_JSON;
-    /* The payload is not valid JSON.  If its content type claims that it is, use
-     * base64.  If we sent it as text, the receiver would take it for a JSON string,
-     * and would not get the original bytes. */
+    /* The payload is not valid JSON.  Without a content type, send it as text.
+     * With a JSON content type, use base64.  Otherwise the receiver would read the
+     * payload as a JSON string, and would not get the original bytes. */
     return row->content_type == NULL ? DATA_TEXT : DATA_BASE64;
 }
 
@@ -419,8 +419,9 @@ static const char *expiry_of(
     return out;
 }
 
-/* Copies the finished event from the statement to j->text, and points *out to
- * it.  This overwrites any base64 payload in j->text, which is no longer needed. */
+/* Copies the finished event from the statement to j->text, and points out->payload
+ * to the copy.  j->text may hold the base64 form of the row's payload.  That can be
+ * overwritten, since the event includes it. */
 static int take_event(
     const struct json_event *j, struct stmt *s, struct postbag_frame *out)
 {
@@ -434,8 +435,8 @@ static int take_event(
         return POSTBAG_ENOMEM;
     out->payload = postbag__arena_at(j->text, at);
     out->payload_len = len;
-    /* Checking the finished event covers all its texts at once.  It also catches
-     * a lone surrogate that was written as a JSON escape. */
+    /* One UTF-8 check of the finished event covers all its strings.  The check also
+     * catches a lone surrogate that a header had as a JSON escape. */
     if (!postbag__utf8_is_valid(out->payload, len))
         return postbag__fail(&j->db->fault, POSTBAG_EINVAL,
             "malformed: key, type or headers are not UTF-8");

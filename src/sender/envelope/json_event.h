@@ -11,9 +11,9 @@
 #include "outbox/row.h"
 #include "postbag/transport.h"
 
-/* SQL expressions on a row of json_each that describes one message header.
- * HEADER_IS_SENT says whether the header is sent.  HEADER_AS_TEXT gives its value
- * as text. */
+/* SQL expressions for use with json_each, which gives one result row per message
+ * header.  HEADER_IS_SENT says whether the header is sent.  HEADER_AS_TEXT gives
+ * the header's value as text. */
 #define HEADER_IS_SENT "type NOT IN ('null', 'object', 'array')"
 #define HEADER_AS_TEXT \
     "iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"

@@ -131,9 +131,9 @@ int postbag__envelope_pack_add(
     struct envelope *e, const struct row *row, const struct moment *now)
 {
     struct pack *p = &e->pack;
-    /* Each event in a JSON batch must be one JSON object, with its attributes
-     * inside.  The encoding for MQTT 3.1.1 (version 4) has that form, so it is
-     * used on MQTT 5 too. */
+    /* Each event in a JSON batch must be one JSON object that includes the
+     * attributes.  Only the encoding for MQTT 3.1.1 (version 4) has that form.  So
+     * a JSON batch uses that encoding even on an MQTT 5 connection. */
     unsigned version = p->is_raw ? p->ctx->link->info.mqtt_version : 4;
     struct postbag_frame f;
 

@@ -13,9 +13,9 @@
 
 struct discards {
     struct discard_summary requests;
-    /* Set if the stored discard requests must be read again from time to time,
-     * because they may change.  They can change only while a request or a held row
-     * exists, since an operator can add a request only while a row is held. */
+    /* Set if the stored discard requests may change, and so must be reread from
+     * time to time.  A change is possible in two cases: a request exists, or a row
+     * is held.  An operator can add a request only while a row is held. */
     int may_change;
     /* The value of the counter held->refreshes when the requests were last read.
      * They are read again only after that counter has changed. */

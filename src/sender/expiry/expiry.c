@@ -259,14 +259,13 @@ static void add_mark(struct expiry *x, int64_t newest, int64_t now_us)
  * write. */
 static int update_seen(struct expiry *x, int64_t now_us)
 {
-    /* live.settled is the seq up to which log rows will not be sent again, and
-     * so need no first-seen time.
-     * - Without receipts, a settled row is never sent again.  So the seq comes
-     *   from the cursors in memory.
-     * - With receipts, an unconfirmed row may be resent, so
-     *   postbag__ttl_unstamped lowers the seq to below such rows.  But it sees
-     *   only those that the saved cursors have passed.  So the seq must start
-     *   from the saved cursors. */
+    /* The log rows up to live.settled will not be sent from the log again, so they
+     * need no first-seen time unless they are held.
+     * - Without receipts, live.settled comes from the cursors in memory.
+     * - With receipts, an unconfirmed row may be resent.  postbag__ttl_unstamped
+     *   therefore lowers live.settled to below the unconfirmed rows.  That function
+     *   reads the database, so it finds only rows that the saved cursors have
+     *   passed.  For that reason, live.settled starts from the saved cursors. */
     struct live_rows live = {.settled = postbag__cursor_passed(
                                  x->cursor, sender_uses_receipts(x->ctx))};
     int64_t newest = 0;
@@ -274,9 +273,9 @@ static int update_seen(struct expiry *x, int64_t now_us)
 
     if (err != POSTBAG_OK)
         return err;
-    /* Forget the first-seen marks that are no longer needed.  The call returns
-     * 1 if it forgets the newest mark.  The older marks were saved before that
-     * one was added, so the save is then skipped. */
+    /* Forget the first-seen marks that no row needs.  If the newest mark is among
+     * them, skip the save.  Only that mark can be missing from the database,
+     * because each mark is saved before the next is added. */
     if (postbag__first_seen_forget(&x->seen, &live))
         x->is_seen_unsaved = 0;
     if (x->is_seen_unsaved)

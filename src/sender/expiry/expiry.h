@@ -17,13 +17,14 @@
  * - to limit the wait for a fuller batch (batch/wait.c).
  *
  * To add an expiry rule, change that function, and note two limits:
- * - It gets the complete row only before a send.  The other callers fill in just
- *   seq, ttl_ms and the timestamps, so row->topic is NULL.  If the rule needs more
- *   columns, add them to the queries in ttl_store.c, eviction.c and batch/wait.c.
- * - The queries for held rows, for eviction and for first-seen times
- *   (POSTBAG__UNSTAMPED) skip rows without a ttl_ms.  They rely on partial indexes
- *   in the stored schema, which cannot change.  To make such rows expire, it is
- *   simpler to give them a ttl_ms when they are put.
+ * - The function gets the complete row only before a send.  The other callers fill
+ *   in just seq, ttl_ms and the timestamps, so row->topic is NULL.  If the rule
+ *   needs more columns, add them to the queries in ttl_store.c, eviction.c and
+ *   batch/wait.c.
+ * - Three searches skip rows without a ttl_ms: those for held rows, for eviction
+ *   and for first-seen times (POSTBAG__UNSTAMPED).  Some of them rely on partial
+ *   indexes, and the stored schema cannot change.  So the simplest way to make such
+ *   a row expire is to give it a ttl_ms when it is put.
  *
  * Rows that an operator has discarded are dropped by postbag__expiry_step too.
  * attempt.c and retry/pass.c also check for them before a send.  batch/ needs no
@@ -56,10 +57,10 @@ struct expiry {
     uint32_t changes;
     /* The search for expired held rows continues after this seq. */
     int64_t held_after;
-    /* The search for expired bulk rows continues after the seq bulk_after, so
-     * that it does not read the same rows again.  This destination has no bulk
-     * row between its bulk cursor and that seq.  bulk_others counts the bulk
-     * rows in that range that are for other destinations. */
+    /* The search for expired bulk rows continues after the seq bulk_after, to avoid
+     * reading the same rows again.  All bulk rows between the bulk cursor and
+     * bulk_after are for other destinations.  bulk_others is the number of those
+     * rows. */
     int64_t bulk_after;
     int bulk_others;
     struct first_seen seen;

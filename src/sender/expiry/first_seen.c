@@ -31,15 +31,14 @@ static int64_t age_of(
     return i < s->count ? since_ms(&s->list[i].at, now) : 0;
 }
 
-/* A mark records when the relay first saw the rows up to some seq.  When the list
- * of marks is full, one must go.  This function returns the cost of removing mark
- * i, from 0 to 1000.
+/* Returns the cost (0 to 1000) of removing mark i when the list is full.  A mark
+ * records when the relay first saw the rows up to some seq.
  *
- * Without mark i, its rows would be dated by the next mark, and would seem too
- * young.  The cost is the largest possible error, in thousandths of a row's true
- * age.  The error is largest for a row that was put right after the previous mark.
- * The first mark has no previous one, so its rows can be of any age.  It therefore
- * gets the highest cost. */
+ * Without mark i, its rows would count their age from the next mark, and would seem
+ * too young.  The cost is the largest possible error, in thousandths of a row's
+ * true age.  The error is largest for a row that was put right after the previous
+ * mark.  Mark 0 gets the highest cost: it has no previous mark, so its rows can be
+ * of any age. */
 static int64_t loss_of(
     const struct first_seen *s, int i, const struct moment *now)
 {
@@ -89,10 +88,11 @@ static int is_of_use(
         return 1;
     if (live->first_held == 0 || mark->seq < live->first_held)
         return 0;
-    /* A mark records when the relay first saw the rows up to its seq.  This
-     * mark's rows are all settled, so only a held row could need it.  A row's
-     * age counts from the oldest mark that includes the row.  So this mark is
-     * not needed if an earlier mark of the same boot includes all held rows. */
+    /* This mark records when the relay first saw the rows up to mark->seq.  Those
+     * rows are all settled, so only the held ones among them still need an age.  A
+     * row's age counts from the oldest mark that includes the row.  So an earlier
+     * mark of the same boot makes this mark redundant, if the earlier one includes
+     * all held rows. */
     for (int j = 0; j < i; j++)
         if (s->list[j].seq >= live->last_held &&
             is_of_boot(&s->list[j].at, &mark->at))

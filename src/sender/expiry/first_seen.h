@@ -53,8 +53,8 @@ int64_t postbag__first_seen_newest(
 /*
  * Returns a lower bound on the row's age: the time since its first-seen mark.
  * For a mark of this boot, that time is measured by CLOCK_BOOTTIME.  For a mark
- * of an earlier boot, it is measured by the wall clock, which must have been set
- * at both moments.
+ * of an earlier boot, it is measured by the wall clock.  Such a mark counts only if
+ * both the mark and `now` have a valid wall-clock time.
  */
 int64_t postbag__first_seen_age_ms(
     const struct first_seen *s, int64_t seq, const struct moment *now);
