@@ -25,9 +25,8 @@
  */
 #define META_SCHEMA_VERSION "schema_version"
 /*
- * The oldest schema version that a program must know to use the tables.
- * Without this key, that is the database's own schema version.  See
- * schema/version.c.
+ * A program must know at least this schema version to use the tables.  If the key
+ * is missing, the value of META_SCHEMA_VERSION applies.  See schema/version.c.
  */
 #define META_SCHEMA_OLDEST "schema_oldest"
 /*
@@ -65,12 +64,12 @@
 /* The disk space in bytes that puts must leave free. See disk/room.c. */
 #define META_MIN_FREE_BYTES "min_free_bytes"
 /*
- * These two keys limit INSERTs by plain SQL while disk space is short.
+ * These two keys limit how much plain SQL may insert while disk space is short.
  *
- * A trigger computes two upper bounds for the space that all rows put so far have
- * taken.  One bound is more accurate for small rows, and the other for large rows.
- * Each key holds the limit for one bound.  An INSERT is refused only if both bounds
- * exceed their limits.  See disk/sql_guard.c.
+ * A trigger estimates the space taken by all rows put so far.  It makes two
+ * estimates, each an upper bound: one suits small rows, and the other large rows.
+ * Each key holds the limit for one estimate.  An INSERT is refused only if both
+ * estimates exceed their limits.  See disk/sql_guard.c.
  */
 #define META_ROOM_SMALL "room_small"
 #define META_ROOM_LARGE "room_large"
@@ -78,10 +77,10 @@
 /* ---- sending ---- */
 
 /*
- * The history of the option `source`: which value applies to which seqs.  It lets a
- * resent message keep its old value after the option has changed.  The key ends in
- * the destination's name.  The value is the field `list` of a struct sources, as a
- * blob.  See outbox/sources.c.
+ * Records which setting of the option `source` applies to which seqs.  A resent
+ * message thus keeps its original source after the option has changed.  The key
+ * ends in the destination's name.  The value is the field `list` of a struct
+ * sources, as a blob.  See outbox/sources.c.
  */
 #define META_SOURCES "sources/"
 /*
@@ -91,9 +90,9 @@
  */
 #define META_STREAMS "streams/"
 /*
- * The receipt options of a destination, whose name ends the key. The value is a
- * JSON object with the relay's epoch and the options that select which messages
- * need a receipt. See outbox/receipt_options.c.
+ * A destination's receipt options.  The key ends in the destination's name.  The
+ * value is a JSON object.  It holds the relay's epoch, and the options that select
+ * which messages need a receipt.  See outbox/receipt_options.c.
  */
 #define META_RECEIPTS "receipts/"
 /*
@@ -107,9 +106,9 @@
  */
 #define META_LOSSES "losses/"
 /*
- * A standby relay's request that the active relay send the waiting rows at once,
- * ignoring batch_wait_ms.  The value is the newest seq at the time of the request.
- * See sender/batch/wait.c.
+ * A standby sets this key to make the active relay send the waiting rows at once,
+ * ignoring batch_wait_ms.  The value is the newest seq at that time.  See
+ * sender/batch/wait.c.
  */
 #define META_DRAIN "drain"
 
@@ -119,8 +118,9 @@
  * recovery/recovery.c. */
 #define META_DAMAGE_FOUND "damage_found"
 /*
- * The auto-vacuum mode, 1 or 2, that the repair of a damaged table has switched
- * off.  The next vacuum restores it. See recovery/recovery.c.
+ * The auto-vacuum mode, 1 or 2, from before the repair of a damaged table.  The
+ * repair switches auto-vacuum off, and the next vacuum restores this mode.  See
+ * recovery/recovery.c.
  */
 #define META_AUTO_VACUUM "auto_vacuum"
 /*
@@ -139,9 +139,9 @@
  */
 #define META_SESSION "session/"
 /*
- * The consumers of a destination, whose name ends the key.  The value is a JSON
- * object that maps each consumer to the way in which it takes its commands:
- * "pull", "handler" or "exec". See inbox/consumer_store.c.
+ * A destination's consumers.  The key ends in the destination's name.  The value is
+ * a JSON object that says how each consumer takes its commands: "pull", "handler"
+ * or "exec".  See inbox/consumer_store.c.
  */
 #define META_CONSUMERS "consumers/"
 #define META_CONSUMERS_END "consumers0"
@@ -239,10 +239,10 @@
  */
 #define META_FORWARD_BROKERS "forward-brokers/"
 /*
- * The newest message with RETAIN that was forwarded into the outbox on a topic.  It
- * is recorded to keep an older message from replacing its retained value at the
- * broker.  The key ends in a hash of the topic, in hex.  The value is 4 * seq +
- * priority.  See outbox/retain_sql.h.
+ * The newest message with RETAIN that was forwarded into the outbox on a topic.
+ * This record keeps an older message from overwriting the newer one at the broker.
+ * The key ends in a hash of the topic, in hex.  The value is 4 * seq + priority.
+ * See outbox/retain_sql.h.
  */
 #define META_RETAIN_OUT "retain/"
 /*

@@ -8,8 +8,8 @@
 
 struct schema_names {
     int has_receipts; /* some table or trigger for receipts exists */
-    /* A later release has migrated the schema, so its names may differ from
-     * ours. */
+    /* Set if a later release has migrated the schema.  The names of the tables,
+     * indexes and triggers may then differ from ours. */
     int is_newer;
     char found[32]; /* the first of our names that is in use, or "" */
     /* The first of our names that is missing, or "".  The view outbox_status is

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The tables and triggers for receipts.  Adding them turns schema 1 into schema 2.
- * A database has them only while a destination uses receipts.  Programs that know
- * only schema 1 may go on using it, because the triggers keep them from deleting
- * unconfirmed rows.
+ * A database has them only while a destination uses receipts.  A program that knows
+ * only schema 1 may still use such a database, because the triggers protect the
+ * unconfirmed rows from deletion.
  *
  * The table outbox_receipt has a row for each destination and lane:
  * - `confirmed` is the seq up to which no message waits for a receipt.
@@ -30,9 +30,9 @@
 
 /*
  * SQL condition: a newer message has replaced this row of outbox_owed by
- * coalescing.  That fact is stored as -1 in the column `retain`.  Release 0.2.0
- * does not know this value, but it ignores the column: it always resends these rows
- * without RETAIN.
+ * coalescing.  Such a row has -1 in the column `retain`.  The -1 is harmless to
+ * release 0.2.0, which ignores the column and always resends owed rows without
+ * RETAIN.
  */
 #define RECEIPT_IS_REPLACED "retain = -1"
 /* Deletes the keys that destination ?1 has in outbox_meta for its receipts. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The SQL for a report in outbox_meta that says that Postbag's tables were
- * dropped and recreated, or that a salvage lost messages.  The code in
- * recovery/ writes the report, and query/finding_store.c reads it. */
+/* The SQL that saves and reads a report in outbox_meta.  The report says that
+ * Postbag's tables were dropped and recreated, or that a salvage lost messages.
+ * The code in recovery/ writes the report, and query/finding_store.c reads it. */
 #ifndef POSTBAG_SRC_SCHEMA_RECREATED_SQL_H
 #define POSTBAG_SRC_SCHEMA_RECREATED_SQL_H
 
@@ -15,8 +15,8 @@
 
 /* Selects the report's text if the report is less than a day old.  ?1 is the boot
  * id, ?2 the time since boot and ?3 the wall clock.  The age of a report from
- * another boot is computed from the wall clock, provided that the clock is set.
- * It counts as set if it is at least ?4. */
+ * another boot is computed from the wall clock.  Such a report is ignored if the
+ * clock is not set, that is, if ?3 is less than ?4. */
 #define RECREATED_SELECT_RECENT \
     "SELECT json_extract(value, '$.text') FROM outbox_meta" \
     " WHERE key = '" META_RECREATED "' AND json_valid(value) AND abs(CASE" \

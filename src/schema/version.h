@@ -22,8 +22,9 @@ POSTBAG_CHECK int postbag__schema_check(struct db *db);
  * Postbag needs for one of its own objects. */
 int postbag__schema_refuse_name(struct db *db, const char *name);
 /*
- * Fails with an error that explains why the table outbox_meta is missing.  `taken`
- * is the name of a Postbag object that already exists in the database, or NULL.
+ * Fails with an error that explains why the table outbox_meta is missing.  If one
+ * of the names that Postbag needs is already in use, pass that name as `taken`.
+ * Otherwise pass NULL.
  */
 int postbag__schema_explain_missing(struct db *db, const char *taken);
 
@@ -35,8 +36,8 @@ POSTBAG_CHECK int postbag__schema_read(
  * outbox. */
 POSTBAG_CHECK int postbag__version_read(struct db *db, int64_t *version);
 /* Returns OK if this library can use tables of `version`, and otherwise ESCHEMA.
- * `version` must not be 0.  Tables of a newer version are usable if their
- * schema_oldest is at most the library's own schema version. */
+ * `version` must not be 0.  Newer tables are usable if the value of
+ * META_SCHEMA_OLDEST is at most POSTBAG_SCHEMA_VERSION. */
 POSTBAG_CHECK int postbag__version_check(struct db *db, int64_t version);
 
 #endif

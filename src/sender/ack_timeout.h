@@ -34,10 +34,9 @@ struct ack_timeout {
 };
 
 /*
- * Detects that the broker has skipped one message while it answers others.  A
- * check runs once per timeout period.  It remembers the newest answered message.
- * If an older message is still in flight at the next check, the broker has
- * skipped it.
+ * Detects that the broker has skipped one message while answering others.  A check
+ * runs once per timeout period, and notes the newest answered message.  Any older
+ * message that is still in flight at the next check counts as skipped.
  */
 struct overtaking {
     int64_t check_us; /* when the next check is due */
@@ -53,8 +52,8 @@ void postbag__overtaking_restart(
  * caller from searching for the oldest message in flight at every step. */
 int postbag__overtaking_is_due(const struct overtaking *o, int64_t now_us);
 /*
- * Returns 1 if the broker has skipped a message: it answered a later message at
- * least one timeout ago, but has still not answered this one.
+ * Returns 1 if the broker has skipped a message.  That means the message is still
+ * in flight, although a later one was answered at least one timeout ago.
  *
  * Sends are numbered from 1.  `oldest` is the number of the oldest send in flight,
  * or 0 if there is none.  `answered` is the highest number that has been answered.
@@ -64,13 +63,13 @@ int postbag__overtaking_check(struct overtaking *o, int64_t now_us,
 
 /* Restarts the timeout.  Call it whenever the connection makes progress. */
 void postbag__ack_timeout_restart(struct ack_timeout *p, int64_t now_us);
-/* Returns when postbag__ack_timeout_is_over must be called next. */
+/* Returns the time at which to call postbag__ack_timeout_is_over next. */
 int64_t postbag__ack_timeout_deadline(
     const struct ack_timeout *p, int64_t wait_us);
 /* Returns 1 if the wait for a PUBACK has timed out.  *taken is the number of bytes
- * that the peer's kernel has received.  Pass NULL instead if no bytes are waiting
- * to be sent.  Call this function only once the deadline is reached, because
- * reading *taken costs the caller a system call. */
+ * that the peer's kernel has received.  `taken` is NULL if no bytes are waiting to
+ * be sent.  Do not call this function before the deadline, because getting the byte
+ * count costs the caller a system call. */
 int postbag__ack_timeout_is_over(struct ack_timeout *p, int64_t now_us,
     int64_t wait_us, const uint64_t *taken);
 

@@ -25,10 +25,10 @@ static int restart_lane(struct sender *s, int err)
 /* Drops the older held rows that the row `e` replaces by coalescing.  Returns an
  * attempt_result or an error.
  *
- * `e` must wait if such a held row cannot be dropped yet.  That has two causes:
+ * In two cases a held row cannot be dropped yet, and `e` must wait:
  * - The held row was sent, and its result is not stored yet.
- * - The saved cursor has not passed the held row.  After a crash, the relay would
- *   find that row in the log again, and would count it twice. */
+ * - The saved cursor has not passed the held row.  If the row were dropped, the
+ *   relay would find it in the log again after a crash, and count it twice. */
 static int drop_older_held(struct sender *s, int lane, const struct entry *e)
 {
     struct row row;
@@ -56,8 +56,8 @@ static int drop_older_held(struct sender *s, int lane, const struct entry *e)
  * the outbox's SQL trigger does not drop reserved or held rows.
  *
  * If a newer row replaces `e`, then `e` is dropped.  Otherwise the held rows
- * that `e` replaces are dropped.  An older value never arrives after a newer
- * one, because rows with the same `coalesce` value are sent in order.
+ * that `e` replaces are dropped.  Rows with the same `coalesce` value are sent in
+ * order, so an older one never arrives after a newer one.
  */
 static int coalesce(struct sender *s, int lane, struct entry *e)
 {
@@ -116,7 +116,7 @@ static int drop_if_damaged(struct sender *s, int lane, struct entry *e)
 
 /* ---- sending a row of the log ---- */
 
-/* Sends a row that has passed all checks as a single message, not in a batch. */
+/* Sends one row alone, not in a batch.  The row has passed all checks. */
 static int send_log_row(
     struct sender *s, const struct turn *t, struct entry *e, struct row *row)
 {
@@ -139,9 +139,9 @@ static int send_log_row(
     return err;
 }
 
-/* Reads the row into *out.  Also reads the following rows in advance, as many as
- * the send window has room for.  If batching is on, it reads only this row, because
- * batch.c reads the following ones. */
+/* Reads the row into *out.  If batching is off, it also reads the following rows in
+ * advance, as many as the send window has room for.  If batching is on, batch.c
+ * reads those rows instead. */
 static int fetch(struct sender *s, int lane, int64_t seq, struct row *out)
 {
     int64_t room = (int64_t)s->flow.allowed - s->flow.window.used;

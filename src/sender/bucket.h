@@ -23,9 +23,9 @@ struct bucket {
 
 /* The bucket starts empty, so that a restart does not allow an extra burst. */
 void postbag__bucket_init(struct bucket *b, uint32_t rate, int64_t now_us);
-/* Returns the earliest time at which `tokens` tokens may be taken.  If that is more
- * than the bucket can hold, they may be taken once the bucket is full.  The bucket
- * then goes into debt. */
+/* Returns the earliest time at which `tokens` tokens may be taken.  If `tokens`
+ * exceeds the bucket's capacity, returns the time at which the bucket is full.
+ * Taking the tokens then leaves a debt. */
 int64_t postbag__bucket_ready_us(const struct bucket *b, uint32_t tokens);
 /* Takes the tokens, even if that leaves a debt. */
 void postbag__bucket_take(struct bucket *b, uint32_t tokens, int64_t now_us);

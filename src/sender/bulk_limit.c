@@ -94,9 +94,9 @@ static uint32_t target_ms(const struct bulk_limit *b)
  * until the link's queue is empty.  There are two reasons to measure:
  * - The last measurement is old.  If the round trip has grown since, we would
  *   mistake the extra delay for queueing.
- * - Packets have become much smaller.  The last measurement includes the time to
- *   transmit a large packet, so it is too long for small packets.  It would hide
- *   the time that they spend in a queue. */
+ * - Packets have become much smaller.  trip_ms includes the time to transmit a
+ *   large packet, so it overestimates the round trip of a small one.  We would then
+ *   miss the time that small packets spend in a queue. */
 static void plan_drain(struct bulk_limit *b, uint32_t packet, int64_t now_us)
 {
     b->is_draining |= packet < b->trip_packet - b->trip_packet / 3 ||

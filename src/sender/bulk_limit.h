@@ -21,14 +21,14 @@ struct bulk_limit {
      * is empty, so that PUBACKs arrive without queueing delay.  The estimate is the
      * shortest PUBACK delay since the last such pause. */
     uint32_t trip_ms;
-    /* The size of the packet with which the current measurement of trip_ms began,
-     * or 0 if it has not begun.  A large packet takes longer to transmit.  So if
-     * later packets are much smaller, the round trip is measured again. */
+    /* The size of the first packet in the current measurement of trip_ms, or 0
+     * until that packet is answered.  A large packet takes longer to transmit.  So
+     * if later packets are much smaller, trip_ms is measured again. */
     uint32_t trip_packet;
     /* The shortest round trip that the transport reported; 0 if unknown. */
     uint32_t path_ms;
-    /* A single packet may be larger than the limit `bytes`.  It is then not counted
-     * against the limit.  This is the size of such a packet in flight, or 0. */
+    /* The size of a packet in flight that by itself exceeds the limit `bytes`, or 0
+     * if there is none.  This packet is not counted against the limit. */
     uint32_t large;
     /* Set once packets have queued up on the link.  From then on, the limit grows
      * only slowly. */
@@ -67,9 +67,9 @@ static inline void bulk_limit_release(struct bulk_limit *b, uint32_t packet)
 
 /* Returns 1 if another bulk packet may be sent.
  *
- * Two packets may normally be in flight whatever their size, because with only one
- * the link would be idle until the PUBACK arrives.  While the round trip is being
- * measured (is_draining), only one packet may be in flight. */
+ * While the round trip is being measured (is_draining), only one packet may be in
+ * flight.  At other times, at least two packets of any size are allowed.  With only
+ * one, the link would be idle until the PUBACK arrives. */
 static inline int bulk_limit_allows(
     const struct bulk_limit *b, const struct window *w)
 {

@@ -22,9 +22,10 @@ struct sender_context {
     const struct log *log;
     struct lease *lease;
     struct link *link;
-    /* A text that says why the device's name may be wrong.  It is normally empty
-     * or NULL.  If there is such a text, the log line about a refused message
-     * advises checking the device's name, not the broker's ACL. */
+    /* Says why the device's name may be wrong; normally empty or NULL.  When the
+     * broker refuses a message, the log line normally advises checking the broker's
+     * ACL.  If this text is set, the advice is to check the device's name
+     * instead. */
     const char *name_mismatch;
     const struct postbag_config *config;
     const struct postbag_profile *profile;

@@ -8,14 +8,14 @@
  * to see the broker's answer or a disconnect, it takes that count back.
  *
  * A reboot counts as a crash too, because a bad message may make a watchdog reboot
- * the device.  But ordinary power cuts must never make a message dead.  So if a
- * crash would prove nothing about a message, it is not counted against it.
+ * the device.  But ordinary power cuts must never make a message dead.  So a crash
+ * that proves nothing about the message is not counted.
  *
  * The relay grows more careful with each crash:
  * - After a clean stop, no row is marked.
  * - After one crash, the first row of each lane and the first held row are marked.
- *   Rows are still sent at full speed, because sending them one at a time would
- *   cost 64 syncs after each power cut.
+ *   Rows are still sent at full speed.  Sending them one at a time would cost 64
+ *   syncs after each power cut, with the default window of 64 rows.
  * - After two to four crashes, rows are marked and sent one at a time.  That lasts
  *   for at most as many rows as the send window holds.
  * - After five crashes, the marked row becomes a suspect (retry/poison.c).
@@ -45,10 +45,10 @@ struct crash_mark {
      * advance for the current send. */
     int is_flying;
     int is_unsaved; /* the mark must be committed before the next send */
-    /* Set from the restart after a crash until the broker first answers a row of
-     * this lane.  During that time, one crash is enough to mark a row: the first
-     * row that is sent gets the mark, if its seq is at most `upto`.  Otherwise a
-     * row is marked only after two crashes. */
+    /* Normally a row is marked only after two crashes.  While is_open is set, one
+     * crash is enough for the first row that is sent, if its seq is at most `upto`.
+     * The flag is set at the restart after a crash, and cleared when the broker
+     * first answers a row of this lane. */
     int is_open;
 };
 
@@ -73,14 +73,14 @@ int postbag__marks_isolate(const struct crash_marks *m);
 /* Returns how often the process has crashed with this row in flight. */
 int postbag__marks_crashes(const struct crash_marks *m, int which, int64_t seq);
 
-/* Call before this row is sent.  `counts` is 1 if a crash should count against
- * the row, or 0 if a crash would prove nothing. */
+/* Call before sending the row `seq`.  `crashes` is the row's crash count so far.
+ * `counts` is 1 if a crash during this send should count against the row, or 0 if
+ * such a crash would prove nothing. */
 void postbag__marks_note_send(
     struct crash_marks *m, int which, int64_t seq, int crashes, int counts);
-/* Call before sending the row `seq` while nothing else is in flight.  Another row's
- * mark may still include a crash that was counted in advance, when that row was
- * sent.  This function takes that count back, because a crash now could not be the
- * other row's fault. */
+/* Call before sending the row `seq` while nothing else is in flight.  A crash
+ * during this send cannot be another row's fault.  So this function takes back
+ * every crash that was counted in advance against another row. */
 void postbag__marks_note_alone(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_answer(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_disconnect(struct crash_marks *m);

@@ -16,12 +16,13 @@
 #include "sender/key_order.h"
 
 enum {
-    /* When a batch fails, its rows are sent again in smaller batches.  Their row
-     * limit starts at batch_max, and each *split* divides it by four.  After this
-     * many splits, the rows are sent singly. */
+    /* When a batch fails, its rows are sent again in smaller batches.  Each such
+     * reduction is a *split*.  A batch may hold batch_max rows at first, and each
+     * split divides that number by four.  After SPLITS_MAX splits, the rows are
+     * sent singly. */
     SPLITS_MAX = 3,
-    /* The size limit of a batch never falls below this many KiB, because smaller
-     * packets waste bytes on overhead. */
+    /* Even on a slow link, a bulk batch aims at a packet of at least this many KiB.
+     * Smaller packets waste bytes on overhead. */
     MIN_KIB = 4,
     BACKOFF_MIN = 16,
     BACKOFF_MAX = 65536
@@ -167,10 +168,10 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
     const struct moment *now)
 {
     struct slot grown = b->message;
-    /* b->room is the normal size limit of this batch.  With compression, the second
-     * row may take the batch beyond that, up to b->max_bytes.  Otherwise large rows
-     * would never form a batch, and the sender would never measure how well they
-     * compress. */
+    /* b->room is the normal size limit of this batch.  With compression, the limit
+     * is b->max_bytes while the second row is added.  Without this exception, large
+     * rows would never form a batch, so the sender would never measure how well
+     * they compress. */
     int may_exceed = b->message.more == 0 && deflates(b->ctx->config);
     struct row row;
     int err;
@@ -301,10 +302,10 @@ int postbag__batch_send(struct batch *b, const struct turn *t,
 
 /* ---- results ---- */
 
-/* Iterates over the rows of the batch that was sent in `slot` of the send window.
- * Returns the next row that is still in flight, or NULL.  The search starts at
- * index *at of the lane's list of rows, and advances *at.  *alone is set to a copy
- * of `slot` with the seq and size of just that row. */
+/* Iterates over the rows of the batch that was sent in `slot`.  Returns the next
+ * row that is still in flight, or NULL.  *at is the position in the lane's list of
+ * rows; start with 0.  *alone receives a copy of `slot`, but with the seq and size
+ * of the returned row. */
 static struct entry *next_row(const struct batch *b, const struct slot *slot,
     uint32_t *at, struct slot *alone)
 {

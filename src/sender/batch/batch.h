@@ -59,8 +59,8 @@ struct batch {
     uint32_t max_bytes; /* size limit; lowered when a batch fails */
     /* After this many more PUBACKs, max_bytes gets its full value again. */
     uint32_t pubacks_left;
-    /* The value that pubacks_left gets when the next batch fails.  It doubles with
-     * each failure. */
+    /* The value that pubacks_left gets when max_bytes is next lowered.  This
+     * backoff doubles each time max_bytes returns to its full value. */
     uint32_t backoff;
 
     struct {
@@ -70,10 +70,9 @@ struct batch {
         /* When the waiting rows must be sent; INT64_MAX if none waits. */
         int64_t due_us;
         uint32_t rows, bytes; /* totals of the waiting rows */
-        /* Avoids needless searches for new rows.  The counter held->refreshes rises
-         * whenever the sender rereads its state from the database.  This field is
-         * its value at the last search.  We search again only when the two
-         * differ. */
+        /* The value of held->refreshes at the last search for new rows.  That
+         * counter rises whenever the sender rereads its state from the database.
+         * The search is repeated only after the counter has changed. */
         uint32_t refreshes;
         /* The strictest detach_after_* limits of all relays.  The wait for a fuller
          * batch ends well before the backlog reaches these limits.  Otherwise
@@ -101,8 +100,8 @@ POSTBAG_CHECK int postbag__batch_send(struct batch *b, const struct turn *t,
  * failed, its rows are marked to be sent in smaller batches. */
 void postbag__batch_note_result(struct batch *b, const struct slot *slot,
     const struct settled *result, int64_t now_us);
-/* Settles the rows of an accepted batch.  Call it after postbag__batch_note_result.
- * If settling fails with ENOMEM, call it again. */
+/* Settles the rows of an accepted batch.  Call postbag__batch_note_result first.
+ * After ENOMEM, call only postbag__batch_deliver again. */
 POSTBAG_CHECK int postbag__batch_deliver(
     struct batch *b, const struct slot *slot);
 

@@ -9,7 +9,8 @@
  *   detach_after_* limit;
  * - a row has used half of its TTL, or will expire in five minutes;
  * - a request, a reply, a retained row or a forwarded row is put;
- * - bulk_hours end, the relay connects, or a drain is requested.
+ * - the period set by bulk_hours ends;
+ * - the relay connects, or a drain is requested.
  *
  * A row waits only if it was put during the current connection.  So a restart ends
  * every wait, and the wait needs neither stored state nor the wall clock.
@@ -88,7 +89,7 @@ static int add_row(struct batch *b, struct stmt *s, int64_t now_us)
 }
 
 /* Counts the bulk rows that were put since the last call.  Returns 0 if they may
- * wait for a fuller batch.  These rows end the wait:
+ * wait for a fuller batch.  The following kinds of row end the wait:
  * - a request or a reply, because someone is waiting for it;
  * - a retained or forwarded row, because such a row never joins a batch. */
 static int read_new_rows(struct batch *b, int64_t now_us)
@@ -140,9 +141,9 @@ static int read_detach_limits(struct batch *b)
 
 /* Returns 1 if this destination lags by at least half of detach_after_bytes.
  *
- * The lag is the size of all rows beyond this destination's cursors.  It is not
- * enough to count the rows that wait for a fuller batch.  The bulk cursor stops at
- * the first of those, so later rows add to the lag even if they are for other
+ * The lag is the size of all rows beyond this destination's cursors, not only of
+ * the rows that wait for a fuller batch.  The bulk cursor stops at the first
+ * waiting row.  So later rows add to the lag, even if they are for other
  * destinations. */
 static int nears_detach_bytes(const struct batch *b)
 {
@@ -182,9 +183,9 @@ void postbag__batch_step(struct batch *b, int64_t now_us)
         postbag__batch_end_wait(b);
 }
 
-/* Tells the active relay to send the waiting rows without waiting for a fuller
- * batch.  It does so by storing the log's newest seq in outbox_meta.  Repeated
- * calls are cheap, because SQLite writes no page if the value is unchanged. */
+/* Asks the active relay to send the waiting rows at once, by storing the log's
+ * newest seq in outbox_meta.  Repeated calls are cheap, because SQLite writes no
+ * page if the value is unchanged. */
 int postbag__batch_end_owners_wait(struct sender_context *ctx)
 {
     int err = postbag__turn_begin(ctx->db, ctx->shared, DB_NORMAL, 0);
