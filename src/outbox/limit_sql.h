@@ -21,7 +21,7 @@
 #include "schema/drop_sql.h"
 #include "schema/meta_keys.h"
 
-/* Some triggers are longer than the 4095 bytes that ISO C guarantees. */
+/* Some triggers exceed the 4095 bytes that ISO C guarantees for a string literal. */
 #if defined(__GNUC__)
 #pragma GCC diagnostic ignored "-Woverlength-strings"
 #endif
@@ -88,14 +88,13 @@
  * SQL that drops the log rows which match the condition `rows`, and records them in
  * outbox_lost.
  *
- * outbox_lost records the rows as a range of seqs.  If possible, this SQL adds no
- * entry.  Instead it extends the newest entry with the reason 'limit' up to the
- * dropped rows.
+ * The rows are recorded as a range of seqs.  If possible, this SQL does not add an
+ * entry, but extends the newest 'limit' entry so that it includes the dropped rows.
  *
- * The added seqs must not include a row that may have been sent.  A bulk row can
- * have been sent only if it was reserved.  So the entry is extended only if it
- * already ends above the highest reserved bulk seq.  Each added seq then belongs to
- * a dropped row, or to a row of another lane or destination.
+ * The extension must not include a row that may have been sent.  A bulk row is
+ * always reserved before it is sent.  So the entry is extended only if it already
+ * ends above the highest reserved bulk seq.  Each seq in the extension then belongs
+ * to a dropped row, or to a row of another lane or destination.
  */
 #define DROP_FOR_LIMIT(rows) \
     DROP_COUNT(rows, "0") \
@@ -119,8 +118,8 @@
     DROP_DELETE(rows)
 
 /*
- * The two triggers for drop_oldest.  They run after the insert, so that the new row
- * is already the log's newest.  The newest row must never be dropped.
+ * The two triggers for drop_oldest.  The log's newest row must never be dropped.  So
+ * they run after the insert, when the new row is the newest and older rows may go.
  *
  * Releases differ in how they search for the rows to drop.  So the search is passed
  * in as three pieces of SQL:
@@ -147,9 +146,9 @@
 /* ---- how this release finds the rows to drop ---- */
 
 /*
- * SEARCH_START is the seq above which the search for bulk rows to drop begins.  Its
- * purpose is to skip urgent rows.  They are never dropped, so they pile up at the
- * old end of the log, and no index lets the search skip them.
+ * The search for bulk rows to drop begins above the seq SEARCH_START, in order to
+ * skip urgent rows.  Urgent rows are never dropped, so they pile up at the old end
+ * of the log, and no index lets the search skip them.
  *
  * The statement SKIP_URGENT stores a range of seqs that has no bulk rows, and
  * SEARCH_START skips that range.  The range stays free of bulk rows, because later

@@ -167,9 +167,9 @@ static uint32_t option(uint32_t given, uint32_t stored)
     return given == POSTBAG__NO_LIMIT ? 0 : given;
 }
 
-/* Reads the stored limits into `was`, and sets `now` to those limits with the
- * options applied.  Returns 1 if `now` is already stored, 0 if not, or an
- * error. */
+/* Reads the stored limits into `was`, and applies the options to them to get `now`.
+ * Returns 1 if the database already has the limits `now` and their triggers, 0 if
+ * not, or an error. */
 static int compare(struct db *db, const struct limit_options *options,
     struct limits *was, struct limits *now)
 {

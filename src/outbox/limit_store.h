@@ -10,9 +10,9 @@
 
 /* The name of the trigger that speeds up drop_oldest's search for rows to drop.
  *
- * Unlike the other triggers' names, it does not begin with outbox_.  The trigger
- * stays in the database after a downgrade to release 0.3.0, and that release's
- * `postbag verify` would report an unknown trigger with that prefix. */
+ * The other triggers' names begin with "outbox_", but this one must not.  The
+ * trigger stays in the database after a downgrade to release 0.3.0.  In that
+ * release, `postbag verify` reports unknown triggers that begin with "outbox_". */
 #define POSTBAG__SKIP_TRIGGER "postbag_skip_urgent"
 
 struct limits {

@@ -20,10 +20,10 @@
 
 #define FROM_EXACT " FROM outbox_lost WHERE dest = ?1 AND exact"
 #define OLDEST " ORDER BY hi, lo, reason LIMIT 1"
-/* SQL condition: this entry's seqs matter least.  A row that was dropped for a
- * limit is gone from the log, and a coalesced row has a newer row in its place.  So
- * when outbox_lost is full, these entries are the first to be merged into a
- * summary, which only counts the drops. */
+/* SQL condition: this entry is among the first to be merged into a summary when
+ * outbox_lost is full.  The merge loses the entry's seqs, but they matter little.  A
+ * row that was dropped for a limit is gone from the log, and a coalesced row has a
+ * newer row in its place. */
 #define IS_EXPENDABLE "reason IN ('limit', 'coalesced')"
 #define KEY "dest, hi, lo, reason, exact"
 
@@ -63,8 +63,8 @@ static int summarize_expendable(const struct dest *d)
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* Frees an entry of outbox_lost by joining the oldest pair of entries with the same
- * reason.  The joined range also includes the seqs between the two old ranges. */
+/* Makes room in outbox_lost by joining the oldest two entries that share a reason.
+ * The joined range also includes the seqs between the two old ranges. */
 static int join_oldest(const struct dest *d)
 {
     int64_t older = 0;
@@ -93,10 +93,9 @@ static int join_oldest(const struct dest *d)
         SQL_TEXT(d->name), SQL_INT(older));
 }
 
-/* Frees an entry in a full outbox_lost, if the next insert would otherwise lose
- * seqs that are still needed (see is_needed_entry_next).  If that check finds the
- * log damaged, nothing is freed and the result is OK, so that the caller can still
- * record its drop. */
+/* Makes room for one entry, if is_needed_entry_next says that the next insert would
+ * lose needed seqs.  If that check finds the log damaged, this function does nothing
+ * and returns OK, so that the caller can still record its drop. */
 static int make_room(const struct dest *d)
 {
     int err = is_needed_entry_next(d);

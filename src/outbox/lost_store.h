@@ -11,8 +11,9 @@
  * summary:
  * - rows that the coalescing trigger deletes;
  * - log rows that the relay drops to free disk space (sender/eviction.h);
- * - coalesced rows beyond a lane's first 15 ranges since its cursor was last saved,
- *   unless they form a single range (lane_gain in lane.h);
+ * - coalesced rows in a lane's last range, if that range has gaps.  A lane records
+ *   at most 16 ranges between two saves of its cursor, and the last range takes all
+ *   remaining rows (lane_gain in lane.h);
  * - messages that had been delivered before.
  *
  * A *cover* is for dropped rows that are still in the log, but whose seqs are
@@ -21,7 +22,7 @@
  * wide enough to include the dropped rows, and so includes other rows too.
  *
  * Listings show every row in a cover's range as dropped.  Resending, receipts and
- * the archive ignore that range.
+ * the archive export ignore covers, and treat those rows as not dropped.
  */
 #ifndef POSTBAG_SRC_LOST_STORE_H
 #define POSTBAG_SRC_LOST_STORE_H
@@ -53,10 +54,10 @@
     " LEFT JOIN outbox_held h ON h.dest = ?1 AND h.seq = o.seq" \
     " WHERE " POSTBAG__ROW_STATE(POSTBAG__LOST_COVERS_ROW) " = 'published'"
 
-/* Records dropped rows in outbox_lost.  Call it in the transaction that counts
- * them.  If an entry with the same reason ends right before the rows, that entry
- * is extended.  Rows that are not consecutive, or were delivered before, are only
- * counted in the reason's summary entry. */
+/* Records dropped rows in outbox_lost.  Call it in the transaction that counts them
+ * in the ledger.  If an entry with the same reason ends right before the rows, that
+ * entry is extended.  Rows that are not consecutive, or were delivered before, get
+ * no exact entry.  They are added to the summary for `reason`. */
 POSTBAG_CHECK int postbag__lost_note(const struct dest *d,
     const struct lost *lost, const char *reason, int64_t at_ms);
 

@@ -9,7 +9,7 @@
 #include "base/utf8.h"
 #include "postbag/transport.h"
 
-enum { STRING_MAX = 65535 }; /* MQTT 5, 1.5.4 */
+enum { STRING_MAX = 65535 }; /* see section 1.5.4 of the MQTT 5 standard */
 
 static int check_text(
     const char *field, const char *text, struct postbag_fault *why)

@@ -7,7 +7,7 @@
 #include "outbox/lane.h"
 #include "outbox/row.h"
 
-/* The facts about a log row that the scan of a lane returns. */
+/* What postbag__scan_next returns for each log row. */
 struct scanned {
     int64_t seq;
     uint32_t bytes;
@@ -35,9 +35,9 @@ void postbag__scan_begin(struct scan *s, const struct dest *d, int lane,
 POSTBAG_CHECK int postbag__scan_next(struct scan *s, struct scanned *out);
 void postbag__scan_end(struct scan *s);
 /* Detects a misplaced database page, which can make a scan skip rows.  Call it when
- * a scan of the bulk lane has jumped from the seq `after` to `seq`.  It looks up
- * the row just before `seq`.  If that is a bulk row above `after`, the scan has
- * skipped it, and the result is ECORRUPT. */
+ * a scan of the bulk lane has jumped from `after` to `seq`.  The check looks up the
+ * last log row before `seq`.  If that is a bulk row above `after`, the scan has
+ * skipped a row, and the result is ECORRUPT. */
 POSTBAG_CHECK int postbag__outbox_check_jump(
     const struct dest *d, int64_t after, int64_t seq);
 /* Reads all columns of the log row `seq`.  Returns OK, ENOTFOUND or another
@@ -46,12 +46,12 @@ POSTBAG_CHECK int postbag__outbox_fetch(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out);
 /* Keeps an old row from replacing a newer retained value at the broker.  Clears
  * row->retain if a newer retained message on the same topic may already have been
- * sent.  The newer message can have overtaken this row if their priorities differ,
- * or if this row is being retried.
+ * sent.  The newer message can overtake `row` if their priorities differ, or if
+ * `row` is being retried.
  *
- * The check finds only newer messages that were forwarded from another broker.  It
- * looks up the topic's newest message in outbox_meta, and only forwarding records
- * it there. */
+ * The check reads the topic's newest retained message from outbox_meta.  Only
+ * messages forwarded from another broker are recorded there, so the check misses
+ * all others. */
 POSTBAG_CHECK int postbag__outbox_clear_stale_retain(
     const struct dest *d, struct row *row, int is_retry);
 /* Reads the four cursors, and restarts each lane from its cursor. */

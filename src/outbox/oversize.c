@@ -5,8 +5,8 @@
 #include "base/error.h"
 #include "db/db_size.h"
 
-/* A column with more bytes than this counts as oversized.  That is enough for 64
- * MQTT user properties whose names and values all have the largest size. */
+/* A column with more bytes than this counts as oversized.  The limit leaves room
+ * for 64 MQTT user properties whose names and values all have the largest size. */
 enum { COLUMN_MAX = 8 * 1024 * 1024 };
 
 /* The columns that can be oversized.  Bit i of a mask stands for columns[i]. */

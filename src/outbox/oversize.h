@@ -2,7 +2,7 @@
 /*
  * The insert trigger limits the size of topic and payload only, so plain SQL can
  * store up to a gigabyte in another column.  The relay never loads such an
- * oversized value.  It makes the row a dead letter, and leaves that column out.
+ * oversized value.  It copies the row to a dead letter, without that column.
  */
 #ifndef POSTBAG_SRC_OVERSIZE_H
 #define POSTBAG_SRC_OVERSIZE_H

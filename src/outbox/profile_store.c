@@ -126,8 +126,8 @@ static const char *payload_bytes(const struct postbag_profile *p)
                        : "length(CAST(NEW.payload AS BLOB))";
 }
 
-/* Writes the CREATE TRIGGER statement that enforces the profile to `s`.  Leaves
- * `s` empty if the profile has no rule that a put can break. */
+/* Builds in `s` the CREATE TRIGGER statement that enforces the profile.  Leaves `s`
+ * empty if the profile has no rule that a put can break. */
 static void write_trigger(
     struct sql *s, const char *dest, const struct postbag_profile *p)
 {

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Stores each destination's profile, which is the set of limits that its broker
- * has.  outbox_dest has the profile's name.  The trigger outbox_profile_<dest in
- * hex> enforces the profile's rules for every writer.
+ * Stores each destination's profile: the set of limits that its broker imposes.
+ * The profile's name is stored in outbox_dest.  A trigger enforces the profile for
+ * every writer.  The trigger is named outbox_profile_HEX, where HEX is the
+ * destination's name in hex.
  */
 #ifndef POSTBAG_SRC_PROFILE_STORE_H
 #define POSTBAG_SRC_PROFILE_STORE_H

@@ -7,8 +7,8 @@
  * rows are found through their index.  Bulk rows have no index, so they are found
  * by scanning the log.
  *
- * The housekeeper and the tools call this code, each on the thread that uses its
- * database connection.
+ * maintenance/purger.c and admin/admin.c call this code.  Each calls it on the
+ * thread that uses its database connection.
  */
 #include "outbox/purge_store.h"
 
@@ -118,8 +118,7 @@ static int find_limit(struct db *db, const struct purge *p, int lane,
 #define IN_URGENT_LANE " AND priority > 0 AND priority = ?4"
 
 /* Finds the next rows to examine, up to the seq `limit`.  Sets *found to their
- * number, and *last to the seq of the last one.  It finds at most as many rows
- * as this purge may still delete. */
+ * number, at most p->max_rows - p->deleted.  Sets *last to their highest seq. */
 static int find_next(struct db *db, const struct purge *p, int lane,
     int64_t limit, int64_t *last, int64_t *found)
 {

@@ -30,10 +30,9 @@ struct purge {
      * outbox_sum.  Set this flag to write a new total first, so that those rows
      * can be deleted too. */
     int takes_newest;
-    /* For each lane, the seq up to which its rows are already deleted.  Zero it
-     * at first, and keep it between calls.  The next search for that lane
-     * starts there.  Otherwise each search would step over the old rows of
-     * other lanes again. */
+    /* For each lane, the seq up to which its rows are already deleted.  The next
+     * search starts there, so that it need not step over the old rows of other lanes
+     * again.  Zero the array before the first call, and keep it between calls. */
     int64_t from[4];
     /* The fields below are the results of the last call. */
     int64_t deleted;
@@ -49,9 +48,11 @@ POSTBAG_CHECK int postbag__purge(
     struct db *db, struct purge *p, const struct moment *now);
 
 /* Estimates the topic and payload bytes of the rows that every destination has
- * settled, but that are still in the log.  Lanes are purged separately, and the
- * estimate ignores the gaps that this leaves.  So it is too high if rows newer
- * than the log's oldest row have been purged. */
+ * settled, but that are still in the log.
+ *
+ * The estimate assumes that the log has no gaps.  But lanes are purged separately,
+ * so a row can be deleted before an older row of another lane.  The estimate is then
+ * too high. */
 POSTBAG_CHECK int postbag__purge_kept_bytes(struct db *db, int64_t *out);
 
 #endif

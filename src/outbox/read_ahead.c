@@ -15,8 +15,9 @@ static const char *moved(const char *text, const char *from, const char *to)
     return text == NULL ? NULL : to + (text - from);
 }
 
-/* Copies the statement's current row into `r`.  Returns 1 if there is room to go
- * on.  Returns 0 if `r` is now full, or if the row is damaged or does not fit. */
+/* Copies the statement's current row into `r`.  Returns 1 if `r` has room for
+ * another row of that size, and 0 if not.  Also returns 0, without a copy, if the
+ * current row cannot be read or does not fit. */
 static int keep(struct read_ahead *r, struct stmt *s, struct arena *arena)
 {
     struct row *row = &r->rows[r->count];

@@ -34,7 +34,8 @@ static inline void read_ahead_forget(struct read_ahead *r)
     r->small_rows = r->count = 0;
 }
 
-/* The lane's rows from seq to upto are reserved, and likely to be sent next. */
+/* The rows of `lane` from `seq` through `upto`.  They are reserved, and likely to be
+ * sent next. */
 struct row_range {
     int lane;
     int64_t seq, upto;

@@ -32,9 +32,9 @@ enum { BATCH_ROWS = 128 };
     "SELECT seq, topic, headers, priority, retain," \
     " length(CAST(topic AS BLOB)), " DROP_BYTES \
     ", ttl_ms, created_ms, boot, mono_ms"
-/* SQL condition: the settled log row o was delivered to destination ?1.  That is so
- * if the row is addressed to ?1, and has no entry in outbox_held, outbox_owed or
- * outbox_lost. */
+/* SQL condition: the settled log row o was delivered to destination ?1, and is not
+ * tracked in another table.  The row must be addressed to ?1 or to all, and have no
+ * entry in outbox_held, outbox_owed or outbox_lost. */
 #define IS_DELIVERED \
     "ifnull(o.dest = ?1, 1) AND NOT EXISTS (" \
     "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = o.seq UNION ALL" \
@@ -256,9 +256,9 @@ int postbag__receipt_forget(const struct dest *d, int64_t seq)
         SQL_INT(seq));
 }
 
-/* Drops an unconfirmed message.  The ledger has already counted it as delivered,
- * and also counts it as dropped here.  To keep the ledger balanced, 1 is added to
- * `replayed`, the counter of messages that count a second time.
+/* Drops an unconfirmed message.  The ledger then counts the message twice: as
+ * delivered and as dropped.  To keep the ledger balanced, 1 is added to `replayed`,
+ * the counter of messages that count a second time.
  *
  * The entry in outbox_lost keeps the relay from asking the back end about this
  * message again. */
@@ -423,9 +423,8 @@ int postbag__receipt_abandon(const struct dest *d, int lane, int64_t wall_ms)
 
 /* ---- turning receipts on and off ---- */
 
-/* Resumes the destination if the trigger outbox_receipt_pause
- * (schema/receipt_schema.c) has paused it.  If an operator has paused it, it
- * stays paused. */
+/* Ends a pause that the trigger outbox_receipt_pause has set on the destination
+ * (schema/receipt_schema.c).  A pause that an operator has set stays in place. */
 static int resume(const struct dest *d)
 {
     return SQL_RUN(d->db,

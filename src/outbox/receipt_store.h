@@ -49,7 +49,8 @@ POSTBAG_CHECK int postbag__receipt_is_on(const struct dest *d);
 enum { RECEIPT_COPY_BYTES = 32768 };
 
 struct receipt_change {
-    /* The new rules for which messages need a receipt, or NULL if none does. */
+    /* The new rules that decide which messages need a receipt.  NULL means that no
+     * message needs one. */
     const struct wire_rules *to;
     int64_t wall_ms;
     /* The fields below track the progress.  Set them to zero before the first
@@ -62,14 +63,15 @@ struct receipt_change {
     int is_done;
 };
 
-/* Applies new rules for receipts to one batch of unconfirmed messages.  Repeat the
- * call until c->is_done.  A message that still needs a receipt is copied to
- * outbox_owed, where it awaits one.  Any other unconfirmed message is queued to be
- * sent again, or dropped if coalescing has replaced it. */
+/* Applies the rules c->to to one batch of unconfirmed messages.  Repeat the call
+ * until c->is_done.
+ * - A message that still needs a receipt is copied to outbox_owed, to await it.
+ * - A message that needs none under c->to is queued to be sent again.  If coalescing
+ *   has replaced that message, it is dropped instead. */
 POSTBAG_CHECK int postbag__receipt_change(
     const struct dest *d, struct receipt_change *c);
-/* Turns receipts off, after postbag__receipt_change with `to` NULL.  If no
- * other destination uses them, the database returns to schema 1. */
+/* Turns receipts off.  First run postbag__receipt_change with c->to set to NULL.
+ * If no other destination uses receipts, the database returns to schema 1. */
 POSTBAG_CHECK int postbag__receipt_off(const struct dest *d);
 
 /* ---- the cursor of confirmed rows ---- */
@@ -84,10 +86,9 @@ POSTBAG_CHECK int postbag__receipt_load(
  * had to skip. */
 POSTBAG_CHECK int postbag__receipt_save(
     const struct dest *d, int lane, int64_t confirmed);
-/* Takes a batch of the lane's unconfirmed rows, and stops waiting for their
- * receipts.  The rows become dead letters, and the cursor `confirmed` moves past
- * them.  Returns 1 if it must be called again, 0 when no row is left, or an
- * error. */
+/* Gives up on the receipts for one batch of the lane's unconfirmed rows.  The rows
+ * become dead letters, and the cursor `confirmed` moves past them.  Returns 1 if
+ * another call is needed, 0 if no row is left, or an error. */
 POSTBAG_CHECK int postbag__receipt_abandon(
     const struct dest *d, int lane, int64_t wall_ms);
 
@@ -104,7 +105,8 @@ struct lane_range {
 
 /* Called for each unconfirmed row that is listed.  Only the row's seq, topic,
  * headers, priority, retain, lengths and times are set.  They are valid only during
- * the call.  A result other than 0 ends the listing, which returns that result. */
+ * the call.  Return 0 to continue.  Any other value ends the listing, and becomes
+ * the listing's result. */
 typedef int unconfirmed_fn(void *ctx, const struct row *row);
 
 /* Calls `each`, in order, for the delivered rows in `range` that need a receipt.

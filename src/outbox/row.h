@@ -12,9 +12,8 @@
     "id, topic, payload, key, key_version, type, content_type, headers," \
     " priority, retain, ttl_ms, created_ms, boot, mono_ms, coalesce"
 enum { ROW_COLUMN_COUNT = 15 };
-/* The column `boot` normally has the first 8 bytes of the boot id.  If the
- * clock was not synchronized at the put, a ninth byte is added as a marker.
- * This is the column's length in that case. */
+/* The length of the column `boot` if the clock was not synchronized at the put.  A
+ * marker byte then follows the usual value, the first 8 bytes of the boot id. */
 enum { UNSYNCED_BOOT_BYTES = BOOT_MARK + 1 };
 
 struct row {
@@ -32,7 +31,7 @@ struct row {
     int priority, retain, is_text;
     int coalesces;  /* the row's column `coalesce` is not NULL */
     int is_replay;  /* the message was delivered before, and is sent again */
-    int is_damaged; /* it has values that no put could have stored */
+    int is_damaged; /* the row has values that no put could have stored */
 };
 
 /* Copies the current row of `s` into *out.  The columns ROW_COLUMNS must start
@@ -56,10 +55,12 @@ int64_t postbag__row_waited_ms(const struct row *r, const struct moment *now);
 
 /*
  * Returns the rest of the row's TTL in ms: 0 if it has expired, INT64_MAX if the
- * row has no TTL.  If the row was put in this boot, its age comes from
- * CLOCK_BOOTTIME, and otherwise from the wall clock.  An unknown age counts as 0,
- * so that no row expires on a guess.  The age is unknown if plain SQL put the row
- * before the clock was set, or if the clock went back.
+ * row has no TTL.
+ *
+ * The row's age comes from CLOCK_BOOTTIME if the library put the row in this boot.
+ * Otherwise it comes from the wall clock.  If that clock was not set at the put, or
+ * shows an earlier time than at the put, the age is unknown.  An unknown age counts
+ * as 0, so that no row expires on a guess.
  */
 int64_t postbag__row_ttl_left_ms(const struct row *r, const struct moment *now);
 

@@ -48,10 +48,10 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
         last = parse(old, &since);
     else
         len = 0;
-    /* A relay of release 0.3.0 ignores the history, and resends all rows with
-     * the source that it is configured with.  If the last relay was of that
-     * release and had receipts on, `unlisted` holds its source.  That source
-     * was then the last one used, whatever the history says. */
+    /* `unlisted` is set if the last relay was release 0.3.0 with receipts on.  It
+     * holds that relay's option `source`.  Release 0.3.0 ignores the history, and
+     * resends all rows with its own `source`.  So `unlisted` overrides the history
+     * as the source that was used last. */
     if (unlisted[0] != '\0')
         last = unlisted;
     int64_t upto = strcmp(last, source) != 0 && since < sent ? sent : since;
@@ -79,7 +79,7 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
  *
  * Column 1 normally comes from sent_hi, the seq up to which the relay has
  * reserved rows for sending.  But sent_hi is not synced to disk, so it may be
- * too low after a crash.  The newest seq is used then. */
+ * too low after a crash.  In that case, column 1 is the newest seq instead. */
 static int select_state(struct lease *lease, struct stmt *s, int has_receipts)
 {
     return SQL_SELECT(lease->db, s,

@@ -10,8 +10,8 @@
  *
  * A restart should not cause resends, so rows that were already delivered keep
  * their old stream id.  To that end, the new run ends the previous stream at the
- * highest saved cursor.  This is safe, because the rows up to that cursor are the
- * same in every copy of the database that lists that stream.
+ * highest saved cursor.  This is safe: all copies of the database that list the
+ * ended stream have the same rows up to its end.
  */
 #ifndef POSTBAG_SRC_OUTBOX_STREAMS_H
 #define POSTBAG_SRC_OUTBOX_STREAMS_H
@@ -41,11 +41,9 @@ struct streams {
 /* Starts a new stream for this run of the relay.  Call it in a transaction with
  * synchronous = FULL.
  *
- * If is_unbroken is set, the previous stream is kept, and ends at the highest
- * saved cursor.  Otherwise the previous stream is forgotten.
- *
- * Set is_unbroken if every cursor move since the previous stream began was made
- * by a relay that used that stream. */
+ * Set is_unbroken if the previous stream has been in use without a break: since it
+ * began, no cursor was moved except by a relay that used it.  That stream is then
+ * kept, and ends at the highest saved cursor.  Otherwise it is forgotten. */
 POSTBAG_CHECK int postbag__streams_renew(struct db *db, const char *dest,
     int is_unbroken, const uint8_t random[STREAM_RANDOM_BYTES],
     struct streams *out);
