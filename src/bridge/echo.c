@@ -39,7 +39,7 @@ int echo_has_looped(
 
 /* Compares `f` with the outbox row that is named by `sequence`, an attribute of
  * `f`.  Returns 1 if topic and payload both match, 0 if not, and -1 if the row is
- * gone.
+ * gone or cannot be read.
  *
  * The attribute alone does not prove that `f` is ours, since a reply may copy the
  * attribute. */

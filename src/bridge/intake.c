@@ -515,8 +515,9 @@ struct postbag_fault intake_refusal(struct intake *in)
 }
 
 /* Tests whether there is room for in->refused, the message that could not be stored
- * earlier.  It stores the message and rolls back, so the test takes every limit and
- * the option `overflow` into account. */
+ * earlier.  It stores the message and rolls back, so the usual limits and the
+ * option `overflow` apply.  But a trial in the outbox omits the payload (see
+ * outgoing.c), so the real message may still not fit. */
 int intake_has_room(struct intake *in)
 {
     struct store *store = &in->setup.ctx->store;

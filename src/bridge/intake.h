@@ -150,8 +150,8 @@ void intake_end(struct intake *in);
 int64_t intake_stored_until_us(struct intake *in);
 /* Returns the error that keeps messages from being stored. */
 struct postbag_fault intake_refusal(struct intake *in);
-/* Returns 1 if the message in in->refused could be stored now.  To find out, it
- * stores the message and rolls back.  It also returns 1 if no message was
+/* Returns 1 if there seems to be room now for the message in in->refused.  To find
+ * out, it stores the message and rolls back.  It also returns 1 if no message was
  * refused, or if waiting is useless because the message can never be stored. */
 int intake_has_room(struct intake *in);
 

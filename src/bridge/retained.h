@@ -60,8 +60,8 @@ struct retained_facts {
     /* Set if a value that we forward on this topic was still on its way to this
      * broker when we subscribed. */
     int is_awaited;
-    /* Set if this message may carry an outdated value.  A newer value from us has
-     * reached this broker, or is on its way there. */
+    /* Set if this message may carry an outdated value: one that we have replaced at
+     * this broker, or are about to replace. */
     int is_replaced;
     /* Set if we may have sent this message ourselves.  We cannot be sure, because
      * no envelope or user property marks our messages to this broker. */
