@@ -97,8 +97,9 @@ static int distance(const char *typed, const char *name)
 }
 
 /* Rate how close the typed words `first` and `second` are to the command `name`.
- * A lower score is closer.  Matching both words scores better than matching
- * one. */
+ * A lower score is closer, and FAR or more means no match.  If both words match,
+ * the score is the sum of their distances.  A match of a single word scores twice
+ * its distance, plus a small penalty. */
 static int score(const char *name, const char *first, const char *second)
 {
     const char *space = strchr(name, ' ');
@@ -192,8 +193,8 @@ static int match(const struct command *command, int argc, char **argv)
 }
 
 /* Removes a request for help (help, --help or -h) from argv, and returns 1 if there
- * was one.  Only a request before or inside the command's name counts, as in
- * `postbag dead --help ls`.  After the name, getopt handles --help and -h. */
+ * was one.  "help" counts only as the first argument.  --help and -h also count as
+ * the second, as in `postbag dead --help ls`.  getopt handles later ones. */
 static int take_help(int *argc, char **argv)
 {
     for (int i = 1; i < *argc && i <= 2; i++) {

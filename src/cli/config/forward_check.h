@@ -16,8 +16,9 @@ void forwards_advise(const struct config *c);
 /* Whether forwarding needs a persistent session at the remote broker.  There are
  * two reasons to need one:
  * - A rule forwards messages from that broker.
- * - The option `retain` is on.  The relay then takes a lost session as a sign that
- *   the broker may also have lost its retained values. */
+ * - The option `retain` is on, and the remote client_id is set.  The relay then
+ *   takes a lost session as a sign that the broker may also have lost its retained
+ *   values. */
 int forwards_keep_session(const struct config *c);
 
 /* Create the MQTT transport to the local broker of the [forward] section `s`. */

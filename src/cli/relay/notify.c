@@ -16,7 +16,8 @@
 static pthread_mutex_t feed_lock = PTHREAD_MUTEX_INITIALIZER;
 static int64_t next_feed_ms = INT64_MAX;
 
-/* getenv is safe here, because no other thread changes the environment. */
+/* Only the main thread changes the environment: no_proxy_apply may unset the proxy
+ * variables.  No lock orders that with a call from a consumer's thread. */
 static const char *variable(const char *name)
 {
     return getenv(name); /* NOLINT(concurrency-mt-unsafe) */
