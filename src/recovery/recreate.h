@@ -18,8 +18,8 @@
  * `dest` is the destination to add if all destinations were lost.  A relay passes
  * its own destination.  postbag_admin_init passes NULL, which stands for "main".
  *
- * If no table is missing, only a call with NULL repairs anything.  That call
- * restores the view outbox_status and the triggers that enforce options.
+ * If nothing is missing but the view outbox_status or the triggers that enforce
+ * options, only a call with NULL restores them.
  */
 POSTBAG_CHECK int postbag__recreate(struct db *db,
     const struct postbag_port *port, const struct log *log, const char *dest);
