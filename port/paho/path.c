@@ -31,8 +31,9 @@ enum {
     BACKLOG_BYTES = 1024,
     SLOW_TRIP_US = 1000000,
     STALL_MS = 1000, /* shortest silence that counts as a stall */
-    /* Every network can carry a TCP segment of this size.  So packet size can
-     * explain a stall only if more bytes than this are stuck in the send buffer. */
+    /* Every network can carry a TCP segment of this size.  So we blame
+     * retransmissions on the packet size only if more bytes than this are stuck in
+     * the send buffer. */
     SMALL_BYTES = 536
 };
 

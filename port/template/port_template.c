@@ -182,7 +182,8 @@ static int storage_check(void *ctx, const char *path)
     (void)ctx;
     (void)path;
     /* FILL: return POSTBAG_OK if SQLite's WAL works at `path`, and POSTBAG_ESTORAGE
-     * if not.  The WAL needs shared memory and locks between processes. */
+     * if not.  The WAL needs shared memory and locks between processes.  Return
+     * POSTBAG_ESTATE if the file itself is a mount point. */
     return POSTBAG_EIO;
 }
 

@@ -49,7 +49,8 @@ static int store_requests(struct job *j)
  * discard request.
  *
  * A row is blocked until the saved cursor has passed it.  If a blocked row matches
- * a request, the relay drops it later.  Any other blocked row sets j->is_blocked.
+ * a request, the relay drops it later.  A blocked dead row that matches no request
+ * sets j->is_blocked.
  *
  * j->count is the total of discarded rows.  store_requests has already counted the
  * rows that match a request, so only the other rows are counted here. */

@@ -12,8 +12,8 @@ __attribute__((format(printf, 3, 4)))
 int postbag__fail(struct postbag_fault *why, int code, const char *format, ...);
 
 /* Like postbag__fail, with the text "<what>: <path>: <strerror(errnum)>".  errnum is
- * stored in why->cause; pass 0 if it is unknown.  A path that is too long is cut at
- * the front.  `what` may point to why->text. */
+ * stored in why->cause.  Pass 0 if it is unknown; the text then ends with the path.
+ * A path that is too long is cut at the front.  `what` may point to why->text. */
 int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
     const char *path, int errnum);
 

@@ -35,8 +35,9 @@ static struct paho *traced; /* linked by next_traced */
  * that the TCP handshake is done.
  *
  * The transport is found by the client ID in the line.  Two transports may share a
- * client ID, so the recorded round trip may be wrong.  It is therefore used only
- * for timeouts. */
+ * client ID, so the recorded round trip may be wrong until the CONNACK, when it is
+ * measured again.  A wrong value can affect timeouts, how a failed attempt is
+ * classified, and the next keep alive. */
 static void note_connect(const char *text)
 {
     pthread_mutex_lock(&list_lock);

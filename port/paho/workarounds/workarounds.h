@@ -133,7 +133,7 @@ void postbag__paho_tls_forget(struct paho *t);
 
 /*
  * withhold.c.  withhold_puback suppresses the PUBACK for the message that is
- * arriving.  With TLS, it uses tls_replace_write.
+ * arriving.  With TLS and no tunnel, it uses tls_replace_write.
  *
  * tls_replace_write makes Paho's next write send `bytes` instead of Paho's own data.
  * Both must be `len` bytes long.  It returns 1 if it could arrange the replacement.
