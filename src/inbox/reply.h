@@ -42,8 +42,8 @@ static inline int reply_error_is_permanent(int err)
            err == POSTBAG_EINVAL;
 }
 
-/* Puts a kept reply into the outbox.  The caller deletes the reply's row from table
- * inbox_reply. */
+/* Puts a reply that has waited in table inbox_reply for room in the outbox.  The
+ * caller deletes the reply's row from that table. */
 POSTBAG_CHECK int postbag__reply_release(
     struct postbag_writer *w, const struct reply_row *r);
 /* Would the reply be put with a priority above 0? */

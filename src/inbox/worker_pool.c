@@ -29,8 +29,9 @@ enum {
 struct progress {
     /* While this flag is clear, each attempt is counted on disk before the handler
      * runs, in case the handler crashes.  Once it is set, a command's first attempt
-     * skips that write, which saves a sync.  handling.c may set the flag when the
-     * handler has returned from a first attempt in this process. */
+     * skips that write, which saves a sync.  The flag is set when the handler has
+     * returned from a first attempt in this process.  It is never set if the
+     * consumer has its own max_attempts, or has effects outside the database. */
     unsigned char is_proven;
     struct bookmark bookmark;
 };

@@ -149,8 +149,8 @@ int postbag__checkpointer_run(struct checkpointer *c, int64_t file_bytes)
 /* ---- when a checkpoint is due ---- */
 
 /* Returns 1 if a checkpoint is due.  The pin, the read transaction that guards
- * against the WAL-reset bug, can begin only after a checkpoint.  So a checkpoint is
- * always due while the pin is missing. */
+ * against the WAL-reset bug, begins only after a checkpoint.  So if SQLite has that
+ * bug, a checkpoint is always due while the pin is missing. */
 static int is_due(const struct checkpointer *c, const struct checkpoint_plan *p)
 {
     return c->frames >= p->frames || lacks_pin(c) ||

@@ -41,8 +41,9 @@ enum housekeeper_job {
 struct housekeeper_news {
     int has_changed;    /* there was a commit since the last step */
     int is_wal_written; /* the WAL was written, perhaps without a commit */
-    /* Set if the database is damaged.  Nothing may be deleted then, because a page
-     * that the deletion frees might also belong to another table. */
+    /* Set if the database is damaged.  JOB_CUT, JOB_PURGE and JOB_SHRINK then
+     * wait, but the other jobs still run.  A purge would be unsafe, because a page
+     * that it frees might also belong to another table. */
     int is_damaged;
     /* Set if the disk is full and a large write is about to need the space in the
      * WAL.  The purge and the shrinking of files must then wait. */

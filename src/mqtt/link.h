@@ -189,7 +189,8 @@ int64_t postbag__link_deadline(const struct link *l);
 /* Abort the connection, log why and back off. */
 void postbag__link_fail(struct link *l, int64_t now_us, const char *why);
 /* Shortens the backoff by lowering l->failures to `failures`, and logs `why`.  Call
- * it when the cause of the link's failures has been removed. */
+ * it when the cause of the link's failures has been removed.  It does nothing
+ * unless the link is in LINK_WAITING and l->failures is higher than `failures`. */
 void postbag__link_ease(
     struct link *l, int64_t now_us, uint32_t failures, const char *why);
 /* Call when the broker has refused a message because its topic is forbidden.
