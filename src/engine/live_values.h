@@ -51,7 +51,7 @@
     FLAG(jitter)           /* the first connect still waits for start_jitter_ms */ \
     TEXT(refusal, 200)     /* topic and reason of the last refusal, or "" */ \
     NUMBER(refusal_ms)     /* the time of that refusal */ \
-    NUMBER(needs_receipts) /* 1 if a lane has reached its receipt_window limit */ \
+    NUMBER(needs_receipts) /* 1 if a lane needs receipts before it sends more */ \
     /* When a repeated, unanswered receipt request was first sent, or 0. */ \
     NUMBER(unanswered_ms) \
     NUMBER(unsaved)        /* delivered messages still pending in the database */ \

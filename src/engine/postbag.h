@@ -22,8 +22,8 @@ struct postbag {
     int is_prepared; /* the inbox is open; no consumer can be added */
     int is_running;
     int is_drained; /* the last stop left nothing in flight or unsaved */
-    /* When the engine's next step is due.  During a step, this is when that step
-     * began.  postbag_late_s compares this time with the current time. */
+    /* When the engine thread's next step is due.  During a step, this is when that
+     * step began.  postbag_late_s compares this time with the current time. */
     atomic_uint due_s;
     /* Whether the engine held the lease after its last step.  postbag_is_owner
      * reads it from other threads. */

@@ -31,9 +31,10 @@ static int drop(struct inbound *in, const struct postbag_frame *f,
             "the service rejects our message: %s %s", raw, text);
         return POSTBAG_OK;
     }
-    /* If rule->is_only_filter is set, the cloud service accepts only one broad
-     * topic filter, which matches more topics than the consumers want.  Unwanted
-     * messages are then normal, so they are not counted in commands_unmatched. */
+    /* If rule->is_only_filter is set, the cloud service refuses topic filters that
+     * are narrower than rule->filter.  Our subscription can then match more topics
+     * than the consumers want.  Unwanted messages are normal in that case, so they
+     * are not counted in commands_unmatched. */
     if (rule->is_only_filter)
         return postbag__connection_drop(
             in->connection, f, ", which no consumer wants");

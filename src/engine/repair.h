@@ -35,9 +35,9 @@ struct repair {
 POSTBAG_CHECK int postbag__repair_reload(struct repair *r, int64_t now_us);
 /* Schedules a check for damage.  Call it when SQLite has reported corruption. */
 void postbag__repair_schedule(struct repair *r, int64_t now_us);
-/* Counts a restore in the metrics, if the database was restored before the engine
- * started.  Only the first call has an effect.  The engine calls this function in
- * each step, and also at shutdown in case no step has run. */
+/* Counts a restore in the metrics, if the engine found at its start that the
+ * database had lost rows.  Only the first call has an effect.  The engine calls
+ * this function in each step, and also at shutdown in case no step has run. */
 void postbag__repair_count_restore(struct repair *r, int64_t now_us);
 /* Checks for damage and missing rows if that is due, and rebuilds damaged
  * tables. */

@@ -28,8 +28,9 @@ struct bookmark {
     int64_t newest;
     /* The arrival number of a skipped command that the search has gone back to, for
      * example because its retry was due.  It is set if the command has a key,
-     * because later commands of that key may be waiting.  Once the command is
-     * finished, the search restarts from this number to find those later commands. */
+     * because later commands of that key may be waiting.  It is also set for a
+     * damaged row, whose key is unknown.  Once the command is finished, the search
+     * restarts from this number to find those later commands. */
     int64_t retried;
     int64_t repairs;
     int64_t until_ms;

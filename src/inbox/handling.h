@@ -78,7 +78,8 @@ struct handling {
     uint32_t uncounted_retries;
     /* An attempt can be counted before the handler runs.  Until its result is
      * recorded, this field holds the command's arrival number, so that the count
-     * can be undone after a storage error.  Otherwise it is 0. */
+     * can be undone after a storage error.  Otherwise it is 0.  It also becomes 0
+     * once `slow` has had an effect outside the database. */
     int64_t open_attempt;
     uint32_t max_attempts; /* of the current consumer */
     struct unrecorded unrecorded;
@@ -101,7 +102,8 @@ void postbag__handling_close(struct handling *h);
  * is_proven  A flag that the caller keeps for each consumer, initially 0.  This
  *            function sets it once the handler has got through a first attempt
  *            without a crash.  While it is set, a command's first attempt is not
- *            counted before the handler runs.
+ *            counted before the handler runs.  It is never set if the consumer has
+ *            its own max_attempts, or has effects outside the database.
  * did_out    Set to 1 if a handler ran or a command was dead-lettered.
  *
  * Returns OK or an error.  After EBUSY, EIO, ENOSPC, ENOMEM or ECORRUPT, the
