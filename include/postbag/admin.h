@@ -900,8 +900,9 @@ struct postbag_salvage {
         these rows may never have existed.  In the table outbox, rowids are seqs.
         The range is not always known:
         - `hi` is INT64_MAX if the table's end is unknown.
-        - `lo` and `hi` are both 0 if it is unknown which rows are missing.  This
-          happens if the table has no rowids, or if its rows are out of order. */
+        - `lo` and `hi` are both 0 if rows may be missing, but it is unknown which.
+          This happens if the table has no rowids, if its rows are out of order, or
+          if it cannot be queried at all. */
     int (*lost)(void *ctx, const char *table, int64_t lo, int64_t hi);
     /** Called for an object that was not recreated in the new database.  `kind`
         is "table", "index", "trigger" or "view", or "schema" for any other

@@ -249,9 +249,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
  *   postbag_begin().  That work may then be repeated or wasted, because another
  *   process can take the same command or an operator can discard it.
  * - There is no notification: poll, or watch PRAGMA data_version.
- * - This call dead-letters and skips expired commands.  It uses your transaction
- *   for that.  If none is open, it starts its own, and then blocks like
- *   postbag_begin().
+ * - This call dead-letters and skips commands that are expired, damaged or part of
+ *   a feedback loop (option inbox_loop_limit).  It uses your transaction for that.
+ *   If none is open, it starts its own, and then blocks like postbag_begin().
  * @param out  its pointers are valid until the next call of this function for
  *             w, or postbag_writer_close()
  * @return POSTBAG_OK, ENOTFOUND (none is due), EINVAL, EVERSION, EBUSY, EIO,

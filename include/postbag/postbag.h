@@ -212,8 +212,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_put_text(
  * @return as postbag_commit(), if this call tries to commit.  Otherwise the cause
  *         of the failure, which is also in postbag_writer_fault().  The cause is
  *         the first of these that applies:
- *         - the last error of a Postbag call since the begin, except ENOTFOUND;
+ *         - the last Postbag error since the begin, unless it is ENOTFOUND;
  *         - the error of your last SQLite call (EINVAL for a mistake in SQL);
+ *         - ENOTFOUND, if that was the last Postbag error;
  *         - EINVAL if `failed` is nonzero;
  *         - ENOTXN.
  */

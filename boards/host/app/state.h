@@ -28,8 +28,9 @@ struct state {
 int state_open(struct state *s, const char *path, struct postbag *engine);
 void state_close(struct state *s);
 
-/* Returns POSTBAG_OK if the reading and its message are on disk. EIO means that the
- * storage is failing, so the outcome is unknown. After any other error, nothing is
+/* Returns POSTBAG_OK if the reading and its message are on disk. Retries after
+ * EBUSY and EIO, and returns the last attempt's error. If any attempt gave EIO, an
+ * error means that the outcome is unknown. Otherwise it means that nothing is
  * stored. */
 int state_record(struct state *s, const struct sensor *sensor, double value);
 
