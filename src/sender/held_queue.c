@@ -33,7 +33,8 @@ static struct due due_now(const struct held_queue *h, int64_t now_us)
             now_us / 1000, (int64_t)h->ctx->config->retry_cap_ms + STEP_MS)};
 }
 
-/* The backoff is exponential, with full jitter. */
+/* The delay is random, between a tenth of an upper bound and that bound.  The bound
+ * doubles with each failure, up to retry_cap_ms (base/backoff.h). */
 struct due postbag__held_queue_backoff(const struct held_queue *h, int failures)
 {
     const struct sender_context *ctx = h->ctx;

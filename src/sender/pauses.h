@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The two ways in which the user can suspend sending:
- * - `postbag pause` stops all messages.
+ * - `postbag pause` stops every lane.  The health message is still sent.
  * - Bulk is sent only during the *bulk window* (bulk_hours, postbag_allow_bulk). */
 #ifndef POSTBAG_SRC_SENDER_PAUSES_H
 #define POSTBAG_SRC_SENDER_PAUSES_H

@@ -98,8 +98,8 @@ POSTBAG_CHECK int postbag__envelope_build(struct envelope *e,
     const struct row *row, unsigned mqtt_version, const struct moment *now,
     struct postbag_frame *out);
 /* Wraps a raw payload in a batch of one message, if the payload happens to start
- * with a batch's magic bytes.  Otherwise the back end would mistake the payload for
- * a batch. */
+ * with a batch's magic bytes.  The back end would mistake the bare payload for a
+ * batch.  This is done only on MQTT 3.1.1, and only if the topic may have batches. */
 POSTBAG_CHECK int postbag__envelope_escape(
     struct envelope *e, const struct row *row, struct postbag_frame *frame);
 /* Bytes that the frame takes on the wire, at most. */

@@ -332,8 +332,8 @@ static int find_form(struct db *db, const struct row *row)
     if (valid != 0)
         return valid < 0 ? valid : DATA_JSON;
     /* The payload is not valid JSON.  Without a content type, send it as text.
-     * With a JSON content type, use base64.  Otherwise the receiver would read the
-     * payload as a JSON string, and would not get the original bytes. */
+     * With a JSON content type, use base64, because the receiver would take text
+     * for a JSON string and would not get the original bytes. */
     return row->content_type == NULL ? DATA_TEXT : DATA_BASE64;
 }
 

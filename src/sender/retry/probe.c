@@ -304,9 +304,9 @@ void postbag__probe_note_hang_up(
  * two cases:
  * - No message was delivered between the last two hang-ups.  Another disconnect
  *   would interrupt nothing, and the cause may be an outage.
- * - The lane has not yet begun a round of probes.  The broker may have disconnected
- *   only because an access token had expired.  But a bulk lane with a backlog still
- *   gets the long backoff, because another disconnect would interrupt the drain.
+ * - The lane's count of rounds is still 0.  The broker may have disconnected only
+ *   because an access token had expired.  This case does not apply to the bulk lane
+ *   while there is a backlog, because another disconnect would interrupt the drain.
  */
 void postbag__probe_link_up(struct retry *r)
 {
@@ -422,7 +422,8 @@ int postbag__probe_is_waiting(struct retry *r, const struct slot *slot)
  * - The row is parked, and no sweep has begun.  A sweep sends all parked rows after
  *   a successful probe.
  * - The row is not parked, space for held rows is scarce, and the broker seems to
- *   refuse everything: it has accepted no message since a topic was blocked. */
+ *   refuse everything.  It seems so if a topic is blocked, and the broker has
+ *   accepted no message since it last began to refuse a topic. */
 static enum admission admission_of(
     struct retry *r, int lane, const struct topic *known, int is_parked)
 {
