@@ -45,9 +45,8 @@ struct sample {
     int fd;
     unsigned is_up; /* the CONNACK has come */
     unsigned is_lost;
-    /* Set while we wait for an answer that an incoming message could delay.  A
-     * SUBACK always counts.  A PUBACK counts only if the connection also receives
-     * messages. */
+    /* Set while we wait for a SUBACK, or for a PUBACK on a connection that also
+     * receives messages.  An incoming message can delay either answer. */
     unsigned is_awaiting;
     int64_t incoming; /* bytes of a message that is still arriving */
     union {

@@ -191,9 +191,9 @@ static int add_server(
     const char *what = parse_server(s, entry, scheme);
     if (what != NULL)
         return bad_uri(entry, what, why);
-    /* If the option `proxy` is set, every connection goes through Postbag's tunnel,
-     * even if no_proxy lists the broker.  Without the tunnel, Paho could take a
-     * proxy for that broker from the environment variable http_proxy. */
+    /* If the option `proxy` is set, every connection uses Postbag's tunnel.  For a
+     * broker that no_proxy lists, the tunnel connects directly.  Paho itself might
+     * not, because it can take a proxy from the environment variable http_proxy. */
     s->is_tunneled = s->path != NULL || out->proxy.port != 0;
     s->is_proxied =
         out->proxy.port != 0 && !no_proxy_is_listed(s->host, no_proxy_list());

@@ -33,9 +33,9 @@ struct peer {
 
     /* Hold the store's lock (store_lock) to read or write the fields below. */
     struct replay replay;
-    /* Each lane's outbox cursor at our last SUBSCRIBE to the remote broker.  The
-     * cursors show which of our retained values that broker had received before its
-     * replay.  A local broker's peer does not use this field. */
+    /* Each lane's outbox cursor at our last SUBSCRIBE to the remote broker.  From
+     * these cursors, we know which of our retained values the broker already had at
+     * that time.  A local broker's peer does not use this field. */
     int64_t delivered[LANES];
     /* The seq of the oldest held message at the time of our last SUBSCRIBE.  A
      * cursor moves past held messages although they are undelivered.  So from

@@ -160,8 +160,8 @@ static void put_first_page(const struct command *commands)
 
 /* ---- the configuration of the relay ------------------------------------ */
 
-/* The longest value of a keyword option.  If a text option's maximum length is
- * within this limit, its value is assumed to be one of a few keywords. */
+/* If a text option allows at most this many bytes, we assume that its value is a
+ * keyword from a fixed list. */
 #define LONGEST_WORD 32
 
 /* Print an option with its range and its default.  Two internal values are left

@@ -146,10 +146,9 @@ static void divide_space(struct disk_space *s, int64_t now_us)
     int64_t ahead = r->ahead_bytes + r->spare_share;
     int64_t share;
 
-    /* Estimate how many bytes bulk puts may still add.  They may use the room above
-     * bulk_floor.  They may also use the preallocated space, except for the part
-     * that the database file always keeps.  That part (`floor` in file_share) is
-     * estimated here as 2 * DB_AHEAD_BYTES. */
+    /* Estimate how many bytes bulk puts may still add: the room above bulk_floor,
+     * plus the preallocated space.  The database file always keeps about
+     * 2 * DB_AHEAD_BYTES preallocated (see file_share), so subtract that. */
     s->bulk_bytes = r->bytes - r->bulk_floor +
                     greater(ahead - (int64_t)2 * DB_AHEAD_BYTES, 0);
     s->must_yield = s->bulk_bytes < lesser(few_puts, r->disk_size_bytes / 2);

@@ -17,9 +17,7 @@ enum { READ_AHEAD_ROWS = 16, READ_AHEAD_BYTES = 6144 };
 struct read_ahead {
     int64_t last; /* the seq that was fetched last */
     /* How many consecutive small rows the sender has just fetched, in its
-     * current step.  This is also the most rows to read ahead.  Reading a large
-     * row ahead is wasted work, and a long run of small rows makes a large one
-     * less likely. */
+     * current step.  At most this many rows are read ahead. */
     uint32_t small_rows;
     uint32_t count;
     size_t used;

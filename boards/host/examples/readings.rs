@@ -10,7 +10,7 @@ use std::{env, time::Duration};
 
 const SETTINGS: &str = "
     PRAGMA synchronous = FULL;       -- on disk when COMMIT returns
-    PRAGMA wal_autocheckpoint = 250; -- in case the relay stops
+    PRAGMA wal_autocheckpoint = 250; -- limits the WAL if no relay runs
     CREATE TABLE IF NOT EXISTS reading(
         sensor TEXT NOT NULL,
         celsius REAL NOT NULL CHECK (celsius BETWEEN -90 AND 60))";

@@ -28,15 +28,15 @@ void postbag__ttl_read(struct stmt *s, struct ageing *out);
 POSTBAG_CHECK int postbag__ttl_held(
     const struct dest *d, int64_t after, struct ageing *out);
 
-/* Finds the *unstamped* rows.  These have a ttl_ms, but their timestamp may be
- * unusable, now or after a reboot.  So their age must be counted from when the
- * relay first saw them.  The results are:
- * - *newest: the seq of the last unstamped row in the log, or 0.
- * - live->first_held and live->last_held: the lowest and highest seq of the
- *   unstamped held rows.  Dead rows and owed rows count as held here, since both
- *   may be sent again.
- * - live->settled: this seq is lowered until it is below every unconfirmed row,
- *   since those rows may be sent again too. */
+/* Finds the *unstamped* rows: those with a ttl_ms but without a reliable timestamp.
+ * (A timestamp is unreliable if it may be unusable now or after a reboot.)  The age
+ * of such a row is counted from when the relay first saw it.
+ *
+ * Sets *newest to the seq of the last unstamped row in the log, or to 0.  Also
+ * widens *live to cover the rows that may be sent again:
+ * - Sets first_held and last_held to the lowest and highest seq of the unstamped
+ *   rows that are held, dead or owed.
+ * - Lowers `settled` until it is below every unconfirmed row. */
 POSTBAG_CHECK int postbag__ttl_unstamped(
     const struct dest *d, int64_t *newest, struct live_rows *live);
 /* postbag__ttl_load reads the times at which rows were first seen.
