@@ -33,9 +33,9 @@ static int run(
         help_command(command);
     else
         code = command->run(&args);
-    /* A failed command has already printed its error, so return at once.  But
-     * CLI_UNSOUND means that verify, doctor or salvage printed findings to stdout.
-     * As after a success, check that the output was written. */
+    /* Check that the output was written, unless the command has failed and so has
+     * already printed an error.  CLI_UNSOUND does not count as a failure here.  It
+     * means that verify, doctor or salvage has printed findings to stdout. */
     if (code != CLI_OK && code != CLI_UNSOUND)
         return code;
     if (fflush(stdout) != 0)

@@ -164,10 +164,11 @@ static void put_first_page(const struct command *commands)
  * keyword from a fixed list. */
 #define LONGEST_WORD 32
 
-/* Print an option with its range and its default.  Two internal values are left
- * out, because the help text has what the user needs instead:
- * - the length limits of an option whose value is a keyword
- * - a default of 0 that stands for "unset" */
+/* Print an option with its range and its default.
+ *
+ * The range is left out if the value is a keyword, because it would only give the
+ * keyword's length.  The default is left out if it is a 0 that stands for "unset".
+ * In both cases, the help text says what the user needs to know. */
 static void put_option(const struct option_row *o)
 {
     const int has_range = !o->is_text || o->max > LONGEST_WORD;

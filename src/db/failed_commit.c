@@ -31,12 +31,7 @@ static int is_zero(const unsigned char field[4])
  * differ from those in the WAL header.
  *
  * With may_erase, this function erases the first commit frame in the tail.
- * Recovery then ignores the whole tail.
- *
- * Erasing a later commit frame would be unsafe.  If SQLite has failed to restart
- * the WAL from its beginning, the tail can hold several old commits that are
- * already checkpointed.  Recovery would apply only those before the erased frame,
- * and so overwrite pages with outdated versions. */
+ * Recovery then ignores the whole tail. */
 static int clear_tail(sqlite3_file *wal, int64_t frames, int may_erase)
 {
     unsigned char header[WAL_HEADER_BYTES];
@@ -54,6 +49,11 @@ static int clear_tail(sqlite3_file *wal, int64_t frames, int may_erase)
         if (page_size == 0 || is_zero(frame) ||
             memcmp(frame + 8, header + 16, 8) != 0)
             return 1;
+        /* It is important to erase the first commit frame.  If SQLite has failed to
+         * restart the WAL from its beginning, the tail can hold several old commits
+         * that are already checkpointed.  If we erased the second of them, recovery
+         * would still apply the first.  That would overwrite pages with outdated
+         * versions. */
         if (!is_zero(frame + 4))
             return may_erase && erase_frame(wal, at);
     }

@@ -79,8 +79,8 @@ static int error_of(int extended, const char *text)
 /* Returns 1 if an I/O error was caused by a full disk or quota.  This checks errno,
  * because SQLite's error code names only the operation that failed.
  *
- * A failed sync gives 0, even on a full disk.  Such a failure is worse than a lack
- * of space, because we do not know which data has reached the disk. */
+ * A failed sync never counts as a lack of space, even on a full disk.  It is a
+ * worse failure, because we do not know which data has reached the disk. */
 static int is_out_of_space(struct db *db, int extended)
 {
     int cause = db->handle == NULL ? 0 : sqlite3_system_errno(db->handle);

@@ -153,8 +153,8 @@ void postbag__close_and_clear_wal(struct db *db)
             return;
         /* The close failed because a command handler has left a statement
          * unfinalized.  SQLite will close the connection later, after this function
-         * has returned.  The wrappers are in the local variable `c`, which will be
-         * gone by then.  So remove them now. */
+         * has returned.  But wal->pMethods points into the local variable `c`,
+         * which will be gone by then.  So restore the file's real methods now. */
         wal->pMethods = c.real;
     }
     (void)sqlite3_close_v2(db->handle);

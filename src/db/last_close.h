@@ -3,9 +3,9 @@
  * Closes a connection without deleting the WAL file, because allocating that file
  * again would wear the flash.
  *
- * When the last connection closes, the frames in the WAL are invalidated.  This
- * protects a database file that is later restored from a backup: SQLite would apply
- * any valid frames to the restored file.
+ * A WAL file that stays behind is a risk.  If someone later restored the database
+ * file from a backup, SQLite would apply the old frames to the restored file.  To
+ * prevent that, this module invalidates the frames when the last connection closes.
  */
 #ifndef POSTBAG_SRC_DB_LAST_CLOSE_H
 #define POSTBAG_SRC_DB_LAST_CLOSE_H

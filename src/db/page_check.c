@@ -94,20 +94,16 @@ static void report(struct scan *s, const char *text, int is_about_freelist)
         s->result = s->check->finding(s->check->ctx, text);
 }
 
-/*
- * Returns 1 if the output of quick_check means that the freelist may be damaged.
- *
- * SQLite cuts the output off at MAX_FINDINGS lines.  Such output also gives 1,
- * because the missing lines may be about the freelist.  The exception is output
- * that mentions a "never used" page.  SQLite reports those pages last, so every
- * line about the freelist came before the cut.
- */
+/* Returns 1 if the output of quick_check means that the freelist may be damaged. */
 static int casts_doubt_on_freelist(const char *text)
 {
     int lines = 1;
 
     for (const char *c = text; *c != '\0'; c++)
         lines += *c == '\n';
+    /* SQLite cuts the output off at MAX_FINDINGS lines, so a finding about the
+     * freelist may be missing.  But SQLite reports "never used" pages last.  If the
+     * output got as far as those, no finding about the freelist was cut off. */
     return sqlite3_strlike("%freelist%", text, 0) == 0 ||
            strstr(text, "2nd reference") != NULL ||
            (lines >= MAX_FINDINGS && strstr(text, "never used") == NULL);

@@ -19,10 +19,13 @@ struct page_check {
     /* Called for each finding; may be NULL.  A nonzero result ends the check. */
     int (*finding)(void *ctx, const char *text);
     void *ctx;
-    /* Selects another method, which works even for an encrypted file.  Instead of
-     * watching which pages SQLite reads, the check removes the views from the
-     * schema.  PRAGMA quick_check then does not skip the freelist.  The removal
-     * takes the write lock, and is rolled back afterwards. */
+    /* By default, the check watches which pages SQLite reads (see the top of this
+     * file).  That does not work for an encrypted file, so this field selects
+     * another method.
+     *
+     * Only views and virtual tables can make PRAGMA quick_check skip the freelist.
+     * So this method removes them from the schema before it runs quick_check.  The
+     * removal takes the write lock, and is rolled back afterwards. */
     int hides_views;
     /* The fields below are the results. */
     /* Set if the freelist is damaged or may be damaged.  For example, other damage

@@ -9,10 +9,11 @@
 
 enum { MAX_FUNCTIONS = 1000 };
 
-/* A collation that makes every insert append to the B-tree.  `a` is a stored
- * text, and `b` is the new text.  Equal texts compare as equal.  Otherwise `b`
- * compares as greater, so that it is stored last.  A descending index stores
- * the smallest text last, so there `b` compares as smaller. */
+/* A collation that makes every insert append to the B-tree.  `a` is a stored text,
+ * and `b` is the new text.  Unless the two are equal, the result places `b` after
+ * `a`:
+ * - -1 (a < b) for an ascending index
+ * - 1 (a > b) for a descending index */
 static int compare(
     void *is_descending, int a_len, const void *a, int b_len, const void *b)
 {

@@ -369,18 +369,19 @@ static int check_room(
     err = SQL_GET(db, "PRAGMA main.page_size", SQL_TO(&page_size));
     if (err != POSTBAG_OK)
         return err;
+    /* The space for the new row.  Unless is_drain is set, this includes a margin
+     * that lets the relay send the backlog. */
     wanted = bytes + db_header_bytes(bytes, page_size) +
              (is_drain ? 0 : db_scale(DRAIN_BYTES, page_size));
     err = file_shortfall(db, page_size, wanted, &shortfall);
     if (err == POSTBAG_OK)
         err = postbag__wal_bytes(db, &wal);
-    /* `wanted` is the space for the new row, with a margin.  `shortfall` is how
-     * much the database file must grow to hold all its pages and that row.
-     * `needed` is the sum of three writes:
-     * - The transaction writes its changes to the WAL.  Their size is estimated as
-     *   the larger of `shortfall` and `wanted`.
-     * - The checkpoint grows the database file by `shortfall`.
-     * - An update of the row before that checkpoint adds `wanted` to the WAL. */
+    /* The disk must have space for three writes:
+     * - A checkpoint grows the database file (`shortfall`).
+     * - The row may be updated before that checkpoint, which writes it to the WAL
+     *   again (`wanted`).
+     * - The open transaction writes its changes to the WAL.  Their size is
+     *   estimated as the larger of the two amounts above. */
     needed = shortfall + wanted + (shortfall > wanted ? shortfall : wanted);
     if (is_drain)
         needed = shortfall + (wanted > wal ? wanted - wal : 0);

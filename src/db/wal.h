@@ -80,11 +80,13 @@ int64_t postbag__db_file_bytes(struct db *db);
  * well above its target size, file_bytes.  Returns 0 if file_bytes is 0. */
 int postbag__db_is_too_large(
     struct db *db, int64_t page_size, int64_t file_bytes);
-/* Preallocates space in the database file, as far as the disk allows.  The
- * target size is file_bytes, or DB_AHEAD_BYTES beyond the pages if file_bytes is
- * 0.  `checkpoints` is the connection that runs checkpoints; its file handle is
- * used.  `frames` comes from postbag__wal_frames.  Returns 1 if the file has
- * grown, 0 if not, or an error. */
+/* Preallocates space in the database file, as far as the disk allows.  The target
+ * size is file_bytes.  If file_bytes is 0, the target is the total size of the
+ * database's pages plus DB_AHEAD_BYTES.
+ *
+ * `checkpoints` is the connection that runs checkpoints; its file handle is used.
+ * `frames` comes from postbag__wal_frames.  Returns 1 if the file has grown, 0 if
+ * not, or an error. */
 POSTBAG_CHECK int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t frames, int64_t file_bytes);
 /* Grows the database file to at least `bytes`, as far as the disk allows.  Does
@@ -103,9 +105,9 @@ void postbag__db_grow_to(struct db *db, int64_t bytes);
  * the whole WAL, and 0 otherwise.
  *
  * `db` must hold the write lock from the first call to the second, or the file's
- * size could double.  The first call makes the checkpoint round the file's size up
- * to a multiple of the size to keep.  Without the lock, another writer could grow
- * the database just past that size, and the next multiple is twice as large.
+ * size could double.  For example, to keep the file at 8 MiB, the first call makes
+ * SQLite round the file's size up to a multiple of 8 MiB.  If another writer then
+ * grew the database to 8.1 MiB, the checkpoint would round that up to 16 MiB.
  */
 POSTBAG_CHECK int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out);
@@ -123,8 +125,9 @@ void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep);
  */
 POSTBAG_CHECK int postbag__db_check_room(
     struct db *db, const struct postbag_port *port, int64_t bytes);
-/* Like postbag__db_check_room, but the row may use the margin for sending the
- * backlog.  Use it for rows that the relay writes in order to send. */
+/* Like postbag__db_check_room, but does not require the margin.  Use it for rows
+ * that the relay must write in order to send the backlog.  The margin is kept free
+ * for exactly those rows. */
 POSTBAG_CHECK int postbag__db_check_room_to_drain(
     struct db *db, const struct postbag_port *port, int64_t bytes);
 /* Reads the number of frames written since the WAL last restarted, including

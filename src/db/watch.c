@@ -18,14 +18,10 @@ void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms)
     w->db = db;
 }
 
-/* Schedules the next poll of PRAGMA data_version.  After a write to the -wal
- * file, polls are frequent until the commit becomes visible, but at most until
- * w->until_us.
- *
- * `moved` means that the commit has become visible, so the frequent polls end.
- * The caller sets `moved` when data_version has changed, unless the port has
- * just reported a new write to the -wal file.  That write may belong to a later
- * commit, which is not visible yet. */
+/* Schedules the next poll of PRAGMA data_version.  After a write to the -wal file,
+ * polls are frequent until the commit becomes visible, but at most until
+ * w->until_us.  Set `moved` once the commit is visible, to end the frequent
+ * polls. */
 static void plan(struct watch *w, int64_t now_us, int moved)
 {
     if (moved)
@@ -64,6 +60,9 @@ int postbag__watch_step(
     version = postbag__col_i64(&w->version_pragma, 0);
     *changed_out = version != w->version;
     w->version = version;
+    /* A new data_version normally ends the frequent polls.  But keep polling if the
+     * port has just reported a write to the -wal file.  That write may belong to a
+     * further commit, which is not visible yet. */
     plan(w, now_us, *changed_out && !(reasons & POSTBAG_FILE_CHANGED));
     return POSTBAG_OK;
 }

@@ -23,9 +23,13 @@ POSTBAG_CHECK int postbag__test_access(
 uint32_t postbag__uncommitted_frame(struct db *db);
 
 /*
- * Makes a small durable commit, to test whether writes succeed.  It first takes the
- * write lock, and commits only if the WAL still ends with an uncommitted frame.
- * Set is_retry after a failed test, to commit in any case.
+ * Tests whether writes succeed, by making a small durable commit.
+ *
+ * The test is needed when the WAL ends with an uncommitted frame, which suggests
+ * that a commit has failed.  But the frame may belong to a write that is still in
+ * progress.  So this function takes the write lock, and skips the test if no
+ * uncommitted frame remains.  To repeat a failed test, set is_retry.  The test is
+ * then never skipped.
  */
 POSTBAG_CHECK int postbag__test_commit(
     struct db *db, struct shared *shared, int is_retry);

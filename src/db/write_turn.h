@@ -2,10 +2,10 @@
 /*
  * Lets the threads of a process take turns at writing to the database.
  *
- * A thread starts its turn by entering the gate, a fair lock within the
- * process.  The gate is needed because SQLite's own lock is unfair.  The thread
- * then runs BEGIN IMMEDIATE, which waits for SQLite's write lock.  If a turn
- * fails to start, for example with EBUSY, the thread holds neither lock.
+ * A thread starts its turn by entering the gate, a fair lock within the process.
+ * The gate is needed because SQLite's own lock is unfair.  The thread then runs
+ * BEGIN IMMEDIATE, which waits for SQLite's write lock.  If a turn fails to start,
+ * for example with EBUSY, the thread holds neither lock.
  *
  * The parameter lock_ms limits each wait for another process during the turn.  With
  * 0, the connection's own timeout applies.
@@ -15,8 +15,9 @@
  * The next try then polls the lock for up to TURN_POLL_MS, to get it between two
  * commits.
  *
- * The engine would need the lock less often if each turn reserved more rows for
- * sending.  But a crash would then cause more duplicates.
+ * These waits can slow down sending, because the engine needs a turn to reserve the
+ * rows that it sends.  Reserving more rows in each turn would save some waits.  But
+ * a crash would then cause more duplicates.
  */
 #ifndef POSTBAG_SRC_DB_WRITE_TURN_H
 #define POSTBAG_SRC_DB_WRITE_TURN_H

@@ -142,14 +142,15 @@ enum space_level {
 
 /* The state for resizing the spare file, a placeholder for disk space (spare.h). */
 struct spare {
-    /* Set while disk space is short.  The space for the next checkpoint is then
-     * preallocated in the database file.  Normally the spare file keeps that space,
-     * as its "share".
+    /* Set while disk space is short.  Normally the spare file holds the space for
+     * the next checkpoint, as its "share".  While this field is set, the space is
+     * preallocated in the database file instead.
      *
-     * The space moves to the database file because the trigger in sql_guard.h
-     * relies on that space, even when no relay runs.  Space in the spare file is
-     * usable only if a program shrinks that file.  No program would do so if the
-     * relay crashed and the user went back to an older release. */
+     * The reason is that the trigger in sql_guard.h admits rows even when no relay
+     * runs.  A checkpoint must then find space for those rows.  Space in the spare
+     * file is of no use until a program shrinks that file, and there may be no such
+     * program.  For example, the relay may crash, and the user may then go back to
+     * an older release. */
     int has_no_share;
     /* Set when an operator starts a purge.  If the database has filled the disk,
      * the spare file is then freed all at once instead of in parts. */
@@ -185,10 +186,11 @@ struct disk_space {
     int64_t wal_bytes;  /* size limit of the WAL; INT64_MAX if space is ample */
     /* A checkpoint must run once the WAL has this many frames. */
     int64_t wal_frames;
-    /* How many more bytes are certain to fit into the database file, or -1 if space
-     * is ample.  This limits what plain SQL may insert. */
+    /* How many more bytes the database is certain to have space for, in its file or
+     * by growing the file.  It is -1 if space is ample.  This limits what plain SQL
+     * may insert. */
     int64_t sure_bytes;
-    int64_t bulk_bytes; /* roughly how much bulk puts may still add */
+    int64_t bulk_bytes; /* roughly how many more bytes of bulk may be put */
     /* Set if the disk is nearly full.  The purge may then delete even the rows that
      * the options keep_s and keep_rows normally keep. */
     int must_yield;
@@ -226,11 +228,13 @@ int64_t postbag__disk_space_deadline(const struct disk_space *s);
  * free space was measured at now_us. */
 POSTBAG_CHECK int postbag__disk_space_resize_spare(
     struct disk_space *s, int64_t now_us);
-/* Returns 1 if much of the space for checkpoints is preallocated in the
- * database file instead of in the spare file (see has_no_share).  At a clean
- * stop, the caller then moves that space to the spare file.  If the space
- * stayed in the database file, another program's checkpoint could release
- * it. */
+/* Returns 1 if the caller should move space from the database file to the spare
+ * file at a clean stop.
+ *
+ * While the disk is short of space, the database file is kept larger than its
+ * pages, so that checkpoints can succeed (see has_no_share).  After the stop,
+ * another program's checkpoint could truncate the file, and that extra space would
+ * no longer be set aside.  So this returns 1 if the extra space is large. */
 int postbag__disk_space_holds_spare_share(const struct disk_space *s);
 /* Call this after a checkpoint has truncated the database file.  It grows the spare
  * file to take up the space that was freed. */

@@ -74,24 +74,21 @@ static int64_t least_wal_bytes(const struct disk_space *s)
 }
 
 /*
- * Returns how many bytes to preallocate for the database file, beyond its pages, so
- * that a checkpoint finds space to grow the file.  This amount is called the file's
- * share.  `ahead` is the amount that is preallocated now.
+ * Returns the database file's "share": how many bytes to preallocate beyond its
+ * pages, so that a checkpoint finds space to grow the file.  `ahead` is the amount
+ * that is preallocated now.
  *
- * The share is chosen in three steps:
- * 1. Start with the ideal share (`half`), but do not exceed the limit on the
- *    database's growth (r->growth_bytes).
- * 2. Lower it to the space that puts do not need (`unused`).  This step stops
- *    at `floor`, the share that is kept even if puts need the space.
- * 3. Raise it to the smallest share (`least`), if it is below that.
+ * Ideally the result is `half`.  Two things can reduce it: the limit on the
+ * database's growth (r->growth_bytes), and the space that puts need (see `unused`).
  */
 static int64_t file_share(
     const struct disk_space *s, int64_t ahead, int64_t wal_bytes)
 {
     const struct room *r = &s->room;
-    /* The ideal share is half of the space that the database file and the WAL can
-     * use together.  A checkpoint can then copy the WAL even if the WAL has taken
-     * the other half.  The file's free pages count towards its half. */
+    /* The ideal result.  Add up the free disk space, the preallocated space and the
+     * WAL, and give half of the total to the database file.  A checkpoint can then
+     * copy the WAL even if the WAL has taken the other half.  Free pages in the
+     * database reduce the amount that must be preallocated. */
     int64_t half =
         (r->disk_free_bytes + ahead + wal_bytes - r->free_page_bytes) / 2 /
         r->databases;
@@ -99,13 +96,15 @@ static int64_t file_share(
      * be refused.  The value includes a safety margin. */
     int64_t unused = ahead + r->bytes - r->bulk_floor -
                      postbag__room_hysteresis(r) - DB_AHEAD_BYTES - SLACK_BYTES;
-    /* The share that is kept even if puts need the space.  It is DB_AHEAD_BYTES,
-     * plus enough to checkpoint a WAL of minimal size. */
+    /* When puts need the space, reduce the result only down to this value.  It is
+     * DB_AHEAD_BYTES, plus enough to checkpoint a WAL of minimal size. */
     int64_t floor = DB_AHEAD_BYTES + lesser(least_wal_bytes(s), wal_bytes);
-    /* The smallest share.  The database file should have DB_AHEAD_BYTES to
-     * write into, and its free pages count towards that.  A very full disk may
-     * lack that space.  So ask for no more than the ideal share (`half`) or the
-     * current one (`ahead`), whichever is larger. */
+    /* A minimum that overrides all the limits above.  The database file should
+     * always have DB_AHEAD_BYTES to write into, including its free pages.
+     *
+     * A very full disk may not have that much.  So the minimum is capped at an
+     * amount that we can get: `half`, or the space that is already preallocated if
+     * that is more. */
     int64_t least =
         lesser(DB_AHEAD_BYTES - r->free_page_bytes, greater(half, ahead));
 
@@ -115,16 +114,17 @@ static int64_t file_share(
 }
 
 /* Sets the WAL's size limit, and the length at which a checkpoint is due.
- * `capacity` is the most that the WAL could take: its current size, plus the free
- * space that the database file will leave. */
+ * `capacity` is the largest size that the WAL could reach.  That is its current
+ * size, plus the disk space that remains free after the preallocation for the
+ * database file. */
 static void limit_wal(struct disk_space *s, int64_t capacity)
 {
     const struct room *r = &s->room;
     int64_t bytes = least_wal_bytes(s);
 
-    /* Unless space is low, raise the limit to half of the space that the WAL could
-     * use.  That space excludes r->bulk_floor, because bulk puts are refused when
-     * only that much is left. */
+    /* Unless space is low, let the WAL grow to half of its usable capacity.  The
+     * last r->bulk_floor bytes do not count as usable, because bulk puts are
+     * refused once the room falls to r->bulk_floor. */
     if (s->level < SPACE_LOW)
         bytes = greater(bytes, (capacity - r->bulk_floor) / 2 / r->databases);
     /* Checkpoint at half of the limit, which leaves space for further commits. */
@@ -169,10 +169,10 @@ static void divide_space(struct disk_space *s, int64_t now_us)
        takes new blocks. */
     if (!r->is_copy_on_write) {
         share = file_share(s, ahead, r->wal_bytes);
-        /* `share` is the space to set aside for checkpoints.  The spare file
-         * already holds r->spare_share bytes of it, and the database file gets the
-         * rest.  Raise `share` so that this rest is at least the smaller of
-         * SPARE_AHEAD_BYTES and the result of file_share. */
+        /* The spare file already holds r->spare_share bytes of `share`, and the
+         * database file gets the rest.  But the first SPARE_AHEAD_BYTES of a share
+         * belong in the database file, and so does all of a smaller share.  If the
+         * rest is too small for that, raise `share`. */
         share = greater(
             share, r->spare_share + lesser(share, SPARE_AHEAD_BYTES(r)));
         /* Preallocate the rest of `share` in the database file.  Do not grow the

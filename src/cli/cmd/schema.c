@@ -77,9 +77,9 @@ static int print_schema(const struct args *args, const char *done)
     if (code != CLI_OK)
         return code;
     int err = postbag_admin_schema(a, &s);
-    /* s.known is the schema version that this program migrates to.  The database
-     * may already have a higher version, for example if it uses receipts.  The
-     * subcommand has then changed nothing, so print "nothing to do". */
+    /* Print "nothing to do" if the database is already past s.known, the schema
+     * version that this program migrates to.  For example, turning receipts on
+     * raises the database's version above s.known. */
     if (err == POSTBAG_OK)
         (void)printf("schema %jd: %s\n", s.version,
             s.version > s.known ? "nothing to do" : done);

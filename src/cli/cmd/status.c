@@ -212,9 +212,10 @@ static void held_plain(const struct report *r)
     if (report_link_is_known(r) && r->live.wrong_name[0] != '\0')
         line("NAME", "%s", r->live.wrong_name);
     refused_plain(r);
-    /* Show the broker's last refusal.  Label it "REFUSED" only if refused messages
-     * still wait and refused_plain listed no topic for them.  Otherwise "note" is
-     * enough: either the topics are listed above, or no refused message waits. */
+    /* Show the broker's last refusal, normally as a mere "note".  If refused
+     * messages still wait, refused_plain has usually listed their topics above.  If
+     * it has listed none, this line must give the warning, so its label is
+     * "REFUSED". */
     if (refusal != NULL && (has_refused_or_dead || is_recent))
         line(
             report_has_refused(r) && r->refused.count == 0 ? "REFUSED" : "note",

@@ -224,7 +224,8 @@ static int add_row(void *ctx, const struct postbag_row *row)
     return rows_add(&n->rows, cells);
 }
 
-/* Print the newest messages, with their states for the first destination. */
+/* Print the newest messages.  A message has a separate state for each destination.
+ * Only its state for the first destination is shown. */
 static int put_newest(struct survey *s)
 {
     const struct report *r = &s->dests[0];

@@ -11,7 +11,7 @@
 struct check {
     struct json *json;
     int64_t findings;
-    int is_in_ledger; /* the JSON array "destinations" is open */
+    int is_in_ledger; /* the JSON output has reached the destinations' ledgers */
     int is_damaged;   /* at least one page of the file is damaged */
 };
 
@@ -142,10 +142,11 @@ static void print_verdict(struct check *c, int is_json, enum delivery delivery)
         json_close(c->json, '}');
     } else if (c->findings == 0) {
         mark_line(MARK_OK);
-        /* The verdict "sound" suggests that all is well, so it requires
-         * DELIVERY_FINE.  It is also avoided when status marks are shown, as by
-         * `postbag doctor` on a terminal.  There, "sound" could seem to contradict
-         * a [FAIL] on another line. */
+        /* The word "sound" suggests that all is well.  So print only "consistent"
+         * in two cases:
+         * - Delivery has a problem.
+         * - The lines have status marks, as in `postbag doctor` on a terminal.
+         *   "Sound" could then seem to contradict a [FAIL] on another line. */
         if (mark_is_shown() || delivery == DELIVERY_REFUSED)
             (void)puts("the database is consistent");
         else if (delivery == DELIVERY_FINE)

@@ -7,10 +7,13 @@
 #include "common/args.h"
 #include "ini/config.h"
 
-/* Copy `c` to `out` for one of the databases that the * in option `db` matches.
- * `name` is the text that the * matched.  In the copy, `name` replaces that *, and
- * each %n in the other options except passwords and `exec`.  If `name` is "",
- * nothing is replaced.  Returns an exit code. */
+/* Copy `c` to `out`, and adapt the copy to one database.  The option `db` may match
+ * several databases with a *, and `name` is the text that the * matched for this
+ * database.  Returns an exit code.
+ *
+ * Unless `name` is "", it is substituted for:
+ * - the * in `db`
+ * - each %n in the other options, except in passwords and `exec` */
 int config_for(const struct config *c, const char *name, struct config *out);
 
 /* Return the option session_expiry_s, or its default if it is not set. */

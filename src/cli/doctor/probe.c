@@ -53,9 +53,11 @@ static struct postbag_connect outbound_options(const struct config *c)
     return options;
 }
 
-/* Tests the login, including whether the broker accepts the relay's last will.  The
- * later test connections set no will.  The broker may refuse one of their requests
- * by closing the connection, and that would publish the will. */
+/* Tests the login, including whether the broker accepts the relay's last will.
+ *
+ * This is the only test that sets a will.  In the later tests, the broker may
+ * refuse a request by closing the connection.  If those tests set a will, the
+ * broker would then publish it. */
 void probe_login(const struct config *c, struct login *out)
 {
     struct postbag_connect options = outbound_options(c);

@@ -8,9 +8,10 @@
 #include "doctor/steps.h"
 #include "state/report.h"
 
-/* Records in `s` the result of each step that applies to the configuration.  If
- * the relay is still making its first attempt at a step, this waits for the
- * result. */
+/* Records in `s` how far the relay gets: whether it can connect, log in and
+ * publish.  If the configuration has consumers or receipts, this also records
+ * whether those work.  If the relay is still trying one of these things for the
+ * first time, this function waits a limited time for the result. */
 void relay_steps(struct steps *s, const struct report *r);
 
 #endif

@@ -16,8 +16,10 @@
 static pthread_mutex_t feed_lock = PTHREAD_MUTEX_INITIALIZER;
 static int64_t next_feed_ms = INT64_MAX;
 
-/* Only the main thread changes the environment: no_proxy_apply may unset the proxy
- * variables.  No lock orders that with a call from a consumer's thread. */
+/* Reads an environment variable.  getenv is unsafe while another thread changes the
+ * environment.  The only such change is in no_proxy_apply, where the main thread
+ * may unset the proxy variables.  No lock prevents a consumer's thread from calling
+ * this function at that moment. */
 static const char *variable(const char *name)
 {
     return getenv(name); /* NOLINT(concurrency-mt-unsafe) */

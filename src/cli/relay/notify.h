@@ -16,8 +16,9 @@ int notify_watchdog_ms(void);
 
 /* Call this with 1 before the main thread waits for the consumers' `exec` programs
  * to end, and with 0 afterwards.  The main thread cannot send WATCHDOG=1 during
- * that wait, so the threads that run the programs send it.  A program that hangs
- * cannot keep its thread sending for ever, because it has a time limit. */
+ * that wait, so the threads that run the programs send it instead.  Every program
+ * has a time limit, so a hung program cannot keep the watchdog satisfied for
+ * ever. */
 void notify_set_waiting(int is_waiting);
 /* Send WATCHDOG=1 if one is due and notify_set_waiting(1) is in effect.  A thread
  * calls this while it runs an `exec` program, as often as it likes. */

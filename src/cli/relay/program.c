@@ -79,9 +79,7 @@ static void become_program(struct child *c, pid_t parent, long fd_limit)
 
 /* ---- starting ---------------------------------------------------------- */
 
-/* Create pipe i.  Returns 0 or an errno.  The child will use dup3 to replace its
- * descriptors 0 to PIPES - 1.  So the child's end of the pipe gets a higher number,
- * where dup3 cannot overwrite it. */
+/* Create pipe i.  Returns 0 or an errno. */
 static int open_pipe(struct child *c, int i)
 {
     int ends[2];
@@ -90,6 +88,8 @@ static int open_pipe(struct child *c, int i)
         return errno;
     c->ours[i].fd = ends[i == INPUT];
     c->ours[i].events = i == INPUT ? POLLOUT : POLLIN;
+    /* Give the child's end a descriptor number of at least PIPES.  The child will
+     * overwrite all lower descriptors with dup3. */
     c->theirs[i] = fcntl(ends[i != INPUT], F_DUPFD_CLOEXEC, PIPES);
     int err = c->theirs[i] < 0 ? errno : 0;
     (void)close(ends[i != INPUT]);

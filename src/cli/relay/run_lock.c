@@ -65,11 +65,11 @@ static int write_run(int fd, const struct run *run)
     return len == sizeof(*run) ? 0 : ENOSPC;
 }
 
-/* Reads the record of the program's last run from the lock file.
+/* Reads from the lock file the record of the last run of the consumer's program.
  *
  * If the file is new, this writes an empty record, to claim the disk space early.
- * A full disk is then noticed before the program starts, and so does not cost the
- * command one of its attempts. */
+ * A full disk is then noticed before the program is started to handle an inbox
+ * command.  So the command does not lose one of its attempts. */
 static int read_run(int fd, struct run *out)
 {
     if (pread(fd, out, sizeof(*out), 0) == sizeof(*out))
@@ -173,26 +173,23 @@ static int has_variable(int pid, const struct run *run)
     return found;
 }
 
-/* Records in `s` whether process `p` remains from the interrupted run.
- *
- * A process in another session belongs to the run if its environment has the
- * run's id in POSTBAG_RUN.
- *
- * A process that has the run's session id may still be unrelated, because the
- * kernel can reuse that id after the run's session has ended.  So the session
- * counts as the run's only if at least one of its processes passes either test:
- * - Its environment has the run's id in POSTBAG_RUN.
- * - It started before the run's timeout expired. */
+/* Records in `s` whether process `p` remains from the interrupted run. */
 static void examine(struct search *s, const struct process *p)
 {
     const struct run *run = s->run;
 
+    /* A process in another session belongs to the run if its environment has the
+     * run's id in POSTBAG_RUN. */
     if (p->session != run->session) {
         if (has_variable(p->pid, run))
             s->found.detached = p->pid;
         return;
     }
     s->found.member = p->pid;
+    /* A matching session id is no proof, because the kernel can reuse the id after
+     * a session has ended.  So at least one process must confirm that the session
+     * belongs to the run.  A process confirms this if it started before the run
+     * timed out, or if it has the run's id in POSTBAG_RUN. */
     s->is_reused |= p->pid == run->session && p->started_ms > run->after_ms;
     s->is_confirmed |= p->started_ms <= run->after_ms + run->timeout_ms ||
                        has_variable(p->pid, run);
@@ -242,10 +239,11 @@ static int find_survivors(
 
     if (s.is_reused || !s.is_confirmed)
         s.found.member = 0;
-    /* If this relay is itself in the run's session, then the interrupted program
-     * has started the relay, and perhaps the relay's supervisor too.  Signalling
-     * the session could kill that supervisor.  So treat the session's processes as
-     * detached, because detached processes get no signal. */
+    /* This relay may itself be in the session that it is about to signal.  That
+     * happens if the consumer's program started the relay during `run`.  The
+     * program may have started the relay's supervisor too, and the signal could
+     * kill that supervisor.  So report the processes as detached, because detached
+     * processes get no signal. */
     if (s.found.member != 0 && getsid(0) == run->session)
         s.found = (struct survivors){.detached = s.found.member};
     *out = s.found;

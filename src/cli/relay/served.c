@@ -66,7 +66,7 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
 
 static int read_status(struct served *d, struct postbag_status *out)
 {
-    /* d->admin is open with --once, as long as the engine is open. */
+    /* With --once, d->admin is opened and closed together with the engine. */
     assert(d->admin != NULL);
     *out = (struct postbag_status){.struct_size = sizeof(*out)};
     if (postbag_admin_status(d->admin, d->config.engine.dest, out) !=
@@ -232,10 +232,10 @@ int served_outcome(struct served *d)
     /* Report an error if the destination is paused, since --once would wait for
      * ever.
      *
-     * One kind of pause ends by itself.  With receipts on, the database may pause
-     * the destination to stop an older relay that does not support receipts.  This
-     * engine lifts such a pause before it first tries to connect.  So with receipts
-     * on, report a pause only after that first attempt. */
+     * One kind of pause ends by itself.  With receipts on, an SQL trigger may have
+     * paused the destination, to stop an older relay that does not support
+     * receipts.  Our engine lifts such a pause before it first tries to connect.
+     * So with receipts on, report a pause only after that first attempt. */
     int has_tried_to_connect = stats.connects > 0 || stats.lost_network > 0 ||
                                stats.lost_refused > 0 || stats.lost_timeout > 0;
     int may_resume_itself = s->receipts && !has_tried_to_connect;
@@ -507,9 +507,7 @@ void served_stop(struct served *d)
 }
 
 /* Try to apply the configuration `c` without restarting the engine, and return 1 if
- * that worked.  Otherwise stop the engine and return 0.  The [forward] sections are
- * applied before the stop, because the stop may have to wait for a consumer's
- * program. */
+ * that worked.  Otherwise stop the engine and return 0. */
 static int change_in_place(struct served *d, const struct config *c)
 {
     const struct postbag_config *old = &d->config.engine;
@@ -524,6 +522,9 @@ static int change_in_place(struct served *d, const struct config *c)
     }
     int keeps_engine =
         config_engine_digest(c) == config_engine_digest(&d->config);
+    /* Apply the [forward] sections now, even if the engine must restart.  Stopping
+     * the engine may have to wait for a consumer's program, and the changes to
+     * forwarding should not wait that long. */
     if (configure_forwarding(d->bridge, c, d->args->once) == CLI_OK &&
         keeps_engine)
         return 1;

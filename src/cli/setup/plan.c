@@ -63,10 +63,11 @@ static enum init find_init(void)
     return exists("/etc/inittab") ? INIT_OTHER : INIT_SYSTEMD;
 }
 
-/* Whether this is an OpenWrt or BusyBox system.  Such a machine is itself a
- * device, because nobody builds system images on those systems.  When setup
- * configures a fleet, it can then assume that the other devices are like this
- * one. */
+/* Whether this is an OpenWrt or BusyBox system.
+ *
+ * The image for a fleet can be set up on a build machine or on one of the devices.
+ * Nobody uses OpenWrt or BusyBox for a build machine.  So on these systems, setup
+ * can assume that the fleet's devices are like this machine. */
 static int is_embedded(const struct plan *p)
 {
     return p->init == INIT_PROCD || p->init == INIT_BUSYBOX;

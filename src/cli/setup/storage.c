@@ -46,10 +46,11 @@ static void nearest_folder(const char *path, char out[PATH_MAX])
     } while (lstat(out, &info) != 0 && strcmp(out, "/") != 0);
 }
 
-/* Check that `path` can be created in its nearest existing folder.  If not,
- * print an error that suggests choosing another path with the command-line flag
- * `flag`.  If a permission is missing, the error also includes `get_access`,
- * which is advice on how to get that permission. */
+/* Check that `path` can be created in its nearest existing folder.  If not, print
+ * an error with advice.  Two parameters supply the advice:
+ * - `flag` is the command-line flag with which the user can choose another path.
+ * - `get_access` says how to get permission, such as "run setup as root, or ".  It
+ *   is printed only if a permission is missing. */
 static int check_folder(
     const char *path, const char *flag, const char *get_access)
 {

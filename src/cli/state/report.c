@@ -2,11 +2,12 @@
 /*
  * Reads the state of each destination for the commands that report it.  The state
  * comes from two sources, and neither is complete:
- * - The database lags behind the relay.  It calls a message "sending", and counts
- *   it as pending, from its reservation until the relay saves its delivery.  That
- *   save can come up to ack_delay_ms after the PUBACK.
+ * - The database lags behind the relay.  The relay may save a delivery up to
+ *   ack_delay_ms after the PUBACK.  Until then, the database still shows the
+ *   message as "sending", and counts it as pending.
  * - The relay's state file says how many messages are in flight and how many are
- *   delivered, but not which ones.  It can be a second older than the database.
+ *   delivered, but not which ones.  The file can be a second older than the
+ *   database.
  *
  * The first part of this file combines the two sources.  The second reads them.
  */
@@ -119,19 +120,20 @@ static int waits_for_batch(const struct report *r)
         return 0;
     if (has_bulk_in_flight || has_unsent_urgent || !has_unsent_bulk)
         return 0;
-    /* Finally, check that no unsent bulk message is overdue.  r->due_age_ms is how
-     * long the oldest pending message has been due, so 0 passes the check.
+    /* Finally, check that no unsent bulk message is overdue.  If r->due_age_ms is
+     * 0, even the oldest pending message is not due, so all is well.
      *
-     * A higher value also passes if it comes from a message that is already sent.
-     * The two variables below detect the likely cases. */
+     * But the oldest pending message may be due and already sent.  r->due_age_ms
+     * then says nothing about the unsent messages, and is ignored.  The two flags
+     * below detect the likely cases. */
 
-    /* The oldest message seems to belong to the previous batch, whose delivery
-     * is not yet saved.  The sign is that some unsaved deliveries are bulk, and
-     * every pending message is reserved. */
+    /* Set if the oldest pending message probably went out with the previous batch.
+     * We assume so if the relay has delivered bulk without saving that fact yet,
+     * and has reserved every pending message. */
     int is_age_of_last_batch = unsaved > urgent && is_all_reserved(r);
-    /* The oldest message seems to be urgent, and so was due as soon as it was
-     * put.  The sign is that an urgent message is reserved, and no message has
-     * waited longer than batch_wait_ms. */
+    /* Set if the message that is due is probably an urgent one.  We assume so if an
+     * urgent message is reserved, and no message is older than batch_wait_ms.  Bulk
+     * of that age is not due yet, but an urgent message is due at once. */
     int is_age_of_urgent =
         urgent + new_urgent > 0 && r->status.oldest_age_ms <= l->batch_wait_ms;
     return r->due_age_ms == 0 || is_age_of_last_batch || is_age_of_urgent;
@@ -143,10 +145,10 @@ int64_t report_in_flight(const struct report *r)
     int keeps_up = can_send(r) && r->status.sending >= r->status.pending;
     int may_delay_bulk = r->live.batch_wait_ms != 0 || r->live.stats.bulk_waits;
 
-    /* The state file can be a second old, so its in-flight count lacks the
-     * messages that were put since.  If the relay has reserved every pending
-     * message, count those new messages as in flight too.  Leave out new bulk
-     * messages if the relay may delay bulk. */
+    /* The state file can be a second old, so `reported` lacks any messages that
+     * were put after the file was written.  If the relay keeps up, assume that it
+     * has sent these new messages, and add them.  Do not add new bulk messages if
+     * the relay may delay bulk. */
     if (!keeps_up)
         return reported;
     return reported + r->reserved.new_urgent +
@@ -314,10 +316,12 @@ int survey_note(struct survey *s, int err)
     return note_result(s, err, postbag_admin_fault(s->admin));
 }
 
-/* Fill r->due_age_ms for the oldest pending message, and r->unconfirmed_due_ms
- * for the oldest unconfirmed one.  Each is the message's age, minus the time
- * for which the relay may delay bulk.  Without the relay's state file, nothing
- * is subtracted. */
+/* Compute how long two messages have been due: the oldest pending one
+ * (r->due_age_ms) and the oldest unconfirmed one (r->unconfirmed_due_ms).
+ *
+ * A bulk message is not due while it waits because of bulk_hours or batch_wait_ms.
+ * Only the relay's state file has the facts about these waits.  Without that file,
+ * each message counts as due since it was put. */
 static int read_due_ages(struct survey *s, struct report *r)
 {
     const struct live *l = &r->live;
@@ -327,18 +331,19 @@ static int read_due_ages(struct survey *s, struct report *r)
     r->unconfirmed_due_ms = r->status.unconfirmed_age_ms;
     if (!report_link_is_known(r))
         return POSTBAG_OK;
-    /* Pass 0 for is_closed, as if bulk_hours allowed sending now.  An unconfirmed
-     * message has already been sent, so the current hour does not delay it. */
+    /* An unconfirmed message has already been sent, so it does not matter whether
+     * bulk_hours forbids sending right now.  That is why the fourth argument,
+     * is_closed, is 0. */
     r->unconfirmed_due_ms = bulk_due_ms(r->status.unconfirmed_age_ms,
         when_boot_ms(), l->stats.bulk_began_s, 0, l->batch_wait_ms);
     int64_t bulk_ms = bulk_due_ms(r->status.oldest_age_ms, when_boot_ms(),
         l->stats.bulk_began_s, l->stats.bulk_waits != 0, l->batch_wait_ms);
     if (bulk_ms == r->status.oldest_age_ms)
         return POSTBAG_OK;
-    /* bulk_ms is how long the oldest message has been due, assuming that it is bulk
-     * and was delayed on purpose.  But an urgent message is due as soon as it is
-     * put, so a younger urgent message may have been due for longer than
-     * bulk_ms. */
+    /* bulk_ms treats the oldest message as bulk, and leaves out its intended wait.
+     * An urgent message has no such wait, so check the urgent lanes too.  For
+     * example, a bulk message from an hour ago may not be due yet, while an urgent
+     * message from a minute ago has been due for that whole minute. */
     int err = postbag_admin_backlog(s->admin, r->dest, &b);
     r->due_age_ms = greater(b.urgent_age_ms, bulk_ms);
     return err;
@@ -500,13 +505,13 @@ static int add_reserved(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/* Work out which reserved messages are certainly delivered, and which of the
- * rest is the oldest.  The relay's state file says only how many are delivered.
+/* Work out which reserved messages are certainly delivered, and which of the rest
+ * is the oldest.
  *
- * Each lane is delivered in order, so its undelivered messages are its newest.
- * If N messages are undelivered in total, all N might be in the same lane.  So
- * the newest N messages of each lane are in doubt, and all older ones are
- * delivered. */
+ * The relay's state file gives only totals.  Suppose that 3 messages are
+ * undelivered.  We do not know their lanes, so any lane might have all 3.  But each
+ * lane is delivered in order.  So only the newest 3 messages of each lane are in
+ * doubt, and all older ones are delivered. */
 static void find_delivered(struct report *r, const struct reserved_rows *rows)
 {
     int64_t delivered = report_unsaved(r);

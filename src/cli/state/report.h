@@ -36,9 +36,8 @@ struct report {
     char dest[65];
     struct postbag_status status;
     int has_status; /* 0 if `status` could not be read */
-    /* How long the oldest message has been due.  That is its age, less the time
-     * for which the relay may delay it (options bulk_hours and
-     * batch_wait_ms). */
+    /* How long the oldest message has been due for sending.  A bulk message is not
+     * due while it waits because of the option bulk_hours or batch_wait_ms. */
     int64_t due_age_ms;
     /* Like due_age_ms, for the oldest unconfirmed message. */
     int64_t unconfirmed_due_ms;

@@ -60,9 +60,9 @@ static int add_row(void *ctx, const struct postbag_row *row)
     if (topic == NULL)
         return 0;
     ++*(is_dead ? &topic->dead : &topic->waiting);
-    /* Keep the first error found as the topic's reason, unless that error only
-     * marks a suspect.  A later error then replaces it, because a broker's refusal
-     * says more about the topic. */
+    /* Choose the reason to show for the topic.  Prefer the first refusal by the
+     * broker.  An error that only marks a suspect says less about the topic, so
+     * such a reason may be overwritten. */
     if (is_refused &&
         (!topic->is_refused || held_error_is_suspect(topic->reason)))
         (void)snprintf(topic->reason, sizeof(topic->reason), "%s",
@@ -75,9 +75,10 @@ static int add_row(void *ctx, const struct postbag_row *row)
 int topic_counts_read(
     struct topic_counts *out, struct postbag_admin *a, const struct args *args)
 {
-    /* The states of dead and refused messages must come first, because only those
-     * messages add a topic to out->topics.  Any other message is counted for its
-     * topic only if the topic is already there. */
+    /* The order of this array matters.  add_row adds a topic to out->topics only
+     * for a dead message, a suspect or a message that the broker has refused.  It
+     * counts any other message for its topic only if the topic was added earlier.
+     * So the states DEAD, SUSPECT and RETRY come first. */
     static const int states[] = {POSTBAG_ROW_DEAD, POSTBAG_ROW_SUSPECT,
         POSTBAG_ROW_RETRY, POSTBAG_ROW_BEHIND, POSTBAG_ROW_SENDING,
         POSTBAG_ROW_PENDING};
@@ -115,10 +116,10 @@ int refused_topics_read(struct refused_topics *out, struct postbag_admin *a,
     int64_t row_bytes =
         (s->pending_bytes + s->held_bytes) / greater(s->pending + s->held, 1);
     int64_t most = lesser(SCAN_ROWS, SCAN_BYTES / greater(row_bytes, 1) + 1);
-    /* If the backlog is large, skip all but the newest `most` rows of the
-     * outbox when listing the pending messages.  Setting the filter's `limit`
-     * instead would not bound the work.  That limit counts only matching rows,
-     * so the query could still scan many rows of other lanes and destinations. */
+    /* To bound the work for a large backlog, look for pending messages only near
+     * the end of the outbox, after this seq.  The filter's `limit` would not bound
+     * the work, because it counts only matching rows.  The query could still scan
+     * many rows of other lanes and destinations. */
     int64_t after = s->pending > most ? s->put - most : 0;
     /* List the state "retry" first, because its rows add the refused topics to `t`.
      * The other rows are then counted for those topics. */
