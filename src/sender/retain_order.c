@@ -121,20 +121,19 @@ static int64_t settled_to(struct lane *l, int even_after_crash)
     return l->count > 0 ? postbag__lane_at(l, 0)->seq - 1 : l->acked;
 }
 
-/* The broker has accepted the retained row in `slot`.  Returns 1 if another lane
- * may still send an older retained row of the same topic, 0 if not, or an error.
- *
- * After a crash, the relay resends the log from the saved cursors.  So an older row
- * that was already sent may be sent again.  There are two cases:
- * - The accepted row is in the log.  It would be resent too, so the search ignores
- *   crashes.
- * - The accepted row is a held row.  It would not be resent, so the older value
- *   would replace it at the broker.  The search therefore starts at the saved
- *   cursors. */
+/* Call when the broker has accepted the retained row in `slot`.  Returns 1 if
+ * another lane may still send an older retained row of the same topic, 0 if not, or
+ * an error. */
 static int may_have_overtaken(struct cursor *c, const struct slot *slot)
 {
     int64_t from = slot->seq;
 
+    /* Find where the search for an older row must start.  After a crash, the relay
+     * resends the log from the saved cursors, so an older row may be sent twice.
+     * - If the accepted row is in the log, it would be resent too, and would
+     *   restore the newer value.  So only rows that are still unsettled matter.
+     * - If the accepted row is held, it would not be resent, and the broker would
+     *   keep the older value.  So all rows after the saved cursors matter. */
     for (int i = 0; i < POSTBAG__LANES; i++)
         if (i != slot->lane)
             from = lesser(from, settled_to(&c->lanes[i], slot->is_held));

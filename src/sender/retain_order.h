@@ -24,8 +24,9 @@
  * table affects only rows below that seq, so later rows are sent without a lookup.
  * Call this after loading the cursors. */
 POSTBAG_CHECK int postbag__retain_load(struct cursor *c);
-/* Call this before a retained row is sent.  It clears RETAIN if a newer value of
- * the topic has overtaken the row. */
+/* Call this before sending a row that has the RETAIN flag.  If a newer retained row
+ * of the same topic was sent first, this clears row->retain.  Otherwise the broker
+ * would replace the newer value with the older one. */
 POSTBAG_CHECK int postbag__retain_check(
     const struct cursor *c, struct row *row, int is_retry);
 int postbag__retain_must_wait(const struct window *w, const struct row *row);

@@ -165,8 +165,8 @@ void postbag__sender_close(struct sender *s)
 
 /* ---- the lease and the database ---- */
 
-/* This runs in the transaction that acquires the lease.  An error is returned only
- * if it has ended that transaction.  Any other error can be ignored here, because
+/* This runs in the transaction that acquires the lease.  If a call below fails but
+ * the transaction is still open, the result is OK.  That is safe, because
  * postbag__sender_load repeats these calls and reports their errors. */
 int postbag__sender_store_source(void *sender)
 {

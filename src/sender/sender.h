@@ -94,8 +94,10 @@ POSTBAG_CHECK int postbag__sender_judge(
     struct sender *s, enum suspicion_end end);
 void postbag__sender_link_down(struct sender *s);
 
-/* In a step, the engine calls the next four functions in this order.  The first
- * one starts or stops bulk sending, as the schedule says. */
+/* Starts or stops bulk sending, as the schedule says.
+ *
+ * Within a step, the engine calls this function and the next three in the order of
+ * their declarations.  It calls postbag__sender_hurry only when needed. */
 void postbag__sender_follow_schedule(struct sender *s, int64_t now_us);
 /* Ends the wait for a fuller batch, and makes the sender ask for receipts early.
  * Call it when the application is waiting for the backlog to be sent. */

@@ -49,13 +49,13 @@ struct sender_waits {
     /* Some messages that the broker refused still count as pending in the
      * database. */
     int has_refused;
-    int64_t probe_ms; /* when a refused topic is probed next */
+    int64_t probe_ms; /* the time at which the next probe is due */
     /* When the current request for receipts was first sent.  This is set only if
      * the request is unanswered and has been repeated. */
     int64_t unanswered_us;
-    /* When we first asked the back end for a receipt that is still missing.  If
-     * several receipts are missing, the earliest time is used.  A time before this
-     * boot is negative. */
+    /* The time of the first request for a receipt that is still missing.  If
+     * several receipts are missing, this is the earliest such time.  It is negative
+     * if the request was made before this boot. */
     int64_t asked_us;
     /* State of the last request for receipts: "none", "open" or "answered". */
     const char *question;

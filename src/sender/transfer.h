@@ -32,9 +32,11 @@ struct transfer {
     enum transfer_state state;
 };
 
-/* Returns 1 while bytes are still waiting to be sent, and sets *taken to the
- * bytes that the peer has received on this connection.  Returns 0 if the
- * transport has no `transfers` operation. */
+/* Returns 1 if bytes are still waiting to be sent.  In that case, *taken is set to
+ * the number of bytes that the peer has received on this connection.
+ *
+ * Returns 0 if no bytes are waiting, or if the transport cannot report its
+ * progress.  *taken may then be left unchanged. */
 int postbag__transfer_is_pending(const struct link *l, uint64_t *taken);
 /* Starts to track a packet of `packet` bytes.  Call it right before the send. */
 void postbag__transfer_start(

@@ -39,9 +39,9 @@ static struct receipt *next_lost(struct receipts *r, int lane)
 /* Returns 1 if the lane's saved cursor has passed the row.  Only then may the row
  * move to the held queue.
  *
- * The reason is that a row's first delivery is counted when the cursor is saved.
- * Suppose that the row moved earlier, and the relay crashed before the save.  The
- * next relay would find the row already in outbox_held, and would never count that
+ * Saving the cursor is what counts the row's first delivery.  If the row moved
+ * before that save, a crash between the move and the save would lose the count.
+ * The next relay would find the row in outbox_held, and would not count the
  * delivery. */
 static int is_saved(const struct receipts *r, const struct receipt *row)
 {

@@ -55,13 +55,13 @@ struct receipt {
 };
 
 struct lane_receipts {
-    /* The next four fields say how much of receipt_window is taken by groups of the
-     * lane's unconfirmed rows.  Each field is the sum of the rows' `weight`.  `all`
-     * covers every unconfirmed row, and `lost` covers the rows in RECEIPT_LOST. */
+    /* How much of receipt_window the lane's unconfirmed rows take.  This is the sum
+     * of their `weight` fields. */
     uint32_t all;
+    /* The total weight of the rows in RECEIPT_LOST. */
     uint32_t lost;
-    /* The weight of the resent rows that are in RECEIPT_MISSING again.  They wait
-     * longer for their next resend. */
+    /* The total weight of the rows in RECEIPT_MISSING that have been resent at
+     * least once.  Each resend lengthens the time that a row spends in this state. */
     uint32_t resting;
     /* The weight of the rows in RECEIPT_SENT that are not part of the pending
      * request for receipts. */

@@ -25,7 +25,8 @@ enum { HANG_UP_US = 2 * 1000000 };
 /* A packet up to this size is cheap enough to send as a probe.  It costs about as
  * much as the TLS handshake of the reconnect that follows a refused probe. */
 enum { SMALL_BYTES = 8192 };
-/* How many rows look_behind searches for a later message of a suspect's topic. */
+/* Limits the search in look_behind().  It examines at most this many held rows, and
+ * this many rows of the log. */
 enum { WITNESS_ROWS = 4096 };
 
 /* Returns 1 if a hang-up on this message may be blamed on its topic.  For that, the
@@ -58,10 +59,12 @@ int postbag__hang_up_is_probe(struct retry *r, const struct slot *slot)
            row.is_parked;
 }
 
-/* Call when the broker has sent a DISCONNECT that forbids a topic.  If exactly one
- * message was in flight and its topic is to blame, this makes the message wait for
- * a probe and returns 1.  The message is then no longer a suspect.  Otherwise
- * returns 0 or an error. */
+/* Call when the broker has sent a DISCONNECT whose reason forbids a topic.
+ *
+ * If exactly one message was in flight and its topic is to blame, this parks the
+ * message and returns 1.  Otherwise it returns 0 or an error.  The parked message
+ * is no longer a suspect.  It waits until the relay tests the topic again with a
+ * probe. */
 static int park_lost(struct retry *r, int reason)
 {
     const struct slot *slot = &r->poison.oldest;
@@ -90,15 +93,16 @@ static int park_lost(struct retry *r, int reason)
 
 /* Looks at the messages that come after the suspect `slot` in its lane.
  *
- * Sets *has_witness if one of them can show whether the suspect's topic is allowed.
- * Such a message has the suspect's topic, but not the suspect's key.  (A message
- * with the same key would have to wait for the suspect.)
+ * Sets *has_witness if one of them can test whether the broker allows the suspect's
+ * topic.  That message must have the same topic.  It must not have the same key,
+ * because it would then have to wait for the suspect.
  *
- * Sets *keeps_order if the suspect could become dead and be requeued later without
- * breaking the order of its key.  That is true in two cases:
+ * Sets *keeps_order if the suspect can become dead now and be requeued later,
+ * without being overtaken by a message of its key.  There are two such cases:
  * - The suspect has no key.
- * - The key's next message has the suspect's topic.  If the broker refuses the
- *   topic, that message waits, and so do all later messages of the key. */
+ * - The key's next message has the same topic.  The suspect is requeued only if the
+ *   broker refuses that topic.  The next message is then still undelivered, and the
+ *   rest of the key's messages wait behind it. */
 static int look_behind(struct retry *r, const struct slot *slot,
     int64_t *has_witness, int64_t *keeps_order)
 {
@@ -123,8 +127,8 @@ static int look_behind(struct retry *r, const struct slot *slot,
  * and its topic may be the cause, this parks the suspect and returns 1.  Otherwise
  * it returns 0 or an error.
  *
- * Sometimes no other message can show whether the topic is allowed.  The topic's
- * first suspect is then treated as a bad message, and becomes dead.  If the topic
+ * There is one exception.  If no other message can test the topic, the suspect is
+ * not parked.  It is treated as a bad message, and becomes dead.  But if the topic
  * later has a second suspect, the topic was at fault after all.  The first suspect
  * is then requeued, unless that could break the order of its key.
  */

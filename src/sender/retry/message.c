@@ -19,14 +19,9 @@ static int restart_lane(struct retry *r, int err)
     return err == POSTBAG_OK ? ATTEMPT_END_LANE : err;
 }
 
-/* Keeps a row from overtaking the held rows of its key.  Normally the row is moved
- * to the held queue, behind them.  In three cases it waits in the log instead:
- * - The key already has held_max_per_key held rows.
- * - The key has only a few held rows, and none of them has an error.  They will be
- *   sent soon.
- * - The wait may be long, because the held queue is large or the lane waits for a
- *   probe.  If the row later blocks other messages, pass.c moves it to the held
- *   queue. */
+/* Keeps a row from overtaking the older held rows of its key.  Normally the row is
+ * moved to the held queue, behind them.  In the three cases below, it waits in the
+ * log instead, and the result is ATTEMPT_SKIPPED. */
 static int keep_key_order(struct retry *r, int lane, struct entry *e)
 {
     uint32_t most = r->held->limit.max_per_key;
@@ -38,8 +33,11 @@ static int keep_key_order(struct retry *r, int lane, struct entry *e)
 
     if (before <= 0)
         return before;
+    /* The key already has held_max_per_key held rows, so no more may be added. */
     if ((uint32_t)before >= most)
         return ATTEMPT_SKIPPED;
+    /* If the key has only a few held rows and none has an error, they will be sent
+     * soon.  Moving the row is not worthwhile for such a short wait. */
     if ((uint32_t)before <= few) {
         int is_refused = SQL_FIND(r->ctx->db,
             "SELECT 1 FROM outbox_held h JOIN outbox o ON o.seq = ?2"
@@ -50,6 +48,9 @@ static int keep_key_order(struct retry *r, int lane, struct entry *e)
         if (is_refused <= 0)
             return is_refused < 0 ? is_refused : ATTEMPT_SKIPPED;
     }
+    /* If the held queue is large or the lane waits for a probe, many rows may pile
+     * up, and copying them all would be costly.  So leave the row to pass.c, which
+     * moves waiting rows only when necessary. */
     if (is_long && most == UINT32_MAX && !e->coalesces &&
         !postbag__flow_isolates(r->flow) && postbag__pass_wait(r, lane, e))
         return ATTEMPT_SKIPPED;
@@ -99,13 +100,12 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
         return restart_lane(
             r, postbag__held_queue_add(r->held, lane, e, HOLD_PARKED, error));
     }
-    /* After repeated crashes, we look for the row that causes them.  So do not
-     * batch a row that may have been in flight at the last crash.  These are the
-     * rows up to the `upto` of the lane's crash mark.
+    /* After repeated crashes, rows are sent singly to find the one that causes
+     * them.  So do not batch any row that may have been in flight at the last
+     * crash.  The crash mark's field `upto` is the seq of the last such row.
      *
-     * postbag__flow_isolates alone would miss some of these rows.  It stays true
-     * for only one row per slot of the send window, but a slot may have held a
-     * whole batch. */
+     * Checking postbag__flow_isolates is not enough.  With a window of 64, it is
+     * true for only 64 rows.  But 64 whole batches may have been in flight. */
     *may_batch = r->ctx->config->batch_max > 1 && admission == MAY_SEND &&
                  !postbag__flow_isolates(r->flow) &&
                  !(marks->did_isolate && e->seq <= marks->marks[lane].upto);
@@ -176,9 +176,9 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
 {
     int is_turned = is_turned_down(result);
 
-    /* A resend is a row that is sent again because its receipt is missing.  The
-     * broker's answer to a resend is not used to detect suspects.  If a resend
-     * fails, the row is normally retried as a held row. */
+    /* Help to find suspects by recording whether the broker answered this send.
+     * Ignore the answer to a resend, which repeats a delivered row whose receipt is
+     * missing. */
     if (!is_answer(result)) {
         postbag__poison_note_lost(r, slot);
     } else if (!slot->is_resend) {

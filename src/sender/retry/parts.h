@@ -12,15 +12,17 @@
 enum { KNOWN_TOPICS = 128 };
 
 struct topic {
-    /* The highest seq that the broker has accepted on this topic since the topic
-     * was last blocked, or 0.  If the broker refuses an older message, the fault
-     * probably lies with that message and not with the topic. */
+    /* The highest seq that the broker has accepted on this topic.  It is 0 if there
+     * was none since the topic was last blocked.  An accepted message shows that
+     * the topic is allowed.  So if a message with a lower seq is refused, that
+     * message itself is probably at fault. */
     int64_t accepted;
     /* The seq of the topic's last refused message.  It keeps a repeated refusal of
      * that message from being counted again. */
     int64_t refused;
-    /* The seq of a suspect that died before another message could show whether the
-     * topic is allowed, or 0.  It may be requeued later (hang_up.c). */
+    /* The seq of a suspect that was made dead because no other message could test
+     * this topic.  It is 0 if there is no such suspect.  If the topic turns out to
+     * be at fault, hang_up.c may requeue the suspect. */
     int64_t given_up;
     uint32_t hash;
     /* How many of the topic's messages have become suspects since the broker last
@@ -30,7 +32,9 @@ struct topic {
      * when to block the topic. */
     uint8_t refusals;
     uint8_t is_blocked;
-    uint8_t may_return; /* requeuing `given_up` would keep its key in order */
+    /* Set if the message with the seq `given_up` can be requeued without breaking
+     * the order of its key. */
+    uint8_t may_return;
     /* Bit i is set if lane i has probed this topic in its current round.  A lane
      * sends only one probe per topic and round. */
     uint8_t probed;
@@ -71,24 +75,30 @@ struct probe {
     /* Increases whenever topics may have been unblocked.  pass.c watches this
      * counter to notice that waiting rows may now be sent. */
     uint32_t changes;
-    /* How many messages were refused, on all topics.  Once this exceeds
-     * FIRST_REFUSALS (probe.c), the relay blames the broker instead of single
-     * messages, and stops counting. */
+    /* How many messages were refused, on all topics.  Counting stops once this
+     * exceeds FIRST_REFUSALS (probe.c).  The relay then assumes that the broker is
+     * at fault, and refused messages wait for a probe instead of using up their
+     * attempts. */
     uint32_t refusals;
     int reason; /* reason code of the last refusal; 0 if a hang-up gave none */
-    /* Set if the broker refuses only some messages, not all.  An accepted message
-     * sets this flag.  It is cleared when the broker begins to refuse a topic. */
+    /* Set if the broker is known to accept at least some messages.  An accepted
+     * message sets the flag.  When the broker begins to refuse a topic, it may have
+     * begun to refuse all topics.  So the flag is then cleared until the next
+     * accepted message. */
     int accepts;
     /* Set if the broker keeps refusing messages.  It is cleared when the broker
      * accepts a held row. */
     int is_refusing;
     /* The broker ended the last connection because it refuses a topic. */
     int has_hung_up;
-    /* The value of flow->delivered at each of the last two hang-ups that concerned
-     * a topic; [0] is the more recent.  If the values differ, messages are getting
-     * through, so another hang-up would probably interrupt deliveries. */
+    /* The value of flow->delivered at the last two disconnects that a refused topic
+     * may have caused; [0] is the more recent.  If the values differ, other
+     * messages were delivered in between.  Probes are then sent less often, because
+     * a refused probe would end the connection and interrupt those deliveries. */
     uint32_t delivered[2];
-    uint32_t renewals; /* requested reconnects, as of the last connect */
+    /* A copy of link->renewals, taken when the link last connected.  If the two
+     * differ, a reconnect has been requested since then. */
+    uint32_t renewals;
     /* When the refusals may be forgotten.  From then on, `topics` is cleared as
      * soon as no row is held.  Each refusal sets end_ms to one day in the
      * future. */
@@ -142,8 +152,8 @@ struct poison {
      * caused.  Like hang_ups, the count sets the delay before reconnecting.  It is
      * reset when a connection has been stable, or when the cause is found. */
     uint32_t searches;
-    /* Counts the suspects on which the broker hung up soon after the connect.  An
-     * accepted message resets it. */
+    /* Counts how often the broker has ended a new connection while a suspect was in
+     * flight.  The count is reset when the broker accepts a message. */
     uint32_t failed_suspects;
     /* The bytes of the largest packet that the broker has accepted. */
     uint32_t largest;
@@ -179,18 +189,20 @@ struct retry {
     struct probe probe;
     struct passing passing;
     struct poison poison;
-    /* The broker may refuse a row with a reason that blames the send rate or the
-     * connection.  This entry counts such refusals for one held row, to find out
-     * whether the row itself is the real cause (message.c). */
+    /* Counts how often one held row was refused with a reason code such as "quota
+     * exceeded".  Such a code is about the send rate or the connection.  But if the
+     * same row keeps getting it, the row itself is the real cause (message.c). */
     struct entry watched;
 };
 
 /* ---- probe.c ---- */
 
 POSTBAG_CHECK int postbag__probe_load(struct retry *r);
-/* Returns 1 if a single refusal is enough to let a message wait for a probe.  A
- * waiting message uses up no attempts.  Returns 0 if the option max_attempts is
- * set, or if the held queue has a fixed limit that is reached or very low. */
+/* Returns 1 if a message may wait for a probe after just one refusal.  While it
+ * waits, it uses up no attempts.  Returns 0 in these cases:
+ * - The option max_attempts is set.
+ * - The held queue has reached a fixed limit.
+ * - The held queue has a fixed limit of very few rows. */
 int postbag__probe_is_patient(const struct retry *r);
 /* Returns what is known about a topic.  An unknown topic has an entry of zeros. */
 struct topic postbag__probe_topic(struct retry *r, uint32_t hash);
@@ -209,9 +221,11 @@ void postbag__probe_note_hang_up(
     struct retry *r, const struct slot *slot, int reason, int must_block);
 /* Call when a message has become a suspect by ending connections. */
 void postbag__probe_note_suspect(struct retry *r, const struct slot *slot);
-/* Call when a suspect is about to become dead, although its topic may be the real
- * cause.  Resets the topic's count of suspects.  Otherwise a hang-up on the topic's
- * next message would block the topic at once. */
+/* Call when a suspect is about to become dead because no other message can test its
+ * topic.  Remembers the suspect in the topic's `given_up`.
+ *
+ * Also resets the topic's count of suspects.  Otherwise the topic would be blocked
+ * as soon as a connection ended with its next message in flight. */
 void postbag__probe_note_given_up(
     struct retry *r, const struct slot *slot, int may_return);
 void postbag__probe_link_up(struct retry *r);
@@ -229,10 +243,11 @@ int postbag__probe_is_refusing(const struct retry *r);
  * retried in the normal way, which uses up its attempts. */
 int postbag__probe_is_waiting(struct retry *r, const struct slot *slot);
 int postbag__probe_is_blocked(struct retry *r, uint32_t topic);
-/* Returns 1 if the broker is known to accept this topic.  Two things must be true:
- * - The broker accepted the topic's last message.
- * - The broker has not begun to refuse any topic since it last accepted a
- *   message. */
+/* Returns 1 if the broker is known to accept this topic.  That requires that the
+ * broker accepted the topic's last message.
+ *
+ * When the broker begins to refuse any topic, its rules may have changed.  The
+ * result is then 0 for all topics, until the broker accepts another message. */
 int postbag__probe_is_accepted(struct retry *r, uint32_t topic);
 /* Says whether a row must wait, may be sent normally, or may be sent only as a
  * probe.  A probe must be sent by itself, not in a batch. */
@@ -246,9 +261,12 @@ int postbag__probe_take(struct retry *r, int lane);
 
 /* ---- pass.c ---- */
 
-/* Call when a row cannot be sent yet.  The row stays in the log for now, and may
- * later be moved to the held queue as part of a group.  Returns 0 if the caller
- * must instead move the row at once, because moving a group has failed. */
+/* Call when a row cannot be sent yet.  Normally returns 1: the row stays in the log
+ * for now, and pass.c may later move it to the held queue with a group of other
+ * rows.
+ *
+ * If moving the row's group has already failed, this returns 0.  The caller must
+ * then move the row to the held queue at once. */
 int postbag__pass_wait(struct retry *r, int lane, const struct entry *e);
 void postbag__pass_note_puback(struct retry *r, const struct slot *slot);
 

@@ -48,9 +48,9 @@ int postbag__pass_wait(struct retry *r, int lane, const struct entry *e)
 
 /* ---- copying a group ---- */
 
-/* Copies the lane's k-th row to the held queue if it waits for a probe, or for a
- * held row of its key.  Returns 1 if it is copied, 0 if it stays in the log, or
- * an error. */
+/* Copies the lane's k-th row to the held queue if it is a waiting row.  A row waits
+ * either for a probe of its topic or for an older held row of its key.  Returns 1
+ * if the row is copied, 0 if it stays in the log, or an error. */
 static int copy_row(struct retry *r, int lane, uint32_t k)
 {
     struct lane *l = &r->cursor->lanes[lane];
@@ -64,8 +64,8 @@ static int copy_row(struct retry *r, int lane, uint32_t k)
     /* is_next_of_key is set if the row is the first of its key in the look-ahead.
      * Such a row must wait if its key has an older held row.
      *
-     * Rows with a `coalesce` value are excluded.  They can replace other rows or be
-     * replaced, and attempt.c must apply that rule first. */
+     * Rows with a `coalesce` value are excluded.  Before such a row is held,
+     * attempt.c must check whether it replaces another row or is itself replaced. */
     int is_next_of_key = e->state == ENTRY_READY && !e->coalesces &&
                          e->key != 0 && !postbag__lane_has_older(l, k);
     /* The number of older held rows of the same key.  Counting stops at
@@ -80,10 +80,12 @@ static int copy_row(struct retry *r, int lane, uint32_t k)
             &r->ctx->dest, e->seq, max_per_key == UINT32_MAX ? 1 : max_per_key);
     if (older_held < 0)
         return older_held;
+    /* If the topic is not refused and the key has no older held row, the row can be
+     * sent from the log.  It needs no copy. */
     if (!is_refused && older_held == 0)
-        return 0; /* the row does not wait at all */
-    /* Once the key has held_max_per_key held rows, a further row is copied only
-     * if the broker has refused that very row. */
+        return 0;
+    /* If the key already has held_max_per_key held rows, leave this row in the log.
+     * A row that the broker has actually refused is exempt from that limit. */
     if ((uint32_t)older_held >= max_per_key && !e->was_refused)
         return 0;
     if (is_refused)
@@ -255,10 +257,10 @@ static int find_candidate(struct retry *r, int lane)
     postbag__finish(&s);
     if (found < 0 || waits < 0)
         return found < 0 ? found : waits;
-    /* If the search has not reached the end of the log, ask for another step, to
-     * continue the search or to send the candidate.  One exception: we have a
-     * candidate, and messages are in flight.  The next PUBACK then starts a step
-     * anyway. */
+    /* If the search stopped before the end of the log, there is more to do.
+     * Without a candidate, ask for another step to continue the search.  With a
+     * candidate, ask for a step to send it, but only if nothing is in flight.
+     * Otherwise the next PUBACK starts a step anyway. */
     if (found == 0)
         w->searched_to = greater(w->searched_to, r->cursor->newest);
     else if (waits == 1 || r->flow->window.used == 0)
@@ -329,13 +331,15 @@ void postbag__pass_note_puback(struct retry *r, const struct slot *slot)
 /* Sends each lane's *candidate* out of turn, as a probe, if that is needed.  The
  * candidate is the first row beyond the look-ahead that need not wait.
  *
- * To reach the candidate, the lane must copy its waiting rows to the held queue.
- * Those copies are wasted if the broker then refuses the candidate, so the probe
- * tests that first.  No probe is needed if is_worth_passing is already true, for
- * example because the held queue is far from full (held_limit.h).
+ * A row can be settled only when it is in the look-ahead.  To make room there for
+ * the candidate, the lane must copy its waiting rows to the held queue.  Those
+ * copies would be wasted if the broker refused the candidate too.  So the probe
+ * first tests whether the broker accepts it.  The probe settles nothing, and the
+ * candidate is sent again in its turn.
  *
- * The probe is sent only when nothing is in flight.  The candidate is sent again
- * when the cursor reaches it.
+ * The probe is sent only when nothing is in flight.  It is not needed if
+ * is_worth_passing already allows the copies, for example because the held queue is
+ * far from full (held_limit.h).
  *
  * If the broker accepts the probe, the held queue may grow until it fills its share
  * of the disk.  postbag__retry_save drops the excess. */
@@ -370,7 +374,8 @@ int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 /* Returns 1 if moving the cursor past the row `e` is worth the cost.  The cost is
  * that the waiting rows up to `e` must be copied to the held queue.
  *
- * It is always worth it if `e` is delivered.  The other cases require may_copy:
+ * The result is always 1 if `e` is delivered.  If may_copy returns 1, the result is
+ * also 1 in these cases:
  * - `e` is held.
  * - `e` must be dropped, and the next rows of its key wait for that drop.
  * - The broker has refused `e` itself, and not just other rows of its topic. */
@@ -385,9 +390,9 @@ static int justifies_copies(const struct retry *r, const struct entry *e)
            (e->outcome == OUTCOME_HELD && may_copy(r));
 }
 
-/* Finds the last row of the look-ahead for which justifies_copies is true.  Returns
- * the number of rows up to and including that row, or 0 if there is none.  Also
- * increments *reasons for each row for which justifies_copies is true. */
+/* Returns how many rows the cursor should get past, counted from the start of the
+ * look-ahead.  The count ends with the last row for which justifies_copies returns
+ * 1, and is 0 if there is no such row.  Each such row also adds 1 to *reasons. */
 static uint32_t rows_in_the_way(
     const struct retry *r, struct lane *l, uint32_t *reasons)
 {
@@ -423,16 +428,17 @@ static int read_fill(struct retry *r)
     return err;
 }
 
-/* Returns 1 if all waiting rows must be copied to the held queue.  There are two
- * reasons:
- * - The copies let the lane's candidate pass.
- * - The backlog has reached half of max_rows or max_bytes.  If the waiting rows
- *   stayed in the log, the backlog could reach the limit, and puts would be
- *   refused. */
+/* Returns 1 if all waiting rows in the lane's look-ahead must be copied to the held
+ * queue. */
 static int must_all_leave(struct retry *r, int lane)
 {
+    /* A row further on in the log (the candidate) could be sent, but the waiting
+     * rows fill the look-ahead.  Moving them out lets the lane reach that row. */
     if (has_candidate(r, lane) && is_worth_passing(r, &r->passing.lanes[lane]))
         return 1;
+    /* is_filling means that the backlog has reached half of max_rows or max_bytes.
+     * If the waiting rows stayed in the log, the backlog could reach the limit, and
+     * puts would be refused. */
     return r->passing.is_filling &&
            (r->held->limit.is_ample || r->probe.accepts);
 }
@@ -450,8 +456,9 @@ static int step_lane(struct retry *r, int lane, int64_t now_us, int force)
     int moved;
 
     if (r->ctx->link->state == LINK_UP) {
-        /* Look for further reasons to copy only while the link is up.  While it
-         * is down, copying would let no later row be sent. */
+        /* Look for further reasons to move waiting rows to the held queue.  The
+         * move clears the way for later rows.  While the link is down, those rows
+         * cannot be sent anyway, so the move would gain nothing. */
         int err = read_fill(r);
 
         if (err == POSTBAG_OK && count == 0 && postbag__lane_is_full(l))
@@ -491,17 +498,14 @@ int postbag__retry_save(struct retry *r, int64_t now_us, int force)
     int err;
 
     r->passing.due_us = INT64_MAX;
-    /*
-     * If the held queue exceeds its share of the disk, drop the excess.  Do so only
-     * if the broker refuses some messages and accepts others.  Dead messages are
-     * dropped first, then the oldest held messages, starting with bulk.
-     *
-     * Only further sends can show that the broker accepts other messages.  But a
-     * queue that exceeds its share normally falls under the default held_max_*
-     * limits, and those could stop all sends.  Setting drops_excess keeps those
-     * limits off, so set it as soon as the broker refuses messages.
-     */
+    /* Normally, when the held queue exceeds its share of the disk, the default
+     * held_max_* limits take effect, and they can stop all sends.  We could then
+     * never learn whether the broker accepts other messages, which the check below
+     * needs to know.  So set drops_excess as soon as the broker refuses messages.
+     * That flag turns the default limits off. */
     postbag__held_queue_set_drops_excess(r->held, is_refusing);
+    /* Drop the rows by which the held queue exceeds its share, but only if the
+     * broker refuses some messages and accepts others. */
     if (r->held->limit.excess > 0 && is_refusing && r->probe.accepts)
         dropped = postbag__held_queue_shed(r->held);
     if (dropped > 0 && r->ctx->link->state == LINK_UP) {

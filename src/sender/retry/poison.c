@@ -200,8 +200,8 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
 /*
  * Shortens the reconnect backoff after a hang-up that a message may have caused.
  *
- * If the broker hung up to refuse a topic (is_refused), the next connection should
- * work, because that topic's messages wait for a probe.
+ * is_refused means that the broker hung up to refuse a topic.  That topic's
+ * messages are now kept back until the next probe, so a new connection should work.
  *
  * Otherwise the cause is still unknown, and finding it takes several connections.
  * So the backoff is reset, even if a long outage has raised it, and grows more
@@ -214,11 +214,12 @@ static void reconnect_sooner(struct retry *r, int is_refused, int64_t age_us)
     int was_stable = p->suspicion.was_acked &&
                      age_us >= (int64_t)r->ctx->config->stable_ms * 1000;
 
-    /* Stop shortening the backoff if many suspects have failed in a row.
-     * p->hang_ups alone would not make the backoff grow: it is reset once a
-     * connection has lasted YOUNG_US, and a suspect may wait that long to be sent.
-     * Suspects of many topics could then end one connection after another, always
-     * with a short backoff. */
+    /* Keep the normal backoff if many suspects have failed in a row.
+     *
+     * This needs its own counter.  A suspect often waits until the connection is
+     * YOUNG_US old.  At that age the code below resets p->hang_ups, so that count
+     * would not grow.  Suspects of many topics could then end one connection after
+     * another, always with a short backoff. */
     if (is_refused && r->flow->is_alone && age_us < INT64_C(2) * YOUNG_US &&
         ++p->failed_suspects > QUICK_SUSPECTS)
         return;
@@ -291,9 +292,10 @@ int postbag__poison_check_held(
 
     if (found < 0)
         return found;
-    /* Prefer the crash count in RAM, because the count in the database may be one
-     * too high.  A crash is counted there in advance of each send, and an earlier
-     * attempt may have stopped between counting and sending. */
+    /* Prefer the row's crash count in RAM, because the count in the database may be
+     * one too high.  The stored count is raised before a send, in case the process
+     * dies during that send.  An earlier attempt may have raised it and then not
+     * sent the row. */
     if (marks->marks[MARK_HELD].seq == seq)
         out->crashes = postbag__marks_crashes(marks, MARK_HELD, seq);
     if (out->crashes - CRASHES_SUSPECT >=
@@ -308,9 +310,9 @@ int postbag__poison_check_held(
         return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
     }
     if (out->is_suspect && !may_try_suspect(r, age_us)) {
-        /* The suspect must wait.  If it is parked, it thereby misses its only
-         * chance to be sent in this round of probes.  So unpark it, by setting its
-         * retry time to the current time. */
+        /* The suspect cannot be sent yet.  A parked row is offered only once per
+         * round of probes, so a parked suspect would now have to wait for the next
+         * round.  To avoid that, unpark it by setting its retry time to now. */
         const struct due now = sender_due_in(r->ctx, 0);
         int err = out->is_parked ? postbag__held_queue_reschedule(
                                        r->held, seq, &now, NULL, ATTEMPTS_KEEP)
@@ -331,8 +333,12 @@ int postbag__poison_check_held(
 }
 
 /* Records that the row is about to be sent, so that a crash can be blamed on the
- * row.  A row that is already suspected of crashes is blamed only if the broker has
- * accepted another message on this connection. */
+ * row.
+ *
+ * Once a row is suspected of crashes, further crashes can make it dead, so they
+ * need stronger evidence.  They count against the row only if the broker has
+ * accepted another message on this connection.  That shows that the relay can send
+ * other rows without crashing. */
 int postbag__poison_mark(
     struct retry *r, int which, int64_t seq, const struct held_info *against)
 {

@@ -44,11 +44,12 @@ enum {
     POLL_US = 200 * 1000
 };
 
-/* Returns the number of refused rows, or an error.  A row counts if it waits for a
- * retry, or if it became dead in the last day.
+/* Returns the starting value for probe.refusals, or an error.  Normally that is the
+ * number of refused rows that wait for a retry or became dead in the last day.
  *
- * If any row is parked, the result is FIRST_REFUSALS + 1.  That value makes the
- * relay blame the broker rather than single messages. */
+ * A parked row shows that the last relay was already waiting for a probe.  If there
+ * is one, the result is FIRST_REFUSALS + 1, so that this relay also takes the
+ * broker to be at fault. */
 static int count_refused(const struct sender_context *ctx)
 {
     int64_t count = 0;
@@ -195,27 +196,26 @@ int postbag__probe_is_patient(const struct retry *r)
 }
 
 /* Returns 1 if a refusal is the topic's fault.  Returns 0 if it is the message's
- * fault, which costs the message an attempt.
+ * fault, which costs the message an attempt.  May also block the topic.
  *
- * First, this function blocks the topic if there were repeated refusals.  is_denial
- * means that the refusal was "not authorized".  Other refusals block a topic only
- * after more than FIRST_REFUSALS messages were refused.
- *
- * Then the first rule that applies decides who is at fault:
- * - The topic, if it is blocked.
- * - The message, if is_denial is 0.
- * - The message, if the broker has accepted a later message of the topic.
- * - The message, if this is its first refusal (is_new) and the broker has accepted
- *   an earlier message of the topic.
- * - Otherwise the topic. */
+ * is_denial means that the broker's reason forbids the topic, as "not authorized"
+ * does.  is_new means that this is the message's first refusal. */
 static int is_topics_fault(
     struct retry *r, struct topic *topic, int is_denial, int is_new)
 {
     int are_many = r->probe.refusals > FIRST_REFUSALS;
 
+    /* A denial blocks the topic once IN_A_ROW of its messages were refused in a
+     * row.  If many messages were refused on all topics together, any reason will
+     * do.  A topic with no accepted message is then blocked at once. */
     if (topic->refusals == IN_A_ROW ? are_many || is_denial
                                     : are_many && topic->accepted == 0)
         block(r, topic);
+    /* A blocked topic is always at fault.  Any other topic is at fault only for a
+     * denial, and not in these two cases:
+     * - The broker has accepted a later message of the topic.
+     * - The broker has accepted an earlier message of the topic, and this is the
+     *   message's first refusal. */
     return topic->is_blocked ||
            (is_denial && topic->refused > topic->accepted &&
                !(is_new && topic->accepted != 0));
@@ -252,7 +252,8 @@ int postbag__probe_note_refusal(
     return waits;
 }
 
-/* Records a hang-up that concerns the message's topic, and returns that topic. */
+/* Call when the broker has ended the connection, perhaps because it refuses this
+ * message's topic.  Records the disconnect, and returns the topic's entry. */
 static struct topic *count_hang_up(struct retry *r, const struct slot *slot)
 {
     struct probe *p = &r->probe;
@@ -295,18 +296,12 @@ void postbag__probe_note_hang_up(
 }
 
 /*
- * Call this on a new connection.  If the reconnect was requested, for example by a
- * reload, all probes are due at once.
+ * Call this on a new connection, to reschedule the probes.  If the reconnect was
+ * requested, for example by a reload, all probes are due at once.
  *
- * If the broker refused a topic by ending the last connection, a refused probe
- * would end the new connection too.  So the round ends, and the probes wait for a
- * long backoff while other topics use the connection.  The backoff stays short in
- * two cases:
- * - No message was delivered between the last two hang-ups.  Another disconnect
- *   would interrupt nothing, and the cause may be an outage.
- * - The lane's count of rounds is still 0.  The broker may have disconnected only
- *   because an access token had expired.  This case does not apply to the bulk lane
- *   while there is a backlog, because another disconnect would interrupt the drain.
+ * If the broker ended the last connection to refuse a topic, a refused probe would
+ * end the new connection too.  So the round ends, and the probes wait for a backoff
+ * while other topics use the connection.
  */
 void postbag__probe_link_up(struct retry *r)
 {
@@ -315,6 +310,10 @@ void postbag__probe_link_up(struct retry *r)
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
         struct probe_round *round = &p->rounds[i];
+        /* If no round has begun yet, this is the first hang-up.  Its cause may be
+         * just an expired access token, so an early probe is worthwhile.  But a
+         * bulk lane with a backlog does not take that risk, because another hang-up
+         * would interrupt the drain. */
         int is_first = round->number == 0 &&
                        (i > 0 || !postbag__cursor_has_backlog(r->cursor));
 
@@ -329,6 +328,9 @@ void postbag__probe_link_up(struct retry *r)
         if (is_renewed) {
             *round = (struct probe_round){0};
         } else if (p->has_hung_up) {
+            /* Use a long backoff only if messages were delivered between the last
+             * two hang-ups.  If none were, another hang-up would interrupt nothing,
+             * and the cause may be an outage. */
             if (!is_first && p->delivered[0] != p->delivered[1])
                 round->number = (uint32_t)greater(round->number, HANG_UP_ROUND);
             round->probes = 2 * ROUND_PROBES;
@@ -417,18 +419,18 @@ int postbag__probe_is_waiting(struct retry *r, const struct slot *slot)
 /* Decides whether a row is sent normally, is sent as a probe, or waits.
  *
  * `known` is the topic's entry in the table of topics, or NULL.  A topic without an
- * entry counts as blocked only if another refusal would be costly (is_dear).  There
- * are two such cases:
- * - The row is parked, and no sweep has begun.  A sweep sends all parked rows after
- *   a successful probe.
- * - The row is not parked, space for held rows is scarce, and the broker seems to
- *   refuse everything.  It seems so if a topic is blocked, and the broker has
- *   accepted no message since it last began to refuse a topic. */
+ * entry is treated as blocked if another refusal would be costly (is_dear). */
 static enum admission admission_of(
     struct retry *r, int lane, const struct topic *known, int is_parked)
 {
     const struct probe *p = &r->probe;
     const struct probe_round *round = &p->rounds[lane];
+    /* For a parked row, a refusal counts as costly until a probe has succeeded.
+     * That success starts a sweep, which sends all parked rows.
+     *
+     * For any other row, a refusal is costly if space for held rows is scarce and
+     * the broker seems to refuse everything.  The sign of that is a blocked topic,
+     * with no accepted message since the broker last began to refuse a topic. */
     int is_dear =
         is_parked ? !round->is_sweep
                   : p->blocked != 0 && !p->accepts && !r->held->limit.is_ample;
@@ -475,11 +477,12 @@ int postbag__probe_take(struct retry *r, int lane)
 
 /* ---- rounds ---- */
 
-/* Allows the lane to probe each topic once more.
+/* Prepares the topics for the lane's new round.  It clears the lane's bit in each
+ * topic's `probed`, so that the topic may be probed again.
  *
- * Topics that the broker refuses by hanging up must take turns, because a round
- * probes only one of them.  So they are allowed again only when the lane has probed
- * every blocked topic.
+ * The exception is a topic that the broker refuses by hanging up.  A round probes
+ * only one such topic, and must not always choose the same one.  So that topic's
+ * bit stays set until the lane has probed every blocked topic.
  *
  * This function also unblocks each topic that has had no refusal for many rounds.
  * Otherwise a topic could stay blocked for ever, if its messages are too deep in

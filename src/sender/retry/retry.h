@@ -8,7 +8,7 @@
  *   pass.c       lets messages overtake rows that must wait in the log
  *   hang_up.c    a broker that refuses a topic by ending the connection
  *   poison.c     a message that ends the connection or the process
- *   suspicion.c  distinguishes such a message from a bad link (pure)
+ *   suspicion.c  decides whether a message or a bad link causes the disconnects
  *
  * The rows that these files set aside are in the held queue (sender/held_queue.h).
  */
@@ -71,8 +71,9 @@ int64_t postbag__retry_deadline(
 
 /* ---- the start (pass.c) and the connection (poison.c) ---- */
 
-/* Restores the count of refusals and the need for probes from the held rows.  Call
- * it after postbag__held_queue_refresh. */
+/* Reads the held rows to restore the retry state after a start.  They show how many
+ * messages were refused, and whether probes are needed.  Call it after
+ * postbag__held_queue_refresh. */
 POSTBAG_CHECK int postbag__retry_load(struct retry *r);
 void postbag__retry_link_up(struct retry *r);
 /* Call this when the connection has ended, after the results of all its sends have

@@ -61,12 +61,14 @@ void postbag__suspicion_forget(struct suspicion *s, int64_t seq)
 /* ---- isolating and setting aside ---- */
 
 /* Counts a disconnect, and decides whether to send messages one at a time.  Either
- * of two counters can start that:
- * - s->disconnects counts the connections in a row on which the broker accepted no
- *   message.
- * - shared_failures counts the disconnects at which one particular message was the
- *   oldest of several in flight.  This catches a bad message even if the broker
- *   accepts another message before each disconnect. */
+ * of two counters can start that.
+ *
+ * s->disconnects counts the connections in a row on which the broker accepted no
+ * message.  It misses a bad message if the broker accepts some other message on
+ * each connection.
+ *
+ * So each message also has its own counter, shared_failures.  It rises when a
+ * connection ends while that message is the oldest of several in flight. */
 static void count_disconnect(
     struct suspicion *s, uint32_t lost, enum suspicion_end end)
 {
@@ -78,10 +80,10 @@ static void count_disconnect(
         s->disconnects = SUSPICION_DISCONNECTS;
     if (s->disconnects >= SUSPICION_DISCONNECTS && s->to_isolate < lost)
         s->to_isolate = lost;
-    /* We have already sent rows one at a time because of the oldest message, yet it
-     * has failed again with others in flight.  So rows of other lanes must have
-     * used up s->to_isolate before this message's turn came.  Allow for those rows
-     * this time. */
+    /* s->to_isolate is the number of messages to send one at a time, and all lanes
+     * share it.  It was already raised at this message's previous failure, yet the
+     * message was again in flight with others.  So other lanes must have used up
+     * the number before this message's turn.  This time, add enough for them too. */
     if (shared > SUSPICION_FAILURES)
         s->to_isolate = lost + OTHER_LANES_ROWS;
 }
@@ -99,23 +101,24 @@ static enum suspicion_verdict count_failure(struct suspicion *s)
     return SUSPICION_SET_ASIDE;
 }
 
-/* Handles a PUBACK timeout.  `lost` is the number of messages in flight.  The
- * timeout counts as a failure of the oldest one in these cases:
- * - The broker has skipped the message and answered a later one.
- * - The message was alone in flight because we are sending one at a time.
- * - The message was alone in flight, and other messages were waiting for it.
- *
- * Otherwise, if other messages were waiting, the timeout counts as a disconnect.
- * Repeated disconnects make us send one message at a time. */
+/* Handles a PUBACK timeout.  `lost` is the number of messages that were in flight,
+ * and so got no answer. */
 static enum suspicion_verdict count_timeout(
     struct suspicion *s, uint32_t lost, int blocks_others)
 {
     struct suspicion_record *r = record_of(s, s->oldest);
 
     r->was_skipped |= s->nth < s->answered;
+    /* Blame the oldest message in flight in these cases:
+     * - The broker has skipped it and answered a later message.
+     * - It was alone in flight because we are sending one at a time.
+     * - It was alone in flight, and other messages were waiting for it. */
     if (r->was_skipped ||
         (lost == 1 && (suspicion_isolates(s) || blocks_others)))
         return count_failure(s);
+    /* No single message can be blamed yet.  If other messages had to wait, count
+     * the timeout as a disconnect.  Repeated disconnects make us send one message
+     * at a time. */
     if (blocks_others)
         count_disconnect(s, lost, SUSPICION_HANG_UP);
     return SUSPICION_NONE;

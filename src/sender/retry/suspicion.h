@@ -75,8 +75,9 @@ struct suspicion {
     /* The number of disconnects in a row at which messages were in flight.  An
      * accepted message resets it. */
     uint32_t disconnects;
-    uint32_t to_isolate; /* messages still to be sent one at a time */
-    uint32_t set_aside;  /* suspects set aside since the last success */
+    /* How many more messages must be sent one at a time. */
+    uint32_t to_isolate;
+    uint32_t set_aside; /* suspects set aside since the last success */
     /* Until this time, the link counts as unreliable because of a recent outage. */
     int64_t unreliable_until_us;
     /* Set if the last verdict was SUSPICION_COUNT and may still be withdrawn.  If
