@@ -291,15 +291,15 @@ static int require_change(struct db *db, int err)
     ", processed_ms = ?2, boot = ?4, mono_ms = ?5, attempts = attempts + ?3," \
     " error = NULL WHERE arrival = ?1 AND state = 'due'"
 
-/* Marks a command as done, which makes its row smaller.  Adding
- * POSTBAG__INBOX_REPACK to the UPDATE makes the freed space reusable, but costs an
- * extra write.
+/* Marks a command as done, which makes its row smaller.  POSTBAG__INBOX_REPACK
+ * makes the freed space reusable, but it costs an extra write.
  *
- * The first UPDATE below saves that write in two cases:
- * - The row is small, so there is little to gain.
- * - The row is the newest one, so the next command will fill its page anyway.
+ * That cost is not worth paying for two kinds of row:
+ * - A small row frees little space.
+ * - The newest row is on the page that the next command will fill anyway.
  *
- * The second UPDATE repacks any other row. */
+ * So the first UPDATE handles those rows, without repacking.  The second UPDATE
+ * handles any other row, and repacks it. */
 int postbag__inbox_done(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts)
 {

@@ -146,7 +146,9 @@ struct inbox_row {
     int is_counted;   /* the current attempt is already counted on disk */
     /* The current attempt has had an effect outside the database. */
     int has_acted;
-    int64_t expires_ms; /* lifetime when received; 0: unlimited */
+    /* How long the command had left to live when it was received; 0 for no
+     * limit. */
+    int64_t expires_ms;
     /* When the command was sent, by its sender's clock; 0 if unknown. */
     int64_t sent_ms;
     int64_t expiry_time_ms; /* the attribute expirytime, or 0 */

@@ -8,11 +8,7 @@
 
 enum { LOG_US = 600 * 1000 * 1000 };
 
-/* Deletes the stored result of a done command.  There are two cases:
- * - If the result is a reply, the row stays and only the reply is deleted.
- * - If the row is a claim (postbag_inbox_claim), the whole row is deleted.  A claim
- *   without its result would answer a repeated request with "done" and an empty
- *   result.  A claim that is the inbox's newest row is left unchanged. */
+/* Frees the space that a done command's stored result takes. */
 static int delete_result(const struct inbox_retention *with, int64_t arrival)
 {
     struct db *db = with->db;
@@ -20,11 +16,18 @@ static int delete_result(const struct inbox_retention *with, int64_t arrival)
 
     if (err != POSTBAG_OK)
         return err;
+    /* If the result is a reply, delete the reply and keep the row. */
     err = SQL_RUN(db,
         "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK
         " result = NULL, reply = NULL, error = '" INBOX_REPLY_DELETED "'"
         " WHERE arrival = ?1 AND reply NOT NULL",
         SQL_INT(arrival));
+    /* If the row is a claim (postbag_inbox_claim), delete the whole row.  If only
+     * its result were deleted, a repeated request would get the answer "done" with
+     * an empty result.
+     *
+     * Never delete the inbox's newest row, because SQLite would then reuse its
+     * arrival number. */
     if (err == POSTBAG_OK)
         err = SQL_RUN(db,
             "DELETE FROM main.inbox WHERE arrival = ?1 AND reply IS NULL"

@@ -14,8 +14,8 @@
 /* Start with all zeros. */
 struct inbox_yield {
     struct sweep results;
-    /* The sum of the dead commands' arrival numbers.  dead_upto is computed again
-     * only when this sum changes. */
+    /* A checksum that shows whether the set of dead commands has changed, so that
+     * dead_upto must be computed again.  It is the sum of their arrival numbers. */
     int64_t dead_mark;
     /* The dead commands up to this arrival number are to be discarded, because
      * dead commands use more than their share of the disk.  0 if there is no

@@ -40,12 +40,8 @@ static int find_topic(
 /* ---- the transport's thread ---- */
 
 /* The service has announced a job on the topic `announcement`.  Returns 1 if we can
- * request that job, and use the service's answer as the command.
- *
- * The answer must reach the same consumers as the announcement.  Normally it does:
- * it arrives on another topic, but is handled under the announcement's topic.
- * However, if a consumer's filter matches the answer's own topic, the answer keeps
- * that topic.  In that case this function returns 0. */
+ * request that job, and use the service's answer as the command in place of the
+ * announcement. */
 static int answer_replaces(const struct polling *p, const char *announcement)
 {
     const struct consumers *c = p->consumers;
@@ -55,6 +51,10 @@ static int answer_replaces(const struct polling *p, const char *announcement)
     if (find_filter(c, announcement) == c->count ||
         !find_topic(p, announcement, topic))
         return 0;
+    /* The answer must reach the consumers of the announcement.  So an answer on
+     * .../start-next/accepted is normally handled as if it had come on
+     * .../notify-next.  But the topic is not renamed if a consumer's filter matches
+     * .../start-next/accepted.  The answer then cannot replace the announcement. */
     (void)snprintf(answer, sizeof(answer), "%s/accepted", topic);
     return !postbag__consumers_match(c, answer);
 }
@@ -64,12 +64,12 @@ int postbag__polling_take(struct polling *p, const char *topic)
     const struct request_rule *rule =
         postbag__request_rule(p->consumers->profile, topic);
 
-    /* p->unanswered counts our job requests that the service has yet to accept.  A
-     * request is repeated only while this count is above 0.
-     * - An acceptance lowers the count.  Only an acceptance has a rule->alias.
-     * - A rejection raises the count to at least 1, so that the request is
-     *   repeated.  This is needed because a late acceptance of an earlier request
-     *   may already have lowered the count to 0. */
+    /* If the message is the service's answer to a job request, update
+     * p->unanswered.  Requests are repeated only while that count is above 0.
+     * - If the topic's rule has an alias, the service has accepted a request.
+     * - If the service has rejected a request, we must repeat it, so the count must
+     *   be at least 1.  A late acceptance of an earlier request may already have
+     *   lowered the count to 0. */
     if (rule->alias != NULL)
         p->unanswered--;
     else if (rule->rejects_poll && p->unanswered <= 0)

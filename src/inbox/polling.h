@@ -38,7 +38,9 @@ struct polling {
 
     /* The service has announced a change since the last step. */
     atomic_int is_wanted;
-    /* How many of the latest job requests the service has yet to accept. */
+    /* The number of job requests that still wait for the service's acceptance.
+     * Each time we queue requests, one for each filter, the count starts again at
+     * the number queued. */
     atomic_int unanswered;
     int64_t put_us;   /* when to queue the requests; 0 if they are queued */
     int64_t check_us; /* when the answers are overdue; 0 if none is expected */

@@ -49,7 +49,8 @@ struct tally {
     uint32_t json_repeats;
     uint32_t conflicts;
     uint32_t dead;
-    /* Accepted commands whose reply topic template could not be filled. */
+    /* The number of accepted commands that get no reply, because the template for
+     * their reply topic could not be filled in. */
     uint32_t unanswerable;
     /* A reply topic that the option reply_topics forbids, saved for a warning.
      * Empty if there is none. */
@@ -442,9 +443,9 @@ static void hash_frame(const struct postbag_frame *f, uint8_t out[SHA256_BYTES])
     postbag__sha256_end(&h, out);
 }
 
-/* Remembers the oldest frame that was not acknowledged, to notice if a newer
- * command overtakes it.  Retained messages are ignored, because they have no
- * place in the order of commands. */
+/* Call this for a command `f` that we have not acknowledged.  `r` remembers the
+ * oldest such command, so that we notice if a newer command overtakes it.  Retained
+ * commands are ignored, because they have no place in the order of arrival. */
 static void note_refusal(struct refusal *r, const struct postbag_frame *f)
 {
     if (r->is_expected || f->retain)
@@ -454,11 +455,12 @@ static void note_refusal(struct refusal *r, const struct postbag_frame *f)
     postbag__printable(r->topic, sizeof(r->topic), f->topic);
 }
 
-/* Returns 1 if `f` is the first new command to overtake the unacknowledged one in
- * `r`.  Call this after storing a QoS 1 command.
+/* Returns 1 if `f` is the first new command to overtake the unacknowledged command
+ * in `r`.  Call this after storing a QoS 1 command.
  *
- * A duplicate does not count as overtaking.  If its PUBACK was lost, the broker is
- * right to resend it first. */
+ * A duplicate does not count as overtaking.  It may be an older command whose
+ * PUBACK was lost.  The broker is then right to resend it before the command in
+ * `r`. */
 static int overtakes_refusal(
     struct refusal *r, const struct postbag_frame *f, int is_new)
 {

@@ -174,9 +174,9 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
         adapt(&reply, postbag__col_string(&merge, 1), topic);
         err = check_topic(w, &how, reply.topic);
     }
-    /* Reduce the TTL by the time that the reply has already waited.  If none is
-     * left, use 1 ms.  The reply then expires in the outbox, which records the
-     * loss. */
+    /* Subtract the time that the reply has already waited from its TTL.  If the TTL
+     * has run out, set it to 1 ms.  The reply then expires in the outbox, which
+     * records the loss. */
     if (reply.ttl_ms > 0)
         reply.ttl_ms =
             reply.ttl_ms > how.waited_ms ? reply.ttl_ms - how.waited_ms : 1;

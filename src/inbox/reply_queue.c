@@ -23,9 +23,11 @@ enum {
 };
 
 struct batch {
-    int64_t after; /* continue with the reply after this number */
-    /* The search for urgent replies has found only bulk replies up to this row
-     * number.  The value is copied to reply_queue.bulk_upto after the commit. */
+    /* The row number in table inbox_reply after which the next reply is read. */
+    int64_t after;
+    /* Every waiting reply up to this row number is bulk, so the search for urgent
+     * replies can skip those rows.  The value is copied to reply_queue.bulk_upto
+     * after the commit. */
     int64_t bulk_upto;
     int is_bulk_full;
     int is_over; /* no further reply can be moved to the outbox now */
@@ -91,9 +93,10 @@ static int visit(struct reply_queue *q, struct batch *b, struct reply_row *r)
     }
     result = offer(q, b, r);
     if (result == 1 && !b->is_bulk_full && r->n >= b->bulk_upto)
-        /* Restart the search for urgent replies.  Deleting this reply may empty the
-         * table, and SQLite would then reuse the row numbers up to b->bulk_upto.
-         * The search skips those numbers, so it could miss a new urgent reply. */
+        /* Forget which rows are known to be bulk.  This reply is about to be
+         * deleted, which may empty the table.  SQLite would then number new rows
+         * from 1 again.  So a new urgent reply could get a number up to
+         * b->bulk_upto, and be skipped as bulk. */
         b->bulk_upto = 0;
     if (result != 0)
         return result;

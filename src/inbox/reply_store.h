@@ -45,8 +45,8 @@ struct reply_row {
     struct moment kept;
 };
 
-/* The next two functions return 1, 0 if there is no such reply, or an error.  The
- * caller must finish out->row. */
+/* The next two functions return 1 if they find a reply, 0 if they do not, or an
+ * error.  The caller must release the statement out->row with postbag__finish. */
 
 /* Reads the reply that is stored with a done command. */
 POSTBAG_CHECK int postbag__reply_find(

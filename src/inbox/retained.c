@@ -272,10 +272,11 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     /* Find out whether we have received this message before.  If it equals the
      * topic's last recorded message, it is a repeat.
      *
-     * Otherwise it is newer than the recorded message, but we may already have
-     * received it without the RETAIN flag.  So search the commands that arrived
-     * after t.arrival.  An earlier command is a different one, even if it has the
-     * same content. */
+     * Otherwise this message was published after the recorded one.  We may already
+     * have received it then, without the RETAIN flag.  So search for it among the
+     * commands that arrived after the record was written, at t.arrival.  A command
+     * from before t.arrival is too old to be this message, even if it has the same
+     * content. */
     found = t.is_same ? 1 : was_purged(db, consumer, identity, t.arrival);
     if (found == 0 && identity->is_random)
         found = index_contents(db, port, t.arrival);

@@ -29,15 +29,17 @@ struct session_filters {
      * FILTER_STRIKES). */
     int is_refusing;
     struct link *link;
-    /* The value for postbag_subscription.is_bridge in each request.  It is nonzero
-     * if the filters are for forwarding. */
+    /* Nonzero if the filters select messages to forward from one broker to another.
+     * The value is copied to postbag_subscription.is_bridge in each request. */
     unsigned is_bridge;
 
     struct session_filter *list;
     size_t count;
     struct postbag_subscription *requests; /* has `count` elements */
-    size_t pending;    /* how many requests the transport is working on */
-    size_t next_retry; /* index in `list` of the filter that was retried last */
+    size_t pending; /* how many requests the transport is working on */
+    /* Refused filters are retried in turn.  The search for the next one to retry
+     * starts after this index in `list`. */
+    size_t next_retry;
     /* The number of retries since a refused filter was last granted.  It sets the
      * backoff. */
     uint32_t retries;

@@ -27,11 +27,15 @@ enum {
 };
 
 struct progress {
-    /* While this flag is clear, each attempt is counted on disk before the handler
-     * runs, in case the handler crashes.  Once it is set, a command's first attempt
-     * skips that write, which saves a sync.  The flag is set when the handler has
-     * returned from a first attempt in this process.  It is never set if the
-     * consumer has its own max_attempts, or has effects outside the database. */
+    /* Set once the consumer's handler has run on a new command in this process
+     * without a crash.
+     *
+     * Normally each attempt is counted on disk before the handler runs, in case the
+     * handler crashes.  That write costs a sync.  While this flag is set, the write
+     * is skipped for each command's first attempt.
+     *
+     * The flag is never set if the consumer has its own max_attempts, or has
+     * effects outside the database. */
     unsigned char is_proven;
     struct bookmark bookmark;
 };
@@ -67,9 +71,11 @@ struct worker_pool {
 
 /* ---- one worker -------------------------------------------------------- */
 
-/* Releases the application's lock, if one was taken with consumer->try_lock.  The
- * lock stays held while a command's work outside the database has a result that is
- * not yet committed. */
+/* Releases the application's lock, if one was taken with consumer->try_lock.
+ *
+ * There is one exception.  If a command's result still waits in
+ * w->handling.unrecorded to be committed, the lock stays held.  record_result
+ * releases it later. */
 static void unlock(const struct worker *w, const struct consumer *consumer)
 {
     if (consumer->unlock != NULL && w->handling.unrecorded.consumer == NULL)

@@ -95,13 +95,14 @@ static int copy(struct checkpointer *c, int *left_out)
  * Runs a checkpoint and then renews the pin.  The pin is the read transaction that
  * guards against the WAL-reset bug.
  *
- * The checkpoint must come first.  Another program may still be running a stale
- * checkpoint, one that began before the WAL last restarted.  A stale checkpoint
- * uses an outdated WAL header, and must not copy any frames.  Our old pin keeps it
- * from copying, but a new pin might not.
+ * The order matters because another program may be running a stale checkpoint: one
+ * that began before the WAL last restarted.  A stale checkpoint uses an outdated
+ * WAL header, so it must not copy any frames.  The pin that we hold now keeps it
+ * from copying, but a renewed pin might not.
  *
- * SQLite runs only one checkpoint at a time.  So the success of our checkpoint
- * proves that no stale one is running, and the old pin can be released.
+ * So before we renew the pin, we need proof that no stale checkpoint is running.  A
+ * successful checkpoint of our own is that proof, because SQLite runs only one
+ * checkpoint at a time.
  */
 static int copy_and_move_pin(struct checkpointer *c, int *left_out)
 {

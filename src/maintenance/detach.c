@@ -258,14 +258,11 @@ static int pass_rows(struct jump *j, int lane)
     return err < 0 ? err : record(j);
 }
 
-/* Moves the slow destination's cursor forward in one lane, so that the purge
- * can delete the rows that are skipped.
+/* Moves the slow destination's cursor forward in one lane, so that the purge can
+ * delete the rows that are skipped.
  *
- * Messages that still await a receipt would keep the purge from deleting the
- * lane's rows.  So they become dead letters before the move.
- *
- * The purge keeps settled rows for keep_s seconds.  So the time of the move is
- * recorded in outbox_acks, and those seconds count from then. */
+ * Messages that still await a receipt would keep the purge from deleting the lane's
+ * rows.  So they become dead letters before the move. */
 static int jump_lane(struct jump *j, int lane)
 {
     struct lane *l = &j->lanes[lane];
@@ -285,6 +282,8 @@ static int jump_lane(struct jump *j, int lane)
         err = postbag__outbox_save(&j->other, lane, l, l->acked);
     if (err == POSTBAG_OK && postbag__has_receipts(j->d->db))
         err = postbag__receipt_save(&j->other, lane, l->acked);
+    /* Record the time of the move in outbox_acks.  The purge keeps the skipped rows
+     * for keep_s seconds after that time. */
     if (err == POSTBAG_OK)
         err = postbag__outbox_note_ack(&j->other, lane, l->acked, &j->now);
     return err;
@@ -368,16 +367,14 @@ static int detach_some(struct detach *d, int is_partial, int64_t now_us)
     return result;
 }
 
-/* With overflow = drop_oldest, checks whether another destination's backlog
- * nearly fills the outbox.  If so, it drops that destination's oldest bulk
- * rows.
+/* With overflow = drop_oldest, checks whether another destination's backlog nearly
+ * fills the outbox.  If so, it drops that destination's oldest bulk rows.
  *
- * The check runs after each put and each of our commits, when the relay is
- * awake anyway.  A timer alone would be too slow, because fast puts could fill
- * the outbox between two checks.
- *
- * The check is also repeated after CHECK_US, but only to notice new limits and
- * destinations.  An idle relay is not woken for that repeat. */
+ * The check has two triggers:
+ * - There has been a put, or we have committed.  The relay is awake then anyway,
+ *   and fast puts cannot fill the outbox unnoticed.
+ * - CHECK_US has passed since the last check.  This trigger serves only to notice
+ *   new limits and destinations, so it does not wake an idle relay. */
 static int follow_limits(struct detach *d, int64_t now_us)
 {
     int64_t changes = d->lease->anchor.newest + d->db->commits;

@@ -34,10 +34,11 @@ struct detach {
     int are_options_stored;
     int64_t next_us;
     struct limit_lag lag;
-    /* These fields schedule the check for a slow destination whose backlog fills
-     * the outbox.  The next check is at lag_us.  If lag.can_occur is set, a new put
-     * or commit also triggers the check.  To detect those, lag_changes holds the
-     * count of puts and commits at the last check. */
+    /* These two fields schedule the check for a slow destination whose backlog
+     * fills the outbox.
+     * - lag_us is the time of the next check.
+     * - lag_changes is the count of puts and commits at the last check.  If
+     *   lag.can_occur is set, the check also runs as soon as that count changes. */
     int64_t lag_us, lag_changes;
     int is_lag_due; /* set if the relay must wake up for that check */
     /* Set while a detach is in progress, which can take several steps.  The detach

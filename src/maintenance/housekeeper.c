@@ -21,9 +21,9 @@ enum {
      * longer than any pause before a retry, so a job that keeps failing is
      * reported without a break. */
     FAILING_US = 7 * 1000 * 1000,
-    /* A checkpoint is normally put off if the write lock is taken.  But it
-     * waits for the lock once the WAL is more than this many times as long as
-     * checkpoint_frames. */
+    /* A checkpoint is normally put off if the write lock is taken.  But if the WAL
+     * has more than URGENT_WAL * checkpoint_frames frames, the checkpoint waits
+     * briefly for the lock. */
     URGENT_WAL = 4
 };
 

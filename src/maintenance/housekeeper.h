@@ -86,10 +86,10 @@ struct housekeeper {
 POSTBAG_CHECK int postbag__housekeeper_open(struct housekeeper *h,
     struct db *db, struct shared *shared, const struct log *log,
     const struct housekeeper_options *options);
-/* Call this at a clean stop.  It prepares a small disk for the time when no
- * relay runs:
- * - Space that is reserved inside the database file moves to the spare file
- *   (disk/spare.h), where another program's checkpoint cannot release it.
+/* Call this at a clean stop.  It prepares a small disk for the time when no relay
+ * runs:
+ * - It moves the space that is reserved inside the database file to the spare file
+ *   (disk/spare.h).  Another program's checkpoint cannot release the space there.
  * - It updates the allowance, the bytes that plain SQL may add to the outbox.
  *
  * Work that fails is left to the next housekeeper. */

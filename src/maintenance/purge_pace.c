@@ -56,23 +56,23 @@ void postbag__purge_pace_note_step(
         p->next_us = now_us + STEP_US;
 }
 
-/* Returns the WAL length, in frames, at which a checkpoint is due.  The argument
- * `frames` is the usual length.
+/* Returns the WAL length at which a checkpoint is due.  Normally that is the
+ * argument `frames`.
  *
- * A checkpoint delays commits, and its duration depends on the number of distinct
- * pages in the WAL.  Most distinct pages come from the purge, because other writers
- * mostly rewrite the same few pages.
- *
- * So while the purge is slowed, checkpoints are timed by the purge's writes:
- * - Once the purge has written CHECKPOINT_FRAMES frames and another connection
- *   commits, the result is 0.  That asks for a checkpoint at once.
- * - Until then, the result is 2 * `frames`, to put off the checkpoint.  But
- *   `frames` is doubled only if it is below LONG_WAL_FRAMES. */
+ * While other connections commit, the purge is slowed so as not to delay them
+ * (p->is_on).  A checkpoint delays them too, and it takes longer the more distinct
+ * pages the WAL holds.  Most of those pages come from the purge, because other
+ * writers mostly rewrite the same few pages.  So during a slowed purge, the purge's
+ * own writes decide when a checkpoint is due. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames)
 {
+    /* The purge has written CHECKPOINT_FRAMES frames, and another connection has
+     * just committed.  A length of 0 makes the checkpoint due at once. */
     if (p->wants_checkpoint)
         return 0;
+    /* A slowed purge puts off the checkpoint by doubling the usual length, unless
+     * that length is large already. */
     return p->is_on && frames < LONG_WAL_FRAMES ? 2 * frames : frames;
 }
 

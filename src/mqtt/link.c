@@ -539,8 +539,10 @@ static enum link_change await_suback(struct link *l, int64_t now_us)
         /* Count the SUBACK as proof that the connection works.  The first command
          * would also prove it, but may not come for weeks. */
         l->proved = 1;
-        /* A link with a persistent session receives commands.  Log it as "inbound"
-         * here, even if it has another name. */
+        /* The link that receives commands is the one with a persistent session.
+         * With single_connection, that link is named "outbound", because it also
+         * publishes.  This log line is about receiving commands, so it says
+         * "inbound" either way. */
         if (!l->is_subscribed)
             postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
                 "%s link: subscribed",
@@ -591,9 +593,9 @@ static const char *take_news(struct link *l, int64_t now_us)
     if (POSTBAG__TRANSPORT_HAS(ops, is_stranded) &&
         ops->is_stranded(l->transport))
         return "the network has changed";
-    /* If the link is still up, cancel the early attempts, which would skip the
-     * backoff.  The connection has survived the network change, so a later
-     * disconnect must have another cause. */
+    /* After a network change, a few early connection attempts may skip the backoff.
+     * A link that is still up does not need them, so cancel them.  Its connection
+     * has survived the change, and a later disconnect must have another cause. */
     if (l->state == LINK_UP)
         l->early.left = 0;
     postbag__link_inspect(l, now_us);

@@ -17,8 +17,9 @@ struct profile_subject {
 
 /* What a service demands of the messages on some of its topics. */
 struct topic_rule {
-    /* The profile in which the rule applies, or NULL for all profiles.  NULL is
-     * safe if only one service uses the topics of `filter`. */
+    /* The profile in which the rule applies, or NULL for all profiles.  Use NULL
+     * only if no other service uses the topics of `filter`.  Otherwise the rule
+     * would also be applied to that other service's messages. */
     const char *profile;
     const char *filter;
     /* The service expects its own payload format, so the payload must not be

@@ -27,11 +27,12 @@ struct request_rule {
     uint8_t match; /* enum request_match */
     /* The service sends the command only once, with QoS 0, so it needs no id. */
     uint8_t is_sent_once;
-    /* Set if each message on this topic names the only command that may run now.  A
-     * message without an id means that no command may run. */
+    /* Set if the service uses this topic to say which command is next.  Only the
+     * command in the latest message may run.  If that message has no id, no command
+     * may run. */
     uint8_t names_next;
-    /* `filter` ends in #, and the service refuses a subscription to a narrower
-     * filter. */
+    /* Set if the service accepts a subscription to `filter`, but refuses one to a
+     * narrower filter.  `filter` must then end in #. */
     uint8_t is_only_filter;
     /* The message reports that the service accepted our reply. */
     uint8_t is_receipt;
@@ -39,13 +40,18 @@ struct request_rule {
     uint8_t is_rejection;
     /* Set together with is_rejection if the service rejected a poll. */
     uint8_t rejects_poll;
-    /* The last level of the topic for a poll.  The other levels are those of the
-     * command's topic.  A poll fetches and starts a command that is already waiting
-     * (inbox/polling.h).  Polls are needed if a service announces only changes. */
+    /* Some services send a message only when their list of commands changes.  To
+     * get a command that is already on the list, we must ask for it.  That request
+     * is a *poll* (inbox/polling.h).  It also makes the service mark the command as
+     * started.
+     *
+     * This field is the last level of the poll's topic.  For example, "start-next"
+     * means that commands on .../notify-next are polled on .../start-next. */
     const char *poll;
-    /* Set for the topic on which the service answers a poll.  The answer is handled
-     * as a command, after the last two levels of its topic are replaced by `alias`.
-     * For example, .../start-next/accepted becomes .../notify-next. */
+    /* Renames the topic of the service's answer to a poll, so that the answer is
+     * handled as a command.  This text replaces the topic's last two levels.  For
+     * example, "notify-next" turns .../start-next/accepted into .../notify-next.
+     * It is NULL in the rules for all other topics. */
     const char *alias;
 };
 
@@ -65,12 +71,12 @@ struct reply_rule {
     const char *done, *rejected, *failed;
 };
 
-/* Returns the rule for commands on this topic, never NULL.  An ordinary topic
- * gets a rule that is all zero.  `p` may be NULL. */
+/* Returns the rule for commands on this topic, never NULL.  For an ordinary topic,
+ * every field of the returned struct is 0 or NULL.  `p` may be NULL. */
 const struct request_rule *postbag__request_rule(
     const struct postbag_profile *p, const char *topic);
-/* Some services refuse a subscription that is too narrow (is_only_filter).  If that
- * applies to `filter`, returns a rule: subscribe to the rule's filter instead.
+/* Checks whether the service would refuse a subscription to `filter` as too narrow.
+ * If so, returns the rule whose wider filter the caller must subscribe to instead.
  * Otherwise returns NULL. */
 const struct request_rule *postbag__subscription_rule(
     const struct postbag_profile *p, const char *filter);

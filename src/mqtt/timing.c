@@ -6,9 +6,9 @@ enum {
     /* How long a connection attempt waits for a packet before it gives up.  That is
      * long enough for a link with a round trip of 10 s. */
     QUIET_MS = 13000,
-    /* Replaces QUIET_MS in every second round of connection attempts, in case the
-     * modem's radio is slow to wake up.  One round tries each of the server's
-     * addresses. */
+    /* Connection attempts are made in rounds, and one round tries each of the
+     * server's addresses.  The rounds alternate between QUIET_MS and this longer
+     * wait, in case the modem's radio is slow to wake up. */
     QUIET_AGAIN_MS = 30000,
     QUIET_MAX_MS = 120000,
     /* On a slow network, a connection attempt waits up to this many round-trip

@@ -13,12 +13,14 @@
 /* SQL condition: a discard request covers the held row h. */
 #define IS_REQUESTED \
     "EXISTS (SELECT 1" REQUESTS " AND r.topic = h.topic AND upto >= h.seq)"
-/* Selects the refused topics among topic ?2 and its subtopics.  A topic counts as
- * refused if it has a held row that was refused or is a suspect.
+/* Selects the topics that the broker seems to refuse.  Only topic ?2 and its
+ * subtopics are examined.  A topic is selected if it has a held row that is not
+ * dead, and one of these is true:
+ * - The row is a suspect.
+ * - The broker refused the row, and the row has not been requeued since.
  *
- * Dead rows are ignored, and so are refused rows that were requeued.  A requeued
- * row keeps its error text, so the query recognizes it by other signs: it has no
- * attempts and no due time. */
+ * A requeued row keeps its error text, so that text is not enough to go by.  The
+ * query also uses the fact that a requeued row has no attempts and no due time. */
 #define REFUSED_TOPICS \
     "SELECT DISTINCT topic FROM outbox_held WHERE dest = ?1" \
     " AND state <> 'dead' AND " TOPIC_IS_WITHIN( \

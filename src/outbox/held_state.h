@@ -62,8 +62,8 @@
 /* SQL condition for a row in the state 'retry': the broker refused the row, refused
  * its topic, or disconnected while the row was in flight.
  *
- * A requeued dead letter keeps its error text.  It is not taken for a refused row,
- * because the requeue resets `attempts` to 0. */
+ * The test of `attempts` excludes requeued dead letters.  Their error text may
+ * still say "refused", but the requeue has reset `attempts` to 0. */
 #define HELD_WAITS_AFTER_REFUSAL \
     "(" HELD_IS_PARKED " OR attempts AND error GLOB 'refused*'" \
     " OR error = '" HELD_HANG_UP_SUSPECT "')"

@@ -102,7 +102,8 @@ POSTBAG_CHECK int postbag__held_reschedule(const struct dest *d, int64_t seq,
 /* postbag__held_dead_letter and postbag__held_remove also make the next held row
  * of the same key due.  They do nothing if an operator has removed the row. */
 /* Makes a held row dead.  `again` is the time at which the row is requeued
- * automatically, or NULL for never.  A row is requeued automatically only once. */
+ * automatically, or NULL for never.  If the row has been requeued automatically
+ * before, `again` is ignored and the row stays dead. */
 POSTBAG_CHECK int postbag__held_dead_letter(const struct dest *d, int64_t seq,
     const char *error, int64_t wall_ms, const struct due *again);
 /* Deletes a held row, and counts it as dropped or delivered.  For a dropped row,

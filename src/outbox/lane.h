@@ -145,12 +145,14 @@ void postbag__lane_settle(
     struct lane *l, struct entry *e, enum outcome outcome);
 /* Checks whether the entry can be dropped for the reason `why`.
  *
- * Between two saves of its cursor, a lane can record only one range of expired,
- * damaged or discarded rows.  They must be consecutive, and have the same reason.
+ * A lane records its expired, damaged or discarded rows as a range.  The rows in a
+ * range must be consecutive, and must all be dropped for the same reason.  The lane
+ * can hold only one such range until its cursor is saved.
+ *
  * Returns:
  *    1  if the entry can be dropped now;
  *    0  if older rows must be settled first;
- *   -1  if the entry cannot join that range, so the cursor must be saved first. */
+ *   -1  if the entry cannot join the range, so the cursor must be saved first. */
 int postbag__lane_can_drop(
     struct lane *l, const struct entry *e, enum outcome why);
 /* Changes every ENTRY_REFUSED entry to ENTRY_READY.  The sender then checks again

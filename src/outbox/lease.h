@@ -56,12 +56,15 @@ struct lease {
     void *arg;
 
     int is_owner;
-    int is_standby; /* another relay was found to be the owner */
+    /* Set when this relay tries to acquire the lease and finds that another relay
+     * owns it.  Cleared when this relay acquires the lease. */
+    int is_standby;
     /* Set if this relay has ever been a standby.  It may then inherit the receipt
      * options of the previous owner. */
     int has_stood_by;
-    /* Set if this relay acquired the lease but failed to start, so that outbox_dest
-     * still names it as the owner.  It stays 0 if `follows_crash` is set. */
+    /* Set if this relay acquired the lease and then failed to start.  outbox_dest
+     * still names this relay as the owner, until postbag__lease_give_back frees the
+     * lease.  This flag is not set if `follows_crash` is set. */
     int is_unused;
     int follows_crash; /* the previous owner did not stop cleanly */
     int64_t epoch;     /* the epoch at which we acquired the lease */

@@ -18,7 +18,8 @@ struct limit_lag {
      * overflow is drop_oldest, and another destination exists. */
     int can_occur;
     char dest[65];
-    /* How many rows and bytes of the backlog of `dest` must at least be dropped. */
+    /* At least this many rows and bytes must be dropped from the backlog of
+     * `dest`. */
     int64_t rows, bytes;
 };
 

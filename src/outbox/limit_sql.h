@@ -34,9 +34,9 @@
 
 /* clang-format off */
 
-/* The size of the backlog, without the rows that the inserted row replaces by
- * coalescing.  The result is the same whether or not the coalescing trigger has
- * deleted them yet. */
+/* The size of the backlog after coalescing.  An insert with a `coalesce` value can
+ * replace older rows.  Those rows are not counted, whether or not the coalescing
+ * trigger has deleted them yet. */
 #define BACKLOG_ROWS \
     ROWS_WAIT("") " - iif(NEW.coalesce IS NULL, 0," \
     " (SELECT count(*) FROM outbox o WHERE " POSTBAG__REPLACED "))"
@@ -86,15 +86,16 @@
 
 /*
  * SQL that drops the log rows which match the condition `rows`, and records them in
- * outbox_lost.
+ * outbox_lost as a range of seqs.
  *
- * The rows are recorded as a range of seqs.  If possible, this SQL does not add an
- * entry, but extends the newest 'limit' entry so that it includes the dropped rows.
+ * If possible, it extends the newest 'limit' entry instead of adding an entry.  For
+ * example, that entry ends at seq 10, and rows 14 and 15 are dropped.  The entry is
+ * then extended to 15, so it also includes 11 to 13.
  *
- * The extension must not include a row that may have been sent.  A bulk row is
- * always reserved before it is sent.  So the entry is extended only if it already
- * ends above the highest reserved bulk seq.  Each seq in the extension then belongs
- * to a dropped row, or to a row of another lane or destination.
+ * That would be wrong if one of 11 to 13 were a bulk row that may have been sent.
+ * A bulk row is always reserved before it is sent.  So the entry is extended only
+ * if its end, 10, is above every reserved bulk seq.  Rows 11 to 13 can then only be
+ * dropped rows, or rows of another lane or destination.
  */
 #define DROP_FOR_LIMIT(rows) \
     DROP_COUNT(rows, "0") \
@@ -146,13 +147,14 @@
 /* ---- how this release finds the rows to drop ---- */
 
 /*
- * The search for bulk rows to drop begins above the seq SEARCH_START, in order to
- * skip urgent rows.  Urgent rows are never dropped, so they pile up at the old end
- * of the log, and no index lets the search skip them.
+ * SEARCH_START is an SQL expression for the seq above which the search for bulk
+ * rows to drop begins.  Its purpose is to avoid reading the same urgent rows in
+ * every search.  Urgent rows are never dropped, so they pile up at the old end of
+ * the log, and no index lets the search skip them.
  *
- * The statement SKIP_URGENT stores a range of seqs that has no bulk rows, and
- * SEARCH_START skips that range.  The range stays free of bulk rows, because later
- * puts get higher seqs.
+ * The statement SKIP_URGENT stores a range of seqs that has no bulk rows.  The
+ * search can then begin after that range.  The range stays free of bulk rows,
+ * because later puts get higher seqs.
  *
  * The range LO < seq <= HI is stored as the text "HI LO", under the key no_bulk in
  * outbox_meta.  To save writes, it is updated only if the search can then skip at
@@ -174,11 +176,12 @@
 
 /*
  * SQL condition: row o may be dropped.  It must be a bulk row that no relay has
- * reserved.  A row that the new row replaces by coalescing does not qualify.
+ * reserved.  Row o is excluded if the current insert already replaces it by
+ * coalescing.
  *
  * This condition sets a lower bound for o.seq, so a query that uses it must not add
- * another.  Given two bounds on the same side, SQLite may use the looser one, and
- * scan more rows than necessary.
+ * another.  Given two lower bounds, SQLite may use the looser one, and scan more
+ * rows than necessary.
  */
 #define MAY_DROP \
     "o.priority = 0 AND o.seq > " SEARCH_START \

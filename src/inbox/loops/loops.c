@@ -10,8 +10,8 @@
 #include "schema/meta_keys.h"
 
 enum {
-    /* If a handler puts the same message that it has received, that step of the
-     * loop counts this many times towards inbox_loop_limit. */
+    /* A step of a loop normally counts as 1 towards inbox_loop_limit.  It counts as
+     * REPEAT_COST if the handler puts the same message that it received. */
     REPEAT_COST = 8,
     ECHOES_MAX = 16384,
     TRIM_EVERY = 256
@@ -135,12 +135,12 @@ void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
  * whether the payload contains "specversion". */
 static int find_echo(struct db *db, struct stmt *command, struct echo *out)
 {
-    /* A command is normally matched to a recorded echo by its id.  It is also
-     * matched by its payload in two cases:
+    /* The search normally compares ids.  In two cases the id may not find the echo,
+     * so the search also compares payloads:
      * - The command has no id.
-     * - The payload is a CloudEvent, which contains an id of its own.  If the event
-     *   was sent with the raw envelope, the command may have the event's id.  But
-     *   the echo was recorded with the outbox message's id. */
+     * - The payload is a CloudEvent.  If it was sent with the raw envelope, the
+     *   command may have taken its id from inside the payload.  That id can differ
+     *   from the one that we recorded when the message was put. */
     int may_match_payload =
         postbag__col_is_null(command, 3) || postbag__col_i64(command, 4);
     uint8_t payload[SHA256_BYTES];
@@ -249,9 +249,12 @@ enum { CONSUMER, FILTER, BUDGET, TOPIC, MESSAGE_ID, PAYLOAD };
  * message and the consumer that will receive it.  `cause` is the command whose
  * handler put the message.
  *
- * `cause` counts only once towards the loop limit, even if its handler puts many
- * messages.  So pass the same `spent` in all calls for one `cause`.  *spent is 0
- * until `cause` is counted, and then holds the loop's new count. */
+ * If `cause` is itself an echo, it uses some of its chain's budget (loops.h).
+ * *spent is then set to the total that the chain has used.
+ *
+ * A handler may put many messages, but its command must be counted only once.  So
+ * set *spent to 0 before the first call for a `cause`, and pass the same variable
+ * in the further calls. */
 static int record_echo(
     struct db *db, struct stmt *pair, const struct echo *cause, int64_t *spent)
 {

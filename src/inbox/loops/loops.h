@@ -4,21 +4,25 @@
  * consumer subscribes to.  The message comes back as a command, the handler
  * publishes again, and so on.
  *
- * A program may also send commands to itself on purpose.  So such commands are
- * handled normally, up to a limit:
- * 1. A handler puts a message that one of our own filters matches.  The handler's
- *    transaction records that message, an *echo*, in outbox_meta.
- * 2. When the echo comes back, it is recognised by its id or its payload.
- * 3. Its handler may put further echoes.  All echoes that descend from the first
- *    one form a *chain*.  Each command that extends the chain uses some of the
- *    chain's budget, which is inbox_loop_limit.
- * 4. Once the budget is spent, an echo is still published, but it is dead-lettered
+ * A program may also send commands to itself on purpose.  So a loop is ended only
+ * when it exceeds the option inbox_loop_limit.
+ *
+ * This is how a loop is detected and ended:
+ * 1. A handler puts a message that one of our own filters matches.  Such a message
+ *    is an *echo*.  The handler's transaction records it in outbox_meta.
+ * 2. When the echo comes back as a command, it is recognised by its id or its
+ *    payload.
+ * 3. That command's handler may put further echoes.  All echoes that descend from
+ *    the first one form a *chain*.
+ * 4. Each chain has a budget of inbox_loop_limit.  Each command that extends the
+ *    chain uses some of that budget.
+ * 5. Once the budget is spent, an echo is still published, but it is dead-lettered
  *    when it comes back.
  *
  * Messages on other topics cause no extra writes.  Messages that are put outside a
  * handler are never limited.
  *
- * The module stores a bounded number of these keys in outbox_meta:
+ * The module stores three kinds of key in outbox_meta, and their number is bounded:
  *
  *   consumer:*  the filter of each consumer, for workers in any process
  *   echo:*      the messages that are expected back
@@ -79,12 +83,12 @@ POSTBAG_CHECK int postbag__loops_trace(
     struct db *db, int64_t arrival, struct echo *out);
 /* Call before the handler, to get the lowest seq that its messages can have. */
 POSTBAG_CHECK int postbag__loops_next_seq(struct db *db, int64_t *out);
-/* Call this when a command is finished.  It records which of the handler's messages
- * will come back as commands, so that a feedback loop can be detected.
+/* Call this when a command is finished.  It records the handler's *echoes*: the
+ * messages that the handler has put and that will come back as commands.  If the
+ * finished command was itself an echo, the record of that echo is deleted.
+ * - `cause` is the result of postbag__loops_trace for the finished command.
  * - first_seq is the seq from postbag__loops_next_seq, or 0 if the handler put
- *   nothing.
- * - `cause` is the result of postbag__loops_trace for the finished command.  If
- *   that command was an echo, its record is deleted. */
+ *   nothing. */
 POSTBAG_CHECK int postbag__loops_note_finished(
     struct db *db, const struct echo *cause, int64_t first_seq);
 

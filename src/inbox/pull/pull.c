@@ -58,8 +58,9 @@ struct mark {
     int64_t from;
     int64_t repairs, since_ms, until_ms;
     /* The database's data version when this writer last found or changed a command.
-     * Each commit changes the data version.  So if this value is still current, the
-     * open transaction may hold an uncommitted change to that command. */
+     * Every commit changes the data version.  So if the version is still the same,
+     * nothing has been committed since then, and the writer's change to that
+     * command could still be rolled back. */
     unsigned version;
 };
 
@@ -82,14 +83,17 @@ static struct mark *mark_of(struct pull_bookmarks *b, const char *consumer)
     return m;
 }
 
-/* Checks whether the search may continue at the position m->from.  Returns 1 if it
- * may, 0 after resetting that position, or an error.
+/* Checks whether the search may continue at m->from.  Returns 1 if it may, 0 if it
+ * must restart from the beginning, or an error.  For a restart, this function
+ * resets m->from.
  *
- * The comment on struct mark lists three cases that reset the position.  Two
- * more cases do so:
+ * The search restarts if any of these is true:
+ * - A retry has fallen due.
+ * - An operator has requeued or discarded a command.
+ * - VALID_MS has passed since the last restart.
  * - The inbox has so few unfinished commands that searching them all is cheap.
- * - A command waits for a missing version.  Such a command can become due without
- *   this writer noticing. */
+ * - A command waits for a missing version.  It could become due at any time, and
+ *   the mark would not show that. */
 static int check_mark(struct mark *m, struct db *db,
     const struct inbox_now *now, int64_t *newest_out)
 {
@@ -145,12 +149,13 @@ static int select_next(struct postbag_writer *w, struct stmt *s,
         &w->db, s, consumer, lesser(m->from, newest), now, row);
     if (found < 0)
         return found;
-    /* Advance m->from only if the search saw no uncommitted changes.  A rollback
-     * could otherwise make a command before m->from due again.  Advancing is safe
-     * in two cases:
-     * - No transaction is open.
-     * - The data version differs from m->version.  There has then been a commit
-     *   since this writer last found or changed a command. */
+    /* Advance m->from only if the search saw no uncommitted change to a command.
+     * Otherwise we could skip a command that is marked as done, and a rollback
+     * would then make that command due again.
+     *
+     * There is no such change if no transaction is open.  Nor is there one if the
+     * data version differs from m->version.  A commit has then followed this
+     * writer's last change to a command, so that change is no longer pending. */
     if (is_valid && (!postbag__in_transaction(&w->db) ||
                         m->version != postbag__db_data_version(&w->db)))
         m->from = found ? row->arrival : newest;
@@ -278,12 +283,13 @@ int postbag_inbox_next(
     size = out->struct_size;
     err = find(w, &selected, consumer, &found);
     postbag__finish(&selected);
-    /* To detect feedback loops, w->first_put records the seq of the first message
-     * that this command can cause.
-     * - In a transaction, we hold the write lock.  So the command causes every
-     *   later message, even one inserted by plain SQL.
-     * - Outside a transaction, other writers may add messages too.  So w->first_put
-     *   stays 0 until this writer puts a message. */
+    /* To detect feedback loops, we must know which messages are put while this
+     * command is handled.  w->first_put holds the seq of the first one.
+     * - In a transaction, we hold the write lock, so nobody else can add messages.
+     *   All messages from the next seq on are ours, even those inserted by plain
+     *   SQL.
+     * - Outside a transaction, the next seq may go to another writer.  So
+     *   w->first_put stays 0 until this writer puts a message. */
     w->first_put = 0;
     if (err == POSTBAG_OK && postbag__in_transaction(&w->db))
         err = postbag__loops_next_seq(&w->db, &w->first_put);
@@ -388,10 +394,9 @@ int postbag_inbox_put_off(struct postbag_writer *w, int64_t arrival,
     err = take_options(&mine, &w->db.fault);
     if (err == POSTBAG_OK)
         err = postbag_begin(w);
-    /* If a transaction was already open, postbag_begin has failed and set
-     * w->is_nested.  The flag is meant for a matching postbag_end, which would
-     * leave that transaction open and clear the flag.  No postbag_end follows here,
-     * so clear the flag directly. */
+    /* postbag_begin fails and sets w->is_nested if a transaction is already open.
+     * Normally the caller's postbag_end clears that flag.  This function does not
+     * call postbag_end after a failed begin, so it must clear the flag itself. */
     w->is_nested = 0;
     if (err == POSTBAG_OK)
         err = end_own(w, 1, put_off(w, arrival, &mine, &is_dead));

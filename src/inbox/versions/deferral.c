@@ -122,9 +122,12 @@ static int release_row(struct db *db, const char *consumer, const char *key,
 
 /* Ends the wait of the key's deferred commands, lowest version first.
  *
- * A gap is a run of missing versions.  This function skips at most `gaps` gaps, and
- * the commands after the next gap stay deferred.  It ignores the option
- * version_gap, so a gap never makes a command dead here. */
+ * `gaps` is how many times this function may give up on missing versions.  For
+ * example, version 3 is due next, and 5, 6 and 9 are deferred.  If `gaps` is 1,
+ * then 5 and 6 are released, and 9 stays deferred.
+ *
+ * The option version_gap is ignored, so a missing version never makes a command
+ * dead here. */
 static int release_key(struct db *db, const struct consumer *who,
     const char *key, int64_t wall_ms, int64_t gaps)
 {

@@ -46,8 +46,9 @@ enum postbag_order postbag__order_of(
 POSTBAG_CHECK int postbag__versions_check(
     struct db *db, const struct consumer *who, struct inbox_arrival *a);
 /* Call this directly after inserting a new, due command.  If an earlier version is
- * missing, this function may defer the command.  Otherwise it records the command's
- * version, and the commands that waited for that version become due. */
+ * missing, this function may defer the command.  If the command is not deferred,
+ * its version is recorded, and the commands that waited for that version become
+ * due. */
 POSTBAG_CHECK int postbag__versions_note_stored(
     struct db *db, const struct consumer *who, const struct inbox_arrival *a);
 
