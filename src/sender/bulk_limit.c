@@ -54,14 +54,14 @@ static void measure(
 }
 
 /* Returns how long a PUBACK may take even if nothing is queued on the link.
- * `path_ms` is the time of one round trip.  A PUBACK may take four of them:
+ * `path_ms` is the time of one round trip.  A PUBACK may take four round trips:
  * - one as usual;
  * - one more if the broker uses Nagle's algorithm, as mosquitto does;
  * - two more to repair a lost TCP segment.
  *
- * On a slow link such as GPRS, the result is deliberately less than four round
- * trips.  A lower result allows fewer bulk bytes in flight, so an alarm has less to
- * queue behind.  Little throughput is lost. */
+ * The bulk limit grows until PUBACKs take at least this long.  On a slow link such
+ * as GPRS, that would queue many bulk bytes ahead of an alarm.  So on such a link
+ * the result is less than four round trips, which costs little throughput. */
 static uint32_t unqueued_ms(uint32_t path_ms)
 {
     uint32_t ms = 4 * path_ms;

@@ -21,9 +21,9 @@ struct bulk_limit {
      * is empty, so that PUBACKs arrive without queueing delay.  The estimate is the
      * shortest PUBACK delay since the last such pause. */
     uint32_t trip_ms;
-    /* The size of the first packet in the current measurement of trip_ms, or 0
-     * until that packet is answered.  A large packet takes longer to transmit.  So
-     * if later packets are much smaller, trip_ms is measured again. */
+    /* The size of the packet with which trip_ms was measured after the last pause.
+     * It is 0 while that packet's PUBACK is awaited.  trip_ms includes the time to
+     * transmit the packet, so it is measured again if packets become much smaller. */
     uint32_t trip_packet;
     /* The shortest round trip that the transport reported; 0 if unknown. */
     uint32_t path_ms;
@@ -44,7 +44,8 @@ struct bulk_limit {
 
 /* Call for each new connection, with the duration of its handshake. */
 void postbag__bulk_limit_restart(struct bulk_limit *b, int64_t handshake_us);
-/* Adapts the limit to the delay with which the broker answered this bulk packet. */
+/* Call for each PUBACK of a bulk packet.  Raises or lowers the limit, depending on
+ * how long the PUBACK took. */
 void postbag__bulk_limit_update(
     struct bulk_limit *b, const struct slot *slot, int64_t now_us);
 

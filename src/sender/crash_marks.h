@@ -1,15 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Finds a message that kills the process, by counting each crash against the
- * message that was in flight.
+ * Finds a message that kills the process, by counting each crash against the message
+ * that was in flight.
  *
  * A crashed process can record nothing.  So a *crash mark* is committed before the
- * send.  It names the row, and counts one crash in advance.  If the process lives
- * to see the broker's answer or a disconnect, it takes that count back.
- *
- * A reboot counts as a crash too, because a bad message may make a watchdog reboot
- * the device.  But ordinary power cuts must never make a message dead.  So a crash
- * that proves nothing about the message is not counted.
+ * send.  It names the row, and counts one crash in advance.  If the process lives to
+ * see the broker's answer or a disconnect, it takes that count back.
  *
  * The relay grows more careful with each crash:
  * - After a clean stop, no row is marked.
@@ -20,8 +16,13 @@
  *   for at most as many rows as the send window holds.
  * - After five crashes, the marked row becomes a suspect (retry/poison.c).
  *
- * A lane's mark is stored beside its cursor, and a held row's mark is stored in
- * that row.  So marks never have to be deleted separately.
+ * A reboot counts as a crash too, because a bad message may make a watchdog reboot
+ * the device.  But ordinary power cuts must never make a message dead.  So once a
+ * row is a suspect, a further crash counts only if the broker had already accepted
+ * another message on the same connection.
+ *
+ * A lane's mark is stored beside its cursor, and a held row's mark is stored in that
+ * row.  So marks never have to be deleted separately.
  */
 #ifndef POSTBAG_SRC_SENDER_CRASH_MARKS_H
 #define POSTBAG_SRC_SENDER_CRASH_MARKS_H
@@ -41,14 +42,14 @@ struct crash_mark {
     int64_t seq; /* the row that a crash is blamed on; 0 if there is none */
     /* The crash count that this row will have if the process dies now. */
     int crashes;
-    /* 1 if `crashes` includes a crash that has not happened, but was counted in
-     * advance for the current send. */
+    /* 1 if `crashes` was raised by one before the current send, in case the process
+     * dies during the send.  The number of real crashes is crashes - is_flying. */
     int is_flying;
     int is_unsaved; /* the mark must be committed before the next send */
-    /* Normally a row is marked only after two crashes.  While is_open is set, one
-     * crash is enough for the first row that is sent, if its seq is at most `upto`.
-     * The flag is set at the restart after a crash, and cleared when the broker
-     * first answers a row of this lane. */
+    /* Set from the restart after a crash until the broker first answers a row of
+     * this lane.  During that time, the first row to be sent is marked if it may
+     * have been in flight at the crash (seq <= upto).  Other rows are marked only
+     * after two crashes. */
     int is_open;
 };
 

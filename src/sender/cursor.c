@@ -219,11 +219,12 @@ static int write_lane(struct cursor *c, int lane, int64_t wanted)
     return postbag__outbox_note_ack(&ctx->dest, lane, l->acked, &now);
 }
 
-/* Returns 1 if the lane's cursor needs saving.  There are two cases:
- * - Rows of the lane have been settled since the last save.
- * - The bulk cursor has skipped many urgent rows.  Bulk rows have no index.  So
- *   until the save, each search from the saved cursor scans those urgent rows
- *   again. */
+/* Returns 1 if the lane's cursor needs saving.  That is normally so when rows of the
+ * lane have been settled since the last save.
+ *
+ * The bulk cursor is also saved once it has skipped many urgent rows.  A search for
+ * bulk rows has no index to use, so it reads every row after the saved cursor.
+ * Without the save, each such search would read the same urgent rows again. */
 static int has_moved(const struct cursor *c, int lane)
 {
     enum { LONG_RUN = 64 };
@@ -519,10 +520,7 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
     struct lane *l = &c->lanes[lane];
     uint32_t limit = l->size - l->count;
     uint32_t rows = 0;
-    /* The seq of the unreserved row at which the scan stops, or 0.  The scan moves
-     * the cursor past rows for other destinations, but the cursor may pass only
-     * reserved rows.  So if such a row is unreserved, the scan stops and reserves
-     * it. */
+    /* The seq of a row that must be reserved before the scan can go on, or 0. */
     int64_t unreserved = 0;
     struct scanned row;
     struct scan scan;
@@ -537,6 +535,9 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
         err = check_order(c, lane, row.seq);
         if (err != POSTBAG_OK)
             break;
+        /* The scan moves the cursor past a row for another destination.  But the
+         * cursor may pass only reserved rows, so stop if this row is not yet
+         * reserved. */
         if (!row.is_ours && row.seq > l->sent_hi) {
             unreserved = row.seq;
             break;

@@ -46,8 +46,9 @@ struct cursor {
     struct lane lanes[POSTBAG__LANES];
     struct crash_marks marks;
     /* The highest seq in outbox_overtaken.  That table lists the retained messages
-     * that have overtaken older ones on their topic.  A row above this seq cannot
-     * have been overtaken, so the table need not be queried for that row. */
+     * that were sent ahead of an older message on their topic.  Before a row is
+     * sent, the table is searched for a newer message on the row's topic.  A row at
+     * or above this seq needs no search, because the table has nothing newer. */
     int64_t overtaken_to;
 };
 

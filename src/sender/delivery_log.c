@@ -216,8 +216,9 @@ static void log_dropped(
     d->unlogged[kind] = 0;
 }
 
-/* Logs the dead messages.  The log lines have the error code OK, even if the broker
- * refused the message.  In a log line, EREFUSED would mean a refused connection. */
+/* Logs the dead messages.  In a log line, the error code EREFUSED would mean that
+ * the broker refused the connection.  So these lines use the code OK, even for a
+ * refused message. */
 static void log_dead(struct delivery_log *d)
 {
     unsigned long dead = d->unlogged[LOSS_DEAD];

@@ -94,10 +94,10 @@ static int waits_for_key(const struct pass *p, struct lane *l, uint32_t k)
 
 /* ---- a lane's next row ---- */
 
-/* Returns 1 if the broker has turned down this row, and has accepted no message
- * since.  "Turned down" means refused with a reason that blames the send rate or
- * the connection.  The real cause may still be the row itself.  The caller
- * therefore sends other rows first, to see whether the broker accepts those. */
+/* Returns 1 if the broker has refused this row because of the send rate or the
+ * connection, and has accepted no message since.  Whatever reason the broker gave,
+ * the real cause may be the row itself.  To find out, the caller sends other rows
+ * first and sees whether the broker accepts them. */
 static int was_just_turned_down(const struct flow *f, const struct entry *e)
 {
     return e->turned_down != 0 && e->delivered_at_refusal == f->delivered;
@@ -205,10 +205,9 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
     if (result == ATTEMPT_SENT && s->ctx.is_pipelined)
         remove_from(p->seen, key);
     if (result == ATTEMPT_SETTLED) {
-        /* This row is settled, so let the later rows of its key go: remove the key
-         * from p->seen.  The exception is a key whose hash bucket is also in
-         * p->stuck.  Another key in that bucket may have a row that cannot be sent
-         * soon.  Both keys share one bit in p->seen, so that bit must stay set. */
+        /* The row is settled, so clear its key's bit in p->seen to let the key's
+         * later rows go.  But several keys can share one bit.  If the same bit is
+         * set in p->stuck, another key may still need it, so the bit stays set. */
         if (key != 0 && !is_in(p->stuck, key))
             remove_from(p->seen, key);
         /* Settling may have removed rows from the front of the look-ahead.  Move
@@ -315,12 +314,12 @@ int postbag__dispatch_step(struct sender *s, int64_t now_us)
     read_ahead_forget(&s->read_ahead);
     postbag__worst_note(
         &r.worst, postbag__held_queue_requeue(&s->held, now_us));
-    /* A row that the broker has just turned down (see was_just_turned_down) is
-     * normally resent first.  That row could block all others in two cases: only
-     * one message may be in flight, or nothing has been sent on this connection
-     * yet.  In those cases, r.defers makes the first call of run_passes skip the
-     * row.  If nothing is in flight afterwards, a second call tries the row after
-     * all. */
+    /* A refused row (see was_just_turned_down) is normally resent first.  In two
+     * cases, a row that is refused every time would then block all other rows:
+     * - Only one message may be in flight, and the row would always take that slot.
+     * - The connection is new, and the refusal may close it before others are sent.
+     * In these cases the first run_passes skips the row.  If nothing is in flight
+     * afterwards, a second run_passes tries the row after all. */
     r.defers = f->allowed == 1 || f->window.sends == 0;
     run_passes(s, &r);
     if (r.has_deferred && f->window.used == 0) {

@@ -30,12 +30,12 @@ struct eviction {
  * the rows at the front of each lane. */
 POSTBAG_CHECK int postbag__evict_expired(
     struct eviction *e, struct sender *s, int most);
-/* Drops the oldest dead letters until the remaining ones take about `share` bytes
- * of the disk.
+/* Drops the oldest dead letters until the remaining ones take about `share` bytes of
+ * the disk.
  *
- * Without a fixed limit (held_limit.h), dead letters may exceed HELD_DEFAULT_ROWS
- * and HELD_DEFAULT_BYTES while there is room.  This function runs when room is
- * short, so it also cuts such dead letters down to those two limits. */
+ * If dead letters have no fixed limit (held_limit.h), very many may have piled up.
+ * This function runs when room is short, so in that case it also keeps no more than
+ * about HELD_DEFAULT_ROWS letters and HELD_DEFAULT_BYTES bytes. */
 POSTBAG_CHECK int postbag__evict_dead(
     struct sender *s, int64_t share, int most);
 /* Drops the oldest bulk rows, if option overflow is drop_oldest. */

@@ -105,9 +105,10 @@ void postbag__flow_note_more(struct flow *f)
 /* Returns 1 if this send must leave part of the send window free for urgent
  * messages: one slot, and an eighth of the bytes.
  *
- * Only bulk must leave that room.  The exception is a turn that the option
- * lane_share gives to bulk (t->is_owed).  Urgent messages wait until that turn is
- * over, so restricting bulk would delay them too. */
+ * Bulk normally must leave that part free.  But bulk may use the whole window when
+ * the option lane_share gives it a turn ahead of urgent messages (t->is_owed).  The
+ * urgent messages wait until that turn is over, so holding bulk back would delay
+ * them too. */
 static int leaves_room(const struct turn *t)
 {
     return t->lane == 0 && !t->is_owed;
@@ -130,10 +131,9 @@ int postbag__flow_has_bytes(
     return fits(f, t, f->window.bytes + bytes, f->ctx->config->window_bytes);
 }
 
-/* Call this when a message must wait for room in the send window.  Sets
- * is_blocking, which says that the messages in flight are delaying another one.
- * While the broker throttles us, the throttling is the real cause of the wait,
- * so the flag is cleared instead. */
+/* Call this when a message must wait for room in the send window.  Records the cause
+ * of the wait in is_blocking: 0 if the broker is throttling us, and otherwise 1,
+ * which blames the messages in flight. */
 static void note_no_room(struct flow *f)
 {
     f->is_blocking = !postbag__flow_is_throttled(f);
@@ -305,12 +305,11 @@ void postbag__flow_note_puback(struct flow *f, int64_t now_us)
 }
 
 /* Handles a send that the broker has turned down, either to throttle us or because
- * the packet id is in use.  Throttling halves the send window, which may leave a
- * single slot.
+ * the packet id is in use.
  *
- * With a single slot, Paho may delay each message by one second.  To avoid that,
- * the option `window` is at least 16.  Here the delay is acceptable, because a
- * throttled link is slow anyway. */
+ * Throttling halves the send window, down to a single slot.  With a single slot,
+ * Paho may delay each message by one second, but a throttled link is slow anyway.
+ * (That delay is why the user cannot set the option `window` below 16.) */
 void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us)
 {
     if (postbag__verdict(reason) != VERDICT_THROTTLE) {
@@ -326,11 +325,11 @@ void postbag__flow_back_off(struct flow *f, int64_t now_us)
     f->retry_us = now_us + STORAGE_RETRY_US;
 }
 
-/* Returns 1 if an alarm seems to be in flight: some messages in flight are urgent,
- * but no more than half.  A larger part suggests a backlog of urgent messages.
+/* Returns 1 if an alarm seems to be in flight.  The transport must then not be
+ * corked (flow.h), because corking would delay the alarm.
  *
- * The transport must not be corked (flow.h) while an alarm is in flight, because
- * corking would delay the alarm. */
+ * An urgent message in flight counts as an alarm, unless the urgent messages
+ * outnumber the bulk ones.  In that case they are probably just a backlog. */
 static int has_alarm(const struct flow *f)
 {
     uint32_t urgent = f->window.used - f->bulk.in_flight;
@@ -338,9 +337,9 @@ static int has_alarm(const struct flow *f)
     return urgent > 0 && urgent <= f->bulk.in_flight;
 }
 
-/* Decides whether the transport is corked, which means that it collects outgoing
- * frames until the next PUBACK.  It is corked only while PUBACKs come so fast
- * that the CPU, and not the link, limits the rate. */
+/* Corks or uncorks the transport.  A corked transport collects outgoing frames, and
+ * sends them together when the next PUBACK arrives.  It is corked only while PUBACKs
+ * come so fast that the CPU, and not the link, limits the rate. */
 void postbag__flow_cork(struct flow *f, int64_t now_us)
 {
     struct postbag_transport *transport = f->ctx->link->transport;

@@ -80,9 +80,9 @@ struct flow {
     struct ack_timeout ack_timeout;
     struct transfer transfer;
     struct overtaking overtaking;
-    /* When the transport began to reject every send with nothing in flight, or 0 if
-     * it accepts sends.  If the rejections go on too long, the connection is
-     * closed. */
+    /* The time of the first send that the transport rejected although no message was
+     * in flight.  A successful send resets it to 0.  If the rejections go on too
+     * long, the connection is closed. */
     int64_t rejected_us;
     /* Set if a PUBACK said that our packet id is in use.  The connection must then
      * be closed. */

@@ -82,8 +82,9 @@ static int64_t take(struct share *s, int64_t rows, int64_t bytes)
     return greater(0, lesser(excess, rows));
 }
 
-/* The options max_rows and max_bytes also limit the share, but never to less than
- * `least`. */
+/* Returns the most rows or bytes that the held queue's share of the disk may hold.
+ * `option` is max_rows or max_bytes, where 0 means no limit.  The result is never
+ * below `least`. */
 static int64_t share_limit(uint32_t option, int64_t least)
 {
     return option == 0 ? INT64_MAX : greater(option, least);

@@ -2,26 +2,26 @@
 /*
  * Limits the size of the held queue, in one of two ways.
  *
- * If the user has set held_max_rows or held_max_bytes, the limit is fixed.  When
- * the queue reaches it, new messages stay in the log.
+ * If the user has set held_max_rows or held_max_bytes, the limit is fixed.  When the
+ * queue reaches it, new messages stay in the log.
  *
  * Otherwise the queue may fill a *share* of the disk:
  * - The share is three quarters of the space that the queue could use, which is its
  *   own size plus the free space.
- * - The options keep_s and keep_rows keep delivered messages.  Their space counts
- *   as free, because they are deleted first when the disk is full.
+ * - Delivered messages that are kept for keep_s or keep_rows count as free space,
+ *   because they are deleted first when the disk is full.
  * - Even on a nearly full disk, the share has a minimum: 16 MiB or an eighth of the
  *   disk, whichever is less.
- * - The options max_rows and max_bytes also limit the queue, but never to less than
- *   HELD_DEFAULT_ROWS (10,000) or HELD_DEFAULT_BYTES (16 MiB).
+ * - The outbox's own limits, max_rows and max_bytes, also cap the share.  But they
+ *   never cap it below HELD_DEFAULT_ROWS (10,000) or HELD_DEFAULT_BYTES (16 MiB).
  *
  * Dead letters may use the part of the share that the other held rows leave free.
  * Beyond that, the oldest dead letters are dropped.  Dead letters have fixed limits
- * instead if the whole queue has a fixed limit, or if the user has set
- * dead_max_rows or dead_max_bytes.
+ * instead if the whole queue has a fixed limit, or if the user has set dead_max_rows
+ * or dead_max_bytes.
  *
- * If the queue exceeds its share even without the dead letters, refused messages
- * are dropped (retry/pass.c).  If dropping is not allowed, see
+ * If the queue exceeds its share even without the dead letters, refused messages are
+ * dropped (retry/pass.c).  If dropping is not allowed, see
  * postbag__held_limit_update.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_LIMIT_H
@@ -55,9 +55,9 @@ struct held_limit {
      * it means that the queue is very small, or fills less than an eighth of the
      * space that it could use. */
     int is_ample;
-    /* The number of rows to drop because the queue exceeds its share of the disk.
-     * It stays 0 until the queue itself grows, so that no row is dropped merely
-     * because other files fill the disk. */
+    /* The number of rows to drop because the queue has grown beyond its share of the
+     * disk.  The share also shrinks when other files fill the disk.  That alone must
+     * not cause drops, so this number stays 0 until the queue grows. */
     int64_t excess;
     /* How many of those rows are dead letters. */
     int64_t dead_excess;
@@ -65,12 +65,13 @@ struct held_limit {
     int64_t measured_rows;
 };
 
-/* Recomputes the limits.  `drops_excess` says whether the caller drops rows
- * when the held queue exceeds its share of the disk.
+/* Recomputes the limits.
  *
- * If the caller drops none, something else must stop the queue from growing.
- * So the defaults of held_max_rows and held_max_bytes then act as a fixed limit
- * while the queue exceeds its share. */
+ * If the user has set neither held_max_rows nor held_max_bytes, the queue is limited
+ * by its share of the disk.  Pass 1 for `drops_excess` if the caller drops the rows
+ * beyond that share.  With 0, the queue could grow without end.  So
+ * HELD_DEFAULT_ROWS and HELD_DEFAULT_BYTES then limit a queue that is over its
+ * share. */
 POSTBAG_CHECK int postbag__held_limit_update(struct held_limit *l,
     struct sender_context *ctx, const struct held_stats *held,
     int drops_excess);

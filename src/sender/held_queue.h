@@ -52,7 +52,8 @@ struct held_queue {
     /* Counts how often the state was read from the database.  Other modules compare
      * it with an earlier value to notice that the state may have changed. */
     uint32_t refreshes;
-    /* Set if there may be dead letters to drop because of their limits. */
+    /* Set if the dead letters must be checked against the limits on their number and
+     * total size, without waiting for the next save of the cursor. */
     int may_trim;
     /* The value of cursor->saves when dead letters were last dropped.  A dead
      * letter can be dropped only once the saved cursor has passed it, so each
@@ -99,10 +100,11 @@ POSTBAG_CHECK int postbag__held_queue_add(struct held_queue *h, int lane,
 /* Copies the row in the caller's transaction, but does not settle it. */
 POSTBAG_CHECK int postbag__held_queue_copy(struct held_queue *h, int lane,
     const struct entry *e, enum hold_kind kind, const char *error);
-/* Call this at a clean stop, to avoid duplicates after the restart.  The cursor
- * cannot pass an unsettled row, so delivered rows after that row would be sent
- * again.  This function moves such unsettled rows to the held queue, as far as
- * there is room. */
+/* Call this at a clean stop, to avoid duplicates after the restart.
+ *
+ * Suppose that row 5 is unsettled and row 6 is delivered.  The cursor cannot pass
+ * row 5, so row 6 would be sent again.  This function moves rows like row 5 to the
+ * held queue, as far as the queue has room.  The cursor can then pass both. */
 POSTBAG_CHECK int postbag__held_queue_add_overtaken(struct held_queue *h);
 
 /* ---- held rows ---- */
@@ -158,9 +160,9 @@ POSTBAG_CHECK int postbag__held_queue_revive(struct held_queue *h, int64_t seq);
  * oldest. */
 POSTBAG_CHECK int postbag__held_queue_trim(struct held_queue *h);
 int postbag__held_queue_must_trim(const struct held_queue *h);
-/* Drops some of the rows by which the queue exceeds its share of the disk.  Dead
- * letters go first, then the oldest bulk rows, then the oldest urgent rows.
- * Returns the number dropped, or an error. */
+/* Call this when the queue exceeds its share of the disk.  Drops some of the excess:
+ * first dead letters, then the oldest bulk rows, then the oldest urgent rows.
+ * Returns the number of rows dropped, or an error. */
 POSTBAG_CHECK int postbag__held_queue_shed(struct held_queue *h);
 /* Returns the time of the next retry or requeue. */
 int64_t postbag__held_queue_deadline(const struct held_queue *h);

@@ -8,9 +8,10 @@
 #include "sender/lane_scheduler.h"
 #include "sender/retry/retry.h"
 
-/* The parts of the sender.  A part uses only parts that come earlier in this list,
- * and changes them only through their functions.  As an exception, the part that
- * handles a row changes that row's `struct entry` or `struct slot` directly.
+/* The parts of the sender.  Each may use only those listed before it, and may change
+ * them only through their functions.  The exceptions are a row's `struct entry` and
+ * `struct slot`, which the code that handles the row changes directly.
+ *
  * dispatch.c, attempt.c and puback.c use nearly all parts, so they take the whole
  * struct. */
 struct sender {

@@ -19,9 +19,9 @@ struct pauses {
 };
 
 POSTBAG_CHECK int postbag__pauses_refresh(struct pauses *p);
-/* Updates bulk_waits.  Returns 1 if the bulk window has just opened or closed.
- * This function is called every poll_ms.  The schedule therefore needs no timer of
- * its own, and adapts if the wall clock jumps. */
+/* Updates bulk_waits.  Returns 1 if a period in which bulk may be sent has just
+ * begun or ended.  This function is called every poll_ms.  The schedule therefore
+ * needs no timer of its own, and adapts if the wall clock jumps. */
 int postbag__pauses_follow_schedule(struct pauses *p, int64_t now_us);
 
 #endif

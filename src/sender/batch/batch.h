@@ -59,8 +59,9 @@ struct batch {
     uint32_t max_bytes; /* size limit; lowered when a batch fails */
     /* After this many more PUBACKs, max_bytes gets its full value again. */
     uint32_t pubacks_left;
-    /* The value that pubacks_left gets when max_bytes is next lowered.  This
-     * backoff doubles each time max_bytes returns to its full value. */
+    /* How many PUBACKs a lowered max_bytes lasts; pubacks_left counts down from
+     * here.  The value doubles each time the full size is tried again.  So if large
+     * batches keep failing, they are tried less and less often. */
     uint32_t backoff;
 
     struct {
@@ -70,9 +71,10 @@ struct batch {
         /* When the waiting rows must be sent; INT64_MAX if none waits. */
         int64_t due_us;
         uint32_t rows, bytes; /* totals of the waiting rows */
-        /* The value of held->refreshes at the last search for new rows.  That
-         * counter rises whenever the sender rereads its state from the database.
-         * The search is repeated only after the counter has changed. */
+        /* The value of held->refreshes at the last search for newly put rows.  The
+         * sender learns of new rows only when it rereads the database, and each
+         * reread raises held->refreshes.  So while that counter is unchanged,
+         * another search would find nothing. */
         uint32_t refreshes;
         /* The strictest detach_after_* limits of all relays.  The wait for a fuller
          * batch ends well before the backlog reaches these limits.  Otherwise
@@ -89,10 +91,11 @@ int postbag__batch_holds_back(const struct batch *b, int64_t seq);
  * sent.  For a bulk row, that is the estimated size of its batch. */
 uint32_t postbag__batch_bytes(
     const struct batch *b, int lane, const struct entry *e);
-/* Sends the row in a batch, if other rows can join it.  Call it only for a row
- * that may be sent now.  Returns ATTEMPT_PROCEED if the caller must send the
- * row alone.  Otherwise it returns another attempt_result, or any error of
- * postbag__transmit_row except EINVAL. */
+/* Sends the row in a batch, if other rows can join it.  Call it only for a row that
+ * may be sent now.  Returns:
+ * - ATTEMPT_PROCEED if no batch was formed.  The caller must send the row alone.
+ * - Another attempt_result, such as ATTEMPT_SENT, if the caller must not send it.
+ * - An error, as postbag__transmit_row does, but never EINVAL. */
 POSTBAG_CHECK int postbag__batch_send(struct batch *b, const struct turn *t,
     struct entry *first, const struct row *row);
 /* Call this once for the result of every send, to adapt the size limit of batches.
@@ -100,8 +103,9 @@ POSTBAG_CHECK int postbag__batch_send(struct batch *b, const struct turn *t,
  * failed, its rows are marked to be sent in smaller batches. */
 void postbag__batch_note_result(struct batch *b, const struct slot *slot,
     const struct settled *result, int64_t now_us);
-/* Settles the rows of an accepted batch.  Call postbag__batch_note_result first.
- * After ENOMEM, call only postbag__batch_deliver again. */
+/* Settles the rows of an accepted batch.  Call postbag__batch_note_result first.  If
+ * this function returns ENOMEM, call it again later, but do not repeat the call of
+ * postbag__batch_note_result. */
 POSTBAG_CHECK int postbag__batch_deliver(
     struct batch *b, const struct slot *slot);
 

@@ -124,9 +124,11 @@ static int is_filling_up(struct sender_context *ctx)
            p.free_fill >= DISK_FULL_PER_MILLE;
 }
 
-/* Reads the strictest detach_after_* limits of all relays.  Returns 0 if the
- * rows may go on waiting for a fuller batch.  A change of detach_after_s ends
- * the wait, because the wait's deadline was computed from the old value. */
+/* Updates b->wait.detach with the strictest detach_after_* limits of all relays.
+ *
+ * Returns 1 if the wait for a fuller batch must end, and 0 otherwise.  The wait ends
+ * if the limits cannot be read.  It also ends if detach_after_s has changed, because
+ * the deadline was computed from the old value. */
 static int read_detach_limits(struct batch *b)
 {
     const struct postbag_config *c = b->ctx->config;
@@ -183,9 +185,9 @@ void postbag__batch_step(struct batch *b, int64_t now_us)
         postbag__batch_end_wait(b);
 }
 
-/* Asks the active relay to send the waiting rows at once, by storing the log's
- * newest seq in outbox_meta.  Repeated calls are cheap, because SQLite writes no
- * page if the value is unchanged. */
+/* Asks the active relay to send the waiting rows at once.  The request is an entry
+ * in outbox_meta that holds the log's newest seq.  Repeated calls are cheap, because
+ * SQLite writes no page if the value is unchanged. */
 int postbag__batch_end_owners_wait(struct sender_context *ctx)
 {
     int err = postbag__turn_begin(ctx->db, ctx->shared, DB_NORMAL, 0);

@@ -46,9 +46,9 @@ static void set_time(
     postbag__rfc3339(put_ms, out->when);
     out->time = put_ms == 0 ? NULL : out->when;
     out->time_quality = put_ms == 0 ? "unset" : NULL;
-    /* The quality is "unsynced" if, at the put, the clock was set but not
-     * synchronized.  If the clock was not set at all, this quality does not apply:
-     * the row's time is then computed later, once the clock is set. */
+    /* The time is "unsynced" if it was read from a clock that was set but not
+     * synchronized.  A row that was put before the clock was set is different.  Its
+     * time does not come from that reading, but is computed from the present time. */
     if (row->is_unsynced && row->created_ms >= POSTBAG_CLOCK_IS_SET_MS)
         out->time_quality = "unsynced";
 }

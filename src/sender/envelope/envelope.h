@@ -97,9 +97,10 @@ struct envelope {
 POSTBAG_CHECK int postbag__envelope_build(struct envelope *e,
     const struct row *row, unsigned mqtt_version, const struct moment *now,
     struct postbag_frame *out);
-/* Wraps a raw payload in a batch of one message, if the payload happens to start
- * with a batch's magic bytes.  The back end would mistake the bare payload for a
- * batch.  This is done only on MQTT 3.1.1, and only if the topic may have batches. */
+/* Keeps the back end from mistaking a raw payload for a batch.  If the payload
+ * happens to start with a batch's magic bytes, it is wrapped in a real batch of one
+ * message.  This is done only on MQTT 3.1.1, and only if batching is allowed on the
+ * row's topic. */
 POSTBAG_CHECK int postbag__envelope_escape(
     struct envelope *e, const struct row *row, struct postbag_frame *frame);
 /* Bytes that the frame takes on the wire, at most. */
@@ -133,11 +134,11 @@ void postbag__envelope_use_options(
  * before.  The caller must hold the lease. */
 POSTBAG_CHECK int postbag__envelope_load_sources(
     struct envelope *e, struct lease *lease);
-/* Sets the stream id with which each row's attribute `sequence` begins.
- * - Without receipts, pass NULL for `streams`.  All rows then use `stream`,
- *   which is the id of the log.
- * - With receipts, the id depends on the row's seq, and is looked up in
- *   `streams`.  That list is borrowed, not copied. */
+/* Sets the stream id for the attribute `sequence`, which is "<stream id>-<seq>".
+ * - Without receipts, pass NULL for `streams`.  All rows then use `stream`, which is
+ *   the id of the log.
+ * - With receipts, the id depends on the row's seq, and is looked up in `streams`.
+ *   That list is borrowed, not copied. */
 void postbag__envelope_use_streams(
     struct envelope *e, const char *stream, const struct streams *streams);
 void postbag__envelope_close(struct envelope *e);

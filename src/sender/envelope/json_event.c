@@ -420,8 +420,8 @@ static const char *expiry_of(
 }
 
 /* Copies the finished event from the statement to j->text, and points out->payload
- * to the copy.  j->text may hold the base64 form of the row's payload.  That can be
- * overwritten, since the event includes it. */
+ * to the copy.  Until now, j->text may have held the row's payload in base64.  The
+ * event includes that base64 text, so the buffer is free to be reused. */
 static int take_event(
     const struct json_event *j, struct stmt *s, struct postbag_frame *out)
 {

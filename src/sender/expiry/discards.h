@@ -13,9 +13,10 @@
 
 struct discards {
     struct discard_summary requests;
-    /* Set if the stored discard requests may change, and so must be reread from
-     * time to time.  A change is possible in two cases: a request exists, or a row
-     * is held.  An operator can add a request only while a row is held. */
+    /* Set if the stored discard requests may change, and so must be reread from time
+     * to time.  That is the case:
+     * - while a request exists, because it may be replaced or deleted;
+     * - while a row is held, because only then can an operator add a request. */
     int may_change;
     /* The value of the counter held->refreshes when the requests were last read.
      * They are read again only after that counter has changed. */

@@ -259,13 +259,14 @@ static void add_mark(struct expiry *x, int64_t newest, int64_t now_us)
  * write. */
 static int update_seen(struct expiry *x, int64_t now_us)
 {
-    /* The log rows up to live.settled will not be sent from the log again, so they
-     * need no first-seen time unless they are held.
-     * - Without receipts, live.settled comes from the cursors in memory.
-     * - With receipts, an unconfirmed row may be resent.  postbag__ttl_unstamped
-     *   therefore lowers live.settled to below the unconfirmed rows.  That function
-     *   reads the database, so it finds only rows that the saved cursors have
-     *   passed.  For that reason, live.settled starts from the saved cursors. */
+    /* Find out which rows still need a first-seen time: the held rows, and the log
+     * rows after live.settled.  Without receipts, live.settled comes from the
+     * cursors in memory.
+     *
+     * With receipts, unconfirmed rows need that time too, since they may be resent.
+     * The database shows a row as unconfirmed only once the saved cursor has passed
+     * it.  So live.settled starts at the saved cursors, and postbag__ttl_unstamped
+     * then lowers it to below the first unconfirmed row. */
     struct live_rows live = {.settled = postbag__cursor_passed(
                                  x->cursor, sender_uses_receipts(x->ctx))};
     int64_t newest = 0;
@@ -273,9 +274,9 @@ static int update_seen(struct expiry *x, int64_t now_us)
 
     if (err != POSTBAG_OK)
         return err;
-    /* Forget the first-seen marks that no row needs.  If the newest mark is among
-     * them, skip the save.  Only that mark can be missing from the database,
-     * because each mark is saved before the next is added. */
+    /* Forget the first-seen marks that no row needs, and then save the list if
+     * required.  All marks but the newest are in the database already.  So if the
+     * newest mark has just been forgotten, the save is skipped. */
     if (postbag__first_seen_forget(&x->seen, &live))
         x->is_seen_unsaved = 0;
     if (x->is_seen_unsaved)

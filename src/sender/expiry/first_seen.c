@@ -31,14 +31,15 @@ static int64_t age_of(
     return i < s->count ? since_ms(&s->list[i].at, now) : 0;
 }
 
-/* Returns the cost (0 to 1000) of removing mark i when the list is full.  A mark
- * records when the relay first saw the rows up to some seq.
+/* Returns the cost (0 to 1000) of removing mark i from a full list.  Without the
+ * mark, its rows would seem too young.  The cost is the worst such error, in
+ * thousandths of the row's true age.
  *
- * Without mark i, its rows would count their age from the next mark, and would seem
- * too young.  The cost is the largest possible error, in thousandths of a row's
- * true age.  The error is largest for a row that was put right after the previous
- * mark.  Mark 0 gets the highest cost: it has no previous mark, so its rows can be
- * of any age. */
+ * For example, marks i - 1, i and i + 1 are 10, 9 and 8 hours old.  The rows of mark
+ * i were put after mark i - 1, so they are at most 10 hours old.  Without mark i
+ * they would seem 8 hours old.  The error is 2 hours in 10, so the cost is 200.
+ *
+ * Mark 0 has the highest cost, because its rows can be of any age. */
 static int64_t loss_of(
     const struct first_seen *s, int i, const struct moment *now)
 {
@@ -88,11 +89,9 @@ static int is_of_use(
         return 1;
     if (live->first_held == 0 || mark->seq < live->first_held)
         return 0;
-    /* This mark records when the relay first saw the rows up to mark->seq.  Those
-     * rows are all settled, so only the held ones among them still need an age.  A
-     * row's age counts from the oldest mark that includes the row.  So an earlier
-     * mark of the same boot makes this mark redundant, if the earlier one includes
-     * all held rows. */
+    /* All rows up to mark->seq are settled, so only held rows can still need this
+     * mark.  They do not need it if an earlier mark of the same boot already shows
+     * that they all existed.  Their age then counts from that earlier mark. */
     for (int j = 0; j < i; j++)
         if (s->list[j].seq >= live->last_held &&
             is_of_boot(&s->list[j].at, &mark->at))

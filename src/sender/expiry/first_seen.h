@@ -7,10 +7,10 @@
  * says that the rows up to a seq existed at a certain time.  A row's age is counted
  * from the oldest mark that includes the row.
  *
- * When the list is full, one mark is removed: the one that matters least for the
- * ages.  Its rows then count from the next mark.  So a row may seem younger than it
- * is, and expire late, but it never expires early.  For example, with 64 marks, a
- * row with a TTL of one day can be dropped late by a quarter of its age.
+ * When the list is full, the mark that matters least is removed.  The age of its
+ * rows then counts from the next mark.  So a row may seem younger than it is and
+ * expire late, but it never expires early.  For example, with 64 marks, a row that
+ * is 32 hours old may seem only 24 hours old.
  */
 #ifndef POSTBAG_SRC_FIRST_SEEN_H
 #define POSTBAG_SRC_FIRST_SEEN_H

@@ -28,9 +28,9 @@ void postbag__ttl_read(struct stmt *s, struct ageing *out);
 POSTBAG_CHECK int postbag__ttl_held(
     const struct dest *d, int64_t after, struct ageing *out);
 
-/* Finds the *unstamped* rows: those with a ttl_ms but without a reliable timestamp.
- * (A timestamp is unreliable if it may be unusable now or after a reboot.)  The age
- * of such a row is counted from when the relay first saw it.
+/* Finds the *unstamped* rows: those that have a ttl_ms, and were put by plain SQL or
+ * before the clock was set.  Their timestamps do not always give their age, so the
+ * age is counted from when the relay first saw them.
  *
  * Sets *newest to the seq of the last unstamped row in the log, or to 0.  Also
  * widens *live to cover the rows that may be sent again:

@@ -407,10 +407,10 @@ static int mark_confirmed(struct question *q, const char *text)
 
         for (; i < u->count && u->rows[i].seq <= high; i++) {
             u->rows[i].is_confirmed = u->rows[i].is_asked;
-            /* An unanswered question is repeated with fewer rows, in case it
-             * was too large.  The latest version lists no row above q->upto.
-             * So if the answer confirms such a row, a longer version got
-             * through, and the size limit can be removed. */
+            /* An unanswered question may have been too large.  So it is repeated
+             * under a size limit (max_cost), with only the rows up to q->upto.  If
+             * the answer confirms a row above q->upto, the larger question did
+             * arrive, and the limit is not needed. */
             if (u->rows[i].is_asked && u->rows[i].seq > q->upto)
                 q->max_cost = 0;
         }

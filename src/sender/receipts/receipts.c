@@ -19,13 +19,12 @@
 enum {
     MIN_WINDOW = 4,
     UNIT_BYTES = 4096,
-    /* The delay before the lanes' `confirmed` cursors are saved.  An answer from
-     * the consumer causes an earlier save.  But the cursors can also advance
-     * without an answer, for example past rows that need no receipt. */
+    /* The longest wait before a `confirmed` cursor that has advanced is saved.
+     * Normally an answer from the back end causes the save.  This timer covers an
+     * advance without an answer, for example past rows that need no receipt. */
     SAVE_US = 5 * 1000 * 1000,
-    /* After a start, no receipt is reported as overdue until this long after the
-     * relay's first request for receipts.  That gives the consumer time to
-     * answer. */
+    /* The time that the back end gets to answer a newly started relay's first
+     * question.  Until this time is over, no receipt is reported as overdue. */
     FIRST_ANSWER_US = 5 * 1000 * 1000,
     SPARSE_ROWS = 16,
     /* The most unconfirmed rows of a lane that are read into RAM at a time.  It
@@ -64,12 +63,13 @@ static uint32_t first_sends_in_flight(const struct receipts *r, int lane)
     return weight;
 }
 
-/* Returns 1 if the lane has room for another unconfirmed row.  `unsent` is the room
- * already taken by a batch that is being built.  Two limits apply:
- * - The option receipt_window limits all unconfirmed rows of the lane.
- * - The lane's own `window` shrinks when rows are lost.  Rows that are still
- *   missing after a resend (`resting`) do not count against this limit.  Otherwise
- *   a few rows that never reach the back end could stop the lane. */
+/* Returns 1 if the lane may have another unconfirmed row.  `unsent` is the weight
+ * (see weight_of) of a batch that is still being built.  Two limits apply:
+ * - The option receipt_window is a fixed limit on all of the lane's unconfirmed
+ *   rows.
+ * - r->lanes[lane].window is a limit that shrinks when rows are lost.  It ignores
+ *   rows that are still missing after a resend (`resting`).  Otherwise a few rows
+ *   that never reach the back end could stop the lane. */
 static int has_room(const struct receipts *r, int lane, uint32_t unsent)
 {
     const struct lane_receipts *sums = &r->list.lanes[lane];
@@ -224,9 +224,9 @@ int postbag__receipts_load(struct receipts *r)
     if (!sender_uses_receipts(r->ctx))
         return switch_off(r);
     err = postbag__limits_read(r->ctx->db, &limits);
-    /* A row counts as one row against receipt_window, plus one for every unit_bytes
-     * of its size.  Choose unit_bytes so that the unconfirmed rows of all lanes
-     * together take no more than max_bytes. */
+    /* Each unconfirmed row takes 1 + size / unit_bytes places in the receipt window.
+     * Choose unit_bytes so that the full windows of all lanes together hold no more
+     * than max_bytes. */
     unit =
         limits.max_bytes / POSTBAG__LANES / r->ctx->config->receipt_window + 1;
     r->unit_bytes =
@@ -242,9 +242,9 @@ static int may_adopt(const struct receipts *r)
     return r->is_on && !r->is_adopted && postbag__link_may_send(r->ctx->link);
 }
 
-/* Runs one step of replacing the receipt options in the database with this relay's
- * options.  The step may move unconfirmed rows between tables, so r->list is
- * reloaded afterwards. */
+/* Stores this relay's receipt options in the database, in place of the old ones.
+ * That can take several steps, and each call runs one.  A step may move unconfirmed
+ * rows between tables, so r->list is reloaded afterwards. */
 static int adopt_options(struct receipts *r)
 {
     int64_t confirmed[POSTBAG__LANES] = {0};
@@ -287,9 +287,10 @@ void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
 {
     int64_t now_us;
 
-    /* A trigger copies every delivered held row to outbox_owed, even a row that
-     * needs no receipt.  That copy must be deleted again.  So such a row is added
-     * to the list as RECEIPT_DONE, and the next save deletes its copy. */
+    /* A row that needs no receipt is normally ignored here, but a held row is not.
+     * A trigger copies every delivered held row to outbox_owed.  If the row needs
+     * no receipt, it is listed as RECEIPT_DONE, so that the next save deletes the
+     * copy. */
     if (slot->is_held ? !r->is_on : !slot->needs_receipt)
         return;
     now_us = sender_now_us(r->ctx);
@@ -386,10 +387,12 @@ static void apply_answer(struct receipts *r, int64_t now_us)
     r->save_us = now_us + (int64_t)r->ctx->config->ack_delay_ms * 1000;
 }
 
-/* Returns the *floor*, a seq that is sent with each question.  The floor is a
- * promise to the back end: no row up to that seq will be sent again, even after a
- * crash.  The promise does not cover held rows.  If the relay later sends a held
- * row below the floor, it lowers the floor. */
+/* Returns the *floor*, a seq that is sent with each question.  The relay needs no
+ * more receipts up to that seq, so the back end may forget those rows.  Even after a
+ * crash, none of them is sent from the log again.
+ *
+ * A held row with a lower seq may still be sent later.  That row then needs a
+ * receipt, so the floor falls again. */
 static int64_t find_floor(const struct receipts *r)
 {
     const struct window *w = &r->flow->window;
@@ -397,9 +400,9 @@ static int64_t find_floor(const struct receipts *r)
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
         const struct lane *l = &r->cursor->lanes[i];
-        /* An idle lane does not save its cursor, so its saved cursor gets out of
-         * date and would keep the floor from rising.  For such a lane, use the
-         * cursor in RAM (`acked`). */
+        /* A lane normally limits the floor to its saved `confirmed` cursor.  But an
+         * idle lane saves nothing, so that limit would never rise.  For an idle
+         * lane, use its current position (`acked`) instead. */
         int is_idle = r->lanes[i].confirmed >= l->saved && l->gain.rows == 0;
 
         floor = lesser(floor, is_idle ? l->acked : r->lanes[i].confirmed);
@@ -422,12 +425,12 @@ static int has_unasked(const struct receipts *r, int is_any_enough)
     return 0;
 }
 
-/* Returns when to ask the consumer for receipts next.  The relay asks:
- * - again, if the open question stays unanswered;
- * - at once, if rows that it has not asked about fill half of a lane's window;
- * - when a row reaches its due time;
- * - when deliveries pause.  The relay asks for this reason at most once per
- *   receipt_s, except at the end of a backlog. */
+/* Returns when to ask the back end for receipts next.  A question is due:
+ * - when the open question has gone unanswered for too long;
+ * - at once, if rows not yet asked about fill half of a lane's receipt window;
+ * - when a row has waited long enough for its receipt (list.due_us);
+ * - when deliveries pause.  Pauses cause at most one question per receipt_s, except
+ *   at the end of a backlog. */
 static int64_t ask_deadline(const struct receipts *r)
 {
     int64_t pause_us = r->delivered_us + RECEIPT_GRACE_US;
@@ -502,11 +505,10 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
     if (may_adopt(r))
         err = adopt_options(r);
     else
-        /* A change of the receipt options checks the rows of outbox_owed over
-         * several steps, and owed_after records its progress.  An interrupted
-         * change must start again from the first row, because its checks may be out
-         * of date.  A save may have added rows to that table, or a reconnect may
-         * have changed the MQTT version. */
+        /* adopt_options checks the rows of outbox_owed over several steps, and keeps
+         * its position in owed_after.  If it is interrupted, make it start again at
+         * the first row.  In the meantime, a save may add rows to that table, or a
+         * reconnect may change the MQTT version. */
         r->change.owed_after = 0;
     if (err >= 0 && !may_adopt(r))
         err = read_log(r);

@@ -83,9 +83,10 @@ struct receipts {
         /* The lane's current limit on unconfirmed rows.  It shrinks when rows
          * are lost, and grows back to receipt_window. */
         uint32_t window;
-        /* Set if a resend was refused or got no answer.  While it is set, the
-         * lane's lost rows are normally sent as held rows (see needs_retry_rules in
-         * resend.c). */
+        /* Set if a resend was refused or got no answer.  The broker may be refusing
+         * the row or its topic, and only held rows have retry rules for that.  So
+         * while this flag is set, the lane's lost rows move to the held queue if
+         * they can. */
         int has_failed;
     } lanes[POSTBAG__LANES];
     /* A large row takes several places in the receipt window: one, plus one for
@@ -96,8 +97,8 @@ struct receipts {
     /* The relay asks for receipts when deliveries pause, but not before this time.
      * That keeps frequent pauses from causing frequent questions. */
     int64_t pause_ask_us;
-    /* When this relay first asked for receipts; 0 if it has not yet.  The status
-     * report uses it to give the consumer time for its first answer. */
+    /* When this relay first asked for receipts; 0 if it has not yet.  No receipt is
+     * reported as overdue until the back end has had time to answer. */
     int64_t first_ask_us;
     /* When the next save is due; INT64_MAX if there is nothing to save. */
     int64_t save_us;
@@ -122,7 +123,8 @@ POSTBAG_CHECK int postbag__receipts_reserve(struct receipts *r);
 /* The broker has accepted the row: wait for its receipt. */
 void postbag__receipts_delivered(struct receipts *r, const struct slot *slot);
 
-/* Returns a mask in which bit i is set if the consumer lacks a row of lane i. */
+/* Returns a bit mask of the lanes that have a lost row, which is a delivered row
+ * that the back end has reported as missing.  Bit i stands for lane i. */
 int postbag__receipts_lost_lanes(const struct receipts *r);
 /* Send the lane's oldest lost row again.  Returns an attempt_result or an
  * error; ATTEMPT_SKIPPED if no row may be resent now. */
@@ -171,8 +173,9 @@ void postbag__receipts_link_up(struct receipts *r);
  * receipts.  Any thread may call this, and it never blocks. */
 void postbag__receipts_take_answer(
     void *receipts, const struct postbag_frame *f);
-/* Call this with the result of sending a frame that is not an outbox row.  If that
- * frame was our question to the consumer, this function handles the result. */
+/* Call this with the result of sending a frame that is not an outbox row.  The
+ * result is handled if the frame was a request for receipts, and ignored
+ * otherwise. */
 void postbag__receipts_settle_aside(
     struct receipts *r, const struct settled *result);
 /* Returns why the connection must be closed, or NULL if it may stay open. */
