@@ -16,17 +16,17 @@
  *         >= disk_free_bytes + wal_bytes             (the largest possible WAL)
  *
  * The aim can be missed for these reasons:
- * - The database may grow by at most growth_bytes, so that the WAL keeps space
- *   for the largest message.  That also limits the preallocation.
- * - Preallocating lowers the free space.  If that would get puts refused sooner,
- *   only a minimum is preallocated.
+ * - The WAL must keep space for the largest message.  So the database may grow by
+ *   at most growth_bytes, and no more than that is preallocated.
+ * - Preallocating lowers the free space, and puts are refused when the free space
+ *   is low.  So if puts need the space, only a minimum is preallocated.
  * - On a copy-on-write file system, nothing is preallocated.
  * - A write, or a checkpoint by another program, has changed the file sizes.  The
  *   housekeeper's next step corrects them.
  * - A long read transaction keeps the WAL from being truncated.
  * - Another program has used up disk space since the last measurement.  An idle
- *   relay measures only at its first step after 4 s, or every second at the levels
- *   SPACE_LOW and SPACE_FULL.
+ *   relay leaves at least 4 s between two measurements.  At the levels SPACE_LOW
+ *   and SPACE_FULL, it measures every second.
  *
  * Tests: unit_test_small_disk, unit_test_disk_space, unit_test_disk_budget.
  */

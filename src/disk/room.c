@@ -75,12 +75,11 @@ int64_t postbag__room_last_spare(const struct room *r)
                      r->databases;
 }
 
-/* Measures the database's files, and computes the reserve: the space that bulk
- * puts must leave for urgent messages.  The reserve is added to bulk_floor, the
- * room at which bulk puts are refused.
+/* Measures the database's files, and adds the reserve to r->bulk_floor.  The
+ * reserve is the space that bulk puts must leave for urgent messages.
  *
- * The reserve grows with the stored data.  It is 0 for a nearly empty database,
- * so it cannot block the first puts. */
+ * The reserve grows with the stored data.  It is 0 for a nearly empty database, so
+ * it cannot block the first puts. */
 static int measure_files(struct room *r)
 {
     int64_t pages = 0;
@@ -131,11 +130,12 @@ static void leave_working_space(struct room *r)
 /* Returns the room: the free space that messages can use.  Normally that includes
  * the free pages inside the database.
  *
- * A copy-on-write file system needs new disk space even to reuse a free page,
- * so free pages cannot simply be added there.  But if they were ignored, a
- * purge would not increase the room, and puts would stay refused.  As a
- * compromise, the room on such a file system is the free disk space minus a
- * margin, and each free page reduces that margin. */
+ * A copy-on-write file system needs new disk space even to reuse a free page.  So
+ * the room there must not exceed the free disk space.  Yet a purge frees only
+ * pages, and it must still increase the room, or puts would stay refused.
+ *
+ * So on such a file system, `margin` bytes of the free disk space are held back.
+ * Free pages are then added to the room, but only up to `margin` bytes. */
 static int64_t room_of(const struct room *r)
 {
     int64_t margin =
@@ -208,12 +208,7 @@ int postbag__room_is_short(const struct room *r)
 }
 
 /* Returns OK if the disk has space for a message of this size, and for the
- * checkpoint after its commit.  Otherwise returns ENOSPC or another error.
- *
- * A copy-on-write file system must have more free space:
- * - The checkpoint needs new space for every page in the WAL.
- * - If the message makes the database file grow, some space must remain afterwards,
- *   so that another message can be put after a purge. */
+ * checkpoint after its commit.  Otherwise returns ENOSPC or another error. */
 static int check_message(struct room *r, int64_t bytes)
 {
     int64_t lack = less(bytes, r->free_page_bytes);
@@ -225,6 +220,13 @@ static int check_message(struct room *r, int64_t bytes)
         return POSTBAG_ENOSPC;
     if (err != POSTBAG_OK || !r->is_copy_on_write)
         return err;
+    /* On a copy-on-write file system, every write takes new space.  So the free
+     * space must hold:
+     * - a copy of each page that is now in the WAL, for the checkpoint;
+     * - the message twice, once in the WAL and once in the database file;
+     * - `growth` more bytes, if the message enlarges the database file.  A purge
+     *   frees only pages inside that file, so these bytes stay free for a put after
+     *   the purge. */
     err = postbag__wal_frames(r->db, &frames);
     return err == POSTBAG_OK && r->disk_free_bytes <
                                     frames * r->page_size + 2 * bytes + growth
@@ -266,15 +268,13 @@ int postbag__room_check(
         (long long)bytes, (long long)r->disk_free_bytes);
 }
 
-/* Shrinks the spare file to free disk space.  Returns 1 if the file got
- * smaller.
- *
- * Only the checkpoint part (r->spare_share) may be freed.  If r->ahead_bytes is
- * negative, the next checkpoint must grow the database file, so the space for that
- * growth is kept.  The rest of the checkpoint part is `unused`.  If `unused`
- * exceeds MARGIN_BYTES, one call frees only half of that amount. */
+/* Frees disk space by shrinking the spare file.  Returns 1 if the file got
+ * smaller. */
 int postbag__room_shrink_spare(struct room *r)
 {
+    /* A put may free only the spare file's share, and must leave what the next
+     * checkpoint needs.  If r->ahead_bytes is negative, that checkpoint needs
+     * -r->ahead_bytes to grow the database file. */
     int64_t unused = r->spare_share + lesser(r->ahead_bytes, 0);
 
     if (unused > MARGIN_BYTES)

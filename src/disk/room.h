@@ -18,10 +18,10 @@
  *
  * On a nearly full disk, two more rules apply:
  * - The message must fit into both the WAL and the database file.
- * - The message must fit into put_bytes (in struct room).  That limit leaves space
- *   for the relay to copy the largest message to outbox_held for a retry.  On a
- *   tiny disk, the limit leaves a fixed fraction of the space instead.  This rule
- *   does not apply on a copy-on-write file system.
+ * - Except on a copy-on-write file system, the message must also fit into put_bytes
+ *   (in struct room).  That limit leaves space for the relay to copy the largest
+ *   message to outbox_held for a retry.  On a tiny disk, it leaves only a fifth of
+ *   the space that Postbag can use.
  *
  * Exceptions:
  * - The room is checked before the put, so the last put may take it below the

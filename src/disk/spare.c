@@ -36,20 +36,21 @@ static int64_t usual_size(const struct spare *s, const struct room *r)
     int64_t last = postbag__room_last_spare(r);
     /* The disk space that would be free if the spare file had only `last` bytes. */
     int64_t left = r->disk_free_bytes + r->spare_bytes - last;
-    /* The upper limit on the space to reserve for a checkpoint.  It is the larger
-     * of two amounts: the space for a WAL of default length, and a sixteenth of the
-     * free space.  On a RAM disk, it is always the first amount. */
+    /* Reserve at most enough to checkpoint a WAL of default length.  If the disk is
+     * not in RAM and has much free space, allow up to a sixteenth of that space
+     * instead. */
     int64_t most =
         greater(share_bytes(r), r->is_in_ram ? 0 : left / 16) / r->databases;
-    /* A checkpoint can enlarge the database file by as much as the WAL's size.  So
-     * the WAL may have only half of the available space, and the other half is
-     * reserved for the checkpoint.  Part of that half is already preallocated in
-     * the database file, and need not be in the spare file. */
+    /* How much the spare file should hold for a checkpoint.  A checkpoint can
+     * enlarge the database file by as much as the WAL's size.  So the WAL may take
+     * only half of the available space, and the checkpoint needs the other half.
+     * Subtract the space that is preallocated in the database file, because the
+     * checkpoint can use that too. */
     int64_t half = (left + r->wal_bytes + r->ahead_bytes) / 2 / r->databases -
                    greater(r->ahead_bytes, SPARE_AHEAD_BYTES(r));
-    /* The most that the spare file may take beyond its `last` bytes.  Taking more
-     * would bring the free space too close to r->bulk_floor, where bulk puts are
-     * refused.  `unused` is negative if even `last` bytes are too many. */
+    /* The space that puts do not need, which can be negative.  The spare file may
+     * grow only until its size is last + unused.  A larger file would bring the
+     * free space too close to r->bulk_floor, where bulk puts are refused. */
     int64_t unused = left - r->bulk_floor - 2 * SPARE_AHEAD_BYTES(r);
     int64_t size =
         last +
@@ -97,7 +98,8 @@ static int64_t size_when_exhausted(
     s->pause_us =
         lesser(greater(4 * s->pause_us, FIRST_PAUSE_US), LONGEST_PAUSE_US);
     s->release_us = now_us + s->pause_us;
-    /* The first call frees nothing.  It only starts the first pause. */
+    /* Each step of shrinking follows a pause.  The first pause has only just begun,
+     * so free nothing yet. */
     if (s->pause_us == FIRST_PAUSE_US)
         return r->spare_bytes;
     return greater(
@@ -118,16 +120,17 @@ static int64_t wanted_size(
         return s->releases_all ? 0 : size_when_exhausted(s, r, now_us);
     if (lack > 0)
         return greater(r->spare_bytes - lack - STEP_BYTES / 4, 0);
-    /* If the WAL has almost no space, give it some from the spare file.  This is
-     * safe only if the database file has enough free pages, for example after a
-     * DELETE.  The next checkpoint can then fill those pages, and does not need the
-     * space in the spare file. */
+    /* If the WAL has almost no space, shrink the spare file to give the WAL more.
+     * This is safe only if the next checkpoint can do without the spare file's
+     * space.  So the database must have enough free pages for that checkpoint, as
+     * it may after a DELETE. */
     if (r->free_page_bytes >= SPARE_AHEAD_BYTES(r) &&
         r->disk_free_bytes + r->wal_bytes < DB_AHEAD_BYTES)
         return greater(r->spare_bytes - STEP_BYTES, 0);
-    /* Keep the current size while the database file must still grow, or while the
-     * WAL is very long.  In both cases free space is low only for a while, until a
-     * checkpoint lets the WAL shrink. */
+    /* Keep the current size if a checkpoint is outstanding.  There are two signs of
+     * that: committed pages do not fit into the database file yet, or the WAL is
+     * very long.  The checkpoint will change the free space, so a size that is
+     * computed now would soon be wrong. */
     if (r->spare_bytes > 0 &&
         (r->ahead_bytes < 0 || r->wal_bytes > r->disk_free_bytes +
                                                   r->spare_bytes +
@@ -184,23 +187,19 @@ int postbag__spare_step(struct spare *s, const struct room *r,
     return 0;
 }
 
-/* Returns how much the database may grow, so that a checkpoint can still copy a
- * WAL of SQLite's default length.
- *
- * `open` is all the space that the WAL could take.  It includes the database
- * file's preallocated space (ahead_bytes), because another program's checkpoint
- * releases that space.  `wal` is the size of a WAL of default length, but at
- * most `open`.
- *
- * A checkpoint of that WAL grows the database file by up to `wal` bytes.  If the
- * spare file has at least `wal` bytes, it can supply that space, and the result is
- * 0, for "no limit".  Otherwise the limit is the spare file's size plus the space
- * that the WAL leaves free (open - wal). */
+/* While no relay runs, the WAL can reach SQLite's default length before a
+ * checkpoint copies it.  The database may grow only into the space that is left
+ * beside such a WAL, including the space of the spare file. */
 int64_t postbag__spare_growth_limit(const struct room *r)
 {
+    /* The space that the WAL could take.  Preallocated space counts too, because a
+     * checkpoint by another program releases it. */
     int64_t open = r->disk_free_bytes + r->wal_bytes + r->ahead_bytes;
+    /* The size of a WAL of default length, or of as much of it as fits. */
     int64_t wal = lesser(open, share_bytes(r));
 
+    /* The checkpoint grows the database file by at most `wal` bytes.  If the spare
+     * file can supply that much, no limit is needed. */
     return r->spare_bytes < wal ? r->spare_bytes + open - wal : 0;
 }
 

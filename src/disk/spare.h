@@ -46,12 +46,15 @@
 #define SPARE_AHEAD_BYTES(room) (DB_AHEAD_BYTES + 2 * (room)->max_payload)
 
 /* Resizes the spare file according to the measurement in *r.  Returns 1 if the
- * file's size has changed, 0 if not, or an error.  The special cases are:
+ * file's size has changed, 0 if not, or an error.
+ *
+ * Normally the file keeps some space so that a DELETE can run on a full disk
+ * (postbag__room_last_spare).  The special cases are:
  * - If the database itself has filled the disk, the file shrinks in small steps.
- *   Half of its DELETE part stays, so that `postbag purge` can run.  But if
+ *   Half of the space for a DELETE stays, so that `postbag purge` can run.  But if
  *   s->releases_all is set, the whole file is freed at once.
- * - If a checkpoint or the WAL runs out of space, the whole DELETE part may be
- *   freed.
+ * - If a checkpoint or the WAL runs out of space, even all the space for a DELETE
+ *   may be freed.
  * - The file is deleted on a copy-on-write file system, or if free space is
  *   plentiful (ROOM_VAST_BYTES).
  * - If the free space is unknown, nothing is done. */
@@ -60,8 +63,10 @@ POSTBAG_CHECK int postbag__spare_step(struct spare *s, const struct room *r,
 /* Returns how many bytes the database may grow by.  This limit leaves enough space
  * to checkpoint a WAL of SQLite's default length.
  *
- * The result 0 means "no limit".  It is returned if the spare file is large enough
- * for that checkpoint, or if a limit would not help. */
+ * The result 0 means "no limit".  It is returned in two cases:
+ * - The spare file is large enough for that checkpoint.
+ * - There is no spare file, and such a WAL would fill the disk.  No limit could
+ *   then leave space for the checkpoint. */
 int64_t postbag__spare_growth_limit(const struct room *r);
 
 #endif

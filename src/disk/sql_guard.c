@@ -35,10 +35,10 @@ enum { SLACK_BYTES = 16 * 1024 };
     " WHERE key IN ('" META_ROOM_SMALL "', '" META_ROOM_LARGE "'))"
 
 /* SQL: the total size of a new row's text columns, other than topic and payload.
- * PAGE_BOUNDS already counts 64 bytes per row for these columns.  If the total
- * exceeds 64 bytes, the trigger subtracts it from the allowance (the bytes that
- * plain SQL may still insert).  Smaller totals are not subtracted, because each
- * subtraction costs a write. */
+ *
+ * PAGE_BOUNDS assumes 64 bytes per row for these columns.  If a row has more, the
+ * trigger subtracts the whole of EXTRA_BYTES from the allowance.  For other rows
+ * the trigger skips that subtraction, which saves a write. */
 #define EXTRA_BYTES \
     "length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key, '')" \
     " || ifnull(NEW.type, '') || ifnull(NEW.content_type, '')" \
@@ -123,13 +123,10 @@ static int64_t allowance(const struct disk_space *space)
  * 0 if not, or an error.  A renewal costs a write.  So it normally waits until half
  * of the allowance is used, or until a large message would be refused.
  *
- * Two allowances are stored, one for each estimate in PAGE_BOUNDS.  `small` is the
- * remainder of the allowance for small rows.  `left` is the larger of the two
- * remainders.
- *
- * A low `small` also causes a renewal, because large rows can use up `small` while
- * `left` is still high.  Without that renewal, a batch of small rows could be
- * refused again and again. */
+ * PAGE_BOUNDS estimates the used space in two ways: one suits small rows, and the
+ * other suits large rows.  So there are also two figures for how much of the
+ * allowance remains.  The trigger goes by the higher figure, `left`.  The variable
+ * `small` is the figure for small rows. */
 static int needs_renewal(const struct disk_space *space)
 {
     int64_t wanted = allowance(space);
@@ -142,6 +139,9 @@ static int needs_renewal(const struct disk_space *space)
 
     if (err != POSTBAG_OK)
         return err;
+    /* Renew if `left` is now too generous, or if `small` is low.  Large rows can
+     * bring `small` down while `left` stays high.  Without a renewal, a batch of
+     * small rows could then be refused again and again. */
     if (left > wanted + SLACK_BYTES ||
         small < lesser(wanted / 4, wanted - SLACK_BYTES))
         return 1;
@@ -168,12 +168,12 @@ static int write_state(
         err = postbag__exec(db, triggers[state]);
     if (err != POSTBAG_OK || !is_metered(state))
         return err;
-    /* PAGE_BOUNDS gives two estimates, `small` and `large`, of the space for all
-     * rows put so far.  Store one limit for each: the estimate's current value plus
-     * allowed_bytes.
+    /* Store a limit for each of the two estimates in PAGE_BOUNDS, `small` and
+     * `large`.  Each estimate may rise by allowed_bytes from its current value.
      *
-     * With pages above DB_USUAL_PAGE_BYTES, rows can take up to twice the space
-     * that `large` estimates.  So `large` then gets only half of allowed_bytes. */
+     * If the page size exceeds DB_USUAL_PAGE_BYTES, rows can take up to twice the
+     * space that `large` estimates.  So `large` may then rise by only half of
+     * allowed_bytes. */
     return SQL_RUN(db,
         "REPLACE INTO outbox_meta SELECT column1,"
         " iif(column1 = '" META_ROOM_SMALL "', ?1 + small, ?2 + large)"

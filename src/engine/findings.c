@@ -37,26 +37,22 @@ void postbag__findings_take_stats(
 
 /* ---- from the database ---- */
 
-/* Grades two findings: the age of the backlog, and the number of refused
- * messages.
- *
- * Options such as batch_wait_ms delay bulk messages on purpose.  That delay is
- * no fault, so it is subtracted from the backlog's age.
- *
- * But the subtraction could hide an old urgent message, which is never delayed
- * on purpose.  So if bulk may have been delayed, the age of the oldest urgent
- * message is read too.  The higher of the two ages is graded. */
+/* Grades two findings: the age of the backlog, and the number of refused messages. */
 static int read_outbox(struct findings *f, const struct engine_context *ctx,
     const struct moment *now, struct postbag_status *s)
 {
     const struct meter *m = &ctx->shared->meter;
     const struct postbag_config *c = ctx->config;
+    /* Options such as batch_wait_ms delay bulk messages on purpose.  That delay is
+     * no fault, so subtract it from the age of the oldest message. */
     int64_t bulk_ms = bulk_due_ms(s->oldest_age_ms, now->mono_ms,
         m->bulk_began_s, m->bulk_waits != 0, c->batch_wait_ms);
     int may_have_waited = bulk_ms != s->oldest_age_ms || c->batch_wait_ms != 0;
     int64_t urgent_ms = 0;
     int err = postbag__refused_read(ctx->db, c->dest, 1, s);
 
+    /* Urgent messages are never delayed on purpose, so their full age counts.
+     * bulk_ms may be less than that age, so read the age separately. */
     if (err == POSTBAG_OK && may_have_waited)
         err = postbag__urgent_age_read(ctx->db, c->dest, now, &urgent_ms);
     postbag__findings_set(f, FINDING_age, greater(bulk_ms, urgent_ms) / 1000);

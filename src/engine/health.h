@@ -55,10 +55,10 @@ struct health {
     int64_t rest_us;
     /* PUBACK deadline; 0 if no health message is in flight */
     int64_t answer_us;
-    /* Keeps the health message from timing out while it is queued behind outbox
-     * messages.  This is the serial number of the last send before the health
-     * message.  Once all sends up to that one are acknowledged, the field
-     * becomes 0 and the health message's PUBACK timeout starts. */
+    /* The serial number of the last outbox send before the health message.  It is 0
+     * once all sends up to that one are acknowledged.  Only then does the health
+     * message's PUBACK timeout start, so that waiting behind outbox messages cannot
+     * cause a timeout. */
     uint64_t behind;
     uint32_t failures; /* consecutive failures */
     /* The number (link->generation) of the last connection that may have broken

@@ -24,7 +24,7 @@
     /* The delivery rate in messages per 1000 s, or -1 if not measured yet. */ \
     NUMBER(rate_delivered_milli) \
     TEXT(error, 280)       /* why the link is down; "": no error */ \
-    /* State of the inbound link: any value of `link`, "subscribing" or "off". */ \
+    /* The inbound link: "up", "subscribing", "connecting", "down" or "off". */ \
     TEXT(inbound, 16) \
     NUMBER(wal_frames) \
     /* The connected broker's position in the server list, from 1; 0 if none. */ \
@@ -52,9 +52,11 @@
     TEXT(refusal, 200)     /* topic and reason of the last refusal, or "" */ \
     NUMBER(refusal_ms)     /* the time of that refusal */ \
     NUMBER(needs_receipts) /* 1 if a lane needs receipts before it sends more */ \
-    /* When a repeated, unanswered receipt request was first sent, or 0. */ \
+    /* When the open receipt request was first sent.  It is 0 unless that */ \
+    /* request had to be repeated for lack of an answer. */ \
     NUMBER(unanswered_ms) \
-    NUMBER(unsaved)        /* delivered messages still pending in the database */ \
+    /* How many messages are delivered, but not yet marked so in the database. */ \
+    NUMBER(unsaved) \
     NUMBER(save_ms)        /* when those messages will be marked as delivered */ \
     NUMBER(batch_wait_ms)  /* the value of the option batch_wait_ms */ \
     NUMBER(asked_ms)       /* when a missing receipt was first requested, or 0 */ \

@@ -13,12 +13,12 @@ static const struct meter_problem *meter_of(const struct losses *l, int kind)
         (enum postbag_problem_id)postbag__loss_ids[kind]);
 }
 
-/* Sets *total to the stored total for this kind of loss, plus the unsaved losses.
- * Returns the metrics' count of this kind of loss, which covers only this run.
+/* Sets *total to the all-time total for this kind of loss: the total in the
+ * database, plus the losses that are not saved yet.  For example, if this run has
+ * had 5 losses and has saved 3 of them, 2 are added.
  *
- * l->saved[kind] says how many of this run's losses are already in the stored
- * total.  After a save, the caller copies the return value to l->saved[kind], so
- * that no loss is added twice. */
+ * Returns the number of losses in this run, 5 in the example.  After a save, the
+ * caller copies that number to l->saved[kind], so that no loss is added twice. */
 static uint32_t add_unsaved(
     const struct losses *l, int kind, struct postbag_problem *total)
 {
@@ -96,13 +96,13 @@ static void save(struct losses *l, const struct moment *now, uint32_t now_s)
         return;
     memcpy(l->stored, totals, sizeof(totals));
     memcpy(l->saved, counts, sizeof(counts));
-    /* Each total is saved with the age of its last loss.  That saved age goes out
-     * of date, so schedule another save.  It is due when the uptime (now_s) has
-     * doubled, but at the latest in MAX_AGE_S seconds.
+    /* Each total is saved with the age of its last loss.  That age keeps growing,
+     * so schedule another save.  Wait as long as the system has been up (now_s),
+     * but at most MAX_AGE_S.  For example, a save 10 minutes after boot is repeated
+     * 20 minutes after boot.  So after a power cut, the saved age is too low by at
+     * most half of the uptime.
      *
-     * At a power cut, the saved age of a recent loss is thus too low by at most
-     * half of the uptime.  This does not hold in the first MIN_AGE_S seconds of
-     * uptime, when must_save skips these updates. */
+     * must_save skips these repeats in the first MIN_AGE_S seconds after boot. */
     l->age_s = now_s + (now_s < MAX_AGE_S ? now_s : MAX_AGE_S);
 }
 

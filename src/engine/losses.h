@@ -29,7 +29,9 @@ struct losses {
     int is_loaded, is_current;
     uint32_t read_s, save_s; /* earliest times for the next read and save */
     uint32_t pause_s; /* pause between saves; doubles while losses go on */
-    uint32_t age_s;   /* when to update the saved ages of recent losses */
+    /* When to save again, even without a new loss.  The database holds the age of
+     * the last loss of each kind, and that age goes out of date. */
+    uint32_t age_s;
 };
 
 /*

@@ -12,8 +12,10 @@
 
 struct postbag {
     struct consumers consumers;
-    const char *db_path;     /* absolute; borrowed from the engine */
-    struct loss_mark losses; /* postbag_drain reports only losses after these */
+    const char *db_path; /* absolute; borrowed from the engine */
+    /* The dropped and dead messages as of the engine's start, or as of the last
+     * check by postbag_drain.  That function reports only newer losses. */
+    struct loss_mark losses;
     struct postbag_thread *thread;
     /* An event that is never signalled.  Waiting on it is a way to sleep
      * briefly. */
@@ -21,7 +23,8 @@ struct postbag {
     struct burst burst;
     int is_prepared; /* the inbox is open; no consumer can be added */
     int is_running;
-    int is_drained; /* the last stop left nothing in flight or unsaved */
+    /* Set if nothing was in flight or unsaved when the engine last stopped. */
+    int is_drained;
     /* When the engine thread's next step is due.  During a step, this is when that
      * step began.  postbag_late_s compares this time with the current time. */
     atomic_uint due_s;

@@ -27,10 +27,10 @@ struct redelivery {
     /* Identifies the last connection that withheld a PUBACK.  Each connection has a
      * number, called its generation. */
     atomic_uint generation;
-    /* 0 while we wait for the redelivery of a command that did not fit on the disk.
-     * The field is cleared at the reconnect, and set when any command arrives.
-     * During the wait, the WAL is kept empty to leave space for the command.  The
-     * wait ends at expected_us at the latest. */
+    /* Set when a command arrives.  If a command did not fit on the disk, the flag
+     * is cleared when we reconnect to get that command again.  The WAL is then kept
+     * empty to leave space for the command, until the flag is set or expected_us
+     * has passed. */
     atomic_int has_arrived;
     /* The generation of the last connection on which a command was stored.  It is
      * used to set was_interrupted. */
@@ -60,9 +60,9 @@ int postbag__redelivery_is_due(const struct redelivery *r, uint32_t generation);
  * postbag__redelivery_is_due run on the transport's thread. */
 POSTBAG_CHECK int postbag__redelivery_note(struct redelivery *r,
     uint32_t generation, const struct postbag_frame *f, int err);
-/* Reconnects once a command can probably be stored, so that the broker redelivers
- * the commands.  This function and postbag__redelivery_deadline run on the engine's
- * thread. */
+/* Makes the broker redeliver the commands, by reconnecting.  It first waits until
+ * storing a command is likely to work.  This function and
+ * postbag__redelivery_deadline run on the engine's thread. */
 void postbag__redelivery_step(struct redelivery *r, int64_t now_us);
 int64_t postbag__redelivery_deadline(const struct redelivery *r);
 

@@ -129,8 +129,8 @@ int postbag__repair_read_damage(struct repair *r)
     return err;
 }
 
-/* Returns 1 if nothing is left to send or save, although the ledger counts some
- * messages as not settled. */
+/* Returns 1 if the ledger contradicts the lanes: the ledger counts some messages as
+ * not settled, but no lane has anything left to send or save. */
 static int is_unbalanced(const struct lease *lease)
 {
     const struct anchor *anchor = &lease->anchor;

@@ -80,10 +80,10 @@ int postbag__storage_test_writes(struct storage_state *s, int64_t now_us,
     int was_failing = write_error(s) != POSTBAG_OK;
     int has_failed = 0;
 
-    /* If has_changed is set, some commit has succeeded, so the fault that made our
-     * test commit fail may be gone.  That is not certain, because the successful
-     * commit may have had no fsync.  So keep s->commit_error, but repeat the test
-     * commit soon. */
+    /* has_changed means that some commit has succeeded.  So if our last test of
+     * committing failed, repeat the test soon, because the fault may be gone.  Keep
+     * s->commit_error until then: the successful commit may have had no fsync, so
+     * it does not prove that the disk works. */
     if (has_changed)
         s->commit_test_us = 0;
     if (now_us < s->write_test_us)

@@ -26,11 +26,13 @@ struct bookmark {
     /* The arrival number of the newest unfinished command when the search began.
      * If the search finds nothing, `after` moves to this number. */
     int64_t newest;
-    /* The arrival number of a skipped command that the search has gone back to, for
-     * example because its retry was due.  It is set if the command has a key,
-     * because later commands of that key may be waiting.  It is also set for a
-     * damaged row, whose key is unknown.  Once the command is finished, the search
-     * restarts from this number to find those later commands. */
+    /* The arrival number at which to restart the search, or 0.
+     *
+     * The search can go back to a skipped command, for example for a retry.  Later
+     * commands with the same key may be waiting for that command, and were skipped
+     * too.  So this field remembers the command, and the search restarts there once
+     * the command is finished.  A command without a key is not remembered, unless
+     * its row is damaged and the key is thus unknown. */
     int64_t retried;
     int64_t repairs;
     int64_t until_ms;

@@ -83,12 +83,13 @@ static int count_duplicate(struct db *db, const struct inbox_arrival *a)
             a->correlation_len > 0, a->correlation, a->correlation_len));
 }
 
-/* Stores a command that has a known id but different content.  It is stored as
- * a dead command, under a new id that is derived from the known one.
+/* Stores a command whose id is already used by a stored command with different
+ * content.  The new command is stored as dead, under an id that is derived from the
+ * shared id.
  *
- * An operator must be able to find the earlier command.  So the dead row's error
- * message includes the known id, if that id is text.  Otherwise the operator can
- * search by the correlation data. */
+ * An operator needs to find the command that it conflicts with.  If the shared id
+ * is text, the new row's error message quotes the id.  If the id is binary, the
+ * operator can search by the correlation data. */
 static int store_conflict(struct db *db, struct inbox_arrival a,
     const struct identity *identity, enum inbox_accepted *out)
 {

@@ -28,7 +28,9 @@ enum inbox_accepted {
 
 /* Stores a command unless it is a duplicate.  A conflict (a known id with other
  * content) is stored as dead, under a derived id, for an operator to look at.
- * `identity` must be the latest result of `identifier`. */
+ *
+ * First call postbag__identify for this command, and pass its result as `identity`.
+ * Do not use `identifier` for another command in between. */
 POSTBAG_CHECK int postbag__store_unless_duplicate(struct db *db,
     const struct inbox_arrival *a, const struct identifier *identifier,
     const struct identity *identity, enum inbox_accepted *out);

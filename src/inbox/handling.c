@@ -108,9 +108,10 @@ static int abandon(struct handling *h, int err)
 
 /* Commits the transaction, or rolls it back if `err` is an error.
  *
- * It also rolls back if a commit would leave too little disk space to drain the
- * outbox, unless h->may_use_reserve is set.  Even a small update needs this
- * check, because SQLite writes a second copy of the whole row. */
+ * The relay needs some free disk space to drain the outbox.  A transaction that
+ * would use up that space is rolled back too.  Even a small update can do so,
+ * because SQLite writes a second copy of the whole row.  h->may_use_reserve turns
+ * this check off. */
 static int end(struct handling *h, int err)
 {
     if (err == POSTBAG_OK && !h->may_use_reserve)
@@ -313,11 +314,13 @@ static int record_done(
 
 /* ---- call the handler -------------------------------------------------- */
 
-/* Returns the error that the handler has run into.  A storage error or an exceeded
- * size limit can be recorded in two places, so both are checked:
- * - on the writer, if a call such as postbag_put has failed;
- * - on the connection, if the handler's own last SQL statement has failed.  That
- *   statement may have fired a trigger that puts a message. */
+/* Returns the error that the handler has run into.
+ *
+ * Normally that is the writer's error, from a call such as postbag_put.  But the
+ * handler can also run its own SQL, whose errors are recorded on the connection.
+ * Such a statement can hit a storage error.  It can also find the outbox full, if
+ * it fires a trigger that puts a message.  In those cases the connection's error is
+ * returned, unless the writer has such an error too. */
 static const struct postbag_fault *handler_fault(struct handling *h)
 {
     const struct postbag_fault *of_writer = &h->writer->db.fault;
@@ -391,11 +394,11 @@ static int handle(struct handling *h, const struct consumer *consumer,
         postbag__log(&h->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the handler of consumer %s left a statement open: reset",
             row->command.consumer);
-    /* If the handler failed on a storage error or a size limit (o.is_uncounted),
-     * the command is normally retried.  But if `slow` has already had an effect
-     * outside the database (row->has_acted), a retry would repeat that effect.  So
-     * return the error instead.  The caller then keeps the result of `slow`, and
-     * retries only the handler. */
+    /* Suppose that the handler has failed on a storage error or a size limit, after
+     * the consumer's `slow` function has had an effect outside the database.  If we
+     * recorded a failure, the next attempt would call `slow` again and repeat the
+     * effect.  So return the error instead.  The result of `slow` then stays in
+     * h->unrecorded, and only the handler is called again. */
     if (o.is_uncounted && row->has_acted)
         return abandon(h, postbag__pass(&h->db.fault, &o.why));
     if (o.is == POSTBAG_DONE) {
@@ -515,15 +518,15 @@ static int handle_slow(
  * returns 1 if the handler may run, 0 if another process has finished the
  * command meanwhile, or an error.
  *
- * The commit costs a sync, so a command's first attempt is not recorded if
- * is_proven is set.  is_proven means that this process has already run the
- * handler on a new command without a crash.  The flag is never set if the
+ * The commit costs a sync.  To save it, a command's first attempt is not recorded
+ * if is_proven is set.  Each process starts with is_proven clear, and sets it when
+ * one first attempt has ended without a crash.  The flag is never set if the
  * consumer has its own max_attempts, or has effects outside the database.
  *
- * A command can thus crash the process in an unrecorded attempt, but not
- * forever.  Each new process starts with is_proven clear.  So it does record the
- * first attempt of one command: the oldest one with no recorded attempt.  After
- * enough restarts, the command that causes the crashes is that oldest one.
+ * So a crash can go unrecorded, but not forever.  Suppose that the new commands A
+ * and B wait, and that B crashes the handler.  A's attempt is recorded, and sets
+ * is_proven.  B then crashes unrecorded.  After the restart, is_proven is clear
+ * again and A has had its first attempt, so B's attempt is recorded.
  */
 static int count_attempt_first(
     struct handling *h, struct inbox_row *row, int is_proven)

@@ -76,16 +76,17 @@ struct handling {
     /* The number of consecutive retries that a storage error or a size limit has
        caused.  They do not count as attempts. */
     uint32_t uncounted_retries;
-    /* An attempt can be counted before the handler runs.  Until its result is
-     * recorded, this field holds the command's arrival number, so that the count
-     * can be undone after a storage error.  Otherwise it is 0.  It also becomes 0
-     * once `slow` has had an effect outside the database. */
+    /* The arrival number of a command whose attempt was counted in advance, or 0.
+     * If a storage error interrupts the attempt, this number is used to take the
+     * count back.  The field is cleared when the attempt's result is stored.  It is
+     * also cleared when the consumer's `slow` callback has had an effect outside
+     * the database, because the attempt must then count. */
     int64_t open_attempt;
     uint32_t max_attempts; /* of the current consumer */
     struct unrecorded unrecorded;
-    /* Allows a commit that leaves too little disk space to drain the outbox.  The
-     * flag is set only for the last try to commit `unrecorded`, because the result
-     * of `slow` is lost if that try fails. */
+    /* Lets a commit use the disk space that is normally kept free for draining the
+     * outbox.  The flag is set only for the last try to commit `unrecorded`,
+     * because that result is lost if the try fails. */
     int may_use_reserve;
 };
 
@@ -99,11 +100,12 @@ void postbag__handling_close(struct handling *h);
  * Handles the consumer's next command, if one is still due.
  *
  * from       The arrival number at which the search starts (bookmark.h).
- * is_proven  A flag that the caller keeps for each consumer, initially 0.  This
- *            function sets it once the handler has got through a first attempt
- *            without a crash.  While it is set, a command's first attempt is not
- *            counted before the handler runs.  It is never set if the consumer has
- *            its own max_attempts, or has effects outside the database.
+ * is_proven  A flag that the caller keeps for each consumer, initially 0.
+ *            Normally each attempt is counted on disk before the handler runs, in
+ *            case the handler crashes.  While the flag is set, a command's first
+ *            attempt skips that step.  This function sets the flag when a first
+ *            attempt has ended without a crash.  It never does so if the consumer
+ *            has its own max_attempts, or has effects outside the database.
  * did_out    Set to 1 if a handler ran or a command was dead-lettered.
  *
  * Returns OK or an error.  After EBUSY, EIO, ENOSPC, ENOMEM or ECORRUPT, the

@@ -45,10 +45,12 @@ static int count_changes(struct db *db, int err, int64_t *count_out)
     return *count_out > 0 ? postbag__bookmarks_reset(db) : err;
 }
 
-/* Records the versions of the commands that are about to be requeued.  The table
- * inbox_key holds each key's last accepted version.  This function raises that
- * version to the highest one among the key's requeued commands.  Otherwise later
- * commands with that key would be refused for ever.
+/* Raises each key's last accepted version (in inbox_key) to the highest version
+ * among the key's commands that are about to be requeued.
+ *
+ * For example, version 3 was accepted, and 5 was refused because 4 was missing.  An
+ * operator now requeues 5.  If the last version stayed at 3, then 6 and all later
+ * versions would be refused for a gap too.
  *
  * This is needed only for commands that were refused on arrival, because their
  * versions were never recorded.  Such commands have a NULL processed_ms. */

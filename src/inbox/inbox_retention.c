@@ -46,7 +46,8 @@ struct range {
 #define AGE \
     "iif(boot IS ?1, ?2 - mono_ms, max(iif(boot IS NULL, 0, ?2)," \
     " iif(" DONE_MS " >= ?4 AND ?3 > 0, ?3 - " DONE_MS ", 0)))"
-/* The row was done before the clock was set, and the clock is set now. */
+/* True if the row's time can now be corrected: the wall clock had no valid time
+ * when the row was done, but has one now. */
 #define UNDATED "(?3 > 0 AND " DONE_MS " < ?4)"
 
 /* Reduces the result of SQL_FIND to OK or an error.  Finding no row counts as
@@ -229,14 +230,14 @@ int postbag__inbox_cap_dead(
 }
 
 /*
- * ENDED is the SQL for the number of commands that are dead or deleted.  It is
- * quick to compute: all arrivals, minus the unfinished and the done commands.
- * Counting the dead commands alone is slow, so ENDED is used to skip most such
- * counts.
+ * SQL: the number of commands that are dead or deleted.  It is quick to compute:
+ * all arrivals, minus the unfinished and the done commands.
  *
- * Each new dead command raises ENDED by one.  So the last count (r->dead) plus the
- * rise of ENDED since then is an upper bound on the dead commands.  They are
- * counted again only if that bound exceeds dead_max_rows, or if ENDED has fallen.
+ * Counting only the dead commands is slow, and ENDED shows when that is not needed.
+ * Each new dead command raises ENDED by one.  For example, the last count found 10
+ * dead commands (r->dead), and ENDED was 100 (r->ended).  If ENDED is now 105, at
+ * most 15 commands are dead.  They are counted again only if this upper bound
+ * exceeds dead_max_rows, or if ENDED has fallen.
  */
 #define ENDED \
     "(SELECT max(arrival) FROM main.inbox) - total(open_rows + done_rows)" \

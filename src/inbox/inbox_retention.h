@@ -47,9 +47,9 @@ struct inbox_retention {
      * exceeded. */
     int is_due;
     struct inbox_sweep sweep;
-    /* `dead` is the number of dead commands at the last count.  `ended` is the
-     * number of dead or deleted commands at the same time.  Together they let most
-     * batches skip the slow count; see ENDED in inbox_retention.c. */
+    /* The results of the last count: `dead` commands were dead, and `ended`
+     * commands were either dead or deleted.  Counting is slow, and these numbers
+     * let most batches skip it; see ENDED in inbox_retention.c. */
     int64_t dead, ended;
     int has_logged_forgotten;
     int64_t discarded; /* dead commands discarded and not yet logged */
@@ -64,8 +64,8 @@ int64_t postbag__inbox_retention_deadline(const struct inbox_retention *r);
 /* Restarts the search for old commands at the oldest row.  Call it after a
  * restore. */
 void postbag__inbox_retention_rewind(struct inbox_retention *r);
-/* Call this at shutdown.  It logs the number of discarded dead commands that have
- * not been logged yet, and ignores the log's rate limit. */
+/* Call this at shutdown.  The warning about discarded dead commands has a rate
+ * limit, so one may still be outstanding.  This function logs it at once. */
 void postbag__inbox_retention_end(struct inbox_retention *r);
 
 /* ---- the two halves of a batch ----
@@ -85,12 +85,13 @@ struct inbox_purge {
  * Examines the next batch of rows, and deletes the done commands whose age is
  * certainly above p->keep_ms.
  *
- * The age is the time since the command was done:
- * - If it was done in the current boot, the age is measured with the time since
- *   boot.  So a jump of the wall clock does not change the age.
- * - If it was done before the wall clock was set, its stored time is corrected once
- *   the clock is set.  If there was a reboot in between, the true time is unknown,
- *   and the current time is stored instead.
+ * The age is the time since the command was done.  Within one boot, it is measured
+ * with the time since boot, so a jump of the wall clock does not change it.
+ *
+ * A command that was done while the wall clock was unset has a wrong timestamp.
+ * This function corrects the timestamp when the clock is valid.  If the device has
+ * rebooted meanwhile, the true time is unknown, so the command counts as done just
+ * now.
  *
  * If there are more than p->done_max_rows done commands, the oldest are deleted
  * even if they are younger than p->keep_ms.  The column inbox_sum.forgotten counts
@@ -114,8 +115,8 @@ POSTBAG_CHECK int postbag__inbox_cap_dead(
 POSTBAG_CHECK int postbag__inbox_discard_dead(
     struct db *db, const struct moment *now, int64_t upto, int64_t rows);
 /* Finds a done command whose large result may be deleted to free space.  It
- * searches the p->rows arrival numbers that follow `after`.  Returns 1, 0 if
- * there is none, or an error. */
+ * searches the arrival numbers from after + 1 to after + p->rows.  Returns 1 if it
+ * finds one, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__inbox_find_result(struct db *db,
     const struct inbox_purge *p, int64_t after, int64_t *arrival_out);
 

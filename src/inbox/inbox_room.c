@@ -10,9 +10,9 @@ enum {
     FEW_ROWS = 256,
     FEW_BYTES = 64 * 1024,
     /* A done command keeps its id in the inbox, so that duplicates are detected.
-     * These ids can count as a backlog only if there are more than FEW_IDS.  The
-     * value equals INBOX_KEEP_NEWEST, the number of commands that are kept at any
-     * age. */
+     * Up to FEW_IDS such ids never count as a backlog.  The value equals
+     * INBOX_KEEP_NEWEST, because the inbox keeps that many commands however old
+     * they are. */
     FEW_IDS = 1000,
     /* Marking a command as done may need this much disk space, in addition to the
      * size of its row. */
@@ -43,23 +43,22 @@ static int reaches_alarm_space(const struct room *r, int64_t headroom)
     int64_t reserve = room_reserve(r);
     int64_t inbox_half = reserve / 2;
     /* Count preallocated space as free, because the relay releases it as the disk
-     * fills.  Two files have such space:
-     * - The spare file can release r->spare_share bytes.
-     * - The database file has r->ahead_bytes, but keeps about 2 * DB_AHEAD_BYTES
-     *   even on a full disk.  One DB_AHEAD_BYTES is its usual preallocation.  The
-     *   other is needed to checkpoint a small WAL (see file_share in
-     *   disk/disk_space.c). */
+     * fills.  The spare file can release r->spare_share bytes.  The database file
+     * can release r->ahead_bytes, except for about 2 * DB_AHEAD_BYTES.  It keeps
+     * that amount even on a full disk: half as its usual preallocation, and half to
+     * checkpoint a small WAL (see file_share in disk/disk_space.c). */
     int64_t file_surplus = r->ahead_bytes - (int64_t)2 * DB_AHEAD_BYTES;
     int64_t releasable = r->spare_share + greater(file_surplus, 0);
 
-    /* Do not limit the inbox if the reserve is too small for one message.  Only
-     * a small database has such a small reserve.  So if the disk is full, other
-     * files must have filled it, and limiting the inbox would not help. */
+    /* The reserve for alarms and commands grows with the database.  If it cannot
+     * hold even one message, the database is still small.  A full disk is then due
+     * to other files, so limiting the inbox would not help. */
     if (reserve < lesser(r->max_payload, DB_AHEAD_BYTES))
         return 0;
-    /* The space for alarms ends at r->bulk_floor - inbox_half.  So the test is
-     *     r->bytes + releasable <= r->bulk_floor - inbox_half + headroom
-     * postbag__room_is_below adds r->bulk_floor itself. */
+    /* The inbox may use space until the room has fallen to inbox_half below
+     * r->bulk_floor.  Check whether the room, with the releasable space added, is
+     * at most `headroom` above that point.  The argument of postbag__room_is_below
+     * is relative to r->bulk_floor. */
     return postbag__room_is_below(r, headroom - inbox_half - releasable);
 }
 

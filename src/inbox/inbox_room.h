@@ -11,13 +11,14 @@
 /* The size of a row without its payload, headers and result. */
 enum { INBOX_ROW_BYTES = 300 };
 
-/* Returns ENOSPC if the disk is too full for the open transaction to add an inbox
- * row of this size. */
+/* Checks that the disk has space for a new inbox row of this size, in addition to
+ * the writes of the open transaction.  Returns ENOSPC if not. */
 POSTBAG_CHECK int postbag__inbox_check_room(
     struct room *r, const struct inbox_fill *fill, int64_t bytes);
-/* Returns ENOSPC if commands must wait for disk space before they start.  They must
- * wait if many replies are already kept for lack of room in the outbox, and one
- * more reply would use the space that is reserved for alarms. */
+/* Checks that there is disk space for a reply, before a command starts.  Returns
+ * ENOSPC if the command must wait.  That happens if both of these are true:
+ * - Many replies already wait in the inbox, because the outbox has no room.
+ * - One more reply would use the disk space that is reserved for alarms. */
 POSTBAG_CHECK int postbag__inbox_check_reply_room(struct room *r);
 
 #endif

@@ -123,13 +123,13 @@ static int copy_members(
 
     if (err != 1)
         return err;
-    /* Read the JSON members.  Two kinds are left out, because SQLite would alter
-     * their values:
-     * - A string with a NUL would be cut short.  The query replaces each NUL by
-     *   \u0001, which is invalid in a property.  So the loop below skips the
-     *   member.
-     * - A numeric id might be rounded.  The query omits an id that SQLite reads as
-     *   a floating-point number. */
+    /* Read the JSON members, which will become MQTT user properties.  Leave out two
+     * kinds of member, whose values SQLite would alter:
+     * - SQLite would cut a string short at a NUL.  To detect such a string, the
+     *   query replaces each NUL by \u0001.  MQTT text must not contain that
+     *   character, so is_property_text rejects the member.
+     * - SQLite might round a numeric id.  So the query omits an id that SQLite
+     *   reads as a floating-point number. */
     err = SQL_SELECT(e->db, &s,
         "SELECT key, iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
         " FROM json_each("
@@ -212,9 +212,12 @@ static void read_response_topic(struct postbag_frame *f)
 }
 
 /* Could the payload be a structured CloudEvent, that is, JSON that holds the
- * event's attributes?  It could if the content type says so.  Otherwise, a user
- * property named specversion rules it out.  Such a frame is in binary mode, so its
- * payload is only data, even if the payload looks like an event. */
+ * event's attributes?
+ *
+ * Any payload could be one, except in a frame that uses CloudEvents' binary mode.
+ * Such a frame has a user property named specversion, and its content type does not
+ * declare a structured event.  Its payload is only data, even if the payload looks
+ * like an event. */
 static int may_be_structured(const struct postbag_frame *f)
 {
     return postbag__frame_is_structured(f) ||

@@ -74,24 +74,28 @@ void postbag__identifier_close(struct identifier *i);
 int postbag__identifier_is_default(const struct identifier *i);
 /* Sets the rules for later calls of postbag__identify.  Each of the last three
  * arguments may be NULL.
- * - `identity` and `no_identity` are a consumer's own options, and must be
- *   valid.  They replace the options that the identifier was opened with.
- * - `rule` describes the commands of the broker's cloud service.  It can name one
- *   more location for the id, which is used only if `identity` is NULL.  That
- *   location is searched before the default list of locations, but after a list
- *   that the user has configured. */
+ *
+ * `identity` and `no_identity` are a consumer's own options, and must be valid.
+ * They replace the options that were passed to postbag__identifier_open.
+ *
+ * `rule` describes the commands of the broker's cloud service, and can name one
+ * more location for the id.  The locations are searched in this order:
+ * - If the consumer has its own `identity`: only that list.
+ * - Otherwise, if the identifier was opened with a list that the user has
+ *   configured: that list, and then the rule's location.
+ * - Otherwise: the rule's location, and then the default list. */
 void postbag__identifier_set_rules(struct identifier *i,
     const struct request_rule *rule, const char *identity,
     const char *no_identity);
-/* Finds the source, id and content hashes of a frame.  Returns OK, or an error
- * of SQLite or the port.  *out does not point into the frame.
+/* Finds a frame's source and id, and computes two hashes of the frame.  Returns OK,
+ * or an error of SQLite or the port.  *out does not point into the frame.
  *
  * The *content hash* covers topic, payload and content type.  If the id is the
- * correlation data, the hash also covers the response topic, because two
- * requesters may use the same correlation data.
+ * correlation data, the hash also covers the response topic, because two requesters
+ * may use the same correlation data.
  *
- * The inbox stores a variant of the content hash, the *stable hash*.  (Release
- * 0.1.0 stored the content hash.)  The stable hash omits:
+ * The *stable hash* is the one that the inbox stores.  (Release 0.1.0 stored the
+ * content hash.)  It is like the content hash, but omits:
  * - for a structured CloudEvent with an id, the attributes that change between
  *   deliveries;
  * - any parts that a cloud service's rule excludes. */

@@ -505,9 +505,11 @@ int postbag__identify(
     if (err == POSTBAG_OK)
         err = search_all(i, f, out);
     /* If no id was found in a structured CloudEvent, search again.  This time,
-     * treat the event's attributes as user properties (event.h).  The first search
-     * omits this step, so that a command gets the same id as in earlier releases.
-     * Such a release may already have stored the command.
+     * treat the event's attributes as user properties (event.h).
+     *
+     * Doing that in the first search could give a command another id than an
+     * earlier release gave it.  If that release has stored the command, a
+     * redelivery would then not be recognized as a duplicate.
      *
      * If the second search also finds no id, out->source keeps its value from the
      * first search. */
