@@ -40,11 +40,11 @@ static void current_drop_trigger(char sql[LIMIT_TRIGGER_SIZE],
         (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
             DROP_BY_BYTES(SKIP_URGENT, MAY_DROP, CUT_BY_BYTES),
             LIMIT_VALUES(l->max_bytes));
-    /* The two triggers above search for bulk rows to drop, and must step over
-     * urgent rows.  They note in outbox_meta where the next search can start.
-     * But when they refuse a put, that note is rolled back, so each refused put
-     * would scan the same urgent rows again.  This third trigger prevents that:
-     * it updates the note after a successful urgent put. */
+    /* This third trigger keeps refused puts fast.  The two triggers above must
+     * step over urgent rows to find bulk rows to drop.  To avoid repeating that
+     * work, they save a start position in outbox_meta.  But a refused put is
+     * rolled back, and the new position with it.  So this trigger saves the
+     * position after each successful urgent put. */
     if (which == LIMIT_SKIP && (l->max_rows != 0 || l->max_bytes != 0))
         (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
             "CREATE TRIGGER " POSTBAG__SKIP_TRIGGER " AFTER INSERT ON outbox"
@@ -167,9 +167,9 @@ static uint32_t option(uint32_t given, uint32_t stored)
     return given == POSTBAG__NO_LIMIT ? 0 : given;
 }
 
-/* Reads the stored limits into `was`, and applies the options to them to get `now`.
- * Returns 1 if the database already has the limits `now` and their triggers, 0 if
- * not, or an error. */
+/* Checks whether the options would change the database's limits.  Sets *was to the
+ * stored limits, and *now to the limits with the options applied.  Returns 1 if
+ * the stored limits and their triggers already match *now, 0 if not, or an error. */
 static int compare(struct db *db, const struct limit_options *options,
     struct limits *was, struct limits *now)
 {

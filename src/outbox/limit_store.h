@@ -10,9 +10,9 @@
 
 /* The name of the trigger that speeds up drop_oldest's search for rows to drop.
  *
- * The other triggers' names begin with "outbox_", but this one must not.  The
- * trigger stays in the database after a downgrade to release 0.3.0.  In that
- * release, `postbag verify` reports unknown triggers that begin with "outbox_". */
+ * In release 0.3.0, `postbag verify` complains about any unknown trigger whose
+ * name begins with "outbox_".  This trigger stays in the database after a
+ * downgrade to 0.3.0, so its name must not have that usual prefix. */
 #define POSTBAG__SKIP_TRIGGER "postbag_skip_urgent"
 
 struct limits {

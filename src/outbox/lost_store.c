@@ -20,20 +20,20 @@
 
 #define FROM_EXACT " FROM outbox_lost WHERE dest = ?1 AND exact"
 #define OLDEST " ORDER BY hi, lo, reason LIMIT 1"
-/* SQL condition: this entry is among the first to be merged into a summary when
- * outbox_lost is full.  The merge loses the entry's seqs, but they matter little.  A
- * row that was dropped for a limit is gone from the log, and a coalesced row has a
- * newer row in its place. */
+/* SQL condition: this entry's seqs matter little, because its rows are either gone
+ * from the log ('limit') or replaced by newer rows ('coalesced').  When
+ * outbox_lost is full, such entries are the first to be merged into a summary,
+ * which lists no seqs. */
 #define IS_EXPENDABLE "reason IN ('limit', 'coalesced')"
 #define KEY "dest, hi, lo, reason, exact"
 
-/* Returns 1 if the next insert into outbox_lost would lose seqs that are still
- * needed.
+/* Returns 1 if outbox_lost is full and its oldest entry is still needed.  The next
+ * insert would then make a trigger merge that entry into a summary, which lists no
+ * seqs.
  *
- * A dropped row can stay in the log for a while.  During that time, an entry must
- * list its seq, or the row would be shown as published.  But when outbox_lost is
- * full, each insert makes a trigger merge the oldest entry into a summary, which
- * lists no seqs. */
+ * An entry is needed while one of its dropped rows is still in the log, unless the
+ * entry IS_EXPENDABLE.  Without the entry's seqs, that row would be shown as
+ * published. */
 static int is_needed_entry_next(const struct dest *d)
 {
     return SQL_FIND(d->db,
@@ -93,8 +93,10 @@ static int join_oldest(const struct dest *d)
         SQL_TEXT(d->name), SQL_INT(older));
 }
 
-/* Makes room for one entry, if is_needed_entry_next says that the next insert would
- * lose needed seqs.  If that check finds the log damaged, this function does nothing
+/* When outbox_lost is full, an insert pushes out the oldest entry.  If that entry
+ * is still needed, this function saves it by making room in another way.
+ *
+ * If the log turns out to be damaged during the check, the function does nothing
  * and returns OK, so that the caller can still record its drop. */
 static int make_room(const struct dest *d)
 {

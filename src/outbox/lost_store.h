@@ -3,23 +3,24 @@
  * The SQL for the table outbox_lost, which records which rows were dropped, and
  * why.  The table has three kinds of entry.
  *
- * An *exact entry* (exact = 1) lists a range of dropped seqs.  A destination has at
- * most POSTBAG__LOST_MOST exact entries.  Beyond that, a trigger merges the oldest
- * into a summary.
+ * An *exact entry* (exact = 1) lists a range of dropped seqs.  A destination has
+ * at most POSTBAG__LOST_MOST exact entries.  Beyond that, a trigger merges the
+ * oldest into a summary.
  *
- * A *summary* only counts the drops for one reason.  These drops go straight into a
- * summary:
- * - rows that the coalescing trigger deletes;
- * - log rows that the relay drops to free disk space (sender/eviction.h);
- * - coalesced rows in a lane's last range, if that range has gaps.  A lane records
- *   at most 16 ranges between two saves of its cursor, and the last range takes all
- *   remaining rows (lane_gain in lane.h);
- * - messages that had been delivered before.
+ * A *summary* only counts the drops for one reason.  These drops go straight into
+ * a summary:
+ * - Rows that the coalescing trigger deletes.
+ * - Log rows that the relay drops to free disk space (sender/eviction.h).
+ * - Coalesced rows whose seqs the relay could not keep track of.  Between two
+ *   saves of its cursor, a lane remembers at most 16 ranges of such rows.  Further
+ *   rows widen the last range, which may then be inexact (lane_gain in lane.h).
+ * - Messages that were delivered once, queued to be sent again, and then dropped.
  *
  * A *cover* is for dropped rows that are still in the log, but whose seqs are
- * unknown.  If only a summary counted these rows, the view outbox_status would show
- * them as published.  So a cover lists a range, like an exact entry.  The range is
- * wide enough to include the dropped rows, and so includes other rows too.
+ * unknown.  If only a summary counted these rows, the view outbox_status would
+ * show them as published.  So a cover lists a range, like an exact entry.  The
+ * range is wide enough to include the dropped rows, and so includes other rows
+ * too.
  *
  * Listings show every row in a cover's range as dropped.  Resending, receipts and
  * the archive export ignore covers, and treat those rows as not dropped.
@@ -36,11 +37,13 @@
     "'ttl', 'limit', 'coalesced', 'detached', 'discarded', 'dead_overflow'," \
     " 'damaged'"
 
-/* SQL condition: this entry of outbox_lost has the reason 'limit', but its
- * range includes a row that was not dropped.  The drop_oldest trigger of
- * earlier releases writes such entries.  When that trigger drops a range of
- * rows, it skips those with the same `coalesce` as the row being put.  But it
- * records the whole range as dropped. */
+/* SQL condition: this entry of outbox_lost has the reason 'limit', but its range
+ * includes a row that was not dropped.
+ *
+ * The drop_oldest trigger of earlier releases writes such entries.  For example,
+ * it drops rows 10 to 20, but spares row 15, because row 15 and the new message
+ * have the same value in the column `coalesce`.  The trigger still records the
+ * whole range from 10 to 20. */
 #define POSTBAG__LOST_IS_TOO_WIDE \
     "(exact AND reason = 'limit' AND EXISTS (SELECT 1 FROM outbox o" \
     " WHERE o.seq BETWEEN lo AND hi AND o.priority = 0" \
@@ -70,8 +73,9 @@ POSTBAG_CHECK int postbag__lost_note_range(const struct dest *d,
  * `reason` must already count these rows.  Their count is moved from that summary
  * to the cover.
  *
- * Any stored row that is shown as delivered could be one of the dropped rows.  So
- * the cover's range spans all rows that are shown as delivered. */
+ * A dropped row can remain in the log.  As long as no entry lists its seq, the row
+ * looks just like a delivered row.  So the cover's range spans all log rows that
+ * look delivered. */
 POSTBAG_CHECK int postbag__lost_cover(
     const struct dest *d, const char *reason, int64_t n);
 

@@ -34,24 +34,23 @@ void postbag__scan_begin(struct scan *s, const struct dest *d, int lane,
     int64_t after, uint32_t limit);
 POSTBAG_CHECK int postbag__scan_next(struct scan *s, struct scanned *out);
 void postbag__scan_end(struct scan *s);
-/* Detects a misplaced database page, which can make a scan skip rows.  Call it when
- * a scan of the bulk lane has jumped from `after` to `seq`.  The check looks up the
- * last log row before `seq`.  If that is a bulk row above `after`, the scan has
- * skipped a row, and the result is ECORRUPT. */
+/* Checks that a scan of the bulk lane has not skipped a row, as a misplaced
+ * database page can make it do.  Call it when the scan has jumped from `after` to
+ * `seq`.  No bulk row should lie between those two seqs.  The check reads only one
+ * log row, the one that precedes `seq`.  It returns ECORRUPT if that is a bulk row
+ * inside the jump. */
 POSTBAG_CHECK int postbag__outbox_check_jump(
     const struct dest *d, int64_t after, int64_t seq);
 /* Reads all columns of the log row `seq`.  Returns OK, ENOTFOUND or another
  * error. */
 POSTBAG_CHECK int postbag__outbox_fetch(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out);
-/* Keeps an old row from replacing a newer retained value at the broker.  Clears
- * row->retain if a newer retained message on the same topic may already have been
- * sent.  The newer message can overtake `row` if their priorities differ, or if
- * `row` is being retried.
+/* Keeps `row` from overwriting a newer retained value that was forwarded from
+ * another broker.  For each topic, outbox_meta records the newest such message.
+ * Messages that were not forwarded are not recorded, and so are not protected.
  *
- * The check reads the topic's newest retained message from outbox_meta.  Only
- * messages forwarded from another broker are recorded there, so the check misses
- * all others. */
+ * The newer message may have been sent before `row` if their priorities differ, or
+ * if `row` is being retried.  In those cases, the function clears row->retain. */
 POSTBAG_CHECK int postbag__outbox_clear_stale_retain(
     const struct dest *d, struct row *row, int is_retry);
 /* Reads the four cursors, and restarts each lane from its cursor. */

@@ -37,11 +37,13 @@ int postbag__oversize_limit(struct db *db)
     return before;
 }
 
-/* Checking the size of each column is slow, so it is avoided for ordinary rows.
- * The row is first read with a lowered limit on the length of a value.  The sizes
- * are checked only if that read fails with ETOOBIG.  If the check finds no
- * oversized column, the long value was the payload, which may be that large.  The
- * row is then read again with the normal limit. */
+/* Measuring each column is slow.  So the row is first read with SQLite's limit on
+ * the length of a value lowered to COLUMN_MAX.  The columns are measured only if
+ * that read fails with ETOOBIG.
+ *
+ * The payload is allowed to exceed COLUMN_MAX, but it makes the first read fail
+ * too.  So if nothing in columns[] is oversized, the row is read again with the
+ * normal limit. */
 int postbag__fetch_unless_oversize(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out)
 {

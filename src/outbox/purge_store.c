@@ -240,9 +240,10 @@ static int delete_sums(struct db *db, struct purge *p)
     return err;
 }
 
-/* Adds a running total to outbox_sum, as the trigger outbox_total does.  The
- * purge can delete only rows that a running total includes.  So a new total is
- * written if the newest one ends before the seq `wanted`. */
+/* Lets the purge reach the seq `wanted`.  Each entry of outbox_sum holds the total
+ * bytes put up to some seq, and the purge cannot delete rows beyond the newest
+ * entry's seq.  If that seq is below `wanted`, this function adds a new entry, as
+ * the trigger outbox_total does. */
 static int write_total(struct db *db, int64_t wanted)
 {
     /* clang-format off */

@@ -18,12 +18,13 @@
 #include "db/db.h"
 
 struct purge {
-    /* The caller sets the next four fields.  keep_ms and keep_rows delay the
-     * deletion of a settled row.  The row stays for keep_ms after it was
-     * settled (outbox_acks records when).  It also stays while its seq is
-     * within keep_rows of the last settled row of its lane.  If both are 0,
-     * there is no delay. */
+    /* The caller sets the fields from keep_ms to takes_newest.
+     *
+     * A row is kept for this long after it was settled (outbox_acks records when).
+     * 0 means no delay. */
     int64_t keep_ms;
+    /* The newest settled rows are kept too.  For example, if keep_rows is 100 and
+     * a lane is settled up to seq 500, its rows above seq 400 stay.  0 keeps none. */
     int64_t keep_rows;
     uint32_t max_rows; /* maximum number of rows that one call examines */
     /* The purge cannot delete rows that are newer than the last running total in

@@ -80,9 +80,8 @@ int postbag__read_ahead_fetch(struct read_ahead *r, const struct dest *d,
     if (seq != r->last + 1)
         r->small_rows = 0;
     r->last = seq;
-    /* The next row may be large, and reading a large row ahead is wasted work.
-     * So read ahead no more rows than the number of consecutive small rows that
-     * were just fetched. */
+    /* Reading ahead is wasted work if the next rows are large.  So start slowly:
+     * after 3 small rows in succession, for example, read at most 3 rows ahead. */
     range.upto =
         lesser(range.upto, seq + lesser(r->small_rows, READ_AHEAD_ROWS - 1));
     if (row == NULL && range.upto > seq) {

@@ -23,12 +23,12 @@ enum {
     RECEIPT_OPTIONS_CURRENT
 };
 
-/* SQL for the value of the option `source` that a relay of release 0.3.0 used for
- * destination ?1.  Later releases keep a history of that option (sources.h), but
- * 0.3.0 does not.  So the query reads the value from the stored receipt options.
+/* SQL that finds out which `source` a relay of release 0.3.0 used.  Later releases
+ * keep a history of that option (sources.h), but 0.3.0 does not.  So the query
+ * reads the value from the stored receipt options of destination ?1.
  *
- * The query yields no row if a later release has stored the options.  It also
- * yields none if ?3 is false, which means that receipts are not in use. */
+ * ?3 says whether receipts are in use.  The query yields no row if they are not,
+ * or if a later release has stored the options. */
 #define RECEIPT_OPTIONS_OLD_SOURCE \
     "SELECT json_extract(value, '$.source') FROM outbox_meta" \
     " WHERE ?3 AND key = '" META_RECEIPTS "' || ?1" \

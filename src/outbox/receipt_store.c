@@ -208,9 +208,10 @@ int postbag__receipt_owe(const struct dest *d, int64_t seq)
         " + ifnull(length(CAST(headers AS BLOB)), 0)",
         SQL_TEXT(d->name), SQL_INT(seq), SQL_TO(&bytes));
 
-    /* The caller adds up these sizes, and ends its transaction at
-     * RECEIPT_COPY_BYTES.  Add a fixed cost per row, so that a transaction copies
-     * at most BATCH_ROWS rows, however small they are. */
+    /* The caller adds up the returned sizes, and ends its transaction when the sum
+     * reaches RECEIPT_COPY_BYTES.  Each row is reported as larger than it is, by
+     * 1/BATCH_ROWS of that limit.  So even tiny rows reach the limit after
+     * BATCH_ROWS rows. */
     return err == 1 ? (int)bytes + RECEIPT_COPY_BYTES / BATCH_ROWS : err;
 }
 
@@ -256,9 +257,9 @@ int postbag__receipt_forget(const struct dest *d, int64_t seq)
         SQL_INT(seq));
 }
 
-/* Drops an unconfirmed message.  The ledger then counts the message twice: as
- * delivered and as dropped.  To keep the ledger balanced, 1 is added to `replayed`,
- * the counter of messages that count a second time.
+/* Drops an unconfirmed message.  The message was put once, but now appears in the
+ * ledger twice: as delivered and as dropped.  Adding 1 to `replayed` makes up for
+ * the second appearance, so the ledger stays balanced.
  *
  * The entry in outbox_lost keeps the relay from asking the back end about this
  * message again. */
@@ -326,13 +327,6 @@ int postbag__receipt_load(
     return err;
 }
 
-/* Saves the seq up to which the lane is confirmed, in three steps:
- * - Flag each row of outbox_owed that a newer log row replaces by coalescing.  This
- *   must come first, because the newer row may be deleted after the next step.
- * - Store `confirmed` in outbox_receipt.
- * - Delete the newly confirmed log rows that an older release tried to purge while
- *   they were unconfirmed.  A trigger kept those rows, and noted the highest of
- *   their seqs in the column purge_upto. */
 int postbag__receipt_save(const struct dest *d, int lane, int64_t confirmed)
 {
     int64_t skipped_after = 0;
@@ -344,6 +338,8 @@ int postbag__receipt_save(const struct dest *d, int lane, int64_t confirmed)
 
     if (is_skipped < 0)
         return is_skipped;
+    /* Flag the owed rows that coalescing has replaced.  Do this before `confirmed`
+     * moves, because the log rows that replace them may then be deleted. */
     err = SQL_RUN(d->db,
         "UPDATE outbox_owed AS o SET " RECEIPT_IS_REPLACED
         " WHERE dest = ?1 AND priority = ?2 AND NOT " RECEIPT_IS_REPLACED
@@ -356,6 +352,9 @@ int postbag__receipt_save(const struct dest *d, int lane, int64_t confirmed)
             SQL_TEXT(d->name), SQL_INT(lane), SQL_INT(confirmed));
     if (err != POSTBAG_OK || !is_skipped)
         return err;
+    /* The purge of an older release has tried to delete unconfirmed rows.  A
+     * trigger kept those rows, and noted the highest seq in purge_upto.  Delete
+     * the ones that are confirmed now. */
     return SQL_RUN(d->db,
         "DELETE FROM outbox WHERE priority = ?2 AND seq > ?3 AND seq <="
         " (SELECT min(confirmed, purge_upto) FROM outbox_receipt" OF_LANE ")",

@@ -63,11 +63,13 @@ struct receipt_change {
     int is_done;
 };
 
-/* Applies the rules c->to to one batch of unconfirmed messages.  Repeat the call
- * until c->is_done.
- * - A message that still needs a receipt is copied to outbox_owed, to await it.
- * - A message that needs none under c->to is queued to be sent again.  If coalescing
- *   has replaced that message, it is dropped instead. */
+/* Applies the new rules, c->to, to one batch of the messages that await a receipt.
+ * Repeat the call until c->is_done.
+ * - If the new rules also require a receipt for a message, the message is copied
+ *   to outbox_owed and goes on waiting.
+ * - Otherwise the relay will stop waiting, and never learn whether the message
+ *   arrived.  So the message is queued to be sent again.  If coalescing has
+ *   replaced it, it is dropped instead. */
 POSTBAG_CHECK int postbag__receipt_change(
     const struct dest *d, struct receipt_change *c);
 /* Turns receipts off.  First run postbag__receipt_change with c->to set to NULL.
@@ -81,9 +83,11 @@ POSTBAG_CHECK int postbag__receipt_load(
 /* Saves the seq up to which the lane is confirmed.  The value is capped at the
  * lane's saved cursor `acked`, so save `acked` first.
  *
- * The call also flags the lane's rows in outbox_owed that a newer log row replaces
- * by coalescing.  And it deletes the newly confirmed log rows that an earlier purge
- * had to skip. */
+ * The call has two more effects on the lane:
+ * - If coalescing has replaced an owed row with a newer log row, the owed row gets
+ *   the flag RECEIPT_IS_REPLACED.
+ * - If an earlier purge had to skip a log row, and that row is now confirmed, the
+ *   row is deleted. */
 POSTBAG_CHECK int postbag__receipt_save(
     const struct dest *d, int lane, int64_t confirmed);
 /* Gives up on the receipts for one batch of the lane's unconfirmed rows.  The rows

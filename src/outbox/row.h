@@ -12,8 +12,9 @@
     "id, topic, payload, key, key_version, type, content_type, headers," \
     " priority, retain, ttl_ms, created_ms, boot, mono_ms, coalesce"
 enum { ROW_COLUMN_COUNT = 15 };
-/* The length of the column `boot` if the clock was not synchronized at the put.  A
- * marker byte then follows the usual value, the first 8 bytes of the boot id. */
+/* The column `boot` normally holds the first BOOT_MARK bytes of the boot id.  If
+ * the clock was not synchronized at the put, one extra byte marks that fact.  The
+ * column then has this length. */
 enum { UNSYNCED_BOOT_BYTES = BOOT_MARK + 1 };
 
 struct row {

@@ -48,10 +48,10 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
         last = parse(old, &since);
     else
         len = 0;
-    /* `unlisted` is set if the last relay was release 0.3.0 with receipts on.  It
-     * holds that relay's option `source`.  Release 0.3.0 ignores the history, and
-     * resends all rows with its own `source`.  So `unlisted` overrides the history
-     * as the source that was used last. */
+    /* The history may be wrong about which source was used last.  Release 0.3.0
+     * ignores the history, and resends all rows with its own `source`.  If the
+     * last relay was that release and had receipts on, `unlisted` holds its
+     * source, so use that value. */
     if (unlisted[0] != '\0')
         last = unlisted;
     int64_t upto = strcmp(last, source) != 0 && since < sent ? sent : since;
@@ -119,10 +119,10 @@ int postbag__sources_load(
         return result;
     if (postbag__in_transaction(lease->db))
         return store(out, lease);
-    /* The new history must be on disk before a message is sent with the new
-     * source, so sync this commit.  No sync is needed if the newest entry of
-     * the history starts at seq 0, because then no message was ever sent with
-     * another source. */
+    /* Sync this commit, because the history of sources must be on disk before a
+     * message is sent with a new source.  The exception is a history whose newest
+     * entry starts at seq 0.  No message was then ever sent with another source,
+     * so no sync is needed. */
     result =
         postbag__lease_begin(lease, out->list[0] == '0' ? DB_NORMAL : DB_FULL);
     if (result != POSTBAG_OK)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Keeps the list of stream ids of a destination with receipts. */
+/* Keeps the list of stream ids for each destination that uses receipts. */
 #include "outbox/streams.h"
 
 #include <string.h>

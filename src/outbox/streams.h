@@ -9,9 +9,10 @@
  * So each run of a relay starts a new stream with a random id.
  *
  * A restart should not cause resends, so rows that were already delivered keep
- * their old stream id.  To that end, the new run ends the previous stream at the
- * highest saved cursor.  This is safe: all copies of the database that list the
- * ended stream have the same rows up to its end.
+ * their old stream id.  The new run takes the highest saved cursor as the
+ * boundary, and the rows up to that seq stay in the previous stream.  This is
+ * safe, because all copies of the database that record this boundary have the same
+ * rows up to it.
  */
 #ifndef POSTBAG_SRC_OUTBOX_STREAMS_H
 #define POSTBAG_SRC_OUTBOX_STREAMS_H
@@ -41,9 +42,10 @@ struct streams {
 /* Starts a new stream for this run of the relay.  Call it in a transaction with
  * synchronous = FULL.
  *
- * Set is_unbroken if the previous stream has been in use without a break: since it
- * began, no cursor was moved except by a relay that used it.  That stream is then
- * kept, and ends at the highest saved cursor.  Otherwise it is forgotten. */
+ * If is_unbroken is set, the previous stream is kept, and ends at the highest
+ * saved cursor.  Otherwise that stream is forgotten.  Set is_unbroken only if
+ * every cursor move during the previous stream was made by a relay that used that
+ * stream. */
 POSTBAG_CHECK int postbag__streams_renew(struct db *db, const char *dest,
     int is_unbroken, const uint8_t random[STREAM_RANDOM_BYTES],
     struct streams *out);

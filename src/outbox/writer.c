@@ -163,11 +163,11 @@ int postbag__writer_check_transaction(
                   ? postbag__guard_check_process(&w->db)
                   : postbag__guard_check(&w->db);
 
-    /* An earlier postbag_begin may have failed because a transaction was already
-     * open.  The caller has chosen to go on in that transaction, so forget that
-     * failure. */
+    /* If postbag_begin has just failed because a transaction was already open,
+     * then this call shows that the caller is going on in that transaction.  So
+     * forget the failure. */
     w->is_nested = 0;
-    /* EBUSY from the guard means that a COMMIT now would overwrite another
+    /* If the check above returned EBUSY, a COMMIT now would overwrite another
      * process's commit.  Roll back, so that the caller cannot commit. */
     if (err == POSTBAG_EBUSY)
         postbag__rollback(&w->db);
@@ -192,10 +192,10 @@ void postbag__writer_committed(struct postbag_writer *w, int is_full)
 /* Returns 1 if PRAGMA synchronous is at least FULL.  This commit will then be on
  * disk, so the relay needs no sync of its own before it sends the new rows.
  *
- * Reading the PRAGMA is slow, because SQLite compiles it each time.  So if this
- * function has returned 0 many times in a row, it briefly goes on returning 0
- * without reading.  At worst, the relay then makes an extra sync.  A result of 1 is
- * never reused, because the application may lower the setting at any time. */
+ * Reading the PRAGMA is slow, because SQLite compiles it each time.  So once many
+ * reads in a row have given the result 0, that result is cached for REFRESH_US.
+ * An outdated 0 only costs the relay an extra sync.  The result 1 is never cached,
+ * because the application may lower the setting at any time. */
 static int commits_full(struct postbag_writer *w)
 {
     enum { STEADY_READS = 16, REFRESH_US = 10 * 1000 };

@@ -33,9 +33,10 @@ struct postbag_writer {
      * may use all free disk space, because their data is already stored. */
     int is_draining;
     int64_t newest; /* seq of the last put of this transaction */
-    /* The lowest seq that a message put for the current command can have.  It may
-     * stay 0 until the first such put.  It is used to detect feedback loops, in
-     * which a handler's messages come back as commands (inbox/loops/loops.h). */
+    /* The messages that the current command causes have this seq or a higher one.
+     * The field may stay 0 until the first of them is put.  It is used to detect
+     * feedback loops, in which a handler's messages come back as commands
+     * (inbox/loops/loops.h). */
     int64_t first_put;
     /* The topic filters that replies to commands may use, or NULL if none were
      * given. */

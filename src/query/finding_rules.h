@@ -71,18 +71,16 @@ static inline int database_is_short_of_room(const struct postbag_database *d)
     return d->lacks_room && d->disk_fill < 1000;
 }
 
-/* Returns how long a bulk message of this age has been due for sending.  Two
- * intended waits do not count:
- * - the wait for a fuller batch;
- * - the wait for the next window.  A "window" here is a period in which bulk may be
- *   sent.
+/* Returns how long a bulk message of this age has been due for sending.  Intended
+ * waits do not count.  One such wait is for a fuller batch.
  *
- * is_closed is set while no window is open.  A message is then due only if it has
- * missed a window, by being put before the last one opened.  For any other message
- * the result is 0.
+ * The other wait arises if bulk may be sent only during certain periods.  opened_s
+ * is when the latest period began, or 0 if there has been none.  now_ms and
+ * opened_s count from boot.
  *
- * opened_s is when the last window opened, or 0 if there has been none.  now_ms and
- * opened_s count from boot. */
+ * is_closed is set between two periods.  A message that was put before the latest
+ * period began has then missed its chance, and is due.  Any other message is just
+ * waiting for the next period, so the result is 0. */
 static inline int64_t bulk_due_ms(int64_t age_ms, int64_t now_ms,
     uint32_t opened_s, int is_closed, int64_t batch_wait_ms)
 {

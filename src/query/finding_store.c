@@ -60,9 +60,10 @@ int postbag__disk_read(struct db *db, const struct postbag_port *port,
     return err == POSTBAG_EFULL ? POSTBAG_OK : err;
 }
 
-/* For a table that was recreated before the last reboot, only the wall clock can
- * show whether that was recent.  While the wall clock is not set, out->recreated
- * omits such tables. */
+/* Reports which of Postbag's tables are missing, and which were recreated within
+ * the last day.  If there has been a reboot since the tables were recreated, their
+ * age can only be computed from the wall clock.  So out->recreated omits them
+ * while that clock is not set. */
 int postbag__dropped_tables_read(
     struct db *db, const struct moment *now, struct postbag_database *out)
 {

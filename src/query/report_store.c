@@ -13,12 +13,13 @@
 
 /* ---- the file ---- */
 
-/* These clauses select commands by state.  Each has a partial index, so its
- * rows are cheap to count.
+/* These clauses select commands by state.  Each has a partial index, so its rows
+ * are cheap to count.
  *
- * The numbers of done and claimed commands come from the totals in the table
- * inbox_sum.  Its column open_rows counts the commands that are neither done
- * nor dead.  Subtracting the UNFINISHED ones leaves the claimed ones. */
+ * The other two states are counted from the totals in the table inbox_sum.  Its
+ * column done_rows counts the done commands.  Its column open_rows counts the due,
+ * deferred and claimed ones together, so subtracting the due and deferred ones
+ * leaves the claimed ones. */
 #define UNFINISHED " FROM inbox WHERE state IN ('due', 'deferred')"
 #define DEFERRED " FROM inbox WHERE state = 'deferred'"
 #define DEAD " FROM inbox WHERE state = 'dead'"

@@ -24,7 +24,7 @@ enum {
     LANES = 4,
     /* most rows scanned for the destination's oldest pending row */
     SCAN_ROWS = 10000,
-    /* The search for the oldest bulk row ends this many seqs after the first
+    /* How far, in seqs, the search for the oldest bulk row goes past the first
      * pending urgent row. */
     SCAN_PAST_URGENT = 64,
     RATE_WINDOW_MS = 10000,

@@ -163,12 +163,14 @@ static int copy_row(struct copy *c, int64_t rowid)
 }
 
 /*
- * Chooses the rowid to try after `failed`, which was unreadable.  Near the last
- * copied row, *next is simply failed + 1.
+ * Sets *next to the rowid to try after `failed`, which was unreadable.  That is
+ * normally failed + 1.
  *
- * Further away, trying every rowid would take too long.  So this function searches
- * backwards from a higher rowid, `far`.  If it finds a row above `failed`, *next is
- * still failed + 1.  Otherwise *next skips to far + 1.
+ * In a long unreadable stretch, trying every rowid would take too long.  So once
+ * `failed` is EACH_ROWID or more past the last copied row, this function tries to
+ * skip all rowids up to `far`.  A skip must not pass over a readable row, so the
+ * function first searches backwards from `far`.  It skips only if that search
+ * finds no row above `failed`.
  */
 static int step_over(struct copy *c, int64_t failed, int64_t *next)
 {

@@ -71,18 +71,13 @@ struct job {
 };
 
 /*
- * Appends a marker row to a log that has lost its newest rows.  A put takes the seq
- * after the log's newest row.  Without the marker, the next put would reuse the seq
- * of a lost row.
+ * Appends a marker row to a log that has lost its newest rows.  A put takes the
+ * seq after the log's newest row, and so would reuse the seq of a lost row.  To
+ * prevent that, the marker gets a seq above all that are known to have been used.
  *
- * The marker's seq is above every seq that is known to have been used, and leaves a
- * gap for at least one lost row.  The marker is addressed to no destination.  Its
- * topic and payload are unique, since the application may have a UNIQUE index on
- * them.
- *
- * Some seqs may be reused all the same, because rows with even higher seqs may have
- * been sent and then lost without trace.  So the same commit changes the stream id,
- * which keeps the old and new messages apart.
+ * At least one seq is left free below the marker, and that gap is recorded as
+ * lost.  The marker is addressed to no destination.  Its topic and payload are
+ * unique, since the application may have a UNIQUE index on them.
  */
 static int mark_end(struct job *j)
 {
@@ -99,6 +94,9 @@ static int mark_end(struct job *j)
     postbag__gaps_add(
         &j->log.gaps, j->log.last + 1, postbag__last_rowid(j->db) - 1);
     j->log.gaps.is_open_ended = 1;
+    /* Rows with seqs beyond the marker may have been sent, and then lost without
+     * trace.  New puts would reuse those seqs.  So change the stream id in the
+     * same commit, to keep the old and new messages apart. */
     return postbag__exec(j->db, "UPDATE outbox_meta SET value = randomblob(16) "
                                 "WHERE key = '" META_STREAM "'");
 }

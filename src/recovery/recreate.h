@@ -18,8 +18,8 @@
  * `dest` is the destination to add if all destinations were lost.  A relay passes
  * its own destination.  postbag_admin_init passes NULL, which stands for "main".
  *
- * If nothing is missing but the view outbox_status or the triggers that enforce
- * options, only a call with NULL restores them.
+ * The view outbox_status and the triggers that enforce options are a special case.
+ * If everything else is present, they are restored only when `dest` is NULL.
  */
 POSTBAG_CHECK int postbag__recreate(struct db *db,
     const struct postbag_port *port, const struct log *log, const char *dest);

@@ -5,12 +5,12 @@
  * The ledger's counters are recomputed from the salvaged rows.  Each destination's
  * settled rows are counted in this order:
  * - Rows in outbox_held count as held.
- * - Rows that the new outbox_lost records count as dropped.
+ * - Rows that are listed in the new outbox_lost count as dropped.
  * - Other rows count as delivered, up to the old database's delivered count.
  * - The rest count as passed, even if they were in fact dropped.
  *
- * A lost cursor restarts at the destination's first row.  Messages may then be sent
- * again, with the same ids.
+ * A lost cursor restarts at the destination's first row.  Messages may then be
+ * sent again, with the same ids.
  */
 #include "recovery/salvage_ledger.h"
 
@@ -39,8 +39,8 @@
     "EXISTS (SELECT 1 FROM outbox_held e WHERE e.dest = outbox_held.dest" \
     " AND e.key = outbox_held.key AND e.priority = outbox_held.priority" \
     " AND e.seq < outbox_held.seq AND e.state <> 'dead')"
-/* Subqueries for the UPDATE that stores a whole destination's counters in the
- * cursor of lane 0.  Both cover all lanes of that destination.
+/* Two subqueries that compute a total over all lanes of one destination.  They are
+ * used in an UPDATE of outbox_cursor.
  * - ABOVE(what) sums `what` over the pending rows, which are above the cursors.
  * - HELD(which) counts the held rows that meet the condition `which`. */
 #define ABOVE(what) \
@@ -250,13 +250,13 @@ static int read_known(struct salvage *s)
     return err;
 }
 
-/* Adds the seq ranges of lost log rows to temp.gone.  Seqs are consecutive, so each
- * gap in the log is a loss, with two exceptions:
- * - Seqs that the old database had recorded as dropped.
- * - Seqs up to `floor`, whose rows may have been settled and purged.
+/* Adds the seq ranges of lost log rows to temp.gone.  Seqs are consecutive, so a
+ * gap in the log is a loss, unless the old database had recorded those seqs as
+ * dropped.
  *
- * The query computes `floor` from the cursors.  If a cursor was lost, the query
- * raises `floor` to at least the log's first stored seq. */
+ * Old rows may also be missing because they were settled and purged.  So the query
+ * computes a seq, `floor`, from the cursors, and ignores the gaps up to that seq.
+ * If a cursor was lost, `floor` is at least the log's first stored seq. */
 static int find_gaps(struct salvage *s)
 {
     int err = read_known(s);
@@ -364,8 +364,9 @@ static int note_lost_held_rows(struct salvage *s, const struct dest *d)
 /* Carries one entry of the old outbox_lost over to the new database.  The current
  * row of `old` holds the entry's lo, hi, n, reason and at_ms.
  *
- * The range is narrowed to the rows that are still in the log.  Those rows need the
- * entry, or `postbag ls` would show them as published. */
+ * A dropped row can remain in the log.  Without an entry, `postbag ls` would show
+ * such a row as published.  Rows that have left the log need no entry, so the
+ * range is narrowed to the rows that remain. */
 static int keep_drop(struct salvage *s, const struct dest *d, struct stmt *old)
 {
     const char *reason = postbag__col_string(old, 3);

@@ -268,8 +268,8 @@ static int copy_in_order(struct job *j)
 }
 
 /*
- * Drops the staging table. Reloading the schema also removes the imposter
- * tables.
+ * Removes the imposter tables and the staging table. The PRAGMA makes SQLite
+ * reload the schema, and imposter tables do not survive a reload.
  */
 static int drop_stage(struct db *to)
 {
@@ -328,9 +328,12 @@ static int fill_index(struct job *j)
 }
 
 /* Installs the copied index of a UNIQUE or PRIMARY KEY constraint.  Even an
- * incomplete copy is installed, because the table needs the index.  We then try
- * REINDEX, since a rebuilt index is more reliable than a copy.  REINDEX is skipped
- * if the copy is complete and the index is opaque. */
+ * incomplete copy is installed, because the table needs the index.
+ *
+ * We then try REINDEX, since a rebuilt index is usually more reliable than a copy.
+ * But for some indexes, our SQLite could compute other values than the
+ * application's SQLite did (postbag__salvage_is_opaque).  A complete copy of such
+ * an index is left as it is. */
 static int adopt_constraint(struct job *j, int is_complete)
 {
     int err = adopt(j, TREE);

@@ -301,13 +301,12 @@ struct stretch {
     int beyond; /* how many rows in succession lay outside the range */
 };
 
-/* Reports to the `lost` callback a row that was readable, but that the new
- * table rejected.  Such a row counts as invalid (t->damaged), and not as a lost
- * range (t->holes).  If both the upward and the downward scan read the row, it
- * may be reported twice.
+/* Calls the `lost` callback for a row that could be read, but that the new table
+ * rejected.  In the statistics, such a row belongs to t->damaged, not to t->holes.
+ * If both the upward and the downward scan read the row, it may be reported twice.
  *
- * A row with rowid 0 is not reported, because the callback would take 0 to mean
- * an unknown range. */
+ * A row with rowid 0 is not reported, because the callback would take 0 to mean an
+ * unknown range. */
 static int lose_row(struct walk *w, int64_t key)
 {
     struct salvage_table *t = w->t;

@@ -273,11 +273,10 @@ static const char check_trigger[] =
 
 /* ---- held messages ---- */
 
-/* Copies of the held and dead messages; outbox/held_state.h explains the
- * states.
+/* Copies of the held and dead messages; outbox/held_state.h explains the states.
  * - `attempts` counts the failures since the last requeue.
- * - `revived` is 1 if the relay has already requeued the row.  If such a row
- *   becomes dead, it is not requeued automatically again.
+ * - `revived` limits automatic requeues to one.  The relay sets it to 1 when it
+ *   requeues a dead row by itself.  If the row dies again, it stays dead.
  * - `deaths` counts the relay crashes that the row is suspected of causing.
  * - `replay` is 1 if an operator's replay queued the row.
  * Both `revived` and `replay` are also set when a row is queued again because its
@@ -392,11 +391,10 @@ static const char held_triggers[] =
 _Static_assert(POSTBAG__LOST_MOST == 1000, "as in FROM_SURPLUS");
 
 static const char lost_table[] =
-    /* The last declared column must not be part of the primary key.  This avoids a
-     * bug in SQLite 3.40, whose quick_check assumes that the last declared column
-     * is also stored last.  It reads all columns stored after that one as NULL.  A
-     * key column would trigger the bug, because WITHOUT ROWID tables store the key
-     * first. */
+    /* The last declared column must not be part of the primary key, because of a
+     * bug in SQLite 3.40.  A WITHOUT ROWID table stores its key columns first.  So
+     * if a key column were declared last, other columns would be stored after it.
+     * The quick_check of that version would wrongly read those columns as NULL. */
     "CREATE TABLE outbox_lost("
     " dest TEXT NOT NULL, lo INTEGER NOT NULL, hi INTEGER NOT NULL,"
     " n INTEGER NOT NULL, bytes INTEGER NOT NULL, reason TEXT NOT NULL,"

@@ -27,10 +27,11 @@
 /*
  * Counts the dropped rows as settled in each destination's cursor for `lane`.
  *
- * settled_bytes leaves out rows that are newer than the last entry of outbox_sum.
- * POSTBAG__BYTES_PUT counts such a row only while the row is stored.  So deleting
- * the row already takes its bytes out of the ledger.  Counting them as settled too
- * would unbalance the ledger.
+ * The pending bytes are POSTBAG__BYTES_PUT minus settled_bytes, so a drop normally
+ * adds the row's size to settled_bytes.  Rows newer than the last entry of
+ * outbox_sum are the exception.  POSTBAG__BYTES_PUT reads their sizes from the
+ * log, so it falls when such a row is deleted.  Adding that row to settled_bytes
+ * too would subtract its size twice.
  */
 #define DROP_COUNT(rows, lane) \
     "UPDATE outbox_cursor SET" \

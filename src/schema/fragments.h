@@ -109,11 +109,13 @@ enum { POSTBAG__LOST_MOST = 1000 };
  */
 #define POSTBAG__LOST_NAMES_ROW \
     "(" POSTBAG__LOST_COVERS_ROW " AND l.n > l.hi - l.lo)"
-/* True if the view outbox_status takes the entry `l` to mean that `o` was dropped.
- * Unlike in the two macros above, an entry with the reason "limit" can match a bulk
- * row.  A trigger from earlier releases can write a "limit" range that includes
- * rows that were not dropped.  postbag__lost_correct removes such ranges, so that
- * the view does not show those rows as dropped. */
+/* The test that the view outbox_status uses: true if the entry `l` lists the row
+ * `o` as dropped.
+ *
+ * Unlike the two macros above, this test believes an entry with the reason "limit"
+ * if `o` is a bulk row.  But a trigger from earlier releases can write "limit"
+ * entries whose range is too wide.  The view would then show a delivered row as
+ * dropped.  postbag__lost_correct prevents that by removing those entries. */
 #define POSTBAG__LOST_NAMES_ROW_IN_VIEW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact" \
     " AND (o.priority = 0 OR l.reason <> 'limit'))"

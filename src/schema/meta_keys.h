@@ -188,8 +188,9 @@
 #define META_LOOP_CONSUMER "consumer:"
 #define META_LOOP_CONSUMER_END "consumer;"
 /*
- * The last serial number given to an echo. An echo is a message that a handler
- * has put and that is expected back as a command.
+ * The last serial number given to an echo. If a handler puts a message on a topic
+ * that one of our own consumers subscribes to, the message will come back as a
+ * command. Such a message is called an echo.
  */
 #define META_ECHO_SERIAL "echo"
 /*

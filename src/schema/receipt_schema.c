@@ -31,8 +31,8 @@ static const char add[] =
      * because an error would make the old purge retry at every step.
      *
      * The old purge never comes back to a skipped row.  So the trigger records the
-     * highest skipped seq in the column purge_upto.  A skipped row is then deleted
-     * when its receipt is saved. */
+     * highest skipped seq in the column purge_upto, and postbag__receipt_save
+     * deletes the skipped rows once they are confirmed. */
     "CREATE TRIGGER outbox_receipt_keep BEFORE DELETE ON outbox BEGIN"
     " UPDATE outbox_receipt SET purge_upto = max(purge_upto, OLD.seq)"
     " WHERE lane = OLD.priority AND confirmed < OLD.seq AND OLD.seq <="

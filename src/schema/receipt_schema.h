@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The tables and triggers for receipts.  Adding them turns schema 1 into schema 2.
- * A database has them only while a destination uses receipts.  A program that knows
- * only schema 1 may still use such a database, because the triggers protect the
- * unconfirmed rows from deletion.
+ * A database has them only while a destination uses receipts.  A program that
+ * knows only schema 1 may still use such a database, because the triggers protect
+ * the unconfirmed rows from deletion.
  *
  * The table outbox_receipt has a row for each destination and lane:
  * - `confirmed` is the seq up to which no message waits for a receipt.
  * - `epoch` is the epoch of the last relay that used receipts.
- * - extra_rows and extra_bytes count the messages that were settled since then by
- *   relays that do not use receipts.
+ * - extra_rows and extra_bytes count the messages that relays without receipts
+ *   have settled.  Both are reset when a relay that uses receipts takes the lease.
  *
  * The table outbox_owed keeps each message that was held and then delivered, until
  * the back end confirms it.

@@ -13,10 +13,12 @@
     "REPLACE INTO outbox_meta VALUES ('" META_RECREATED "'," \
     " json_object('text', ?1, 'at_ms', ?2, 'boot', hex(?3), 'mono_ms', ?4))"
 
-/* Selects the report's text if the report is less than a day old.  ?1 is the boot
- * id, ?2 the time since boot and ?3 the wall clock.  The age of a report from
- * another boot is computed from the wall clock.  Such a report is ignored if the
- * clock is not set, that is, if ?3 is less than ?4. */
+/* Selects the report's text if the report is less than a day old.  The age of a
+ * report from another boot is computed from the wall clock.  So such a report is
+ * ignored while that clock is not set.
+ *
+ * ?1 is the boot id, ?2 the time since boot, and ?3 the wall clock.  ?4 is the
+ * earliest time at which the wall clock counts as set. */
 #define RECREATED_SELECT_RECENT \
     "SELECT json_extract(value, '$.text') FROM outbox_meta" \
     " WHERE key = '" META_RECREATED "' AND json_valid(value) AND abs(CASE" \

@@ -25,11 +25,11 @@ struct ack_timeout {
     /* Set once the check halfway through the timeout has run.  That check fills the
      * two fields below. */
     int is_half_seen;
-    /* Set if bytes were still waiting to be sent at the halfway check.  Only in
-     * that case can a rise of `taken` restart the timeout. */
+    /* Set if bytes were still waiting to be sent halfway through the timeout.  If
+     * none were, the timeout ends on time, even if the peer receives more bytes. */
     int was_moving;
-    /* How many bytes the peer had received at the halfway check.  A higher count at
-     * the end of the timeout means progress. */
+    /* How many bytes the peer had received halfway through the timeout.  If it has
+     * received more by the end of the timeout, the connection is making progress. */
     uint64_t taken;
 };
 
@@ -66,10 +66,11 @@ void postbag__ack_timeout_restart(struct ack_timeout *p, int64_t now_us);
 /* Returns the time at which to call postbag__ack_timeout_is_over next. */
 int64_t postbag__ack_timeout_deadline(
     const struct ack_timeout *p, int64_t wait_us);
-/* Returns 1 if the wait for a PUBACK has timed out.  *taken is the number of bytes
- * that the peer's kernel has received.  `taken` is NULL if no bytes are waiting to
- * be sent.  Do not call this function before the deadline, because getting the byte
- * count costs the caller a system call. */
+/* Returns 1 if the wait for a PUBACK has timed out.
+ *
+ * If bytes are still waiting to be sent, `taken` must point to the number of bytes
+ * that the peer's kernel has received so far.  Otherwise pass NULL.  Getting that
+ * number costs a system call, so do not call this function before the deadline. */
 int postbag__ack_timeout_is_over(struct ack_timeout *p, int64_t now_us,
     int64_t wait_us, const uint64_t *taken);
 

@@ -168,10 +168,10 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
     const struct moment *now)
 {
     struct slot grown = b->message;
-    /* b->room is the normal size limit of this batch.  With compression, the limit
-     * is b->max_bytes while the second row is added.  Without this exception, large
-     * rows would never form a batch, so the sender would never measure how well
-     * they compress. */
+    /* With compression, a batch of just two rows may exceed the normal size limit,
+     * b->room, and grow up to b->max_bytes.  Otherwise two large rows would never
+     * fit into one batch, and the sender would never measure how well they
+     * compress. */
     int may_exceed = b->message.more == 0 && deflates(b->ctx->config);
     struct row row;
     int err;
