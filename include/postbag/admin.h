@@ -121,19 +121,22 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_init_sql(uint32_t max_payload,
  * space too, and can make the file grow: for example commands, held messages, and
  * delivered messages that are still stored.
  *
- * The call checks the free space with the port's `room` function, and then grows
- * the files by filling the table outbox_filler.  If the disk runs full anyway, the
- * call runs postbag_admin_vacuum() to give the space back to the file system.  It
- * skips this step if the relay has repaired damage since the last vacuum, because
- * a vacuum could destroy rows that the repair did not recover.  outbox_filler may
- * then remain until the next postbag_prepare().
+ * The call first checks the free space with the port's `room` function.  It then
+ * grows both files by writing filler rows to the table outbox_filler.  To grow the
+ * WAL, it must write about wal_bytes of filler, which also ends up in the database
+ * file.  So even with a small db_bytes, the database file grows to the size of its
+ * contents plus wal_bytes.
+ *
+ * If the disk runs full despite the check, the call runs postbag_admin_vacuum() to
+ * give the space back to the file system.  It skips this step if the relay has
+ * repaired damage since the last vacuum, because a vacuum could destroy rows that
+ * the repair did not recover.  outbox_filler may then remain until the next
+ * postbag_prepare().
  *
  * If one of your own connections is the last to close, SQLite deletes the
  * preallocated WAL and the -shm file.  So close your connections before
  * postbag_close(), or set SQLITE_FCNTL_PERSIST_WAL on them.
- * @param db_bytes   file size including free pages.  The file grows to at least
- *                   its contents plus wal_bytes, because the call grows the WAL
- *                   by writing that much filler to the database.
+ * @param db_bytes   size of the database file, including free pages
  * @param wal_bytes  WAL size; 0 means 4 MiB, about four times the default
  *                   checkpoint_frames with pages of 4 KiB
  * @return as postbag_admin_init(); EINVAL (negative size), EBUSY (the database
@@ -774,9 +777,10 @@ struct postbag_inbox_choice {
  *   arrival or ID.  It keeps its attempts.
  * - An expired command dies again as soon as a worker picks it up.
  * - A command whose payload was too large to store stays dead.
- * - If the `version_*` options refused a command, the requeue raises the key's
- *   last accepted version to the command's version, but never lowers it.  So the
- *   key's next command is not refused for skipping a version.
+ * - A command that the `version_*` options refused counts as accepted once it is
+ *   requeued.  For example, after you requeue version 7, the key's version 8 is not
+ *   refused for skipping a number.  The key's last accepted version is never
+ *   lowered.
  * @param which      NULL: all dead commands
  * @param count_out  optional; number requeued
  * @return POSTBAG_OK, ENOTFOUND (the command selected by arrival or ID is
@@ -794,9 +798,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_requeue(
  * is recognized as a duplicate.  Later commands of its key continue.  If the
  * command's handler is running, the call waits and then finds the command done.
  *
- * The `version_*` options may have refused or deferred the command.  After the
- * discard, its version does not count as missing, so the key's later commands see
- * no gap there.
+ * If you discard a command that the `version_*` options refused or deferred, its
+ * version does not count as missing.  So the key's later commands see no gap there.
  * @param which      NULL: all dead commands
  * @param count_out  optional; number discarded
  * @return POSTBAG_OK, ENOTFOUND (the command selected by arrival or ID is
@@ -963,10 +966,15 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_salvage(
  */
 struct postbag_schema {
     size_t struct_size;
-    int64_t known;   /**< POSTBAG_SCHEMA_VERSION of the running library */
-    int64_t version; /**< the tables are expanded to this version */
-    int64_t filled;  /**< the backfill has reached this version */
-    int64_t oldest;  /**< oldest version that can use the tables */
+    int64_t known; /**< POSTBAG_SCHEMA_VERSION of the running library */
+    /** The schema version up to which the new tables and columns have been added
+        (step 1 above). */
+    int64_t version;
+    /** The schema version up to which old rows have been updated (step 2). */
+    int64_t filled;
+    /** The lowest POSTBAG_SCHEMA_VERSION with which a library can still use this
+        database.  Step 3 raises it. */
+    int64_t oldest;
 };
 
 /**

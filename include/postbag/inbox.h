@@ -152,12 +152,15 @@ struct postbag_consumer_options {
     const char *identity;    /**< overrides the option identity */
     const char *no_identity; /**< overrides the option no_identity */
     /** The response topic for all of the consumer's commands.  It overrides a
-        command's own response topic, and may contain placeholders, as in
-        `res/{topic:3}/{json:$.ticket}`.  Each placeholder names a part of the
-        command, in the syntax of option `identity`, and is replaced by that part's
-        value.  A command gets no response topic if such a value is missing, has
-        over 255 bytes, starts with `$`, or contains a control character or one of
-        `/ + # ? & = %`.  Option reply_topics must allow the resulting topic. */
+        command's own response topic.  Option reply_topics must allow it.
+
+        The topic may contain placeholders, as in `res/{topic:3}/{json:$.ticket}`.
+        They use the syntax of option `identity`.  Each is replaced by a value from
+        the command, such as the `ticket` in its JSON payload.
+
+        A command gets no response topic if such a value is missing, has over 255
+        bytes, starts with `$`, or contains a control character or one of
+        `/ + # ? & = %`. */
     const char *reply_topic;
     /** Called with the consumer's ctx, on its thread, directly after the slow
         part of a command (postbag_on_slow()) has failed.  Returns the reason to
@@ -168,11 +171,12 @@ struct postbag_consumer_options {
         this field for a consumer without a handler is an error. */
     uint32_t max_attempts;
     /** Set this to nonzero if the slow part (postbag_on_slow()) has an effect
-        outside the database.  Before each run of the slow part, an attempt is then
-        counted on disk.  So with max_attempts 1, the slow part runs at most once.
-        If the command's result cannot be committed, the slow part is not repeated.
-        Instead the consumer waits, and calls the handler again with the same ctx.
-        The handler should reply with postbag_reply_or_keep(). */
+        outside the database.  Each attempt is then counted on disk before the slow
+        part runs.  So with max_attempts 1, the slow part runs at most once.
+
+        The handler, which runs after the slow part, should reply with
+        postbag_reply_or_keep().  If the handler's transaction cannot be committed,
+        the consumer waits and then repeats only the handler, with the same ctx. */
     uint32_t has_outside_effect;
     /** An optional lock around each command.  Set both functions or neither.
         They are called with the consumer's ctx, on its thread.  The consumer
@@ -275,7 +279,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_inbox_done(
 /** Why a command is postponed, and for how long. */
 struct postbag_put_off {
     size_t struct_size;
-    const char *why;   /**< for operators, at most 199 bytes; NULL: a default */
+    /** A text for operators that says why the attempt failed, of at most 199 bytes.
+        If NULL, `reason` is used, or else a default text. */
+    const char *why;
     unsigned for_good; /**< nonzero: dead-letter it now */
     /** The retry backoff and the limit on attempts.  These three fields have
         the ranges and defaults of the options with the same names. */

@@ -183,23 +183,25 @@ struct postbag_port {
     int64_t (*process_id)(void *ctx);
     /** OPTIONAL, together with guard_check and guard_free.  Create a *guard*, which
         keeps other processes from deleting the WAL of the database at `path`.
-        SQLite keeps that database open for as long as the guard exists.  Set `*out`
-        to NULL if no guard is possible.  Return POSTBAG_ESTORAGE if the WAL has
-        already been deleted.
 
-        Guards are for systems where a process can lose SQLite's file locks.  Another
-        process may then conclude that the database is unused, and delete its WAL. */
+        A guard is needed on systems where a process can lose SQLite's file locks.
+        Another process may then conclude that the database is unused, and delete
+        its WAL.
+
+        You may assume that the database stays open in SQLite until guard_free is
+        called.  Set `*out` to NULL if no guard is possible.  Return
+        POSTBAG_ESTORAGE if the WAL has already been deleted. */
     int (*guard_new)(void *ctx, const char *path, struct postbag_guard **out);
     /** Called before each commit, to check that SQLite still has its files and
         locks.  Return POSTBAG_ESTORAGE if they are lost permanently.
 
-        If the write lock was lost, compare `*version` with `expected`.  If they are
-        equal, nobody has committed meanwhile, so take the lock again.  Otherwise
-        return POSTBAG_EBUSY.
+        In a write transaction, `version` points to a number that changes with each
+        commit.  `expected` is the value that this number had when the write lock
+        was taken.  Outside a write transaction, `version` is NULL.
 
-        `version` points to a number that changes with each commit.  `expected` is
-        the value that this number had when the write lock was taken.  Outside a
-        write transaction, `version` is NULL. */
+        If the write lock was lost but `*version` still equals `expected`, nobody
+        has committed meanwhile, so take the lock again.  If the lock was lost and
+        the numbers differ, return POSTBAG_EBUSY. */
     int (*guard_check)(void *ctx, struct postbag_guard *g,
         const volatile uint32_t *version, uint32_t expected);
     void (*guard_free)(void *ctx, struct postbag_guard *g);

@@ -64,10 +64,11 @@
  * - These comments name errors without the prefix `POSTBAG_`.  A parameter
  *   `why` is filled on failure, and may be NULL.  An output that is marked
  *   *optional* may be NULL too.
- * - A call that fails changes nothing in the database, unless noted.  EIO is the
- *   exception: the COMMIT may have succeeded.  Even if its changes are not
- *   visible, they can still appear after a crash before the next COMMIT.  So
- *   after EIO, look up the result, or repeat the call if it is idempotent.
+ * - A call that fails changes nothing in the database, unless noted.
+ * - EIO is an exception to that rule: the COMMIT may have succeeded.  So look up
+ *   the result, or repeat the call if it is idempotent.  Changes that you do not
+ *   find may still be in the WAL.  Until the next COMMIT, a crash can make them
+ *   appear.
  * - Use a writer only on the thread that uses its connection.  Its calls block
  *   on SQLite only, unless noted.
  * - Open handles after fork() or daemon().  In a child, calls on an inherited
@@ -197,8 +198,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_put_text(
  * roll it back.  Call this even if postbag_begin() failed, and pass that failure
  * as `failed`.
  *
- * Transactions do not nest, so postbag_begin() fails if one is already open.
- * This call then returns ESTATE, and leaves the open transaction unchanged.
+ * Transactions do not nest.  If postbag_begin() failed because a transaction was
+ * already open, postbag_end() leaves that transaction unchanged and returns ESTATE.
  * @code
  * int store(struct postbag_writer *w, const char *sql, const char *text)
  * {
@@ -212,11 +213,13 @@ POSTBAG_API POSTBAG_CHECK int postbag_put_text(
  * @return as postbag_commit(), if this call tries to commit.  Otherwise the cause
  *         of the failure, which is also in postbag_writer_fault().  The cause is
  *         the first of these that applies:
- *         - the last Postbag error since the begin, unless it is ENOTFOUND;
+ *         - the last Postbag error since the begin;
  *         - the error of your last SQLite call (EINVAL for a mistake in SQL);
- *         - ENOTFOUND, if that was the last Postbag error;
  *         - EINVAL if `failed` is nonzero;
  *         - ENOTXN.
+ *
+ *         Callers often ignore ENOTFOUND and go on.  So if the last Postbag error
+ *         is ENOTFOUND, an error of your last SQLite call takes precedence.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_end(struct postbag_writer *w, int failed);
 
@@ -246,12 +249,15 @@ POSTBAG_API void postbag_rollback(struct postbag_writer *w);
  * Unacknowledged messages are resent with the same ID after the next start;
  * acknowledged ones normally are not.
  *
- * An acknowledged message is resent if the cursor cannot move past it.  That can
- * happen if it has overtaken older messages, such as ones that wait for their key.
- * To let the cursor move, this call sets the older messages aside as held.  It
- * cannot do so if they exceed the `held_max_*` limits, or if one key has more than
- * N of them.  Up to N acknowledged messages per lane are then resent.  N is
- * 4 x `window`, plus 8 x batch_max if batch_max is above 1.
+ * The exception is an acknowledged message that has overtaken older ones, such as
+ * messages that wait for their key.  The cursor stops at the older messages, and
+ * the next relay resends what lies after the cursor.  To prevent that,
+ * postbag_stop() sets the older messages aside as held, so the cursor can move on.
+ *
+ * There is a limit to this.  Let N be 4 x `window`, plus 8 x batch_max if batch_max
+ * is above 1.  Messages are set aside only within the `held_max_*` limits, and only
+ * up to N per key.  If that is not enough, up to N acknowledged messages per lane
+ * are resent.
  * @param grace_ms  longest wait for PUBACKs
  * @return POSTBAG_OK, EAGAIN (messages were still in flight)
  * @note The thread that opened the engine.  Blocks for a little over grace_ms,

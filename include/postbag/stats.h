@@ -47,13 +47,12 @@ struct postbag_pressure {
         measured by the monotonic clock if postbag_put() wrote the message in
         this boot, and otherwise by the wall clock. */
     int64_t oldest_age_ms;
-    /** The space for new rows, or -1 if unknown.  Normally this is the disk
-        space that an unprivileged process may use, plus the database's free
-        pages.
+    /** The space for new rows, or -1 if unknown.  Normally this is the disk space
+        that an unprivileged process may use, plus the database's free pages.
 
         A copy-on-write file system needs disk space even to reuse a free page.
-        So on such a file system, the value is the usable disk space minus a
-        safety margin.  Free pages reduce that margin, at most to 0. */
+        There, free pages count only up to the size of a safety margin, and the
+        whole margin is subtracted from the total. */
     int64_t free_bytes;
     int64_t size_bytes; /**< the total size of the file system */
     /** The option min_free_bytes, as stored in the database. */
@@ -360,13 +359,13 @@ struct postbag_backlog {
     int64_t rows[POSTBAG_LANES]; /**< pending messages, by priority */
     /** Their topic and payload bytes, by priority. */
     int64_t bytes[POSTBAG_LANES];
-    /** An estimate of how many settled rows are still stored.  It counts the seqs
-        from the oldest stored row up to and including the cursor of priority 0.
-        Every message of priority 0 up to that cursor is settled.
+    /** An estimate of how many settled rows are still stored.  It is based on the
+        cursor of priority 0.  For example, if the oldest stored row has seq 101 and
+        that cursor is at 150, the estimate is 50.
 
         The purge deletes settled rows, but skips those that option keep_s, option
-        keep_rows or a slower destination still needs.  It also leaves up to 255
-        of the newest rows. */
+        keep_rows or a slower destination still needs.  It also leaves up to 255 of
+        the newest rows. */
     int64_t purge_lag;
     /** The age of the oldest waiting message of priority 1 to 3, measured like
         postbag_status::oldest_age_ms. */

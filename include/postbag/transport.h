@@ -366,7 +366,7 @@ struct postbag_profile {
     const char *topic_prefixes; /**< allowed prefixes, comma-separated */
     uint32_t max_packet;        /**< bytes of a whole PUBLISH */
     uint32_t max_retained;      /**< bytes of a whole PUBLISH with RETAIN */
-    uint32_t max_inflight;      /**< the most unacknowledged messages */
+    uint32_t max_inflight;      /**< how many messages may be in flight */
     /** The most bytes of unacknowledged packets.  A packet above this limit is
         sent alone. */
     uint32_t max_inflight_bytes;

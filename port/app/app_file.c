@@ -191,10 +191,12 @@ static int open_parts(struct app *a, struct app_settings *s, const char *path)
         return err;
 
     err = postbag__app_set_up(a, s);
-    /* A consumer needs client_id.  If that option is missing, the setup
-     * function may have added a consumer anyway, or postbag_on may have
-     * returned ESTATE because there is no connection for commands.  In both
-     * cases, report the missing option. */
+    /* Report a missing client_id if the setup function tried to add a consumer,
+     * because a consumer needs that option.  We recognize such a try by either
+     * result:
+     * - The engine now has a consumer.
+     * - The setup failed with ESTATE, which postbag_on returns if there is no
+     *   connection for commands. */
     if (c->mqtt.client_id == NULL &&
         (postbag_consumer_count(a->parts.engine) > 0 || err == POSTBAG_ESTATE))
         return config_report(

@@ -221,12 +221,7 @@ int postbag__linux_guard_check(void *ctx, struct postbag_guard *g,
                : POSTBAG_OK;
 }
 
-/* Releases the guard's locks and frees it.
- *
- * All guards of the process share one lock on the -shm file, so only the last guard
- * should release that lock.  Each guard also locks a byte of the database file.  If
- * any such byte is still locked, another guard may exist.  The -shm lock is then
- * kept, at most until SQLite closes the -shm file. */
+/* Releases the guard's locks and frees it. */
 void postbag__linux_guard_free(void *ctx, struct postbag_guard *g)
 {
     struct flock others = {.l_type = F_WRLCK,
@@ -235,6 +230,13 @@ void postbag__linux_guard_free(void *ctx, struct postbag_guard *g)
         .l_len = SHARED_BYTES};
 
     (void)ctx;
+    /* All guards of the process share one lock on the -shm file, so only the last
+     * guard may release it.
+     *
+     * To find out whether we are the last, we look at the database file, where each
+     * guard locks one byte.  We unlock our own byte.  If another byte is still
+     * locked, another guard may exist, so we leave the -shm file locked.  That lock
+     * ends at the latest when SQLite closes the -shm file. */
     if (links(&g->db) >= 0 && set_lock(g->db.fd, F_UNLCK, g->byte) &&
         fcntl(g->db.fd, F_GETLK, &others) == 0 && others.l_type == F_UNLCK &&
         g->shm.fd >= 0 && links(&g->shm) >= 0)

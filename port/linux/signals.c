@@ -89,11 +89,13 @@ static void read_proc(
     (void)close(fd);
 }
 
-/* If `thread` is in sigwait(), adds the awaited signals to worker.reserved.  Our
- * thread always blocks that set, and so cannot take those signals from `thread`.
+/* Keeps us from receiving signals that the application's `thread` waits for in
+ * sigwait().  Those signals are added to worker.reserved, so they stay blocked even
+ * while a command handler runs.
  *
- * During sigwait(), /proc shows the awaited signals as unblocked.  So we read them
- * from the first argument of the waiting thread's system call instead. */
+ * The thread's mask in /proc does not help here, because it shows the awaited
+ * signals as unblocked.  So we read them from the first argument of the thread's
+ * current system call. */
 static void reserve_awaited(pid_t thread)
 {
     char text[48] = "";
@@ -201,10 +203,12 @@ void postbag__linux_worker_signals(pid_t starter, const sigset_t *inherited)
     worker.starter = starter;
     worker.reserved = *inherited;
     (void)sigfillset(&worker.mask);
-    /* Wait until the thread `starter` sleeps, which suggests that it has reached
-     * its main loop.  Until then, the application may block more signals, and our
-     * mask must include them.  Without the wait, a handler could run too early, for
-     * a command that was stored before the application started. */
+    /* Give the application time to block its signals, because command handlers run
+     * with a copy of its mask.  A command may already be waiting in the inbox.  Its
+     * handler would run at once, and copy a mask that is still incomplete.
+     *
+     * So wait until the thread `starter` sleeps, which suggests that it has reached
+     * its main loop. */
     for (int ms = 0; ms < START_WAIT_MS; ms++) {
         enum thread_state state = add_blocked(starter, &worker.mask);
 

@@ -100,10 +100,10 @@ int postbag__paho_libraries_check(
             "uri: ssl:// needs libpaho-mqtt3as, but Paho's functions come from "
             "%s, which has no TLS; link libpaho-mqtt3as instead, or first",
             async_library());
-    /* Refuse a mixture of two Paho libraries if only the asynchronous one is built
-     * with heap tracking.  Such a build has its own allocator, and the other
-     * library would free that allocator's blocks with plain free().  We recognise
-     * the build by its function Heap_get_info. */
+    /* Refuse a mixture of two Paho libraries that use different allocators.  A
+     * library that is built with heap tracking has its own allocator, and defines
+     * Heap_get_info.  If that function comes from the asynchronous library, the
+     * other library would free the allocator's blocks with plain free(). */
     if (postbag__paho_is_v5(t) && postbag__paho_mixture_warning() != NULL &&
         Heap_get_info != NULL &&
         strcmp(name_of((uintptr_t)Heap_get_info), async_library()) == 0)

@@ -135,11 +135,10 @@ static void connected(
     postbag__paho_tls_forget(t);
     postbag__paho_tls_report(t, link);
     postbag__paho_target_worked(t);
-    /* If the broker had no session for us, the engine must learn of that loss.  But
-     * the checks below may drop this connection before we report it to the engine.
-     * The next CONNACK would then say "session present", because the broker has
-     * just created an empty session.  So t->sessionless_server records the loss
-     * until it is reported.  It holds the server's index plus 1, or 0 for no
+    /* Remember a lost session until t->up->up has reported it to the engine.  The
+     * checks below may drop the connection first.  The broker has just created an
+     * empty session, so its next CONNACK would say "session present" and hide the
+     * loss.  t->sessionless_server holds the server's index plus 1, or 0 for no
      * loss. */
     if (t->sessionless_server == link->server + 1)
         link->session_present = 0;
@@ -259,10 +258,10 @@ static void refused_by(struct paho *t, int code, const char *where)
     unsigned is_v5 = postbag__paho_is_v5(t);
     if (code == CLIENT_ID_NOT_VALID || code == CLIENT_ID_REJECTED)
         keep_id(t, NULL);
-    /* If we have lengthened the keep alive for a slow link, go back to the original
-     * value permanently.  The longer value may exceed this broker's limit.  MQTT
-     * 3.1.1 has no CONNACK code for that error, so we assume it after any
-     * refusal. */
+    /* The broker may have refused us because our keep alive is too long.  An MQTT
+     * 3.1.1 CONNACK has no code for that reason, so any refusal could mean it.  If
+     * we have lengthened the keep alive for a slow link, go back to the original
+     * value permanently. */
     if (!is_v5)
         (void)postbag__paho_adopt_keepalive(
             t, t->servers.list[t->server].keepalive_s);

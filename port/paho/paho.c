@@ -210,9 +210,9 @@ static void end_connection(struct paho *t)
  * OpenSSL's cleanup.  The engine sees an ordinary loss of the connection.
  *
  * tls_exit.c calls this at most twice:
- * - When the exit begins.  This call ends only an attempt to connect.
- * - When OpenSSL's cleanup begins.  This call also ends an established
- *   connection. */
+ * - When the exit begins.  An established connection stays up for now, but an
+ *   attempt to connect is ended.
+ * - When OpenSSL's cleanup begins.  Now an established connection is ended too. */
 static void *leave_openssl(void *transport)
 {
     struct paho *t = transport;

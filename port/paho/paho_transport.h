@@ -150,9 +150,10 @@ struct at_exit {
 /* Tracks an incoming message that Paho has read only in part.  Paho does not report
  * such a message, so path.c infers its progress from TCP's byte counts. */
 struct download {
-    /* The socket's bytes received minus its bytes sent, when the message began.
-     * Only an incoming message makes that difference grow much.  So the growth
-     * beyond `base` estimates how much of the message has arrived. */
+    /* The starting point for estimating how much of the message has arrived.  We
+     * watch the difference between the socket's bytes received and bytes sent,
+     * because only an incoming message makes it grow much.  `base` is that
+     * difference at the start of the message. */
     int64_t base;
     /* The earliest time at which the message may have begun to arrive. */
     uint32_t since_ms;
@@ -244,11 +245,12 @@ struct paho {
     struct paho *next_traced;
     uint32_t max_packet; /* the broker's Maximum Packet Size, or 0 */
     unsigned is_retain_refused;
-    /* `round` numbers the calls that subscribe to two-way filters, whose topics are
-     * forwarded in both directions.  The number goes into the Subscription
-     * Identifiers, so that we can recognize messages from earlier subscriptions.
+    /* A two-way filter is one whose topics are forwarded in both directions.  Each
+     * time we subscribe to such filters, `round` gets a new number.  That number
+     * goes into the Subscription Identifiers, so that we can recognize messages
+     * from earlier subscriptions.
      *
-     * `round_state` says whether the broker has answered the latest such call.
+     * `round_state` says whether the broker has answered the latest subscription.
      * Both fields are guarded by `lock`. */
     unsigned round;
     enum { ROUND_NONE, ROUND_SENT, ROUND_ANSWERED } round_state;
@@ -277,10 +279,13 @@ struct paho {
      * login. */
     unsigned has_padded_password;
     struct tls *tls; /* this attempt's TLS state, or NULL */
-    /* The broker's IP address, written so that it also encodes this attempt's
-     * number, for example as extra leading zeros.  We give Paho this alias as the
-     * host, and Paho sets it as the TLS server name (SNI).  tls_hook.c reads the
-     * SNI to find our handshake among the others in the process. */
+    /* The name by which tls_hook.c finds our TLS handshake among the others in the
+     * process.  We give Paho this alias as the host, and Paho sets it as the TLS
+     * server name (SNI).
+     *
+     * The alias is the broker's IP address, spelled differently for each attempt.
+     * For example, 0x7f.0x00.0x00.0x01 and 0x07f.0x00.0x00.0x01 both mean
+     * 127.0.0.1. */
     char tls_alias[ALIAS_BYTES];
     /* The next transport in tls_hook.c's list of those that await a TLS
      * handshake. */

@@ -132,7 +132,13 @@ static void on_failed5(void *ctx, MQTTAsync_failureData5 *d)
         settle(ctx, POSTBAG_ELINK, 0, NULL);
 }
 
-/* Pass a message to Paho.  If this returns an error, no callback follows. */
+/* Pass a message to Paho.  If this returns an error, no callback follows.
+ *
+ * Paho puts the message in its own send queue.  Before version 1.3.15, destroying
+ * the Paho handle leaks the topics and payloads that are still in that queue.  The
+ * leak is bounded: we count those messages as in flight, so the option window_bytes
+ * limits them.  In a test at full speed on loopback, the queue held only 17
+ * messages on average. */
 static int publish(struct paho *t, const struct publish *m)
 {
     MQTTAsync_responseOptions r = MQTTAsync_responseOptions_initializer;
@@ -428,14 +434,6 @@ static int check_size(const struct paho *t, const struct postbag_frame *f,
  *
  * During a burst, messages wait in our own queue (struct cork).  The socket is then
  * polled only for the first of them, and again in flush().
- *
- * Paho has a send queue of its own, which leaks before version 1.3.15.  Destroying
- * the Paho handle does not free the topics and payloads in that queue.  Only
- * messages in flight can leak, and the option window_bytes limits those.
- *
- * In a test at full speed on loopback, Paho's queue held 17 messages on average.
- * When the test ran without struct cork, the average was 17 with one CPU and 0.5
- * with two CPUs.
  */
 int postbag__paho_send(struct postbag_transport *base,
     const struct postbag_frame *f, uint32_t token)

@@ -148,10 +148,13 @@ unsigned postbag__paho_replay_hints(
     pthread_mutex_lock(&t->lock);
     if (t->round_state == ROUND_ANSWERED)
         hints |= POSTBAG_HINT_ANSWERED;
-    /* Flag a message that comes from an earlier subscription.  The upper bits of
-     * its Subscription Identifier hold the round: the number of the call that
-     * subscribed.  Our rounds start at 1.  An identifier with round 0 is never
-     * flagged, because an older release or the broker chose it. */
+    /* Flag a message that comes from an earlier subscription.  Each time we
+     * subscribe, begin_round picks a new number, t->round, for the upper bits of
+     * our Subscription Identifiers.  So another number in those bits means an
+     * earlier subscription.
+     *
+     * We never pick 0.  An identifier with 0 there was chosen by an older release
+     * or by the broker, and is not flagged. */
     unsigned round = t->arrived_filter_id / IDS_PER_ROUND;
     if (round != 0 && (round != t->round || t->round_state == ROUND_NONE))
         hints |= POSTBAG_HINT_OLD_ID;

@@ -52,8 +52,9 @@ void postbag__paho_exit_note_attempt(struct paho *t)
 static void enter(enum exit_phase next)
 {
     struct timespec deadline;
-    /* Never repeat a phase or go back.  If the application calls OPENSSL_cleanup
-     * before it exits, the last phase is entered first. */
+    /* The phase may only advance.  Normally EXIT_BEGUN comes before
+     * EXIT_NO_OPENSSL.  But if the application calls OPENSSL_cleanup before it
+     * exits, EXIT_BEGUN comes second and must be ignored. */
     if (phase >= next)
         return;
     phase = next;

@@ -21,9 +21,10 @@ struct request {
     size_t size;       /* the size of `uri`, and of `attributes` */
     struct bytes file; /* contents of the pin-source file */
     const char *pin;   /* the PIN, or NULL if there is none */
-    /* Set if the URI comes from a PEM file.  We then ignore the URI's module-*
-     * attributes, as pkcs11-provider does.  Any other URI with such attributes is
-     * refused.  The attributes choose the PKCS#11 library. */
+    /* Set if the URI comes from a PEM file.  This matters for the URI's module-*
+     * attributes, which ask for a particular PKCS#11 library.  In a PEM file we
+     * ignore them, as pkcs11-provider does.  Anywhere else, they make us refuse the
+     * URI. */
     unsigned is_from_pem;
 };
 

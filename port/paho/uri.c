@@ -20,11 +20,11 @@ struct entry {
     const char *query;
 };
 
-/* Reports an invalid URI.  A URI's query may contain a secret token, so the message
- * shows nothing after the first '?' in the option `uri`.
+/* Reports an invalid URI, without revealing a secret token in a URI's query.
  *
- * This also hides the later URIs in that comma-separated option.  A token may
- * contain a comma, so what looks like the next URI may be the rest of the token. */
+ * The option `uri` is a comma-separated list, but a token may contain a comma too.
+ * So what looks like the next URI may be the rest of a token.  The message
+ * therefore shows nothing after the first '?' in the whole list. */
 static int bad_uri(
     const struct entry *entry, const char *what, struct postbag_fault *why)
 {
@@ -191,9 +191,10 @@ static int add_server(
     const char *what = parse_server(s, entry, scheme);
     if (what != NULL)
         return bad_uri(entry, what, why);
-    /* If the option `proxy` is set, every connection uses Postbag's tunnel.  For a
-     * broker that no_proxy lists, the tunnel connects directly.  Paho itself might
-     * not, because it can take a proxy from the environment variable http_proxy. */
+    /* If the option `proxy` is set, every connection uses Postbag's tunnel, even to
+     * a broker that no_proxy lists.  The tunnel connects directly to such a broker.
+     * If we left that connection to Paho, Paho could take a proxy from the
+     * environment variable http_proxy. */
     s->is_tunneled = s->path != NULL || out->proxy.port != 0;
     s->is_proxied =
         out->proxy.port != 0 && !no_proxy_is_listed(s->host, no_proxy_list());

@@ -46,14 +46,7 @@ static int store_requests(struct job *j)
 }
 
 /* Drops the held row with the seq j->after, if the row is dead or matches a stored
- * discard request.
- *
- * A row is blocked until the saved cursor has passed it.  If a blocked row matches
- * a request, the relay drops it later.  A blocked dead row that matches no request
- * sets j->is_blocked.
- *
- * j->count is the total of discarded rows.  store_requests has already counted the
- * rows that match a request, so only the other rows are counted here. */
+ * discard request. */
 static int drop_row(struct job *j, int is_dead, int64_t wall_ms)
 {
     int is_requested = postbag__discard_is_requested(&j->dest, j->after);
@@ -61,7 +54,12 @@ static int drop_row(struct job *j, int is_dead, int64_t wall_ms)
 
     if (is_requested < 0 || (!is_requested && !is_dead))
         return is_requested;
+    /* A row can be dropped only after the saved cursor has passed it.  Until then,
+     * this call returns EAGAIN. */
     err = postbag__discard(j->dest.db, j->dest.name, j->after, NULL, wall_ms);
+    /* A requested row needs nothing more.  store_requests has already counted it,
+     * and after EAGAIN the relay will drop it later.  For any other row, record the
+     * result here. */
     if (!is_requested) {
         j->count += err == POSTBAG_OK;
         j->is_blocked |= err == POSTBAG_EAGAIN;

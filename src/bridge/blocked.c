@@ -9,11 +9,11 @@
 #include "postbag/postbag.h"
 
 /* After the broker has refused a probe, a later row of the same topic is sent as a
- * second probe.  SECOND_PROBE_MS is the time limit for sending the second probe.
+ * second probe.  It must be sent within SECOND_PROBE_MS.
  *
- * The limit is long enough for a reconnect, but short to protect the order of the
- * rows.  If the broker's ACL is corrected between the two probes, the second probe
- * is delivered ahead of older rows. */
+ * If the broker's ACL is corrected between the two probes, the second probe is
+ * delivered ahead of older rows.  A short limit makes that unlikely.  But the limit
+ * must leave time for a reconnect. */
 enum { SECOND_PROBE_MS = 5000 };
 
 /* Returns the topic's index in the sorted list, or the index at which to insert
@@ -152,10 +152,10 @@ void blocked_end_scan(struct blocked *b)
     for (size_t i = 0; i < b->count; i++) {
         struct blocked_topic *t = &b->topics[i];
 
-        /* A second probe needs a row above `tried`, the topic's newest refused
-         * row.  If that probe is still planned, this scan found no such row.
-         * Cancel the probe, and reset `tried`, so that the next round starts
-         * again with the topic's oldest rows. */
+        /* Cancel a second probe that is still waiting to be sent.  It needs a row
+         * newer than `tried`, and the scan has ended without sending one.  Also
+         * reset `tried`, so that the next round starts again with the topic's
+         * oldest rows. */
         if (t->second_until_ms != 0)
             t->second_until_ms = t->tried = 0;
         if (t->is_blocked && !(t->needs_probe && b->is_probing))

@@ -27,9 +27,9 @@ struct blocked_topic {
     int needs_probe;
     /* Arrival number of the oldest refused inbox row. */
     int64_t oldest;
-    /* The highest arrival number among the topic's refused rows.  After a refused
-     * probe, the topic's first row above this number is sent as the second
-     * probe. */
+    /* The arrival number of the topic's newest refused row.  When a probe is
+     * refused, we try one more row, in case the broker objects only to that
+     * message.  This *second probe* is the topic's first row after `tried`. */
     int64_t tried;
     int64_t second_until_ms; /* the second probe may be sent until this time */
     /* The arrival number of the accepted row that unblocked the topic. */
@@ -74,9 +74,9 @@ enum blocked_action {
 enum blocked_action blocked_action(const struct blocked *b, uint64_t topic,
     int64_t arrival, int64_t now_ms, int is_inbox_full);
 int blocked_has(const struct blocked *b, uint64_t topic);
-/* Returns 1 if the broker unblocked the topic by accepting a row newer than
- * `arrival`.  A refusal of row `arrival` then concerns only that row, not its
- * topic. */
+/* Returns 1 if the row with the number `arrival` has been overtaken: the broker has
+ * accepted a newer row, which unblocked the topic.  If the broker refuses an
+ * overtaken row, it objects to that row alone, not to the topic. */
 int blocked_is_overtaken(
     const struct blocked *b, uint64_t topic, int64_t arrival);
 /* Returns 1 if this is the oldest refused row of its topic. */
@@ -96,8 +96,9 @@ int64_t blocked_note_accepted(
 /* Begins a round in which each blocked topic gets a probe, or continues an
  * interrupted round.  The caller must then scan the inbox from its start. */
 void blocked_begin_probes(struct blocked *b);
-/* Ends the current round, so that the next one probes the oldest row of every
- * topic. */
+/* Abandons the current round of probes.  blocked_begin_probes will then start
+ * afresh with every blocked topic, instead of continuing with the topics that this
+ * round has not reached. */
 void blocked_cancel_probes(struct blocked *b);
 /* Call this when the scan of the inbox has passed the last row.  It ends the round
  * of probes, and forgets the topics that are unblocked or have no rows left. */

@@ -165,11 +165,10 @@ static int count_attempt(
 
     how.for_good = !describe(slot, why, sizeof(why));
     how.why = why;
-    /* If the broker refuses the row's whole topic, give the row the shortest
-     * retry delay.  A long delay would hold up other topics, because the scan of
-     * the inbox stops at a row until its delay is over.  The short delay does
-     * not cause frequent retries: the probes of a refused topic have their own
-     * backoff. */
+    /* If the broker refuses the row's whole topic, give the row the shortest retry
+     * delay.  The scan of the inbox waits at any row that is not due yet, so a long
+     * delay would hold up other topics.  The row is still not retried often,
+     * because the probes of a refused topic have their own backoff. */
     if (is_blocked) {
         how.for_good = 0;
         how.retry_base_ms = how.retry_cap_ms = LEAST_RETRY_MS;
@@ -340,8 +339,8 @@ static int64_t send_one(struct delivery *d, const struct incoming *m)
                  : m->frame.topic == NULL     ? POSTBAG_EINVAL
                                               : POSTBAG_OK;
 
-    /* The row was loaded as a probe for a refused topic, but the time allowed for
-     * that probe has run out since.  Do not send it. */
+    /* Do not send a probe that is too late.  The row was loaded as a probe for a
+     * refused topic, but the probe's time limit has now passed. */
     if (action == BLOCKED_WAIT)
         return 0;
     if (m->wait_ms > 0)
@@ -500,14 +499,7 @@ void delivery_connected(struct delivery *d, struct postbag_transport *t,
 /* Returns 1 if the broker disconnected because it refused a message.
  *
  * A disconnect does not say which message was refused, so the unanswered rows are
- * resent one at a time.  A row can be blamed only if it was alone in flight.  For
- * such a row, the first matching rule decides:
- * - If the row's topic is already blocked, the row is a probe.  It is blamed at
- *   once.
- * - If the broker's DISCONNECT gave a reason, the row is blamed only if it had
- *   already been resent.  A first DISCONNECT is not enough, because its cause may
- *   be an expired login.
- * - Otherwise the row is blamed after BREAKS_MAX disconnects. */
+ * resent one at a time.  A row can be blamed only if it was alone in flight. */
 static int note_hang_up(struct delivery *d, int reason)
 {
     int has_puback = host_ms(&d->ctx->host) < d->hang_up_until_ms;
@@ -533,6 +525,12 @@ static int note_hang_up(struct delivery *d, int reason)
         return has_reason;
     d->breaks = last->arrival == d->suspect ? d->breaks + 1 : 1;
     d->suspect = last->arrival;
+    /* The row was alone in flight.  Blame it in any of these cases:
+     * - Its topic is already blocked, so the row was a probe.
+     * - The broker gave a reason when we resent the row.  A reason at the first
+     *   send is not enough, because the cause may be an expired login.
+     * - The broker gave no reason, but has disconnected BREAKS_MAX times on this
+     *   row. */
     if (!blocked_has(&d->blocked, last->topic) &&
         (has_reason ? !was_resent : d->breaks < BREAKS_MAX))
         return has_reason;

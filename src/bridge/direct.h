@@ -42,9 +42,10 @@ void direct_settled(struct direct *d, uint32_t token);
 /* Opens or closes the queue, on the connection's thread.  Closing drops the queued
  * messages.  Returns how many it dropped, not counting those for a state_topic. */
 int direct_set_open(struct direct *d, int is_open);
-/* Sends queued messages, with at most `window` in flight.  Returns OK or the
- * transport's error.  EINVAL means that a message could not be sent and was
- * dropped. */
+/* Sends queued messages, with at most `window` in flight.  Returns OK, or stops at
+ * the transport's first error and returns it.  After EINVAL, the message that
+ * failed has been dropped.  After any other error, it stays queued for the next
+ * call. */
 int direct_send(struct direct *d, struct postbag_transport *t, unsigned window);
 
 #endif

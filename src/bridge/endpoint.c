@@ -197,9 +197,9 @@ static void subscribe(struct endpoint *e, struct peer *peer, int64_t now_us)
  * with our Subscription Identifier.  While we wait, new messages still arrive
  * through the session's existing subscriptions.
  *
- * With the option drop_qos0 we never wait.  That option drops messages that the
- * broker queued while we were disconnected.  It needs the SUBSCRIBE to
- * distinguish those messages from new ones. */
+ * With the option drop_qos0 we never wait.  We must then drop the messages that the
+ * broker queued while we were disconnected.  Until we have subscribed, we cannot
+ * distinguish those from new messages. */
 static int sends_first(struct endpoint *e, const struct peer *peer)
 {
     const struct subscriptions *s = &e->subscriptions;

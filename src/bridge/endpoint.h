@@ -50,8 +50,10 @@ void endpoint_close(struct endpoint *e);
  * delayed so that several messages are stored in one transaction. */
 void endpoint_observe(struct endpoint *e, enum link_phase phase, int may_defer);
 /* Call this after each step of the link.  It subscribes if needed, and sends queued
- * messages.  Returns the time at which to call it again.  Set is_down if this
- * broker cannot take messages: forwarding is then reported as blocked. */
+ * messages.  Returns the time at which to call it again.
+ *
+ * Pass a nonzero is_down if this broker cannot take messages.  Forwarding is then
+ * reported as blocked. */
 int64_t endpoint_step(struct endpoint *e, int64_t now_us, int is_down);
 /* Queues a retained "1" or "0" on `topic`, to report whether the link is up.
  * Returns OK or an error. */

@@ -16,9 +16,10 @@
 #define VIA "postbagvia"
 enum { VIA_DIGITS = 12 };
 
-/* Returns the value of the user property named `sequence` or VIA, if that value
- * begins with the first digits of our stream id `stream`.  Otherwise returns
- * NULL. */
+/* Looks for a user property which shows that we sent this message.  Such a property
+ * is named "sequence" or "postbagvia" (VIA).  Its value begins with the same
+ * VIA_DIGITS digits as `stream`, which is our stream id.  Returns the property's
+ * value, or NULL if there is none. */
 const char *frame_own_property(
     const struct postbag_frame *f, const char *stream);
 
@@ -45,9 +46,10 @@ struct postbag_property *frame_copy(
 uint64_t frame_hash(const struct postbag_frame *f);
 
 /* Appends each user property to `json` as "N:name":"value".  N is the property's
- * position.  The number preserves the order and allows repeated names.  If
- * but_stream is not NULL, a `sequence` or VIA property with that stream id is left
- * out. */
+ * position, which preserves the order and allows repeated names.
+ *
+ * To leave out the properties by which frame_own_property recognises our messages,
+ * pass our stream id as but_stream.  Pass NULL to keep them all. */
 void frame_append_properties(struct jsonobject *json,
     const struct postbag_frame *f, const char *but_stream);
 

@@ -15,7 +15,7 @@ enum { LOCK_WAIT_MS = 5000, TRIES = 5 };
 /* The state of a sensor's row after a reading. */
 struct change {
     int64_t version; /* the number of readings so far */
-    double counted;  /* since the counter was reset */
+    double counted;  /* the amount counted after the last counter reset */
     int is_alarm;
 };
 

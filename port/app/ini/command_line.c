@@ -115,12 +115,12 @@ static char *copy_word(char *to, struct span word, const char *name)
 char **command_line_split(const char *line, const char *name)
 {
     struct span rest = {line, strlen(line)};
-    /* One allocation holds the pointers and the words, with space for a copy of
-     * `name` at each %n.  A %n takes two bytes of the line, and a word with its
-     * following blank takes at least two.  So `most`, about half the line's
-     * length, is an upper limit both for the number of words and for the number
-     * of %n. */
+    /* `most` is an upper limit for the number of words, because a word and the
+     * blank after it take at least two bytes of the line.  Each %n takes two bytes
+     * too, so `most` also limits the number of %n. */
     size_t most = rest.len / 2 + 2;
+    /* One allocation holds the pointers and the words, with space for a copy of
+     * `name` at each %n. */
     char **words = (char **)calloc(
         1, most * (sizeof(*words) + strlen(name)) + rest.len + 1);
 

@@ -49,9 +49,10 @@ struct reading {
     /* The current [consumer NAME] or [forward NAME] section, or NULL. */
     struct section *named;
     struct variables *variables; /* NULL until [variables] is reached */
-    /* The number of the first line that contains "${" before any [variables]
-     * section, or 0.  Such a "${" is not expanded.  So a later [variables]
-     * section is an error, and the error message names this line number. */
+    /* The first line that used "${" before any [variables] section, or 0.  That
+     * "${" was left as plain text.  If a [variables] section follows, the user
+     * probably meant it as a variable.  So we then report an error that names this
+     * line. */
     int literal_use_line;
     int has_secret;
     int has_no_will; /* the file says "will_topic = none" */
@@ -577,9 +578,9 @@ static void read_file(struct reading *r)
      * would free that buffer with the passwords still in it. */
     (void)setvbuf(r->file, r->buffers->stream, _IOFBF, BUFSIZ);
     take_lines(r);
-    /* Wipe the buffers for variables only if they were used.  Wiping unused
-     * buffers would touch their pages, and so make the kernel allocate memory for
-     * them. */
+    /* These two buffers are used only after a [variables] section.  Without one,
+     * skip the wipe: it would touch unused pages, and so make the kernel allocate
+     * memory for them. */
     if (r->variables != NULL) {
         explicit_bzero(r->variables, sizeof(*r->variables));
         explicit_bzero(r->buffers->expanded, LINE_BYTES);

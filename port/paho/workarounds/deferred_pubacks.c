@@ -34,10 +34,12 @@ static int64_t now_s(void)
     return now.tv_sec;
 }
 
-/* Makes TCP acknowledge incoming data at once.  After we write, Linux delays its
- * TCP ACKs, hoping to send them with our next write.  A broker that uses Nagle's
- * algorithm waits for those ACKs before it sends more.  Fewer messages would then
- * share the next commit. */
+/* Makes TCP acknowledge incoming data at once, so that the broker keeps sending and
+ * more messages can be stored in one commit.
+ *
+ * Without this, Linux delays its TCP ACKs after we write, hoping to send them with
+ * our next write.  A broker that uses Nagle's algorithm waits for those ACKs before
+ * it sends more messages. */
 static void acknowledge_segments_at_once(int fd)
 {
     int on = 1;

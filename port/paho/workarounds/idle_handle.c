@@ -10,9 +10,9 @@
  * The idle handle exists from a transport's first attempt until the last transport
  * that uses it is destroyed.
  *
- * Earlier versions of Paho have no such socket pair, and normally get no idle
- * handle.  Without the pair, nothing wakes Paho's poll().  So if Paho kept running,
- * it would take a second or two to notice a new connection.
+ * Earlier versions of Paho normally get no idle handle, because it would slow them
+ * down.  They have no socket pair to wake their poll().  If they kept running, they
+ * would take a second or two to notice a new connection.
  *
  * At process exit (tls_exit.c), every version gets an idle handle.  It keeps Paho
  * from starting or stopping, which would call OpenSSL while OpenSSL cleans up.

@@ -23,9 +23,9 @@ enum {
     /* How many queued or resent bytes we assume to be ahead of a message on the
      * link. */
     AHEAD_BYTES = 12000,
-    /* How many bytes can be transferred for each second of keep alive.  This
-     * assumes a 2 kbit/s link (250 bytes per second), and that a transfer may
-     * last 1.5 times the keep alive. */
+    /* Multiply the keep alive in seconds by this number to get the size of the
+     * largest safe transfer.  We assume a 2 kbit/s link (250 bytes per second), and
+     * that a transfer may last 1.5 times the keep alive. */
     BYTES_PER_SECOND = 375
 };
 

@@ -34,10 +34,10 @@ static struct paho *traced; /* linked by next_traced */
  * that the transport has sent its CONNECT.  Without TLS, that line is our only sign
  * that the TCP handshake is done.
  *
- * The transport is found by the client ID in the line.  Two transports may share a
- * client ID, so the recorded round trip may be wrong until the CONNACK, when it is
- * measured again.  A wrong value can affect timeouts, how a failed attempt is
- * classified, and the next keep alive. */
+ * We find the transport by the client ID in the line.  If two transports share a
+ * client ID, one of them may get a wrong value.  The round trip is measured again
+ * at the CONNACK.  Until then, the wrong value can affect the timeouts, the
+ * diagnosis of a failed attempt, and the next keep alive. */
 static void note_connect(const char *text)
 {
     pthread_mutex_lock(&list_lock);

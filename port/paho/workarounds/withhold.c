@@ -55,10 +55,14 @@ static int has_only_puback(const struct diversion *d)
 /* Ends the diversion of Paho's descriptor to a local socket.  Paho calls its trace
  * callback right after it has written the PUBACK, and that callback calls this.
  *
- * The PUBACK never reaches the broker.  If the local socket holds exactly the
- * expected PUBACK, we send two PINGREQs instead, and point Paho's descriptor at the
- * broker again.  If not, the descriptor stays on the local socket.  Paho then reads
- * an end of file, and the connection ends.
+ * The PUBACK went to the local socket, but Paho believes that the broker has just
+ * heard from us.  To make that true, we send the broker two PINGREQs, which
+ * together are as long as a PUBACK.  We then point Paho's descriptor at the broker
+ * again.
+ *
+ * We do this only if the local socket holds exactly the expected PUBACK.  Otherwise
+ * the descriptor stays on the local socket.  Paho then reads an end of file, and
+ * the connection ends.
  *
  * Paho may have closed the connection meanwhile, and the descriptor numbers may
  * have been reused.  So we first check, by its inode, that Paho's descriptor is

@@ -72,8 +72,9 @@ void postbag__paho_idle_handle_release(struct paho *t);
 unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes);
 unsigned postbag__paho_keepalive_can_grow(const struct paho *t);
 unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds);
-/* Call at the end of a connection, to choose the next keep alive.  was_short
-   means that the keep alive cut off a transfer that was making progress. */
+/* Call at the end of a connection, to choose the next keep alive.  Pass a nonzero
+ * was_short if the connection timed out during a transfer that was still making
+ * progress. */
 void postbag__paho_keepalive_plan(
     struct paho *t, unsigned has_backlog, unsigned was_short);
 
