@@ -35,11 +35,11 @@ static char *make_headers(
  * Adds the message to the inbox.  Set is_replay for a retained value that the
  * remote broker sent in response to a SUBSCRIBE.
  *
- * We may have forwarded that value to the remote broker ourselves.  In that case,
- * a user property marks the value as ours.  The inbox row omits this property,
- * because the local broker may later send the value back to us.  If the property
- * were still there, echo_has_looped would report a loop, and we could never
- * forward the value to the remote broker again.
+ * Such a value may be one that we forwarded to the remote broker earlier.  It then
+ * has a user property that marks it as ours, and the inbox row omits that property.
+ * Otherwise the local broker would retain the property with the value.  If we ever
+ * had to forward the value again, echo_has_looped would see the property and
+ * mistake the value for a loop.
  */
 static int add_row(
     struct store *s, const struct crossing *c, int is_replay, int retain)

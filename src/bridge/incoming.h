@@ -27,11 +27,12 @@ struct incoming {
 int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
     struct incoming **out);
 
-/* Removes a delivered row from the inbox, in the open transaction.  *kept must be
- * 0 for the first call.
+/* Finishes the delivered inbox row `arrival`, in the open transaction.
  *
- * The inbox's newest row is only marked as done, so that its arrival number is not
- * reused.  The number is saved in *kept, and a later call deletes that row. */
+ * The row is normally deleted.  But if the inbox's newest row were deleted, its
+ * arrival number would be reused.  So the newest row is marked as done instead, and
+ * its number is saved in *kept for a later call to delete the row.  Set *kept to 0
+ * before the first call. */
 int incoming_finish(struct bridge_context *ctx, const struct route *r,
     int64_t arrival, int64_t *kept);
 

@@ -5,11 +5,12 @@
 #include "bridge/frame.h"
 
 enum {
-    /* Messages are stored in groups, to save flash writes.  A group is stored as
-     * soon as one of two waits ends:
-     * - GROUP_US have passed since the previous group.  So the first message after
-     *   a quiet time is stored at once.
-     * - No message has arrived for GAP_US. */
+    /* To save flash writes, we wait for more messages and store them as a group.
+     * The wait ends at the earlier of two times:
+     * - GROUP_US after the previous group was stored.
+     * - GAP_US after the latest message arrived.
+     *
+     * So the first message after a long quiet time is stored at once. */
     GROUP_US = 15000,
     GAP_US = 3000,
     /* After a large group, both waits are longer.  If that group had n

@@ -34,8 +34,10 @@ struct arrival {
     /* Set if this message may be a copy of the previous one.  A broker may send
      * one copy for each filter that matches. */
     unsigned may_be_copy;
-    /* Set if the message may already be stored.  That is possible if it has the DUP
-     * flag, and no new message has been stored on this connection yet. */
+    /* Set if we may have stored this message on an earlier connection.  After a
+     * reconnect, the broker first resends its unacknowledged messages, in order and
+     * with the DUP flag.  The ones that we already have come first.  So once a
+     * message has turned out to be new, no later one gets may_repeat. */
     unsigned may_repeat;
     /* Set if the message is stored only to see whether it fits, and is then rolled
      * back. */

@@ -131,10 +131,10 @@ static int convert(struct store *s, const struct route_options *r,
         .is_text = f->is_text,
     };
     m->headers = out->headers = make_headers(s, f, has_own_id(s, f, out));
-    /* With the option `coalesce`, a new message can replace a waiting one on the
-     * same topic.  The outbox matches the two by m->coalesce.  A message without
-     * RETAIN must not replace a retained one, so a retained message gets "#"
-     * before its topic in m->coalesce.  No topic can contain "#". */
+    /* A new message replaces a waiting one that has the same m->coalesce.  We use
+     * the topic for that, such as "a/b".  A retained message uses "#a/b" instead,
+     * so that a message without RETAIN cannot replace it.  This name cannot clash
+     * with a topic, because no topic contains "#". */
     if (r->coalesce)
         m->coalesce = out->coalesce =
             mapping_topic(&(struct mapping){m->retain ? "#" : "", out->topic});
@@ -199,15 +199,17 @@ static int queue(struct bridge_context *ctx, const struct crossing *c,
     return err == POSTBAG_OK ? result : store_end(&ctx->store, err);
 }
 
-/* Returns 1 if we may send a retained value back to the remote broker, to restore
- * it there.  Call this for a value that we published at the local broker.  Both of
- * these conditions must hold:
- * - The local broker has sent us the value in answer to a SUBSCRIBE.
+/* Call this for a message that we ourselves published at the local broker.  Such a
+ * message is normally not forwarded back.  Returns 1 if it may be, to restore a
+ * retained value that the remote broker has lost.  That requires all of these:
+ * - The local broker sent the value in answer to a SUBSCRIBE.
+ * - We have a record of the local broker's value on this topic.
  * - The value would return to the remote topic that it came from.
  *
- * The conditions also apply to a local value that we have restored from the remote
- * broker.  So a newly added rule cannot forward such a value to a different remote
- * topic. */
+ * This has a side effect.  Suppose that the local broker loses a local program's
+ * value, and we restore the value from the remote broker.  The value now counts as
+ * published by us.  So a rule that is added later cannot forward it to a different
+ * remote topic. */
 static int may_restore(struct bridge_context *ctx, const struct crossing *c,
     const struct retained_facts *facts)
 {
@@ -249,13 +251,13 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
 
     if (action < 0)
         return action;
-    /* We published this message at the local broker ourselves, so do not send it
-     * back to the remote broker.
+    /* One of our [forward] sections published this message at the local broker, so
+     * do not send it back to the remote broker.
      *
-     * A retained message may still need a record, because each [forward] section
-     * keeps its own records of the local broker's values.  If this section has no
-     * rule that publishes on the topic, the message came from another section.  In
-     * that case, record the value for this section too. */
+     * Each section keeps its own records of the local broker's retained values.  If
+     * no rule of the current section publishes on this topic, then a different
+     * section published the message.  The current section has then not recorded the
+     * value yet, so record it now. */
     if (facts.is_own && !may_restore(ctx, c, &facts))
         return f->retain && routes_count(&ctx->routes, c->route, REMOTE,
                                 RULE_REACHES, f->topic) == 0

@@ -42,17 +42,18 @@ struct peer {
      * this seq on, the cursors in `delivered` do not prove that a message was
      * delivered. */
     int64_t first_held;
-    /* Set once we know which retained values this broker has.  That is when its
-     * replay has ended, and we have stored both the replay and the messages that
-     * the broker had queued for our session. */
+    /* Set once we know which retained values this broker has.  We know that when:
+     * - the broker has finished sending them after our SUBSCRIBE, and
+     * - we have stored all messages up to that point, including those that the
+     *   broker had queued for our session. */
     int is_read;
     /* Set together with is_read, but not cleared by a disconnect.  It distinguishes
      * a reconnect from the first connection. */
     int was_read;
-    /* Set if we skipped a retained value from this broker, because the other
-     * broker's value was still unknown and the two could not be compared.  Once we
-     * know the other broker's values, we subscribe to this broker again, so that it
-     * resends the skipped value. */
+    /* Set if we skipped a retained value from this broker.  We could not compare
+     * the value yet, because we had not read the retained values of the target, the
+     * broker that it is forwarded to.  Once we have read them, we subscribe here
+     * again to get the skipped value once more. */
     int awaits_target;
     /* When to delete the obsolete records of this broker's retained values. */
     int64_t sweep_us;

@@ -101,22 +101,20 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
 }
 
 /*
- * Notes that we know which retained values `broker` has.  `broker` is NULL for the
- * remote broker.  Call this once we have stored those values, and the messages
- * that `broker` had queued for our session.
+ * Sets is_read for `broker`, which is NULL for the remote broker.  Call this once
+ * we have stored the broker's retained values, and the messages that it had queued
+ * for our session.
  *
- * Before this call, a retained value from another broker could not be compared
- * with the value at `broker`, so we may have skipped it.  This function asks the
- * source of each skipped value to resend its retained values.
- *
- * If `broker` is the remote one, all local brokers are asked to resend their
- * retained values in either of these cases:
- * - This connection is a reconnect.
- * - The outbox has dropped messages.
+ * A retained value may have to be compared with those values before it is forwarded
+ * to `broker`.  If it arrived too early for that, we skipped it and set
+ * awaits_target for its sender.  This function asks each such sender to send its
+ * retained values again.
  */
 static void mark_read(struct bridge_context *ctx, struct route *broker)
 {
     struct peer *peer = peer_of(ctx, broker);
+    /* The remote broker may lack local values after a reconnect, or if the outbox
+     * has dropped messages.  Then ask all local brokers for their values. */
     int asks_all =
         broker == NULL &&
         (peer->was_read || SQL_FIND(&ctx->store.db,
@@ -151,9 +149,9 @@ static void sweep(struct reader *r, struct peer *peer, int64_t now_us)
 }
 
 /* Detects when the broker has finished sending its retained values after a
- * SUBSCRIBE.  Some time later, it deletes our records of the retained values that
- * the broker did not send, since the broker no longer has them.  Returns when to
- * call again.  The caller holds store_lock. */
+ * SUBSCRIBE.  If a value that we have recorded was not among them, the broker no
+ * longer has it.  So a little later, this function deletes the records of such
+ * values.  Returns when to call again.  The caller holds store_lock. */
 static int64_t step_replay(struct reader *r, int64_t now_us)
 {
     const struct intake_setup *s = &r->intake.setup;
@@ -164,10 +162,10 @@ static int64_t step_replay(struct reader *r, int64_t now_us)
     peer->is_read &= !r->intake.is_refusing;
     if (r->intake.is_refusing || end_us == INT64_MAX)
         return INT64_MAX;
-    /* The broker's replay of retained values counts as over at end_us.  Wait until
-     * we have stored every message that arrived before end_us.  If end_us is in
-     * the future, set a timer for it.  If end_us has passed, no timer is needed:
-     * this function runs again when the queued messages are stored. */
+    /* Wait until the broker has finished sending its retained values (end_us), and
+     * we have stored every message up to that time.  If only the storing remains,
+     * no timer is needed: this function runs again when the queued messages are
+     * stored. */
     if (stored_us < end_us)
         return end_us > now_us ? end_us : INT64_MAX;
     if (!atomic_exchange(&r->is_replay_over, 1)) {

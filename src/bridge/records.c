@@ -50,9 +50,10 @@ struct record {
     /* The hash of the payload.  Some records written by release 0.3.0 have 0
      * here, which means that the payload is unknown. */
     uint32_t payload;
-    /* A hash of the payload and of where it is forwarded to.  It shows whether
-     * a repeated value has already been forwarded to the same place.  0 means
-     * that the value must be forwarded again. */
+    /* A hash of the payload together with the place that we forward it to.  If the
+     * broker repeats the value and this hash is unchanged, the value has already
+     * been forwarded to the right place.  0 means that the value must be forwarded
+     * again. */
     uint32_t way;
     /* The row that forwards the value.  For an outbox row this is LANES * seq +
      * lane.  For an inbox row it is the negated arrival number.  It is 0 if there
@@ -90,8 +91,9 @@ static struct key key_of(const struct bridge_context *ctx,
     return key;
 }
 
-/* Builds a record of `f` as the broker's retained value on `topic`.  The field
- * `exists` is set only if a rule forwards that topic from that broker. */
+/* Returns a record which says that `broker` retains the payload of `f` on `topic`.
+ * The record's field `exists` is set only if a rule forwards this topic from this
+ * broker. */
 static struct record record_of(const struct bridge_context *ctx,
     const struct route *broker, const char *topic,
     const struct postbag_frame *f)
@@ -235,9 +237,9 @@ static int carrier_state(
 /* Loads the record of a broker's retained value into *out.  Returns an enum
  * carrier_state, or an error.
  *
- * If an outbox row forwards the value, the result is the state that this row
- * had at our last SUBSCRIBE to the remote broker.  For any other value, the
- * result is ARRIVED. */
+ * If the record's carrier is an outbox row, the result says whether that row had
+ * reached the remote broker when we last subscribed there.  If the carrier is an
+ * inbox row, or there is none, the result is ARRIVED. */
 static int load_with_state(struct bridge_context *ctx,
     const struct route *broker, const char *topic, struct record *out)
 {
@@ -255,10 +257,12 @@ static struct route *broker_at(const struct crossing *c, enum side side)
     return side == LOCAL ? c->route : NULL;
 }
 
-/* Returns 1 if we are still forwarding a retained value to the broker that sent
- * `c`, on the same topic.  Otherwise returns 0 or an error.  Call this when we
- * have no record of that broker's value, for example because the forwarding rule
- * is new. */
+/* Looks for a retained value that is travelling in the opposite direction to the
+ * message `c`.  Returns 1 if such a value is still on its way to the sender of `c`,
+ * for the topic of `c`.  Otherwise returns 0 or an error.
+ *
+ * Call this when we have no record of the sender's value, for example because the
+ * forwarding rule is new. */
 static int has_unrecorded_row(
     struct bridge_context *ctx, const struct crossing *c, int target_state)
 {
@@ -292,9 +296,10 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
         f->is_awaited = found;
     }
     int has_own_value = r.exists && originates_at(target, r.carrier);
-    /* If the option `retain` is off, a local value is forwarded without RETAIN.
-     * So the two brokers can have different retained values.  The local broker
-     * then keeps its own value until the remote value changes. */
+    /* If the option `retain` is off, local values are forwarded without RETAIN, so
+     * the two brokers may rightly retain different values.  stays_local protects
+     * the local broker's own value in that case.  A replayed remote value may
+     * overwrite it only if the remote value has changed. */
     int stays_local = to == LOCAL && !c->route->options.retain;
     int may_conflict = f->value == VALUE_SAME || has_own_value || stays_local;
     if (!may_conflict || !routes_take(&ctx->routes, c->route, to, c->topic[to]))
@@ -316,9 +321,9 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
     return POSTBAG_OK;
 }
 
-/* Sets the fields of `facts` that say whether the message `c` may be one of these:
- * - a retained value that is older than the one recorded in `r`;
- * - a value that we ourselves sent to the broker that `c` came from. */
+/* Sets the fields of `facts` that answer two questions about the message `c`:
+ * - Could it be an older retained value than the one recorded in `r`?
+ * - Could it be a value of ours that the broker is sending back to us? */
 static void compare_earlier(struct bridge_context *ctx,
     const struct crossing *c, const struct record *r, uint32_t payload,
     struct retained_facts *facts)
@@ -326,20 +331,20 @@ static void compare_earlier(struct bridge_context *ctx,
     struct route *broker = broker_at(c, c->from);
     const struct replay *replay = &peer_of(ctx, broker)->replay;
     /* The message may be the old retained value that the broker had before we sent
-     * ours.  Two clues normally reveal an old value:
-     * - Its hash is in r->replaced, among the hashes of earlier payloads.
-     * - The broker marks it as replayed, with our Subscription Identifier.
+     * ours.  We normally recognize an old value by its hash in r->replaced, or by
+     * the Subscription Identifier that marks a replayed value.
      *
-     * Both clues are missing if r->replaced is empty and this broker sends no
-     * identifiers.  We must then assume that a message without the DUP flag is the
-     * old value. */
+     * If we have no such hash and the broker sends no identifiers, we must assume
+     * that the message is the old value.  The exception is a message with the DUP
+     * flag.  That message dates from before this connection, so it cannot be an
+     * answer to our SUBSCRIBE. */
     int may_be_replaced = r->replaced[0] == 0 && !replay->has_ids &&
                           !replay->was_marked && !c->frame->dup;
-    /* may_be_held is set if the outbox row with our value may have been held when
-     * we subscribed.  The remote broker would then not have had the value yet.
-     * The outbox's cursor does not show this, because a cursor moves past held
-     * rows.  We know only first_held, the seq of the oldest row that was held at
-     * that time.  Any later row may have been held too. */
+    /* `r` may describe a value that we forward to the remote broker.  If the
+     * value's outbox row was held at our SUBSCRIBE, the broker did not have the
+     * value yet.  The outbox's cursor cannot show this, because a cursor moves past
+     * held rows.  We know only the oldest row that was held then, first_held.  So
+     * assume that each row from that seq on may have been held. */
     int may_be_held = broker == NULL && r->carrier > 0 &&
                       r->carrier / LANES >= ctx->remote.first_held;
 
@@ -350,18 +355,20 @@ static void compare_earlier(struct bridge_context *ctx,
     if (may_be_held && facts->value == VALUE_CHANGED &&
         (facts->is_own || facts->is_replaced))
         facts->is_awaited = 1;
-    /* The rest of this function sets may_be_ours.  That flag stays 0 if our value
-     * still awaited delivery to a local broker when we subscribed in a new
-     * session.  In a new session we subscribe before we publish anything, so the
-     * broker cannot have replayed our value. */
+    /* The rest of this function decides whether the message may be our own value
+     * (may_be_ours).  One case can be ruled out first.  In a new session with a
+     * local broker, we subscribe before we publish anything.  So a value that was
+     * still in the inbox at that time (is_awaited) cannot be among the retained
+     * values that the broker replays. */
     if (broker != NULL && facts->is_awaited && !replay->has_session)
         return;
 
     int sends_unmarked = broker != NULL ? !broker->options.mark_incoming
                                         : ctx->store.options.is_raw;
-    /* r->replaced has the hashes of only two earlier values.  If those two
-     * differ, we may have sent more values between them, of which we have no
-     * record.  This message may be one of those values. */
+    /* We may have sent values whose hashes we no longer have, and this message may
+     * be one of them.  Suppose that A reached the broker, and we then forwarded B,
+     * C and the current value D.  r->replaced has only A and C, so B is forgotten.
+     * Such a gap is possible whenever the two hashes differ. */
     int has_unnamed_values = facts->is_awaited && replay->has_session &&
                              r->replaced[0] != r->replaced[1];
     facts->may_be_ours = sends_unmarked && !replay->was_marked &&
@@ -382,14 +389,13 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
 
     if (state < 0)
         return state;
-    /* is_void is set if the record of the remote broker's value is useless for
-     * comparison.  That is the case if both of these are true:
-     * - The outbox dropped the row with that value, so the broker never got it.
-     * - The record is marked as "must be forwarded again" (r.way is 0).
+    /* We record a value for the remote broker as soon as we put it into the outbox.
+     * If the outbox then drops the row (LOST), the record describes a value that
+     * the broker never got.  is_void is set if such a record is also marked as
+     * "must be forwarded again" (r.way is 0).
      *
-     * We then have no evidence that the broker's value has changed.  So the
-     * incoming message counts as unchanged (VALUE_SAME), even if its payload
-     * differs. */
+     * A payload that differs from a void record does not show that the broker's
+     * value has changed.  So the message counts as unchanged (VALUE_SAME). */
     int is_void = broker == NULL && state == LOST && r.way == 0;
     int is_same = r.payload == now.payload || r.payload == 0 || is_void;
     if (r.exists)
@@ -398,9 +404,10 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
     /* is_awaited is set if we forwarded a value to this broker, and the value had
      * not arrived there when we subscribed.
      *
-     * For a local broker, that is the case if r.carrier is negative, and so names
-     * an inbox row.  The reason is that records_prepare runs before each
-     * SUBSCRIBE, and resets the carrier to 0 if the row has been delivered. */
+     * A value for a local broker is carried by an inbox row, so r.carrier starts
+     * out negative.  Just before each SUBSCRIBE, records_prepare resets the
+     * carriers of all delivered values to 0.  So a carrier that is still negative
+     * had not been delivered by then. */
     facts->is_awaited =
         broker != NULL ? r.carrier < 0 : state != ARRIVED && !is_void;
     compare_earlier(ctx, c, &r, now.payload, facts);
@@ -467,12 +474,12 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker)
 
 /* ---- recording forwarded values ---- */
 
-/* Returns an enum carrier_state for the row `carrier`, or an error.  The row
- * forwards a retained value to `broker`.
+/* Finds out whether the row `carrier` has brought its retained value to `broker`.
+ * Returns an enum carrier_state, or an error.
  *
- * Normally the result is the row's current state.  But while the broker is
- * replaying its retained values, the result is the row's state at our SUBSCRIBE.
- * For a local broker, that earlier state is assumed to be UNDER_WAY. */
+ * A replay shows the values that the broker had at our SUBSCRIBE.  So during a
+ * replay, the result is the row's state at that SUBSCRIBE.  At other times, it is
+ * the row's current state. */
 static int state_for_replay(
     struct bridge_context *ctx, struct route *broker, int64_t carrier)
 {
@@ -480,6 +487,7 @@ static int state_for_replay(
 
     if (replay->asked_us == 0 || replay_end_us(replay) <= host_us(&ctx->host))
         return carrier_state(&ctx->store, carrier, NULL);
+    /* For a local broker, assume that the row had not arrived by the SUBSCRIBE. */
     return broker != NULL
                ? UNDER_WAY
                : carrier_state(&ctx->store, carrier, ctx->remote.delivered);
@@ -506,9 +514,9 @@ static int note_sent(
         return err;
     if (old_state < 0)
         return old_state;
-    /* replaced[0] must be the last payload that reached the broker.  So if the
-     * previous value that we sent has not arrived, replaced[0] is copied from
-     * the old record. */
+    /* replaced[0] must be the last payload that reached the broker.  That is
+     * normally the previous value, old.payload.  But if the previous value has not
+     * arrived, the broker still has the one before it, old.replaced[0]. */
     int has_older_value = old_state != ARRIVED && old.replaced[0] != 0;
     r.carrier = carrier;
     r.replaced[0] = has_older_value ? old.replaced[0] : old.payload;
@@ -540,14 +548,17 @@ static int note_sent(
     " WHERE key > " key " AND key < " end " ORDER BY key LIMIT 4)"
 
 /*
- * The next two functions write a topic's order record, which names the topic's
- * newest row with RETAIN.  note_newest_out does so for an outbox row, and
- * note_newest_in for an inbox row.
+ * The next two functions keep an old retained value from replacing a new one.  A
+ * topic has one order record for the outbox and one for the inbox.  Each stores the
+ * position (seq or arrival number) of the topic's newest row with RETAIN.  A row
+ * with a lower position loses RETAIN if it could arrive after that row.
  *
- * An older row on the same topic may be waiting for a retry in the opposite
- * direction.  That row must not replace the new retained value.  So both functions
- * also move the order record of the opposite direction beyond all existing rows.
- * The older row then counts as overtaken, and is sent without RETAIN.
+ * note_newest_out stores the position of a new outbox row.  An older value may also
+ * be waiting for a retry in the inbox.  So the function raises the inbox's order
+ * record too, to a position after all inbox rows.  The waiting row is then sent
+ * without RETAIN.
+ *
+ * note_newest_in does the same, with outbox and inbox swapped.
  */
 static int note_newest_out(
     struct store *s, const struct crossing *c, int64_t seq)
@@ -562,10 +573,12 @@ static int note_newest_out(
             HASH(c->topic[REMOTE]));
     if (err != POSTBAG_OK)
         return err;
-    /* Move the inbox's order record, unless the row that it names is still waiting
-     * for its first attempt.  Normally `attempts` = 0 shows this.  But `attempts`
-     * also stays 0 when the local broker refuses the row's topic.  So while that
-     * broker refuses any topic (?3), the record is always moved. */
+    /* Make this topic's waiting inbox rows lose RETAIN.  To do that, raise the
+     * recorded arrival number of the topic's newest row above all inbox rows.
+     *
+     * Skip this if that newest row has never been tried (`attempts` = 0).  But an
+     * attempt is not counted if the local broker refuses the row's topic.  So while
+     * the broker refuses any topic (?3), raise the number in any case. */
     return SQL_RUN(&s->db,
         "UPDATE outbox_meta SET value ="
         " (SELECT ifnull(max(arrival), 0) + 1 FROM inbox)"
@@ -634,12 +647,12 @@ int records_note_seen(struct bridge_context *ctx, struct route *broker,
     return err == POSTBAG_OK ? save(ctx, broker, f->topic, &r) : err;
 }
 
-/* The inbox row `arrival` is overtaken if a newer row with RETAIN on its topic may
- * have been published before it.  Rows are normally published in order.  A newer
- * row can go first in only two cases:
- * - The row `arrival` is being retried.
- * - The newer row has stopped waiting: it is gone, or its state is not `due`.
- *   This happens, for example, if the row `arrival` was dead and then requeued. */
+/* The query finds the topic's newest inbox row with RETAIN, at m.value.  If that
+ * row is newer than the row `arrival`, it would normally be published later.  But
+ * we must assume that it went first in two cases:
+ * - The row `arrival` is being retried, so later rows may have passed it.
+ * - The newer row is gone or no longer `due`, so it has had its turn.  For example,
+ *   it was published while the row `arrival` was dead, before a requeue. */
 int records_is_overtaken(struct store *s, const struct route *r,
     const char *topic, int64_t arrival, int is_retry)
 {
@@ -694,11 +707,10 @@ static int end_change(struct store *s, int how, int err)
     } while (0)
 
 /* If more than RECORDS_MAX keys of outbox_meta have this prefix, deletes all of
- * them.  What that costs depends on the kind of record (see records.h):
- * - Losing a broker's value records does little harm.  Its retained values are
- *   only forwarded again.
- * - Losing the order records of one direction breaks invariant 4 for the rows
- *   that are waiting.  Such a row may then replace a newer retained value. */
+ * them.  The harm depends on the kind of record (see records.h):
+ * - Without a broker's value records, its retained values are just forwarded again.
+ * - Without the order records, we cannot see that a waiting row is outdated.  That
+ *   row may then replace a newer retained value. */
 static int enforce_limit(struct store *s, const char *prefix)
 {
     int found = SQL_FIND(&s->db,
@@ -730,8 +742,9 @@ int records_prepare(struct bridge_context *ctx, struct route *broker)
     int found;
 
     if (broker != NULL) {
-        /* Set `carrier` to 0 in each record whose inbox row no longer waits, to
-         * show that the value had been delivered before this SUBSCRIBE. */
+        /* Note which values the local broker has received before this SUBSCRIBE.  A
+         * value counts as received if its inbox row is no longer due or dead.  In
+         * the record of each such value, set `carrier` to 0. */
         CHANGE(found, s,
             "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0",
             WITH_PREFIX " AND " CARRIER " < 0 AND NOT " IS_IN_INBOX, all.text);
@@ -874,9 +887,10 @@ int records_sweep_orphans(struct bridge_context *ctx)
 
     assert(!postbag__in_transaction(&s->db));
     /* Each relay stores a list of its brokers, and the code below deletes the
-     * records of brokers that are on no list.  But another destination's relay
-     * may not have stored its list yet.  So delete nothing if this relay has
-     * never forwarded and there are other destinations. */
+     * records of brokers that are on no list.  That could hit the records of
+     * another destination's relay that has not stored its list yet.  A relay that
+     * has never forwarded has no records of its own to clean up, so it need not
+     * take this risk.  It deletes records only if there is no other destination. */
     int may_sweep =
         ctx->routes.first != NULL
             ? 1
@@ -900,9 +914,9 @@ int records_sweep_orphans(struct bridge_context *ctx)
             " substr(key, 18, 16))"
             " AND NOT " IS_IN_INBOX,
             META_FORWARD_RETAINED);
-    /* Delete the obsolete order records, first for the outbox and then for the
-     * inbox.  An order record is obsolete once its row and all older rows are
-     * gone. */
+    /* An order record stores the position of a topic's newest row with RETAIN, so
+     * that older rows can be recognized.  Delete the record once that row and all
+     * older rows are gone.  Do this first for the outbox, then for the inbox. */
     if (result >= 0)
         CHANGE(result, s, "DELETE FROM outbox_meta", WITH_PREFIX OUT_ENDED,
             META_RETAIN_OUT);

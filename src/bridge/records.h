@@ -22,10 +22,10 @@
  *    that broker.
  * 2. A forwarded row with RETAIN commits together with its records, or not at
  *    all.  See records_note_stored for the one exception.
- * 3. A replay is compared only with the values that were delivered before its
- *    SUBSCRIBE.  If our own value for the topic was still on its way at that
- *    time, the replayed value is not forwarded.  Forwarding it would make the
- *    two brokers swap their values.
+ * 3. A broker's replay is compared only with the values that had reached that
+ *    broker before our SUBSCRIBE.  Suppose that the broker replays A while we are
+ *    still forwarding B to it on the same topic.  A is then not forwarded.
+ *    Otherwise this broker would end up with B, and the other broker with A.
  * 4. While a forwarded row with RETAIN may still be sent, its topic has an
  *    order record.  The record has the position of that row, or a later one.
  *    A later position means that there is a newer value.  The row then loses
@@ -68,30 +68,32 @@ int records_decide(struct bridge_context *ctx, const struct crossing *c,
 /* Returns 1 if a retained value that we forward to this broker is still waiting in
  * the outbox or the inbox, 0 if none is, or an error. */
 int records_are_awaited(struct bridge_context *ctx, const struct route *broker);
-/* Calls replay_rule_out for each topic on which this broker should have no
- * retained value yet.  These are the topics whose first value from us is still on
- * its way to the broker.
+/* Finds the topics whose first value from us is still on its way to this broker.
+ * We do not expect the broker to retain anything on these topics yet, so the
+ * function calls replay_rule_out for each.  That helps to distinguish new messages
+ * from replayed retained values.
  *
- * Call this when we subscribe in a new MQTT session.  It helps to distinguish new
- * messages from replayed retained values. */
+ * Call this when we subscribe in a new MQTT session. */
 void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker);
 /* Records that a retained value is being forwarded.  Call it in the transaction
  * that stored the message, directly after the row was added.
  *
- * For a message from the remote broker, also call records_note_seen once all
- * [forward] sections have handled it.  That updates the remote broker's own
- * record.  Skip that call if any section must wait (RETAINED_WAIT) or rejects
- * the message for good.  The remote broker's record then stays unchanged. */
+ * For a message from a local broker, this function updates that broker's record.
+ * If the option `retain` is on, it updates the remote broker's record too.
+ *
+ * For a message from the remote broker, it updates only the local broker's record.
+ * To update the remote broker's record, call records_note_seen once all [forward]
+ * sections have handled the message.  Skip that call if any section must wait
+ * (RETAINED_WAIT) or rejects the message for good. */
 int records_note_stored(struct bridge_context *ctx, const struct crossing *c);
 /* Records that the broker has the retained value `f`.
  *
- * A record may name a carrier: the outbox or inbox row that forwarded the
- * value.  Later comparisons use it to find out which broker the value came
- * from, and whether it has reached the other broker.
+ * The previous record may name a carrier: the outbox or inbox row that forwarded
+ * the value.  The carrier shows which broker the value came from, and whether it
+ * has reached the other broker.  It is kept only if keeps_row is set and the
+ * payload is unchanged.
  *
- * Set keeps_row if `f` is recorded but not forwarded (RETAINED_RECORD).  The
- * new record then keeps the old record's carrier, provided that the payload is
- * unchanged.  In all other cases, the new record has no carrier. */
+ * Set keeps_row if `f` is not forwarded because the action is RETAINED_RECORD. */
 int records_note_seen(struct bridge_context *ctx, struct route *broker,
     const struct postbag_frame *f, int keeps_row);
 /* Returns 1 if the inbox row `arrival` must lose RETAIN, because a newer value of
@@ -121,10 +123,11 @@ int records_prepare(struct bridge_context *ctx, struct route *broker);
  * must be called again later. */
 int records_sweep(
     struct bridge_context *ctx, struct route *broker, int *has_more);
-/* Deletes two kinds of records that are no longer needed:
- * - The value records of each broker that no [forward] section uses any more.  A
- *   record stays, however, while its carrier is a due or dead inbox row.
- * - Each order record whose row is gone, once all older rows are gone too.
+/* Deletes the records that are no longer needed.  The top of this file explains the
+ * two kinds.
+ * - A value record is deleted if no [forward] section uses its broker any more.
+ *   But it stays while its carrier is a due or dead inbox row.
+ * - An order record is deleted once its row and all older rows are gone.
  *
  * This function also enforces the limit on the number of order records. */
 int records_sweep_orphans(struct bridge_context *ctx);

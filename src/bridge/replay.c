@@ -160,9 +160,9 @@ static enum origin guess_unmarked(struct replay *r,
 {
     int has_id = (hints & POSTBAG_HINT_HAS_ID) != 0;
 
-    /* We have seen that this broker leaves the Subscription Identifier off replayed
-     * values, and sets it on other messages.  This message has none, so it is a
-     * replayed value. */
+    /* Some brokers put a Subscription Identifier on all messages except replayed
+     * values.  If this broker has behaved that way so far, a message without an
+     * identifier is a replayed value. */
     if (r->omits_ids && r->has_ids && !has_id)
         return ORIGIN_REPLAY;
     /* The last connection ended while the broker was still sending its retained
@@ -180,10 +180,11 @@ static enum origin guess_unmarked(struct replay *r,
     r->omits_ids |= !has_id && !r->was_marked;
     if (r->omits_ids)
         return has_id ? ORIGIN_NEW : ORIGIN_REPLAY;
-    /* Some brokers mark replayed values with our Subscription Identifier.  From
-     * such a broker, an unmarked message is normally new.  But EMQX leaves some
-     * replayed values unmarked.  So the origin counts as unsure during the first
-     * replay after a reconnect to an existing session. */
+    /* If the broker marks its replayed values with our Subscription Identifier
+     * (was_marked), an unmarked message is normally new.  But EMQX leaves some
+     * replayed values unmarked.  So we do not rely on the mark in the first replay
+     * after a reconnect to an existing session.  A value may have changed during
+     * the outage, and an old one that is taken for new could overwrite it. */
     int follows_outage = r->is_first && r->has_session;
     return r->was_marked && !follows_outage ? ORIGIN_NEW : ORIGIN_UNSURE;
 }
@@ -194,10 +195,10 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     int is_old = (hints & POSTBAG_HINT_OLD_ID) != 0;
     int is_marked = (hints & POSTBAG_HINT_REPLAY) != 0;
     int has_id = (hints & POSTBAG_HINT_HAS_ID) != 0;
-    /* A replay has a limited number of messages on each topic.  We count each
-     * topic's retained messages, to notice those that exceed this number.  A
-     * message is counted only if it belongs to the current subscription, is not
-     * a redelivery, and came after the SUBACK. */
+    /* We count the retained messages on each topic, for is_surplus below.  Only a
+     * possible answer to the latest SUBSCRIBE is counted.  So the message must
+     * belong to the current subscription, must not be a redelivery, and must have
+     * come after the SUBACK. */
     int is_counted = !is_old && !f->dup && (hints & POSTBAG_HINT_ANSWERED) != 0;
 
     if (!f->retain || f->payload_len == 0)
@@ -209,17 +210,18 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     if (slot != NULL && is_counted && earlier < COUNT_MAX)
         ++*slot;
 
-    /* After a SUBSCRIBE, a broker repeats a retained value at most once per
-     * matching filter.  A message beyond that number cannot be such a repeat. */
+    /* A replay has at most one message per topic and matching filter.  For example,
+     * if two filters match this topic, its third retained message is surplus: it
+     * cannot belong to the replay. */
     int is_surplus = is_counted && earlier != RULED_OUT && earlier >= filters;
     if (!is_marked && (is_surplus || (earlier == RULED_OUT && has_id)))
         return ORIGIN_NEW;
     r->was_marked |= is_marked;
-    /* All replayed values for this topic have already arrived.  So this message
-     * may be new, even if it is marked as replayed.  The transport subscribes
-     * twice: first with the Subscription Identifier that marks a replay, and
-     * then with another one.  A message that is published between the two gets
-     * the mark by mistake. */
+    /* A new message can get the mark of a replayed value by mistake.  The mark is
+     * the Subscription Identifier of the transport's first SUBSCRIBE, and a second
+     * SUBSCRIBE then sets another identifier.  So a message that is published
+     * between the two is marked.  A surplus message may be such a case, because the
+     * topic's replayed values have all arrived already. */
     if (has_id && is_surplus)
         return ORIGIN_UNSURE;
     if (is_marked)
@@ -227,16 +229,16 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     return guess_unmarked(r, f, hints, is_open && !is_old);
 }
 
-/* Returns the period after the SUBSCRIBE during which a message of this kind
- * prolongs the replay, or 0 if it never does.
- *
- * A replay counts as over after a silence.  A message prolongs the replay by
- * restarting the wait for that silence:
- * - A replayed value restarts the wait.
- * - So does a message that was queued in the broker's session, because the
+/* A replay counts as over after a silence.  Some messages restart the wait for that
+ * silence:
+ * - A replayed value does.
+ * - A message that was queued in the broker's session does too, because the
  *   replayed values come only after the queued messages.
- * - A new message does not restart the wait, because steady traffic could then
- *   prolong the replay for ever. */
+ * - A new message does not, because steady traffic could then prolong the replay
+ *   for ever.
+ *
+ * Returns for how long after the SUBSCRIBE a message of this kind restarts the
+ * wait, or 0 if it never does. */
 static int64_t prolongs_us(
     const struct replay *r, unsigned hints, enum origin origin)
 {
@@ -253,8 +255,10 @@ enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int64_t at_us)
 {
     /* is_open is set if the broker may still be sending retained values for our
-     * SUBSCRIBE.  We may not know yet whether this broker marks those values.  So
-     * assume that it does not, and allow the longer silence, UNMARKED_QUIET_US. */
+     * SUBSCRIBE.  We take a period of silence as the sign that it has finished.
+     * The period is shorter for a broker that marks those values with our
+     * Subscription Identifier.  But we may not know yet whether this broker does,
+     * so use the longer period, UNMARKED_QUIET_US. */
     int is_open = at_us - r->round_trip_us - UNMARKED_QUIET_US < r->active_us;
 
     /* A message may have waited in our queue since before the latest SUBSCRIBE.  It

@@ -86,11 +86,11 @@ enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
 /*
  * In the next two functions, `topic` is the result of hash_text for a topic.
  *
- * replay_rule_out notes that the broker should have no retained value on the
- * topic, so the replay should not include one.
+ * replay_rule_out notes that we expect no replayed value on the topic, because as
+ * far as we know the broker retains nothing there.
  *
- * replay_lacks returns 1 if the replay had no value on the topic.  Call it
- * after the replay has finished.
+ * replay_lacks returns 1 if the replay had no value on the topic.  Call it after
+ * the replay has finished.
  */
 void replay_rule_out(struct replay *r, uint64_t topic);
 int replay_lacks(const struct replay *r, uint64_t topic);

@@ -6,19 +6,19 @@
  *
  * A newly published message is always forwarded.
  *
- * After each SUBSCRIBE, the source also repeats its retained values.  Such a
- * message is a *replay*.  For a replay, the first matching rule applies:
- * - Skip the replay if a value of ours is on its way to the source and will
- *   overwrite the replayed value.
- * - Forward the replay if its value has changed since we last saw it.
- * - Otherwise forward the replay only if the target may lack the value.  We first
- *   read the target's values, to be sure that the target has no newer one.
+ * After each SUBSCRIBE, the source also repeats its retained values.  This is
+ * called a *replay*.  For each replayed value, the first matching rule applies:
+ * - Skip the value if it is about to be overwritten, because we are forwarding a
+ *   value on its topic in the opposite direction.
+ * - Forward the value if it has changed since we last saw it.
+ * - Otherwise forward the value only if the target may lack it.  We first read the
+ *   target's values, to be sure that the target has no newer one.
  *
- * Sometimes we cannot know whether a message is new or a replay.  We then treat it
+ * Sometimes we cannot know whether a message is new or replayed.  We then treat it
  * as new, unless forwarding it could do one of these things:
  * - overwrite a newer value;
  * - send one of our own values back to where it came from;
- * - overflow the outbox or inbox again, if the last replay did that.
+ * - overflow the outbox or inbox, after the previous replay has already filled it.
  */
 #ifndef POSTBAG_SRC_BRIDGE_RETAINED_H
 #define POSTBAG_SRC_BRIDGE_RETAINED_H

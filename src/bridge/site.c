@@ -44,8 +44,9 @@ struct site {
     struct endpoint endpoint;
     struct delivery delivery;
 
-    /* A dummy UNSUBSCRIBE before closing.  Its answer shows that the broker has
-     * read our PUBACKs. */
+    /* A dummy UNSUBSCRIBE that we send before closing the connection.  The broker
+     * reads packets in order.  So when it answers this one, it has also read all
+     * our earlier PUBACKs. */
     struct postbag_subscription last_request;
     /* The deadline for closing the connection, or 0 if it is not being closed. */
     int64_t close_us;

@@ -99,9 +99,10 @@ static int add_recorded(struct subscriptions *s, const char *text,
      * session.  That release subscribes without the option No Local, and mosquitto
      * 2.0 keeps the old options when we subscribe again.
      *
-     * `legacy` is the filter stored under LEGACY_KEY, the key that 0.2.0 uses.  We
-     * store our first filter under that key too.  So if `legacy` differs from the
-     * first filter in s->earlier, 0.2.0 has run.
+     * To detect that release, we save our first filter twice: in our own list
+     * (s->earlier), and under the key where 0.2.0 saves its filter (`legacy`).
+     * When 0.2.0 runs, it overwrites only the second copy.  So if the copies
+     * differ, 0.2.0 has run.
      *
      * text[0] is the saved value of may_echo. */
     peer_of(s->ctx, s->broker)->may_echo |=
@@ -198,9 +199,8 @@ static int save(const struct subscriptions *s, const char *session)
  *
  * A filter counts as moved if both of these are true:
  * - The filter is new here: the database does not yet list it for this session.
- * - Another section has given the filter up.  To detect that, count the sessions
- *   for which the database lists the filter, and the other sections that still want
- *   it.  The first count must be higher.
+ * - Another section has given the filter up.  For example, the database lists the
+ *   filter for two other sessions, but only one other section still wants it.
  *
  * Call this before save(), which stores the filter for this session. */
 static void report_moved_filter(

@@ -21,9 +21,9 @@ struct subscriptions {
     struct session_filters filters;
 
     size_t wanted;
-    /* The filters that the database listed for the session before this connection.
-     * Each ends with a NUL, and an empty string ends the list.  NULL until the
-     * first connection.  Guarded by store_lock. */
+    /* The session's filters from earlier connections, as loaded from the database
+     * when this connection began.  Each ends with a NUL, and an empty string ends
+     * the list.  NULL until the first connection.  Guarded by store_lock. */
     char *earlier;
     int is_announced;
     struct throttle short_sessions;
@@ -35,12 +35,14 @@ struct subscriptions {
  * if the broker has lost the session, and otherwise 0 or an error. */
 int subscriptions_prepare(
     struct subscriptions *s, const char *session, unsigned is_present);
-/* Returns 1 if two of the filters in s->earlier match this topic, or if those
- * filters are not known yet.  The broker may then have queued two copies of a
- * message on this topic.  Any thread may call this, with store_lock held. */
+/* Returns 1 if the broker may have queued two copies of a message on this topic
+ * while we were disconnected.  That is possible if two of the session's filters
+ * from earlier connections match the topic.  Also returns 1 if those filters are
+ * not loaded yet.  Any thread may call this, with store_lock held. */
 int subscriptions_overlapped(const struct subscriptions *s, const char *topic);
-/* Returns 1 if the forwarding rules may need a filter that the session did not have
- * before this connection. */
+/* Returns 0 if the session already had all wanted filters when this connection
+ * began.  Returns 1 if a filter may be new.  The lists are compared in order, so a
+ * changed order also gives 1. */
 int subscriptions_have_grown(const struct subscriptions *s);
 /* Logs a warning if the broker granted a shorter session expiry than we asked
  * for. */

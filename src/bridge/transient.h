@@ -17,9 +17,9 @@
 
 #include "bridge/intake.h"
 
-/* Forwards the message without storing it, for each [forward] section in which
- * drop_qos0 applies to it.  Returns 1 if the message must also go through the
- * database. */
+/* Forwards the message without storing it.  This is done once for each [forward]
+ * section whose option drop_qos0 applies to the message.  Returns 1 if the message
+ * must also go through the database. */
 int transient_pass(
     struct bridge_context *ctx, struct route *broker, const struct arrival *a);
 /* Returns 1 if the option drop_qos0 keeps the route `r` from storing the

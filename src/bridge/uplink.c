@@ -80,10 +80,10 @@ static void observe(void *arg, enum link_phase phase)
 
     if (phase == LINK_OPENING)
         set_options(u, &c->link.options);
-    /* A reload during this connection has added rules that need a broker session.
-     * The connection may have no session, so the database must not record one.
-     * Setting `prepared` makes u->endpoint skip that step, as if it had already
-     * recorded the session. */
+    /* This connection was opened when no rule needed a broker session, but a reload
+     * has since added such a rule.  u->endpoint would now record a session in the
+     * database, although the broker may not keep one.  To prevent that, set
+     * `prepared`, which says that the session is already recorded. */
     else if (!u->current.has_session && read_needs(u, NULL).has_session)
         u->endpoint.prepared = c->link.generation;
     /* Defer PUBACKs only if the connection receives no commands, because a command
@@ -93,9 +93,9 @@ static void observe(void *arg, enum link_phase phase)
             &u->endpoint, phase, u->current.has_way_in && c->receive == NULL);
     if (phase == LINK_OPENED && u->state_topic[0] != '\0')
         (void)endpoint_send_state(&u->endpoint, u->state_topic, 1);
-    /* If this connection subscribes only for forwarding, set is_subscribed in
-     * advance.  Otherwise the link would log the first SUBACK as if it confirmed a
-     * subscription for commands. */
+    /* The link logs "inbound link: subscribed" for a SUBACK, unless is_subscribed
+     * is already set.  That line is about commands.  So suppress it if this
+     * connection subscribes only for forwarding. */
     c->link.is_subscribed |= u->current.has_session && c->receive == NULL;
     ctx->remote.is_up = phase == LINK_OPENED;
     ctx->remote.is_refetching &= phase != LINK_OPENED;

@@ -31,10 +31,10 @@ struct uplink {
     atomic_int may_differ;
 
     struct uplink_needs current;
-    /* The value of link.ends when we last reconnected on purpose.  We do that to
-     * make the broker resend messages that we could not store.  link.ends counts
-     * failed and lost connections.  If that count has changed since, the reconnect
-     * has become an ordinary outage. */
+    /* We sometimes reconnect on purpose, to make the broker resend messages that we
+     * could not store.  This field saves link.ends, the count of failed and lost
+     * connections, at that moment.  Closing on purpose does not raise the count.
+     * So a higher count shows that a real outage has followed. */
     uint32_t refetch_ends;
     char state_topic[4096];
 };

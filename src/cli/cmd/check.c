@@ -146,9 +146,10 @@ static void check_messages(struct check *c, const struct report *r)
 }
 
 /* Returns 1 if the whole file system that holds `path` is read-only.  A read-only
- * mount of a writable file system does not count.  The relay may be unable to
- * report a read-only file system, because its state file may be stored there
- * too. */
+ * mount of a writable file system does not count.
+ *
+ * We test this here because we cannot rely on the relay to report it.  The relay
+ * reports through its state file, which may be on the same file system. */
 static int is_file_system_read_only(const char *path)
 {
     FILE *mounts = fopen("/proc/self/mountinfo", "re");

@@ -10,9 +10,8 @@ enum { BENCH_MAX_PAYLOAD = 65536 };
 
 /* What `postbag doctor` has found out about the delivery of messages. */
 enum delivery {
-    /* One of these is true:
-     * - `postbag check` has no findings.
-     * - No relay is running, and none of the findings is a stall. */
+    /* `postbag check` has no findings.  If no relay is running, only a stall counts
+     * as a finding here, and all others are ignored. */
     DELIVERY_FINE,
     /* `postbag check` has findings, so the relay may be stalled. */
     DELIVERY_DOUBTFUL,
