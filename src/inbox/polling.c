@@ -51,10 +51,12 @@ static int answer_replaces(const struct polling *p, const char *announcement)
     if (find_filter(c, announcement) == c->count ||
         !find_topic(p, announcement, topic))
         return 0;
-    /* The answer must reach the consumers of the announcement.  So an answer on
-     * .../start-next/accepted is normally handled as if it had come on
-     * .../notify-next.  But the topic is not renamed if a consumer's filter matches
-     * .../start-next/accepted.  The answer then cannot replace the announcement. */
+    /* The answer arrives on .../start-next/accepted.  If no consumer's filter
+     * matches that topic, the engine changes the topic to .../notify-next, so the
+     * answer reaches the consumers of the announcement.
+     *
+     * If a filter does match, the answer keeps its topic and misses those
+     * consumers.  So in that case we return 0. */
     (void)snprintf(answer, sizeof(answer), "%s/accepted", topic);
     return !postbag__consumers_match(c, answer);
 }

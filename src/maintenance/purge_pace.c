@@ -67,12 +67,13 @@ void postbag__purge_pace_note_step(
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames)
 {
-    /* The purge has written CHECKPOINT_FRAMES frames, and another connection has
-     * just committed.  A length of 0 makes the checkpoint due at once. */
+    /* Once the slowed purge has written CHECKPOINT_FRAMES frames, the next commit
+     * by another connection sets p->wants_checkpoint.  Returning 0 then makes the
+     * checkpoint due at once, however short the WAL is. */
     if (p->wants_checkpoint)
         return 0;
-    /* A slowed purge puts off the checkpoint by doubling the usual length, unless
-     * that length is large already. */
+    /* While the purge is slowed (p->is_on), let the WAL grow twice as long as usual
+     * before a checkpoint.  Do not do so if `frames` is already large. */
     return p->is_on && frames < LONG_WAL_FRAMES ? 2 * frames : frames;
 }
 

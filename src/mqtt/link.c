@@ -539,10 +539,10 @@ static enum link_change await_suback(struct link *l, int64_t now_us)
         /* Count the SUBACK as proof that the connection works.  The first command
          * would also prove it, but may not come for weeks. */
         l->proved = 1;
-        /* The link that receives commands is the one with a persistent session.
-         * With single_connection, that link is named "outbound", because it also
-         * publishes.  This log line is about receiving commands, so it says
-         * "inbound" either way. */
+        /* A link with a persistent session receives commands or messages to
+         * forward.  This log line is about receiving, so it calls every such link
+         * "inbound".  The link's own name may differ: with single_connection, it is
+         * "outbound". */
         if (!l->is_subscribed)
             postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
                 "%s link: subscribed",

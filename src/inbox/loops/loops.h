@@ -22,9 +22,10 @@
  * Messages on other topics cause no extra writes.  Messages that are put outside a
  * handler are never limited.
  *
- * The module stores three kinds of key in outbox_meta, and their number is bounded:
+ * The module stores a bounded number of keys in outbox_meta:
  *
  *   consumer:*  the filter of each consumer, for workers in any process
+ *   echo        the serial number of the latest echo
  *   echo:*      the messages that are expected back
  *   echo#*      how much of its budget each chain has used
  *

@@ -149,13 +149,14 @@ static int select_next(struct postbag_writer *w, struct stmt *s,
         &w->db, s, consumer, lesser(m->from, newest), now, row);
     if (found < 0)
         return found;
-    /* Advance m->from only if the search saw no uncommitted change to a command.
-     * Otherwise we could skip a command that is marked as done, and a rollback
-     * would then make that command due again.
+    /* The search skips commands that are marked as done.  If such a change is not
+     * yet committed, a rollback can make the command due again.  So advance m->from
+     * only if all our changes to commands are committed.
      *
-     * There is no such change if no transaction is open.  Nor is there one if the
-     * data version differs from m->version.  A commit has then followed this
-     * writer's last change to a command, so that change is no longer pending. */
+     * We know that they are committed in two cases:
+     * - No transaction is open.
+     * - The data version differs from m->version, which means that there has been
+     *   a commit since our last change. */
     if (is_valid && (!postbag__in_transaction(&w->db) ||
                         m->version != postbag__db_data_version(&w->db)))
         m->from = found ? row->arrival : newest;
