@@ -376,7 +376,8 @@ static int check_room(
     err = file_shortfall(db, page_size, wanted, &shortfall);
     if (err == POSTBAG_OK)
         err = postbag__wal_bytes(db, &wal);
-    /* The disk must have space for three writes:
+    /* If the database file has to grow, the disk normally needs space for three
+     * writes:
      * - A checkpoint grows the database file (`shortfall`).
      * - The row may be updated before that checkpoint, which writes it to the WAL
      *   again (`wanted`).

@@ -126,8 +126,8 @@ void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep);
 POSTBAG_CHECK int postbag__db_check_room(
     struct db *db, const struct postbag_port *port, int64_t bytes);
 /* Like postbag__db_check_room, but does not require the margin.  Use it for rows
- * that the relay must write in order to send the backlog.  The margin is kept free
- * for exactly those rows. */
+ * that the relay must write in order to send the backlog or a kept reply.  Such
+ * rows may use up the margin. */
 POSTBAG_CHECK int postbag__db_check_room_to_drain(
     struct db *db, const struct postbag_port *port, int64_t bytes);
 /* Reads the number of frames written since the WAL last restarted, including

@@ -169,10 +169,10 @@ static void divide_space(struct disk_space *s, int64_t now_us)
        takes new blocks. */
     if (!r->is_copy_on_write) {
         share = file_share(s, ahead, r->wal_bytes);
-        /* The spare file already holds r->spare_share bytes of `share`, and the
-         * database file gets the rest.  But the first SPARE_AHEAD_BYTES of a share
-         * belong in the database file, and so does all of a smaller share.  If the
-         * rest is too small for that, raise `share`. */
+        /* Make sure that the database file itself gets enough space.  It should
+         * hold the whole share, up to a limit of SPARE_AHEAD_BYTES.  The spare
+         * file's bytes (r->spare_share) do not count towards this minimum, so they
+         * are added on top. */
         share = greater(
             share, r->spare_share + lesser(share, SPARE_AHEAD_BYTES(r)));
         /* Preallocate the rest of `share` in the database file.  Do not grow the
