@@ -53,15 +53,15 @@ static void measure(
     b->measured_us = now_us;
 }
 
-/* Returns how long a PUBACK may take even if nothing is queued on the link.
- * `path_ms` is the time of one round trip.  A PUBACK may take four round trips:
+/* Returns the PUBACK delay to tolerate, because it can occur even if nothing is
+ * queued on the link.  This is normally four round trips of `path_ms` each:
  * - one as usual;
  * - one more if the broker uses Nagle's algorithm, as mosquitto does;
  * - two more to repair a lost TCP segment.
  *
- * The bulk limit grows until PUBACKs take at least this long.  On a slow link such
- * as GPRS, that would queue many bulk bytes ahead of an alarm.  So on such a link
- * the result is less than four round trips, which costs little throughput. */
+ * The longer the tolerated delay, the more bulk bytes can queue ahead of an alarm.
+ * On a slow link such as GPRS, four round trips would delay the alarm too much.  So
+ * the result is reduced for slow links, which costs little throughput. */
 static uint32_t unqueued_ms(uint32_t path_ms)
 {
     uint32_t ms = 4 * path_ms;

@@ -21,9 +21,9 @@ struct bulk_limit {
      * is empty, so that PUBACKs arrive without queueing delay.  The estimate is the
      * shortest PUBACK delay since the last such pause. */
     uint32_t trip_ms;
-    /* The size of the packet with which trip_ms was measured after the last pause.
-     * It is 0 while that packet's PUBACK is awaited.  trip_ms includes the time to
-     * transmit the packet, so it is measured again if packets become much smaller. */
+    /* The size of the first packet that was answered after the last pause, or 0
+     * until that answer arrives.  trip_ms includes the time to transmit a packet.
+     * So if packets become much smaller than this, trip_ms is measured again. */
     uint32_t trip_packet;
     /* The shortest round trip that the transport reported; 0 if unknown. */
     uint32_t path_ms;

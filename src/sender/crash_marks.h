@@ -17,8 +17,8 @@
  * - After five crashes, the marked row becomes a suspect (retry/poison.c).
  *
  * A reboot counts as a crash too, because a bad message may make a watchdog reboot
- * the device.  But ordinary power cuts must never make a message dead.  So once a
- * row is a suspect, a further crash counts only if the broker had already accepted
+ * the device.  But ordinary power cuts must never make a message dead.  So after the
+ * fifth crash, a further crash counts only if the broker had already accepted
  * another message on the same connection.
  *
  * A lane's mark is stored beside its cursor, and a held row's mark is stored in that

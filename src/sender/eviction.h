@@ -33,9 +33,10 @@ POSTBAG_CHECK int postbag__evict_expired(
 /* Drops the oldest dead letters until the remaining ones take about `share` bytes of
  * the disk.
  *
- * If dead letters have no fixed limit (held_limit.h), very many may have piled up.
- * This function runs when room is short, so in that case it also keeps no more than
- * about HELD_DEFAULT_ROWS letters and HELD_DEFAULT_BYTES bytes. */
+ * Dead letters without a fixed limit (held_limit.h) can pile up while there is room.
+ * This function runs when room is short.  So it keeps at most about
+ * HELD_DEFAULT_ROWS such letters and HELD_DEFAULT_BYTES bytes, even if `share` would
+ * allow more. */
 POSTBAG_CHECK int postbag__evict_dead(
     struct sender *s, int64_t share, int most);
 /* Drops the oldest bulk rows, if option overflow is drop_oldest. */

@@ -67,11 +67,11 @@ struct held_limit {
 
 /* Recomputes the limits.
  *
- * If the user has set neither held_max_rows nor held_max_bytes, the queue is limited
- * by its share of the disk.  Pass 1 for `drops_excess` if the caller drops the rows
- * beyond that share.  With 0, the queue could grow without end.  So
- * HELD_DEFAULT_ROWS and HELD_DEFAULT_BYTES then limit a queue that is over its
- * share. */
+ * `drops_excess` matters only if the queue has no fixed limit and outgrows its share
+ * of the disk:
+ * - Pass 1 if the caller then drops the excess rows.
+ * - Pass 0 if the caller keeps them.  To stop further growth, this function then
+ *   sets the limits to HELD_DEFAULT_ROWS and HELD_DEFAULT_BYTES. */
 POSTBAG_CHECK int postbag__held_limit_update(struct held_limit *l,
     struct sender_context *ctx, const struct held_stats *held,
     int drops_excess);

@@ -46,9 +46,9 @@ static void set_time(
     postbag__rfc3339(put_ms, out->when);
     out->time = put_ms == 0 ? NULL : out->when;
     out->time_quality = put_ms == 0 ? "unset" : NULL;
-    /* The time is "unsynced" if it was read from a clock that was set but not
-     * synchronized.  A row that was put before the clock was set is different.  Its
-     * time does not come from that reading, but is computed from the present time. */
+    /* Mark the time as "unsynced" if the clock was set but not synchronized at the
+     * put.  If the clock was not even set, the row gets no such mark, because
+     * postbag__row_put_ms then ignores created_ms. */
     if (row->is_unsynced && row->created_ms >= POSTBAG_CLOCK_IS_SET_MS)
         out->time_quality = "unsynced";
 }

@@ -274,9 +274,9 @@ static int update_seen(struct expiry *x, int64_t now_us)
 
     if (err != POSTBAG_OK)
         return err;
-    /* Forget the first-seen marks that no row needs, and then save the list if
-     * required.  All marks but the newest are in the database already.  So if the
-     * newest mark has just been forgotten, the save is skipped. */
+    /* Forget the first-seen marks that no row needs.  The call returns 1 if it has
+     * forgotten the newest mark.  Only the newest mark can be missing from the
+     * database, so no mark is then left to save. */
     if (postbag__first_seen_forget(&x->seen, &live))
         x->is_seen_unsaved = 0;
     if (x->is_seen_unsaved)

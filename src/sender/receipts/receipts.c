@@ -506,9 +506,9 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
         err = adopt_options(r);
     else
         /* adopt_options checks the rows of outbox_owed over several steps, and keeps
-         * its position in owed_after.  If it is interrupted, make it start again at
-         * the first row.  In the meantime, a save may add rows to that table, or a
-         * reconnect may change the MQTT version. */
+         * its position in owed_after.  While it cannot run, its checks may become
+         * outdated: a save may add rows to that table, or a reconnect may change the
+         * MQTT version.  So make it start again at the first row. */
         r->change.owed_after = 0;
     if (err >= 0 && !may_adopt(r))
         err = read_log(r);
