@@ -43,8 +43,8 @@ static void current_drop_trigger(char sql[LIMIT_TRIGGER_SIZE],
     /* This third trigger keeps refused puts fast.  The two triggers above must
      * step over urgent rows to find bulk rows to drop.  To avoid repeating that
      * work, they save a start position in outbox_meta.  But a refused put is
-     * rolled back, and the new position with it.  So this trigger saves the
-     * position after each successful urgent put. */
+     * rolled back, and the new position with it.  So this trigger advances the
+     * position during urgent puts that succeed. */
     if (which == LIMIT_SKIP && (l->max_rows != 0 || l->max_bytes != 0))
         (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
             "CREATE TRIGGER " POSTBAG__SKIP_TRIGGER " AFTER INSERT ON outbox"

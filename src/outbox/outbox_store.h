@@ -45,12 +45,13 @@ POSTBAG_CHECK int postbag__outbox_check_jump(
  * error. */
 POSTBAG_CHECK int postbag__outbox_fetch(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out);
-/* Keeps `row` from overwriting a newer retained value that was forwarded from
- * another broker.  For each topic, outbox_meta records the newest such message.
- * Messages that were not forwarded are not recorded, and so are not protected.
+/* Clears row->retain if `row` could overwrite a newer retained message at the
+ * broker.  That can happen if a newer retained message has the same topic, and the
+ * two are sent out of order.  The order is uncertain if their priorities differ, or
+ * if `row` is being retried.
  *
- * The newer message may have been sent before `row` if their priorities differ, or
- * if `row` is being retried.  In those cases, the function clears row->retain. */
+ * This check finds the newer message only if it was forwarded from another broker,
+ * because outbox_meta records no others (retain_sql.h). */
 POSTBAG_CHECK int postbag__outbox_clear_stale_retain(
     const struct dest *d, struct row *row, int is_retry);
 /* Reads the four cursors, and restarts each lane from its cursor. */

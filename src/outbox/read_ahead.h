@@ -17,8 +17,9 @@ enum { READ_AHEAD_ROWS = 16, READ_AHEAD_BYTES = 6144 };
 struct read_ahead {
     int64_t last; /* the seq that was fetched last */
     /* How many small rows the sender has just fetched in succession, in its
-     * current step.  Large rows are not worth reading ahead, so this count also
-     * limits how far the next query reads ahead. */
+     * current step.  Only small rows are worth reading ahead, and a long run of
+     * them suggests that more will follow.  So the next query reads at most this
+     * many rows ahead. */
     uint32_t small_rows;
     uint32_t count;
     size_t used;

@@ -163,9 +163,9 @@ int postbag__writer_check_transaction(
                   ? postbag__guard_check_process(&w->db)
                   : postbag__guard_check(&w->db);
 
-    /* If postbag_begin has just failed because a transaction was already open,
-     * then this call shows that the caller is going on in that transaction.  So
-     * forget the failure. */
+    /* A postbag_begin inside an open transaction fails and sets is_nested, which
+     * keeps postbag_end from rolling that transaction back.  But the caller is now
+     * writing in the transaction, so postbag_end must be able to roll it back. */
     w->is_nested = 0;
     /* If the check above returned EBUSY, a COMMIT now would overwrite another
      * process's commit.  Roll back, so that the caller cannot commit. */

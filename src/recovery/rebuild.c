@@ -168,9 +168,9 @@ static int copy_row(struct copy *c, int64_t rowid)
  *
  * In a long unreadable stretch, trying every rowid would take too long.  So once
  * `failed` is EACH_ROWID or more past the last copied row, this function tries to
- * skip all rowids up to `far`.  A skip must not pass over a readable row, so the
- * function first searches backwards from `far`.  It skips only if that search
- * finds no row above `failed`.
+ * skip all rowids up to `far`.  A skip could pass over a readable row, so the
+ * function first searches backwards from `far`.  It skips if that search finds no
+ * row above `failed`, or if the search itself runs into damage.
  */
 static int step_over(struct copy *c, int64_t failed, int64_t *next)
 {

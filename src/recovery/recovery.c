@@ -94,9 +94,10 @@ static int mark_end(struct job *j)
     postbag__gaps_add(
         &j->log.gaps, j->log.last + 1, postbag__last_rowid(j->db) - 1);
     j->log.gaps.is_open_ended = 1;
-    /* Rows with seqs beyond the marker may have been sent, and then lost without
-     * trace.  New puts would reuse those seqs.  So change the stream id in the
-     * same commit, to keep the old and new messages apart. */
+    /* The lost rows may have had even higher seqs than the row just inserted, and
+     * may already have been sent.  New puts would then reuse their seqs.  Change
+     * the stream id in the same commit, so that receivers do not mistake the new
+     * messages for the old ones. */
     return postbag__exec(j->db, "UPDATE outbox_meta SET value = randomblob(16) "
                                 "WHERE key = '" META_STREAM "'");
 }

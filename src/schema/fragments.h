@@ -109,13 +109,13 @@ enum { POSTBAG__LOST_MOST = 1000 };
  */
 #define POSTBAG__LOST_NAMES_ROW \
     "(" POSTBAG__LOST_COVERS_ROW " AND l.n > l.hi - l.lo)"
-/* The test that the view outbox_status uses: true if the entry `l` lists the row
- * `o` as dropped.
+/* True if the outbox_lost entry `l` lists the row `o` as dropped.  The view
+ * outbox_status uses this test.
  *
- * Unlike the two macros above, this test believes an entry with the reason "limit"
- * if `o` is a bulk row.  But a trigger from earlier releases can write "limit"
- * entries whose range is too wide.  The view would then show a delivered row as
- * dropped.  postbag__lost_correct prevents that by removing those entries. */
+ * The two macros above ignore entries with the reason "limit".  This one accepts
+ * them if `o` is a bulk row.  But a trigger from earlier releases can write a
+ * "limit" range that includes rows that were not dropped.  The view would show
+ * those rows as dropped, so postbag__lost_correct removes such entries. */
 #define POSTBAG__LOST_NAMES_ROW_IN_VIEW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact" \
     " AND (o.priority = 0 OR l.reason <> 'limit'))"
