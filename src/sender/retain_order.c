@@ -128,12 +128,14 @@ static int may_have_overtaken(struct cursor *c, const struct slot *slot)
 {
     int64_t from = slot->seq;
 
-    /* Find where the search for an older row must start.  After a crash, the relay
-     * resends the log from the saved cursors, so an older row may be sent twice.
-     * - If the accepted row is in the log, it would be resent too, and would
-     *   restore the newer value.  So only rows that are still unsettled matter.
-     * - If the accepted row is held, it would not be resent, and the broker would
-     *   keep the older value.  So all rows after the saved cursors matter. */
+    /* Search from the first row that another lane may still send.  Normally that is
+     * the lane's first unsettled row.
+     *
+     * A crash can also make a lane send rows again, starting at its saved cursor.
+     * An old retained value may then replace the new one at the broker.  If the row
+     * in `slot` is a log row, that is harmless: the row is sent again too, and
+     * restores the new value.  But a held row is not sent again.  So for a held row,
+     * the search starts at the saved cursors. */
     for (int i = 0; i < POSTBAG__LANES; i++)
         if (i != slot->lane)
             from = lesser(from, settled_to(&c->lanes[i], slot->is_held));

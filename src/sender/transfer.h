@@ -33,10 +33,12 @@ struct transfer {
 };
 
 /* Returns 1 if bytes are still waiting to be sent.  In that case, *taken is set to
- * the number of bytes that the peer has received on this connection.
+ * the number of bytes that the peer has received on this connection.  A transport
+ * may also report a large incoming message in this way (see `transfers` in
+ * transport.h).
  *
- * Returns 0 if no bytes are waiting, or if the transport cannot report its
- * progress.  *taken may then be left unchanged. */
+ * Otherwise returns 0, as it also does if the transport cannot report its progress.
+ * *taken may then be left unchanged. */
 int postbag__transfer_is_pending(const struct link *l, uint64_t *taken);
 /* Starts to track a packet of `packet` bytes.  Call it right before the send. */
 void postbag__transfer_start(

@@ -60,8 +60,8 @@ struct lane_receipts {
     uint32_t all;
     /* The total weight of the rows in RECEIPT_LOST. */
     uint32_t lost;
-    /* The total weight of the rows in RECEIPT_MISSING that have been resent at
-     * least once.  Each resend lengthens the time that a row spends in this state. */
+    /* The total weight of the rows in RECEIPT_MISSING that have been resent at least
+     * once.  Each resend doubles a row's wait in this state, up to a limit. */
     uint32_t resting;
     /* The weight of the rows in RECEIPT_SENT that are not part of the pending
      * request for receipts. */

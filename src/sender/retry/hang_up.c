@@ -97,12 +97,13 @@ static int park_lost(struct retry *r, int reason)
  * topic.  That message must have the same topic.  It must not have the same key,
  * because it would then have to wait for the suspect.
  *
- * Sets *keeps_order if the suspect can become dead now and be requeued later,
- * without being overtaken by a message of its key.  There are two such cases:
- * - The suspect has no key.
- * - The key's next message has the same topic.  The suspect is requeued only if the
- *   broker refuses that topic.  The next message is then still undelivered, and the
- *   rest of the key's messages wait behind it. */
+ * Sets *keeps_order if the suspect has no key, or if the key's next message has the
+ * same topic.  The suspect can then become dead and be requeued later without
+ * breaking the order of its key.
+ *
+ * The order is safe because a suspect is requeued only if the broker refuses its
+ * topic.  Such a broker also refuses the key's next message, and the rest of the
+ * key's messages wait behind that message. */
 static int look_behind(struct retry *r, const struct slot *slot,
     int64_t *has_witness, int64_t *keeps_order)
 {
@@ -123,14 +124,15 @@ static int look_behind(struct retry *r, const struct slot *slot,
 }
 
 /*
- * Call when the broker has hung up without a reason.  If a suspect was in flight
- * and its topic may be the cause, this parks the suspect and returns 1.  Otherwise
- * it returns 0 or an error.
+ * Call when the broker has hung up without a reason.  If a suspect was in flight and
+ * its topic may be the cause, this parks the suspect and returns 1.  Otherwise it
+ * returns 0 or an error.
  *
- * There is one exception.  If no other message can test the topic, the suspect is
- * not parked.  It is treated as a bad message, and becomes dead.  But if the topic
- * later has a second suspect, the topic was at fault after all.  The first suspect
- * is then requeued, unless that could break the order of its key.
+ * There is one exception.  Suppose that the broker has accepted a message on this
+ * connection, but no other message can test the suspect's topic.  The topic's first
+ * suspect is then treated as a bad message, and becomes dead.  If the topic later
+ * has a second suspect, the topic was at fault after all.  The first suspect is then
+ * requeued, unless that could break the order of its key.
  */
 static int park_suspect(struct retry *r)
 {

@@ -152,8 +152,9 @@ struct poison {
      * caused.  Like hang_ups, the count sets the delay before reconnecting.  It is
      * reset when a connection has been stable, or when the cause is found. */
     uint32_t searches;
-    /* Counts how often the broker has ended a new connection while a suspect was in
-     * flight.  The count is reset when the broker accepts a message. */
+    /* Counts how often the broker has ended a new connection because it seems to
+     * refuse a suspect's topic.  The count is reset when the broker accepts a
+     * message. */
     uint32_t failed_suspects;
     /* The bytes of the largest packet that the broker has accepted. */
     uint32_t largest;

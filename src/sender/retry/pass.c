@@ -498,11 +498,10 @@ int postbag__retry_save(struct retry *r, int64_t now_us, int force)
     int err;
 
     r->passing.due_us = INT64_MAX;
-    /* Normally, when the held queue exceeds its share of the disk, the default
-     * held_max_* limits take effect, and they can stop all sends.  We could then
-     * never learn whether the broker accepts other messages, which the check below
-     * needs to know.  So set drops_excess as soon as the broker refuses messages.
-     * That flag turns the default limits off. */
+    /* While the broker refuses messages, set drops_excess to turn the default
+     * held_max_* limits off.  Those limits apply when the held queue exceeds its
+     * share of the disk, and they can stop all sends.  Without sends, we would never
+     * learn whether the broker accepts other messages. */
     postbag__held_queue_set_drops_excess(r->held, is_refusing);
     /* Drop the rows by which the held queue exceeds its share, but only if the
      * broker refuses some messages and accepts others. */

@@ -214,12 +214,13 @@ static void reconnect_sooner(struct retry *r, int is_refused, int64_t age_us)
     int was_stable = p->suspicion.was_acked &&
                      age_us >= (int64_t)r->ctx->config->stable_ms * 1000;
 
-    /* Keep the normal backoff if many suspects have failed in a row.
+    /* Keep the normal backoff if many suspects have failed in a row.  Otherwise
+     * suspects of many topics could end one connection after another, always with a
+     * short backoff.
      *
-     * This needs its own counter.  A suspect often waits until the connection is
-     * YOUNG_US old.  At that age the code below resets p->hang_ups, so that count
-     * would not grow.  Suspects of many topics could then end one connection after
-     * another, always with a short backoff. */
+     * p->hang_ups cannot count these failures, because it is reset when a connection
+     * has lasted YOUNG_US.  A suspect often waits that long before it is sent.  So
+     * p->failed_suspects counts them instead. */
     if (is_refused && r->flow->is_alone && age_us < INT64_C(2) * YOUNG_US &&
         ++p->failed_suspects > QUICK_SUSPECTS)
         return;

@@ -195,8 +195,9 @@ int postbag__probe_is_patient(const struct retry *r)
     return r->ctx->config->max_attempts == 0 && may_park(r);
 }
 
-/* Returns 1 if a refusal is the topic's fault.  Returns 0 if it is the message's
- * fault, which costs the message an attempt.  May also block the topic.
+/* Call when the broker has refused a message of `topic`.  Returns 1 if the topic is
+ * at fault.  Returns 0 if the message is at fault, which costs the message an
+ * attempt.  May also block the topic.
  *
  * is_denial means that the broker's reason forbids the topic, as "not authorized"
  * does.  is_new means that this is the message's first refusal. */
@@ -205,17 +206,20 @@ static int is_topics_fault(
 {
     int are_many = r->probe.refusals > FIRST_REFUSALS;
 
-    /* A denial blocks the topic once IN_A_ROW of its messages were refused in a
-     * row.  If many messages were refused on all topics together, any reason will
-     * do.  A topic with no accepted message is then blocked at once. */
+    /* Block the topic in any of these cases:
+     * - IN_A_ROW of its messages were refused in a row, and is_denial is set.
+     * - IN_A_ROW of its messages were refused in a row, and the broker has refused
+     *   many messages overall (are_many).
+     * - The broker has refused many messages overall, and is not known to have
+     *   accepted any message of this topic. */
     if (topic->refusals == IN_A_ROW ? are_many || is_denial
                                     : are_many && topic->accepted == 0)
         block(r, topic);
-    /* A blocked topic is always at fault.  Any other topic is at fault only for a
-     * denial, and not in these two cases:
-     * - The broker has accepted a later message of the topic.
-     * - The broker has accepted an earlier message of the topic, and this is the
-     *   message's first refusal. */
+    /* If the topic is blocked, blame the topic.  If is_denial is set, blame the
+     * topic too, unless an accepted message suggests that the topic is allowed.
+     *
+     * An accepted message that is newer than the refused message always suggests
+     * that.  An older one suggests it only at the first refusal (is_new). */
     return topic->is_blocked ||
            (is_denial && topic->refused > topic->accepted &&
                !(is_new && topic->accepted != 0));
@@ -310,10 +314,10 @@ void postbag__probe_link_up(struct retry *r)
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
         struct probe_round *round = &p->rounds[i];
-        /* If no round has begun yet, this is the first hang-up.  Its cause may be
-         * just an expired access token, so an early probe is worthwhile.  But a
-         * bulk lane with a backlog does not take that risk, because another hang-up
-         * would interrupt the drain. */
+        /* If no round has begun yet, the hang-up may be due to just an expired
+         * access token, so an early probe is worthwhile.  But a bulk lane with a
+         * backlog does not take that risk, because another hang-up would interrupt
+         * the drain. */
         int is_first = round->number == 0 &&
                        (i > 0 || !postbag__cursor_has_backlog(r->cursor));
 
@@ -418,19 +422,21 @@ int postbag__probe_is_waiting(struct retry *r, const struct slot *slot)
 
 /* Decides whether a row is sent normally, is sent as a probe, or waits.
  *
- * `known` is the topic's entry in the table of topics, or NULL.  A topic without an
- * entry is treated as blocked if another refusal would be costly (is_dear). */
+ * `known` is the topic's entry in the table of topics, or NULL. */
 static enum admission admission_of(
     struct retry *r, int lane, const struct topic *known, int is_parked)
 {
     const struct probe *p = &r->probe;
     const struct probe_round *round = &p->rounds[lane];
-    /* For a parked row, a refusal counts as costly until a probe has succeeded.
-     * That success starts a sweep, which sends all parked rows.
+    /* If is_dear is set, a topic that is not in the table is treated as blocked.
      *
-     * For any other row, a refusal is costly if space for held rows is scarce and
-     * the broker seems to refuse everything.  The sign of that is a blocked topic,
-     * with no accepted message since the broker last began to refuse a topic. */
+     * A parked row has been waiting because its topic was refused.  So assume that
+     * the topic is still refused, until a successful probe starts a sweep.
+     *
+     * Any other row may take space in the held queue if it is refused.  So keep the
+     * row back if that space is scarce and the broker seems to refuse all topics.
+     * The broker seems to do so if some topic is blocked, and we do not know that
+     * other messages still get through (p->accepts is 0). */
     int is_dear =
         is_parked ? !round->is_sweep
                   : p->blocked != 0 && !p->accepts && !r->held->limit.is_ample;
