@@ -220,13 +220,13 @@ static int check_message(struct room *r, int64_t bytes)
         return POSTBAG_ENOSPC;
     if (err != POSTBAG_OK || !r->is_copy_on_write)
         return err;
-    /* On a copy-on-write file system, every write takes new space.  So the free
-     * space must hold:
-     * - a copy of each page that is now in the WAL, for the checkpoint;
-     * - the message twice, once in the WAL and once in the database file;
-     * - `growth` more bytes, if the message enlarges the database file.  A purge
-     *   frees only pages inside that file, so these bytes stay free for a put after
-     *   the purge. */
+    /* On a copy-on-write file system, every write takes new space.  The checkpoint
+     * needs space for each page that is now in the WAL.  The message needs space
+     * twice: in the WAL and in the database file.
+     *
+     * A put must also be possible after a later purge, but a purge frees no disk
+     * space.  So a message that enlarges the database file must leave another
+     * `growth` bytes free. */
     err = postbag__wal_frames(r->db, &frames);
     return err == POSTBAG_OK && r->disk_free_bytes <
                                     frames * r->page_size + 2 * bytes + growth

@@ -20,8 +20,8 @@
  * - The message must fit into both the WAL and the database file.
  * - Except on a copy-on-write file system, the message must also fit into put_bytes
  *   (in struct room).  That limit leaves space for the relay to copy the largest
- *   message to outbox_held for a retry.  On a tiny disk, it leaves only a fifth of
- *   the space that Postbag can use.
+ *   message to outbox_held for a retry.  The space kept for this copy is at most a
+ *   fifth of all the space that Postbag can use.
  *
  * Exceptions:
  * - The room is checked before the put, so the last put may take it below the

@@ -188,8 +188,9 @@ int postbag__spare_step(struct spare *s, const struct room *r,
 }
 
 /* While no relay runs, the WAL can reach SQLite's default length before a
- * checkpoint copies it.  The database may grow only into the space that is left
- * beside such a WAL, including the space of the spare file. */
+ * checkpoint copies it.  That checkpoint must find space to grow the database file.
+ * It can use the spare file's space, and any space that the WAL has not taken.  The
+ * limit is the sum of these two amounts. */
 int64_t postbag__spare_growth_limit(const struct room *r)
 {
     /* The space that the WAL could take.  Preallocated space counts too, because a

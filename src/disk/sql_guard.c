@@ -139,9 +139,12 @@ static int needs_renewal(const struct disk_space *space)
 
     if (err != POSTBAG_OK)
         return err;
-    /* Renew if `left` is now too generous, or if `small` is low.  Large rows can
-     * bring `small` down while `left` stays high.  Without a renewal, a batch of
-     * small rows could then be refused again and again. */
+    /* Renew if the remaining allowance, `left`, is more than the disk now permits.
+     *
+     * Also renew if little allowance remains for small rows (`small`).  That can
+     * happen while `left` is still high, because each byte of a large row lowers
+     * `small` by two.  Without a renewal, a batch of small rows could then be
+     * refused again and again. */
     if (left > wanted + SLACK_BYTES ||
         small < lesser(wanted / 4, wanted - SLACK_BYTES))
         return 1;

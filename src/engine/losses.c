@@ -102,7 +102,8 @@ static void save(struct losses *l, const struct moment *now, uint32_t now_s)
      * 20 minutes after boot.  So after a power cut, the saved age is too low by at
      * most half of the uptime.
      *
-     * must_save skips these repeats in the first MIN_AGE_S seconds after boot. */
+     * That bound holds only for a recent loss, and only from MIN_AGE_S seconds after
+     * boot.  In the other cases, must_save skips the repeats. */
     l->age_s = now_s + (now_s < MAX_AGE_S ? now_s : MAX_AGE_S);
 }
 

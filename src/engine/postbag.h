@@ -13,8 +13,8 @@
 struct postbag {
     struct consumers consumers;
     const char *db_path; /* absolute; borrowed from the engine */
-    /* The dropped and dead messages as of the engine's start, or as of the last
-     * check by postbag_drain.  That function reports only newer losses. */
+    /* The dropped and dead messages as of postbag_open, or as of the last check by
+     * postbag_drain.  postbag_drain reports only newer losses. */
     struct loss_mark losses;
     struct postbag_thread *thread;
     /* An event that is never signalled.  Waiting on it is a way to sleep

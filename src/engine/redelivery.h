@@ -27,10 +27,10 @@ struct redelivery {
     /* Identifies the last connection that withheld a PUBACK.  Each connection has a
      * number, called its generation. */
     atomic_uint generation;
-    /* Set when a command arrives.  If a command did not fit on the disk, the flag
-     * is cleared when we reconnect to get that command again.  The WAL is then kept
-     * empty to leave space for the command, until the flag is set or expected_us
-     * has passed. */
+    /* Ends the wait for a redelivery.  Suppose that a command did not fit on the
+     * disk.  We clear this flag, and reconnect to get the command again.  While we
+     * wait, the WAL is kept empty to leave space for the command.  The next command
+     * that arrives sets the flag.  If none arrives, the wait ends at expected_us. */
     atomic_int has_arrived;
     /* The generation of the last connection on which a command was stored.  It is
      * used to set was_interrupted. */

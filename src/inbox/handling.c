@@ -317,10 +317,10 @@ static int record_done(
 /* Returns the error that the handler has run into.
  *
  * Normally that is the writer's error, from a call such as postbag_put.  But the
- * handler can also run its own SQL, whose errors are recorded on the connection.
- * Such a statement can hit a storage error.  It can also find the outbox full, if
- * it fires a trigger that puts a message.  In those cases the connection's error is
- * returned, unless the writer has such an error too. */
+ * handler can also run its own SQL, and the connection keeps the error of the last
+ * statement.  That statement may have hit a storage error.  Or it may have fired a
+ * trigger that puts a message, and found the outbox full.  In those cases the
+ * connection's error is returned, unless the writer has such an error too. */
 static const struct postbag_fault *handler_fault(struct handling *h)
 {
     const struct postbag_fault *of_writer = &h->writer->db.fault;

@@ -47,9 +47,10 @@ struct inbox_retention {
      * exceeded. */
     int is_due;
     struct inbox_sweep sweep;
-    /* The results of the last count: `dead` commands were dead, and `ended`
-     * commands were either dead or deleted.  Counting is slow, and these numbers
-     * let most batches skip it; see ENDED in inbox_retention.c. */
+    /* Counting the dead commands is slow.  So the last results are kept here, which
+     * lets most batches skip the count; see ENDED in inbox_retention.c.
+     * - `dead` is the number of dead commands.
+     * - `ended` is the number of dead commands plus the number of deleted ones. */
     int64_t dead, ended;
     int has_logged_forgotten;
     int64_t discarded; /* dead commands discarded and not yet logged */
@@ -90,8 +91,7 @@ struct inbox_purge {
  *
  * A command that was done while the wall clock was unset has a wrong timestamp.
  * This function corrects the timestamp when the clock is valid.  If the device has
- * rebooted meanwhile, the true time is unknown, so the command counts as done just
- * now.
+ * rebooted meanwhile, the true time is unknown, so the current time is stored.
  *
  * If there are more than p->done_max_rows done commands, the oldest are deleted
  * even if they are younger than p->keep_ms.  The column inbox_sum.forgotten counts

@@ -55,10 +55,10 @@ static int reaches_alarm_space(const struct room *r, int64_t headroom)
      * to other files, so limiting the inbox would not help. */
     if (reserve < lesser(r->max_payload, DB_AHEAD_BYTES))
         return 0;
-    /* The inbox may use space until the room has fallen to inbox_half below
-     * r->bulk_floor.  Check whether the room, with the releasable space added, is
-     * at most `headroom` above that point.  The argument of postbag__room_is_below
-     * is relative to r->bulk_floor. */
+    /* postbag__room_is_below compares the room with r->bulk_floor plus an offset.
+     * The space for alarms begins at the offset -inbox_half.  Adding `headroom`
+     * stops the inbox earlier.  Subtracting `releasable` has the same effect as
+     * adding that space to the room. */
     return postbag__room_is_below(r, headroom - inbox_half - releasable);
 }
 

@@ -126,8 +126,8 @@ static int copy_members(
     /* Read the JSON members, which will become MQTT user properties.  Leave out two
      * kinds of member, whose values SQLite would alter:
      * - SQLite would cut a string short at a NUL.  To detect such a string, the
-     *   query replaces each NUL by \u0001.  MQTT text must not contain that
-     *   character, so is_property_text rejects the member.
+     *   query replaces each NUL by \u0001.  is_property_text rejects that control
+     *   character, so the loop below skips the member.
      * - SQLite might round a numeric id.  So the query omits an id that SQLite
      *   reads as a floating-point number. */
     err = SQL_SELECT(e->db, &s,
