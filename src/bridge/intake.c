@@ -7,7 +7,7 @@
 enum {
     /* To save flash writes, we wait for more messages and store them as a group.
      * The wait ends at the earlier of two times:
-     * - GROUP_US after the previous group was stored.
+     * - GROUP_US after we began to store the previous group.
      * - GAP_US after the latest message arrived.
      *
      * So the first message after a long quiet time is stored at once. */

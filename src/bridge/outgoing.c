@@ -199,17 +199,16 @@ static int queue(struct bridge_context *ctx, const struct crossing *c,
     return err == POSTBAG_OK ? result : store_end(&ctx->store, err);
 }
 
-/* Call this for a message that we ourselves published at the local broker.  Such a
- * message is normally not forwarded back.  Returns 1 if it may be, to restore a
- * retained value that the remote broker has lost.  That requires all of these:
+/* A message that we ourselves published at the local broker is normally not
+ * forwarded back.  Returns 1 if we may make an exception for `c`, to restore a
+ * retained value at the remote broker.  All of these must be true:
  * - The local broker sent the value in answer to a SUBSCRIBE.
  * - We have a record of the local broker's value on this topic.
  * - The value would return to the remote topic that it came from.
  *
- * This has a side effect.  Suppose that the local broker loses a local program's
- * value, and we restore the value from the remote broker.  The value now counts as
- * published by us.  So a rule that is added later cannot forward it to a different
- * remote topic. */
+ * These conditions can also restrict a local program's value.  If the local broker
+ * once lost that value, we published it there again, and it now counts as ours.  A
+ * rule that is added later then cannot forward it to a different remote topic. */
 static int may_restore(struct bridge_context *ctx, const struct crossing *c,
     const struct retained_facts *facts)
 {

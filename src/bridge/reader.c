@@ -105,10 +105,10 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
  * we have stored the broker's retained values, and the messages that it had queued
  * for our session.
  *
- * A retained value may have to be compared with those values before it is forwarded
- * to `broker`.  If it arrived too early for that, we skipped it and set
- * awaits_target for its sender.  This function asks each such sender to send its
- * retained values again.
+ * Another broker may already have sent us a retained value to forward to `broker`.
+ * If we first needed to know what `broker` retains, we skipped that value and set
+ * the other broker's awaits_target.  So this function now asks each broker with
+ * that flag to send its retained values again.
  */
 static void mark_read(struct bridge_context *ctx, struct route *broker)
 {

@@ -257,12 +257,10 @@ static struct route *broker_at(const struct crossing *c, enum side side)
     return side == LOCAL ? c->route : NULL;
 }
 
-/* Looks for a retained value that is travelling in the opposite direction to the
- * message `c`.  Returns 1 if such a value is still on its way to the sender of `c`,
- * for the topic of `c`.  Otherwise returns 0 or an error.
- *
- * Call this when we have no record of the sender's value, for example because the
- * forwarding rule is new. */
+/* The message `c` came from a broker for which we have no record on this topic, for
+ * example because the forwarding rule is new.  We may still be forwarding a
+ * retained value to that same broker and topic.  Returns 1 if we are, 0 if not, or
+ * an error. */
 static int has_unrecorded_row(
     struct bridge_context *ctx, const struct crossing *c, int target_state)
 {
@@ -365,10 +363,11 @@ static void compare_earlier(struct bridge_context *ctx,
 
     int sends_unmarked = broker != NULL ? !broker->options.mark_incoming
                                         : ctx->store.options.is_raw;
-    /* We may have sent values whose hashes we no longer have, and this message may
-     * be one of them.  Suppose that A reached the broker, and we then forwarded B,
-     * C and the current value D.  r->replaced has only A and C, so B is forgotten.
-     * Such a gap is possible whenever the two hashes differ. */
+    /* r->replaced has only two hashes: the last value that reached the broker, and
+     * the value before the current one.  If they differ, we may have sent other
+     * values between them, and this message may be one of those.  For example, A
+     * reached the broker, and we then forwarded B, C and the current value D.
+     * r->replaced has A and C, so we would not recognize B. */
     int has_unnamed_values = facts->is_awaited && replay->has_session &&
                              r->replaced[0] != r->replaced[1];
     facts->may_be_ours = sends_unmarked && !replay->was_marked &&
@@ -390,13 +389,12 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
     if (state < 0)
         return state;
     /* We record a value for the remote broker as soon as we put it into the outbox.
-     * If the outbox then drops the row (LOST), the record describes a value that
-     * the broker never got.  is_void is set if such a record is also marked as
-     * "must be forwarded again" (r.way is 0).
-     *
-     * A payload that differs from a void record does not show that the broker's
-     * value has changed.  So the message counts as unchanged (VALUE_SAME). */
+     * If the outbox then drops the row (LOST), the broker never gets that value.
+     * The record is void if it is also marked "must be forwarded again" (r.way is
+     * 0). */
     int is_void = broker == NULL && state == LOST && r.way == 0;
+    /* The broker never had the payload of a void record, so comparing with it
+     * cannot reveal a change.  Assume then that the broker's value is unchanged. */
     int is_same = r.payload == now.payload || r.payload == 0 || is_void;
     if (r.exists)
         facts->value = is_same ? VALUE_SAME : VALUE_CHANGED;
@@ -516,7 +514,7 @@ static int note_sent(
         return old_state;
     /* replaced[0] must be the last payload that reached the broker.  That is
      * normally the previous value, old.payload.  But if the previous value has not
-     * arrived, the broker still has the one before it, old.replaced[0]. */
+     * arrived, the last one that did is still old.replaced[0]. */
     int has_older_value = old_state != ARRIVED && old.replaced[0] != 0;
     r.carrier = carrier;
     r.replaced[0] = has_older_value ? old.replaced[0] : old.payload;
@@ -573,12 +571,12 @@ static int note_newest_out(
             HASH(c->topic[REMOTE]));
     if (err != POSTBAG_OK)
         return err;
-    /* Make this topic's waiting inbox rows lose RETAIN.  To do that, raise the
-     * recorded arrival number of the topic's newest row above all inbox rows.
-     *
-     * Skip this if that newest row has never been tried (`attempts` = 0).  But an
-     * attempt is not counted if the local broker refuses the row's topic.  So while
-     * the broker refuses any topic (?3), raise the number in any case. */
+    /* Raise the inbox's order record above all inbox rows, so that this topic's
+     * waiting rows lose RETAIN.  This is meant for rows whose delivery has failed.
+     * So the record stays as it is only if both of these are true:
+     * - The row that it names is waiting, and has no failed `attempts`.
+     * - The local broker is not refusing any topic (?3).  Such a refusal is a
+     *   failure too, but is normally not counted in `attempts`. */
     return SQL_RUN(&s->db,
         "UPDATE outbox_meta SET value ="
         " (SELECT ifnull(max(arrival), 0) + 1 FROM inbox)"
@@ -887,10 +885,11 @@ int records_sweep_orphans(struct bridge_context *ctx)
 
     assert(!postbag__in_transaction(&s->db));
     /* Each relay stores a list of its brokers, and the code below deletes the
-     * records of brokers that are on no list.  That could hit the records of
-     * another destination's relay that has not stored its list yet.  A relay that
-     * has never forwarded has no records of its own to clean up, so it need not
-     * take this risk.  It deletes records only if there is no other destination. */
+     * records of brokers that are on no list.  This is a risk if there are other
+     * destinations, because their relays may not have stored their lists yet.
+     *
+     * If our own relay has never forwarded, it has no records to clean up.  In that
+     * case, avoid the risk: continue only if ours is the only destination. */
     int may_sweep =
         ctx->routes.first != NULL
             ? 1

@@ -27,9 +27,9 @@
  *    still forwarding B to it on the same topic.  A is then not forwarded.
  *    Otherwise this broker would end up with B, and the other broker with A.
  * 4. While a forwarded row with RETAIN may still be sent, its topic has an
- *    order record.  The record has the position of that row, or a later one.
- *    A later position means that there is a newer value.  The row then loses
- *    RETAIN if it could arrive after that value.
+ *    order record, whose position is at least that of the row.  Suppose that the
+ *    row has seq 5 and the record says 8.  The topic then has a newer value.  So
+ *    row 5 loses RETAIN if it could reach the broker after the newer value.
  *
  * A missing value record is harmless: the value is just sent again.  A wrong
  * one hides a change, or lets an old value replace a newer one.  A record
@@ -88,12 +88,12 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker);
 int records_note_stored(struct bridge_context *ctx, const struct crossing *c);
 /* Records that the broker has the retained value `f`.
  *
- * The previous record may name a carrier: the outbox or inbox row that forwarded
- * the value.  The carrier shows which broker the value came from, and whether it
- * has reached the other broker.  It is kept only if keeps_row is set and the
- * payload is unchanged.
+ * Set keeps_row if records_decide returned RETAINED_RECORD for `f`.  If the payload
+ * is unchanged, the new record then keeps the previous record's carrier.  In all
+ * other cases, the new record has no carrier.
  *
- * Set keeps_row if `f` is not forwarded because the action is RETAINED_RECORD. */
+ * The carrier is the outbox or inbox row that forwarded the value.  It shows which
+ * broker the value came from, and whether the value has reached the other one. */
 int records_note_seen(struct bridge_context *ctx, struct route *broker,
     const struct postbag_frame *f, int keeps_row);
 /* Returns 1 if the inbox row `arrival` must lose RETAIN, because a newer value of

@@ -217,11 +217,11 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     if (!is_marked && (is_surplus || (earlier == RULED_OUT && has_id)))
         return ORIGIN_NEW;
     r->was_marked |= is_marked;
-    /* A new message can get the mark of a replayed value by mistake.  The mark is
-     * the Subscription Identifier of the transport's first SUBSCRIBE, and a second
-     * SUBSCRIBE then sets another identifier.  So a message that is published
-     * between the two is marked.  A surplus message may be such a case, because the
-     * topic's replayed values have all arrived already. */
+    /* This message is marked as replayed, although the topic's replayed values have
+     * all arrived already (is_surplus).  The mark may be wrong, because the
+     * transport subscribes twice.  The first SUBSCRIBE sets the Subscription
+     * Identifier that serves as the mark, and the second replaces it.  A new
+     * message that is published between the two therefore gets the mark too. */
     if (has_id && is_surplus)
         return ORIGIN_UNSURE;
     if (is_marked)

@@ -40,9 +40,9 @@ int subscriptions_prepare(
  * from earlier connections match the topic.  Also returns 1 if those filters are
  * not loaded yet.  Any thread may call this, with store_lock held. */
 int subscriptions_overlapped(const struct subscriptions *s, const char *topic);
-/* Returns 0 if the session already had all wanted filters when this connection
- * began.  Returns 1 if a filter may be new.  The lists are compared in order, so a
- * changed order also gives 1. */
+/* Returns 1 if a wanted filter may be new to the session, and 0 if the session
+ * certainly had them all when this connection began.  The lists are compared
+ * position by position, so moving or removing a filter can also give 1. */
 int subscriptions_have_grown(const struct subscriptions *s);
 /* Logs a warning if the broker granted a shorter session expiry than we asked
  * for. */
