@@ -973,7 +973,7 @@ struct postbag_schema {
     /** The schema version up to which old rows have been updated (step 2). */
     int64_t filled;
     /** The lowest POSTBAG_SCHEMA_VERSION with which a library can still use this
-        database.  Step 3 raises it. */
+        database.  Step 3 raises it if that step removes anything. */
     int64_t oldest;
 };
 

@@ -175,8 +175,9 @@ struct postbag_consumer_options {
         part runs.  So with max_attempts 1, the slow part runs at most once.
 
         The handler, which runs after the slow part, should reply with
-        postbag_reply_or_keep().  If the handler's transaction cannot be committed,
-        the consumer waits and then repeats only the handler, with the same ctx. */
+        postbag_reply_or_keep().  If a storage error, such as a full disk, prevents
+        the commit, the slow part is not repeated.  The consumer waits, and then
+        calls only the handler again, with the same ctx. */
     uint32_t has_outside_effect;
     /** An optional lock around each command.  Set both functions or neither.
         They are called with the consumer's ctx, on its thread.  The consumer

@@ -260,9 +260,10 @@ POSTBAG_API void postbag_rollback(struct postbag_writer *w);
  * are resent.
  * @param grace_ms  longest wait for PUBACKs
  * @return POSTBAG_OK, EAGAIN (messages were still in flight)
- * @note The thread that opened the engine.  Blocks for a little over grace_ms,
- *       and until a running handler and its slow part (inbox.h) return.  On a
- *       busy CPU it takes longer, since the engine's thread has a low priority.
+ * @note Call this on the thread that opened the engine.  The call can block for a
+ *       little over grace_ms.  It also waits until a running handler and its slow
+ *       part (inbox.h) return.  On a busy CPU it takes longer, because the engine's
+ *       thread has a low priority.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_stop(
     struct postbag *p, uint32_t grace_ms);

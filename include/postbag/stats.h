@@ -51,8 +51,10 @@ struct postbag_pressure {
         that an unprivileged process may use, plus the database's free pages.
 
         A copy-on-write file system needs disk space even to reuse a free page.
-        There, free pages count only up to the size of a safety margin, and the
-        whole margin is subtracted from the total. */
+        On such a file system, the value is the usable disk space minus a safety
+        margin.  That margin shrinks as the database gains free pages.  For example,
+        3 MiB of free pages shrink a margin of 4 MiB to 1 MiB.  With 4 MiB of free
+        pages or more, nothing is subtracted. */
     int64_t free_bytes;
     int64_t size_bytes; /**< the total size of the file system */
     /** The option min_free_bytes, as stored in the database. */

@@ -149,9 +149,9 @@ unsigned postbag__paho_replay_hints(
     if (t->round_state == ROUND_ANSWERED)
         hints |= POSTBAG_HINT_ANSWERED;
     /* Flag a message that comes from an earlier subscription.  Each time we
-     * subscribe, begin_round picks a new number, t->round, for the upper bits of
-     * our Subscription Identifiers.  So another number in those bits means an
-     * earlier subscription.
+     * subscribe to two-way filters, begin_round picks a new number, t->round.  That
+     * number goes into the upper bits of our Subscription Identifiers.  So another
+     * number in those bits means an earlier subscription.
      *
      * We never pick 0.  An identifier with 0 there was chosen by an older release
      * or by the broker, and is not flagged. */

@@ -57,9 +57,9 @@ static int drop_row(struct job *j, int is_dead, int64_t wall_ms)
     /* A row can be dropped only after the saved cursor has passed it.  Until then,
      * this call returns EAGAIN. */
     err = postbag__discard(j->dest.db, j->dest.name, j->after, NULL, wall_ms);
-    /* A requested row needs nothing more.  store_requests has already counted it,
-     * and after EAGAIN the relay will drop it later.  For any other row, record the
-     * result here. */
+    /* Record the result only if no discard request covers this row.  If a request
+     * covers the row, store_requests has already counted it.  EAGAIN is then no
+     * problem either, because the relay will carry out the request later. */
     if (!is_requested) {
         j->count += err == POSTBAG_OK;
         j->is_blocked |= err == POSTBAG_EAGAIN;

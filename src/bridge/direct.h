@@ -45,7 +45,10 @@ int direct_set_open(struct direct *d, int is_open);
 /* Sends queued messages, with at most `window` in flight.  Returns OK, or stops at
  * the transport's first error and returns it.  After EINVAL, the message that
  * failed has been dropped.  After any other error, it stays queued for the next
- * call. */
+ * call.
+ *
+ * A message for a state_topic is an exception.  If it fails with EINVAL, it is
+ * dropped without an error, and sending continues. */
 int direct_send(struct direct *d, struct postbag_transport *t, unsigned window);
 
 #endif
