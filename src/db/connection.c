@@ -166,13 +166,14 @@ unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding)
 
 /* ---- opening ---- */
 
-/* The busy handler.  It replaces SQLite's own, which sleeps for up to 100 ms and so
- * rarely gets the lock from a writer that commits without pause.  Such a writer
- * frees the lock for only a few microseconds between commits.
- * - With a long timeout, this handler tries again after a random 0.2 to 1 ms.
+/* The busy handler, which waits for a lock.  A writer that commits without pause
+ * frees the lock for only a few microseconds between commits.  SQLite's own handler
+ * sleeps for up to 100 ms between tries, and would rarely hit such a gap.  This
+ * handler tries much more often:
+ * - With a long timeout, it tries again after a random 0.2 to 1 ms.
  * - With a short timeout, that would give too few tries.  The handler then makes
- *   bursts of tries, one try per 10 us on average.  It sleeps between the bursts,
- *   so that the writer can run even on a single CPU. */
+ *   bursts of tries, one try per 10 us on average.  It sleeps between the bursts, so
+ *   that the writer can run even on a single CPU. */
 static int wait_for_lock(void *arg, int tries)
 {
     struct db *db = arg;

@@ -19,13 +19,13 @@ struct page_check {
     /* Called for each finding; may be NULL.  A nonzero result ends the check. */
     int (*finding)(void *ctx, const char *text);
     void *ctx;
-    /* By default, the check watches which pages SQLite reads (see the top of this
-     * file).  That does not work for an encrypted file, so this field selects
-     * another method.
+    /* Set this to check the freelist of an encrypted file, where the default method
+     * (see the top of this file) does not work.
      *
-     * Only views and virtual tables can make PRAGMA quick_check skip the freelist.
-     * So this method removes them from the schema before it runs quick_check.  The
-     * removal takes the write lock, and is rolled back afterwards. */
+     * The check then relies on PRAGMA quick_check alone.  A view or a virtual table
+     * could make quick_check skip the freelist, so all of these are first removed
+     * from the schema.  The removal takes the write lock, and is rolled back
+     * afterwards. */
     int hides_views;
     /* The fields below are the results. */
     /* Set if the freelist is damaged or may be damaged.  For example, other damage

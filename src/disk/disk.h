@@ -142,15 +142,15 @@ enum space_level {
 
 /* The state for resizing the spare file, a placeholder for disk space (spare.h). */
 struct spare {
-    /* Set while disk space is short.  Normally the spare file holds the space for
-     * the next checkpoint, as its "share".  While this field is set, the space is
-     * preallocated in the database file instead.
+    /* Set while disk space is short.  The space for the next checkpoint is then
+     * preallocated in the database file.  At other times the spare file holds that
+     * space, as its "share".
      *
-     * The reason is that the trigger in sql_guard.h admits rows even when no relay
-     * runs.  A checkpoint must then find space for those rows.  Space in the spare
-     * file is of no use until a program shrinks that file, and there may be no such
-     * program.  For example, the relay may crash, and the user may then go back to
-     * an older release. */
+     * The database file is the safer place, because any program's checkpoint can use
+     * the space there.  Space in the spare file is usable only after Postbag has
+     * shrunk that file, and release 0.3.0 cannot do so.  For example, the relay
+     * may crash, and the user may go back to that release.  The trigger in
+     * sql_guard.h still admits rows then, and their checkpoint needs space. */
     int has_no_share;
     /* Set when an operator starts a purge.  If the database has filled the disk,
      * the spare file is then freed all at once instead of in parts. */
@@ -228,13 +228,13 @@ int64_t postbag__disk_space_deadline(const struct disk_space *s);
  * free space was measured at now_us. */
 POSTBAG_CHECK int postbag__disk_space_resize_spare(
     struct disk_space *s, int64_t now_us);
-/* Returns 1 if the caller should move space from the database file to the spare
- * file at a clean stop.
+/* Returns 1 if so much space is preallocated in the database file that a clean stop
+ * should move this space to the spare file.
  *
- * While the disk is short of space, the database file is kept larger than its
- * pages, so that checkpoints can succeed (see has_no_share).  After the stop,
- * another program's checkpoint could truncate the file, and that extra space would
- * no longer be set aside.  So this returns 1 if the extra space is large. */
+ * While the disk is nearly full, the database file holds the space for the next
+ * checkpoint (see has_no_share).  But after the stop, another program's checkpoint
+ * could truncate the database file and so release that space.  In the spare file, the
+ * space stays set aside. */
 int postbag__disk_space_holds_spare_share(const struct disk_space *s);
 /* Call this after a checkpoint has truncated the database file.  It grows the spare
  * file to take up the space that was freed. */

@@ -74,37 +74,37 @@ static int64_t least_wal_bytes(const struct disk_space *s)
 }
 
 /*
- * Returns the database file's "share": how many bytes to preallocate beyond its
- * pages, so that a checkpoint finds space to grow the file.  `ahead` is the amount
- * that is preallocated now.
+ * Returns how many bytes to preallocate for the database file, so that a checkpoint
+ * finds space for new pages.  `ahead` is the amount that is preallocated now.
  *
- * Ideally the result is `half`.  Two things can reduce it: the limit on the
- * database's growth (r->growth_bytes), and the space that puts need (see `unused`).
+ * The aim is to give the database file half of the available disk space, and the WAL
+ * the other half.  The result is smaller if the database may not grow that far
+ * (r->growth_bytes), or if puts need the space.
  */
 static int64_t file_share(
     const struct disk_space *s, int64_t ahead, int64_t wal_bytes)
 {
     const struct room *r = &s->room;
-    /* The ideal result.  Add up the free disk space, the preallocated space and the
-     * WAL, and give half of the total to the database file.  A checkpoint can then
-     * copy the WAL even if the WAL has taken the other half.  Free pages in the
-     * database reduce the amount that must be preallocated. */
+    /* How much we would like to preallocate.  A checkpoint can add as many bytes to
+     * the database file as the WAL holds.  So the database file needs half of the
+     * space that the two files can use.  The checkpoint can also fill the database's
+     * free pages, so less is needed if there are any. */
     int64_t half =
         (r->disk_free_bytes + ahead + wal_bytes - r->free_page_bytes) / 2 /
         r->databases;
-    /* A share above this size would leave so little free space that bulk puts would
-     * be refused.  The value includes a safety margin. */
+    /* The space that puts do not need, minus a safety margin.  Preallocating more
+     * than this could leave so little free space that bulk puts are refused. */
     int64_t unused = ahead + r->bytes - r->bulk_floor -
                      postbag__room_hysteresis(r) - DB_AHEAD_BYTES - SLACK_BYTES;
     /* When puts need the space, reduce the result only down to this value.  It is
      * DB_AHEAD_BYTES, plus enough to checkpoint a WAL of minimal size. */
     int64_t floor = DB_AHEAD_BYTES + lesser(least_wal_bytes(s), wal_bytes);
-    /* A minimum that overrides all the limits above.  The database file should
-     * always have DB_AHEAD_BYTES to write into, including its free pages.
+    /* The least that we preallocate, even if puts need the space or r->growth_bytes
+     * is lower.  The preallocated space and the free pages should add up to at least
+     * DB_AHEAD_BYTES.
      *
-     * A very full disk may not have that much.  So the minimum is capped at an
-     * amount that we can get: `half`, or the space that is already preallocated if
-     * that is more. */
+     * A very full disk may not have that much.  We then settle for `half`, or for
+     * what is already preallocated if that is more. */
     int64_t least =
         lesser(DB_AHEAD_BYTES - r->free_page_bytes, greater(half, ahead));
 
@@ -169,10 +169,10 @@ static void divide_space(struct disk_space *s, int64_t now_us)
        takes new blocks. */
     if (!r->is_copy_on_write) {
         share = file_share(s, ahead, r->wal_bytes);
-        /* Make sure that the database file itself gets enough space.  It should
-         * hold the whole share, up to a limit of SPARE_AHEAD_BYTES.  The spare
-         * file's bytes (r->spare_share) do not count towards this minimum, so they
-         * are added on top. */
+        /* `share` is split between two files: the spare file holds r->spare_share
+         * bytes, and the database file gets the rest.  If that rest is too small,
+         * raise `share`.  The database file must get at least SPARE_AHEAD_BYTES, or
+         * the result of file_share if that is less. */
         share = greater(
             share, r->spare_share + lesser(share, SPARE_AHEAD_BYTES(r)));
         /* Preallocate the rest of `share` in the database file.  Do not grow the

@@ -220,13 +220,13 @@ static int check_message(struct room *r, int64_t bytes)
         return POSTBAG_ENOSPC;
     if (err != POSTBAG_OK || !r->is_copy_on_write)
         return err;
-    /* On a copy-on-write file system, every write takes new space.  The checkpoint
-     * needs space for each page that is now in the WAL.  The message needs space
-     * twice: in the WAL and in the database file.
-     *
-     * A put must also be possible after a later purge, but a purge frees no disk
-     * space.  So a message that enlarges the database file must leave another
-     * `growth` bytes free. */
+    /* On a copy-on-write file system, every write takes new disk space.  So there
+     * must be free space for three things:
+     * - The checkpoint of the pages that are now in the WAL.
+     * - Two copies of the message: one in the WAL, and one in the database file.
+     * - A put after a later purge.  A purge frees only pages inside the database, and
+     *   writing to those pages takes new disk space again.  So a message that
+     *   enlarges the database file must leave `growth` bytes free for that put. */
     err = postbag__wal_frames(r->db, &frames);
     return err == POSTBAG_OK && r->disk_free_bytes <
                                     frames * r->page_size + 2 * bytes + growth
@@ -272,9 +272,10 @@ int postbag__room_check(
  * smaller. */
 int postbag__room_shrink_spare(struct room *r)
 {
-    /* A put may free only the spare file's share, and must leave what the next
-     * checkpoint needs.  If r->ahead_bytes is negative, that checkpoint needs
-     * -r->ahead_bytes to grow the database file. */
+    /* How many bytes a put may take from the spare file.  One part of that file is
+     * kept for a DELETE, and only the rest (r->spare_share) is available.  The next
+     * checkpoint has priority: if r->ahead_bytes is negative, the checkpoint needs
+     * -r->ahead_bytes of that rest to grow the database file. */
     int64_t unused = r->spare_share + lesser(r->ahead_bytes, 0);
 
     if (unused > MARGIN_BYTES)

@@ -36,9 +36,9 @@ static int64_t usual_size(const struct spare *s, const struct room *r)
     int64_t last = postbag__room_last_spare(r);
     /* The disk space that would be free if the spare file had only `last` bytes. */
     int64_t left = r->disk_free_bytes + r->spare_bytes - last;
-    /* Reserve at most enough to checkpoint a WAL of default length.  If the disk is
-     * not in RAM and has much free space, allow up to a sixteenth of that space
-     * instead. */
+    /* The most that the spare file may hold for a checkpoint.  Normally that is
+     * enough for a WAL of default length.  If a sixteenth of the free space (`left`)
+     * is more, the limit rises to that amount, unless the disk is in RAM. */
     int64_t most =
         greater(share_bytes(r), r->is_in_ram ? 0 : left / 16) / r->databases;
     /* How much the spare file should hold for a checkpoint.  A checkpoint can
@@ -187,16 +187,17 @@ int postbag__spare_step(struct spare *s, const struct room *r,
     return 0;
 }
 
-/* While no relay runs, the WAL can reach SQLite's default length before a
- * checkpoint copies it.  That checkpoint must find space to grow the database file.
- * It can use the spare file's space, and any space that the WAL has not taken.  The
- * limit is the sum of these two amounts. */
+/* Limits the database's growth to what a checkpoint can find space for.  While no
+ * relay runs, the WAL can reach SQLite's default length before a checkpoint copies
+ * it.  That checkpoint can grow the database file only into the spare file's space,
+ * and into the disk space that the WAL has left free. */
 int64_t postbag__spare_growth_limit(const struct room *r)
 {
     /* The space that the WAL could take.  Preallocated space counts too, because a
      * checkpoint by another program releases it. */
     int64_t open = r->disk_free_bytes + r->wal_bytes + r->ahead_bytes;
-    /* The size of a WAL of default length, or of as much of it as fits. */
+    /* How large the WAL gets: it reaches its default length, unless it fills all of
+     * `open` first. */
     int64_t wal = lesser(open, share_bytes(r));
 
     /* The checkpoint grows the database file by at most `wal` bytes.  If the spare

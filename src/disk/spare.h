@@ -45,18 +45,17 @@
  * bytes.  Only space beyond that is reserved in the spare file. */
 #define SPARE_AHEAD_BYTES(room) (DB_AHEAD_BYTES + 2 * (room)->max_payload)
 
-/* Resizes the spare file according to the measurement in *r.  Returns 1 if the
- * file's size has changed, 0 if not, or an error.
+/* Resizes the spare file according to the measurement in *r.  Returns 1 if the file's
+ * size has changed, 0 if not, or an error.
  *
- * Normally the file keeps some space so that a DELETE can run on a full disk
- * (postbag__room_last_spare).  The special cases are:
- * - If the database itself has filled the disk, the file shrinks in small steps.
- *   Half of the space for a DELETE stays, so that `postbag purge` can run.  But if
+ * Normally the file keeps at least its "DELETE part", which is the space that lets a
+ * DELETE run on a full disk (postbag__room_last_spare).  The special cases are:
+ * - If the database itself has filled the disk, the file shrinks in small steps.  It
+ *   keeps half of the DELETE part, so that `postbag purge` can run.  But if
  *   s->releases_all is set, the whole file is freed at once.
- * - If a checkpoint or the WAL runs out of space, even all the space for a DELETE
- *   may be freed.
- * - The file is deleted on a copy-on-write file system, or if free space is
- *   plentiful (ROOM_VAST_BYTES).
+ * - If a checkpoint or the WAL runs out of space, the whole DELETE part may be freed.
+ * - The file is deleted on a copy-on-write file system, or if free space is plentiful
+ *   (ROOM_VAST_BYTES).
  * - If the free space is unknown, nothing is done. */
 POSTBAG_CHECK int postbag__spare_step(struct spare *s, const struct room *r,
     struct shared *shared, int64_t now_us);

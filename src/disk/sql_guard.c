@@ -119,18 +119,16 @@ static int64_t allowance(const struct disk_space *space)
         greater(space->bulk_bytes, 0) + space->room.max_payload + SLACK_BYTES);
 }
 
-/* Returns 1 if the allowance (the bytes that plain SQL may insert) must be renewed,
- * 0 if not, or an error.  A renewal costs a write.  So it normally waits until half
- * of the allowance is used, or until a large message would be refused.
- *
- * PAGE_BOUNDS estimates the used space in two ways: one suits small rows, and the
- * other suits large rows.  So there are also two figures for how much of the
- * allowance remains.  The trigger goes by the higher figure, `left`.  The variable
- * `small` is the figure for small rows. */
+/* Returns 1 if the allowance (the bytes that plain SQL may insert) must be renewed, 0
+ * if not, or an error.  A renewal costs a write.  So it normally waits until half of
+ * the allowance is used, or until a large message would be refused. */
 static int needs_renewal(const struct disk_space *space)
 {
     int64_t wanted = allowance(space);
+    /* The remaining allowance, which the trigger checks.  PAGE_BOUNDS has two
+     * estimates of the space used, and `left` is based on whichever leaves more. */
     int64_t left = 0;
+    /* What remains according to the estimate that suits small rows. */
     int64_t small = 0;
     int err = SQL_GET(space->db,
         "SELECT " ALLOWANCE_LEFT ", value - small FROM " PAGE_BOUNDS
@@ -141,9 +139,10 @@ static int needs_renewal(const struct disk_space *space)
         return err;
     /* Renew if the remaining allowance, `left`, is more than the disk now permits.
      *
-     * Also renew if little allowance remains for small rows (`small`).  That can
-     * happen while `left` is still high, because each byte of a large row lowers
-     * `small` by two.  Without a renewal, a batch of small rows could then be
+     * Also renew if `small` is low, even while `left` is high.  This happens after
+     * large rows, because the estimate behind `small` counts each byte of every row
+     * twice.  The other estimate charges half a page per row, so a batch of small
+     * rows would quickly use up `left`.  Without a renewal, that batch could be
      * refused again and again. */
     if (left > wanted + SLACK_BYTES ||
         small < lesser(wanted / 4, wanted - SLACK_BYTES))

@@ -10,8 +10,8 @@ enum { BENCH_MAX_PAYLOAD = 65536 };
 
 /* What `postbag doctor` has found out about the delivery of messages. */
 enum delivery {
-    /* `postbag check` has no findings.  If no relay is running, only a stall counts
-     * as a finding here, and all others are ignored. */
+    /* Either `postbag check` has no findings, or no relay is running and none of the
+     * findings is a stall. */
     DELIVERY_FINE,
     /* `postbag check` has findings, so the relay may be stalled. */
     DELIVERY_DOUBTFUL,

@@ -168,10 +168,10 @@ static int check_seq(struct postbag_admin *a, const struct args *args,
         .dest = args->dest,
         .after_seq = (seq - SLACK) / 2};
 
-    /* later.after_seq is about seq / 2.  Accept `seq` if the newest sequence
-     * number, s.put, is at least that high.  More rows may have been put since the
-     * status was read, so also accept `seq` if a row after later.after_seq exists
-     * now. */
+    /* Reject `seq` only if the log has not even reached later.after_seq, which is
+     * about half of `seq`.  First compare with s.put, the newest sequence number.
+     * Then look at the rows themselves, because more may have been put since s.put
+     * was read. */
     if (seq <= SLACK || postbag_admin_status(a, args->dest, &s) != POSTBAG_OK ||
         later.after_seq <= s.put ||
         postbag_admin_list(a, &later, stop_at_row, NULL) != POSTBAG_OK)

@@ -11,7 +11,7 @@
 struct check {
     struct json *json;
     int64_t findings;
-    int is_in_ledger; /* the JSON output has reached the destinations' ledgers */
+    int is_in_ledger; /* the JSON array "destinations" has been opened */
     int is_damaged;   /* at least one page of the file is damaged */
 };
 

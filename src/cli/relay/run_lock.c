@@ -284,8 +284,10 @@ static void warn(const struct run_lock *l, const char *what, int pid)
     journal_write(POSTBAG_LOG_WARNING, l->db_name, text);
 }
 
-/* End the processes that remain from the interrupted run `old`.  The first call
- * sends SIGTERM to the run's session, and calls after KILL_AFTER_MS send SIGKILL.
+/* End the processes that remain from the interrupted run `old`.  The first call sends
+ * SIGTERM to the run's session.  Once KILL_AFTER_MS have passed, each further call
+ * sends SIGKILL.
+ *
  * Returns 0 if the program may start again, EAGAIN if not yet, or another errno. */
 static int end_survivors(struct run_lock *l, const struct run *old)
 {

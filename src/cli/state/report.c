@@ -120,20 +120,22 @@ static int waits_for_batch(const struct report *r)
         return 0;
     if (has_bulk_in_flight || has_unsent_urgent || !has_unsent_bulk)
         return 0;
-    /* Finally, check that no unsent bulk message is overdue.  If r->due_age_ms is
-     * 0, even the oldest pending message is not due, so all is well.
+    /* Finally, check that no unsent bulk message is overdue.  That is certain if
+     * r->due_age_ms is 0, because no message is due then.
      *
-     * But the oldest pending message may be due and already sent.  r->due_age_ms
-     * then says nothing about the unsent messages, and is ignored.  The two flags
-     * below detect the likely cases. */
+     * A higher r->due_age_ms does not prove the opposite.  A message stays pending
+     * for a while after it is sent, so the age may belong to a message that has
+     * already gone out.  If either flag below is set, we assume so and ignore the
+     * age. */
 
     /* Set if the oldest pending message probably went out with the previous batch.
      * We assume so if the relay has delivered bulk without saving that fact yet,
      * and has reserved every pending message. */
     int is_age_of_last_batch = unsaved > urgent && is_all_reserved(r);
-    /* Set if the message that is due is probably an urgent one.  We assume so if an
-     * urgent message is reserved, and no message is older than batch_wait_ms.  Bulk
-     * of that age is not due yet, but an urgent message is due at once. */
+    /* Set if r->due_age_ms probably belongs to an urgent message.  Urgent messages
+     * are due at once, but bulk is due only after batch_wait_ms.  So we assume this
+     * if an urgent message is reserved, and no message has waited longer than
+     * batch_wait_ms. */
     int is_age_of_urgent =
         urgent + new_urgent > 0 && r->status.oldest_age_ms <= l->batch_wait_ms;
     return r->due_age_ms == 0 || is_age_of_last_batch || is_age_of_urgent;
@@ -340,10 +342,11 @@ static int read_due_ages(struct survey *s, struct report *r)
         l->stats.bulk_began_s, l->stats.bulk_waits != 0, l->batch_wait_ms);
     if (bulk_ms == r->status.oldest_age_ms)
         return POSTBAG_OK;
-    /* bulk_ms treats the oldest message as bulk, and leaves out its intended wait.
-     * An urgent message has no such wait, so check the urgent lanes too.  For
-     * example, a bulk message from an hour ago may not be due yet, while an urgent
-     * message from a minute ago has been due for that whole minute. */
+    /* bulk_ms says how long the oldest message has been due, assuming that it is
+     * bulk.  But an urgent message is due as soon as it is put, so it may have been
+     * due for longer.  For example, bulk_hours may still delay a bulk message from an
+     * hour ago, while an urgent message from a minute ago has been due for that whole
+     * minute. */
     int err = postbag_admin_backlog(s->admin, r->dest, &b);
     r->due_age_ms = greater(b.urgent_age_ms, bulk_ms);
     return err;

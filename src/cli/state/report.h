@@ -71,9 +71,9 @@ struct survey {
     char damage[280];
     struct report dests[SURVEY_DESTS];
     int count, has_more;
-    /* Set if live_adopt_boot replaced this process's boot id with a relay's after
-     * `admin` was opened.  `admin` still uses the old id, so the survey must be
-     * taken again. */
+    /* Set if the survey must be taken again because this process has switched to a
+     * relay's boot id (see live_adopt_boot).  `admin` was opened before the switch,
+     * so it still uses the old id. */
     int has_adopted_boot;
     /* The arrival number, consumer and error of the newest failed command.
      * survey_take_failed sets them.  failed_arrival is 0 if no command has
