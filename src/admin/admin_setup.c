@@ -178,7 +178,8 @@ static int delete_batch(struct layout *l)
     return err == POSTBAG_OK ? checkpoint(l) : err;
 }
 
-/* Counts the pages that the file still needs, and its free pages. */
+/* Sets l->missing to the number of pages by which the database must grow to reach
+ * db_bytes.  Sets l->spare to the number of free pages inside the database. */
 static int count_pages(struct layout *l, int64_t db_bytes)
 {
     int64_t pages = 0;

@@ -16,8 +16,9 @@ void postbag__config_free(struct postbag_config *c);
  * returns EINVAL with a fault that names the option. */
 POSTBAG_CHECK int postbag__config_u32(
     const char *name, uint32_t *value, struct postbag_fault *why);
-/* Returns the option max_attempts, or its default if `option` is 0.  The default is
- * applied here because the configuration leaves an unset max_attempts at 0. */
+/* Returns the limit on attempts.  Pass the configured value of max_attempts as
+ * `option`.  The configuration leaves that value at 0 if it is unset, so this
+ * function supplies the default. */
 static inline uint32_t max_attempts_of(uint32_t option)
 {
     return option != 0 ? option : 12;

@@ -152,10 +152,12 @@ void blocked_end_scan(struct blocked *b)
     for (size_t i = 0; i < b->count; i++) {
         struct blocked_topic *t = &b->topics[i];
 
-        /* If a second probe is still planned, cancel it, because the scan has no
-         * rows left to send.  A second probe uses only rows newer than `tried`.  So
-         * reset `tried` too, and later second probes can use the older rows
-         * again. */
+        /* The scan has ended, so no row is left for a planned second probe.  Cancel
+         * that probe.
+         *
+         * A second probe must be a row newer than `tried`, and this scan has run
+         * out of such rows.  Reset `tried`, so that the next round can use the
+         * older rows again. */
         if (t->second_until_ms != 0)
             t->second_until_ms = t->tried = 0;
         if (t->is_blocked && !(t->needs_probe && b->is_probing))

@@ -49,9 +49,8 @@ struct delivery {
      * incoming_finish saves the number here, and deletes the row in a later
      * call. */
     int64_t kept;
-    /* The most delivered rows to remove from the inbox in one commit; 0 means no
-     * limit.  A limit is set only after a commit has failed, for example because
-     * the WAL was full. */
+    /* Limits how many delivered rows one commit removes from the inbox.  It is 0
+     * (no limit) until a commit fails, for example because the WAL is full. */
     size_t record_max;
     /* How many times in succession the results could not be stored.  After too many
      * failures, the pause before the next try gets longer. */

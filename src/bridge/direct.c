@@ -89,9 +89,10 @@ int direct_send(struct direct *d, struct postbag_transport *t, unsigned window)
         lock_take(&d->lock);
         if (err != POSTBAG_OK)
             direct_settled(d, DIRECT_TOKEN + i);
-        /* The caller takes EINVAL to mean that a forwarded message was lost.  A
-         * retained message in this queue was not forwarded: it is our own
-         * report on whether the link is up.  So drop it without an error. */
+        /* The only retained messages in this queue are our own reports on whether
+         * the link is up.  If the transport rejects such a report, drop it without
+         * an error.  The caller would take EINVAL to mean that a forwarded message
+         * was lost. */
         if (err == POSTBAG_EINVAL && f->retain)
             err = POSTBAG_OK;
         if (err == POSTBAG_OK || err == POSTBAG_EINVAL)

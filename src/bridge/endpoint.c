@@ -197,9 +197,10 @@ static void subscribe(struct endpoint *e, struct peer *peer, int64_t now_us)
  * with our Subscription Identifier.  While we wait, new messages still arrive
  * through the session's existing subscriptions.
  *
- * With the option drop_qos0 we never wait.  We must then drop the messages that the
- * broker queued while we were disconnected.  Until we have subscribed, we cannot
- * distinguish those from new messages. */
+ * The option drop_qos0 requires us to drop the messages that the broker queued
+ * while we were disconnected.  We can distinguish those from new messages only
+ * after we have subscribed.  So if that option applies to a rule, the SUBSCRIBE
+ * never waits. */
 static int sends_first(struct endpoint *e, const struct peer *peer)
 {
     const struct subscriptions *s = &e->subscriptions;

@@ -206,9 +206,10 @@ static int queue(struct bridge_context *ctx, const struct crossing *c,
  * - We have a record of the local broker's value on this topic.
  * - The value would return to the remote topic that it came from.
  *
- * These conditions can also restrict a local program's value.  If the local broker
- * once lost that value, we published it there again, and it now counts as ours.  A
- * rule that is added later then cannot forward it to a different remote topic. */
+ * The last condition has a side effect.  Suppose that the local broker loses a
+ * value that a local program published, and we restore it from the remote broker.
+ * From then on, the value counts as published by us.  So a rule that is added later
+ * cannot forward the value to a different remote topic. */
 static int may_restore(struct bridge_context *ctx, const struct crossing *c,
     const struct retained_facts *facts)
 {
@@ -250,13 +251,14 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
 
     if (action < 0)
         return action;
-    /* One of our [forward] sections published this message at the local broker, so
-     * do not send it back to the remote broker.
+    /* We published this message at the local broker ourselves, so do not send it
+     * back to the remote broker.
      *
-     * Each section keeps its own records of the local broker's retained values.  If
-     * no rule of the current section publishes on this topic, then a different
-     * section published the message.  The current section has then not recorded the
-     * value yet, so record it now. */
+     * We may still have to record its value, because each [forward] section keeps
+     * its own records of retained values.  Suppose that section A published the
+     * value, and section B (c->route) receives it here.  Only A has recorded the
+     * value, so B must record it now.  We recognize this case because B has no rule
+     * that publishes on this topic. */
     if (facts.is_own && !may_restore(ctx, c, &facts))
         return f->retain && routes_count(&ctx->routes, c->route, REMOTE,
                                 RULE_REACHES, f->topic) == 0

@@ -101,14 +101,14 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
 }
 
 /*
- * Sets is_read for `broker`, which is NULL for the remote broker.  Call this once
- * we have stored the broker's retained values, and the messages that it had queued
- * for our session.
+ * Notes that we now know which values `broker` retains (is_read).  `broker` is NULL
+ * for the remote broker.  Call this once we have stored the broker's retained
+ * values, and the messages that it had queued for our session.
  *
- * Another broker may already have sent us a retained value to forward to `broker`.
- * If we first needed to know what `broker` retains, we skipped that value and set
- * the other broker's awaits_target.  So this function now asks each broker with
- * that flag to send its retained values again.
+ * Before we forward a retained value, we sometimes need to know what the target
+ * broker retains.  While that is unknown, we skip the value and set awaits_target
+ * on the source broker.  This function asks those source brokers to send their
+ * retained values again.
  */
 static void mark_read(struct bridge_context *ctx, struct route *broker)
 {

@@ -157,9 +157,9 @@ static int is_clear(const struct record *r)
     return r->payload == HASH_START >> 32;
 }
 
-/* Returns 1 if the row `carrier` takes its value to this broker.  A positive
- * `carrier` is an outbox row, and goes to the remote broker (`broker` is NULL).
- * A negative one is an inbox row, and goes to a local broker. */
+/* Returns 1 if the row `carrier` is addressed to `broker`, which is NULL for the
+ * remote broker.  A positive `carrier` is an outbox row, which goes to the remote
+ * broker.  A negative `carrier` is an inbox row, which goes to a local broker. */
 static int goes_to(const struct route *broker, int64_t carrier)
 {
     return broker != NULL ? carrier < 0 : carrier > 0;
@@ -257,10 +257,12 @@ static struct route *broker_at(const struct crossing *c, enum side side)
     return side == LOCAL ? c->route : NULL;
 }
 
-/* The message `c` came from a broker for which we have no record on this topic, for
- * example because the forwarding rule is new.  We may still be forwarding a
- * retained value to that same broker and topic.  Returns 1 if we are, 0 if not, or
- * an error. */
+/* Checks whether we are forwarding a retained value to the broker that sent `c`, on
+ * the same topic.  Returns 1 if we are, 0 if not, or an error.
+ *
+ * Normally our record of that broker's value answers this question.  This function
+ * is for topics that have no such record, for example because the forwarding rule
+ * is new. */
 static int has_unrecorded_row(
     struct bridge_context *ctx, const struct crossing *c, int target_state)
 {
@@ -328,21 +330,22 @@ static void compare_earlier(struct bridge_context *ctx,
 {
     struct route *broker = broker_at(c, c->from);
     const struct replay *replay = &peer_of(ctx, broker)->replay;
-    /* The message may be the old retained value that the broker had before we sent
-     * ours.  We normally recognize an old value by its hash in r->replaced, or by
-     * the Subscription Identifier that marks a replayed value.
+    /* The broker may answer our SUBSCRIBE with the retained value that it had
+     * before we sent ours.  We normally recognize such an answer by its hash in
+     * r->replaced, or by its Subscription Identifier.
      *
-     * If we have no such hash and the broker sends no identifiers, we must assume
-     * that the message is the old value.  The exception is a message with the DUP
-     * flag.  That message dates from before this connection, so it cannot be an
-     * answer to our SUBSCRIBE. */
+     * If we have no hash and the broker sends no identifiers, any message could be
+     * that answer, so assume that it is.  Only a message with the DUP flag is ruled
+     * out, because it was first sent on an earlier connection. */
     int may_be_replaced = r->replaced[0] == 0 && !replay->has_ids &&
                           !replay->was_marked && !c->frame->dup;
-    /* `r` may describe a value that we forward to the remote broker.  If the
-     * value's outbox row was held at our SUBSCRIBE, the broker did not have the
-     * value yet.  The outbox's cursor cannot show this, because a cursor moves past
-     * held rows.  We know only the oldest row that was held then, first_held.  So
-     * assume that each row from that seq on may have been held. */
+    /* may_be_held is set if the outbox row that forwards the value in `r` may have
+     * been held when we subscribed at the remote broker.  In that case, the remote
+     * broker did not have the value yet.
+     *
+     * A cursor moves past held rows, so it cannot show which rows were held.  We
+     * saved only the seq of the oldest held row, first_held.  So that row and every
+     * newer row count as possibly held. */
     int may_be_held = broker == NULL && r->carrier > 0 &&
                       r->carrier / LANES >= ctx->remote.first_held;
 
@@ -388,13 +391,14 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
 
     if (state < 0)
         return state;
-    /* We record a value for the remote broker as soon as we put it into the outbox.
-     * If the outbox then drops the row (LOST), the broker never gets that value.
-     * The record is void if it is also marked "must be forwarded again" (r.way is
-     * 0). */
+    /* is_void is set if the record describes a value that the remote broker never
+     * got.  That can happen because we write the record as soon as the value enters
+     * the outbox.  Both of these must be true:
+     * - The outbox has dropped the value's row (LOST).
+     * - The record is marked "must be forwarded again" (r.way is 0). */
     int is_void = broker == NULL && state == LOST && r.way == 0;
-    /* The broker never had the payload of a void record, so comparing with it
-     * cannot reveal a change.  Assume then that the broker's value is unchanged. */
+    /* If is_void is set, r.payload is not what the broker had.  A message with a
+     * different payload then proves no change, so treat the value as unchanged. */
     int is_same = r.payload == now.payload || r.payload == 0 || is_void;
     if (r.exists)
         facts->value = is_same ? VALUE_SAME : VALUE_CHANGED;
@@ -485,7 +489,8 @@ static int state_for_replay(
 
     if (replay->asked_us == 0 || replay_end_us(replay) <= host_us(&ctx->host))
         return carrier_state(&ctx->store, carrier, NULL);
-    /* For a local broker, assume that the row had not arrived by the SUBSCRIBE. */
+    /* Assume that a row for a local broker was still undelivered when we
+     * subscribed. */
     return broker != NULL
                ? UNDER_WAY
                : carrier_state(&ctx->store, carrier, ctx->remote.delivered);
@@ -546,15 +551,17 @@ static int note_sent(
     " WHERE key > " key " AND key < " end " ORDER BY key LIMIT 4)"
 
 /*
- * The next two functions keep an old retained value from replacing a new one.  A
- * topic has one order record for the outbox and one for the inbox.  Each stores the
- * position (seq or arrival number) of the topic's newest row with RETAIN.  A row
- * with a lower position loses RETAIN if it could arrive after that row.
+ * The next two functions keep an old retained value from replacing a new one.
  *
- * note_newest_out stores the position of a new outbox row.  An older value may also
- * be waiting for a retry in the inbox.  So the function raises the inbox's order
- * record too, to a position after all inbox rows.  The waiting row is then sent
- * without RETAIN.
+ * A topic has one order record for the outbox and one for the inbox.  Each stores
+ * the position (seq or arrival number) of the topic's newest row with RETAIN.  A
+ * row with a lower position is outdated.  An outdated row is sent without RETAIN if
+ * it could arrive after the newer value.
+ *
+ * note_newest_out stores the position of a new outbox row.  The inbox may have an
+ * older value of the same topic, in a row that waits for a retry.  To make that
+ * inbox row count as outdated, the function also sets the inbox's order record to a
+ * position after all inbox rows.
  *
  * note_newest_in does the same, with outbox and inbox swapped.
  */
@@ -571,12 +578,13 @@ static int note_newest_out(
             HASH(c->topic[REMOTE]));
     if (err != POSTBAG_OK)
         return err;
-    /* Raise the inbox's order record above all inbox rows, so that this topic's
-     * waiting rows lose RETAIN.  This is meant for rows whose delivery has failed.
-     * So the record stays as it is only if both of these are true:
-     * - The row that it names is waiting, and has no failed `attempts`.
-     * - The local broker is not refusing any topic (?3).  Such a refusal is a
-     *   failure too, but is normally not counted in `attempts`. */
+    /* If delivery of this topic's inbox rows may have failed, make them lose
+     * RETAIN.  To do so, raise the inbox's order record above all inbox rows.  This
+     * happens in any of these cases:
+     * - The row that the record names is gone, or is not `due`.
+     * - An attempt to deliver that row has failed (`attempts` is not 0).
+     * - The local broker is refusing some topic (?3).  This needs its own test,
+     *   because such a refusal is normally not counted in `attempts`. */
     return SQL_RUN(&s->db,
         "UPDATE outbox_meta SET value ="
         " (SELECT ifnull(max(arrival), 0) + 1 FROM inbox)"
@@ -645,12 +653,13 @@ int records_note_seen(struct bridge_context *ctx, struct route *broker,
     return err == POSTBAG_OK ? save(ctx, broker, f->topic, &r) : err;
 }
 
-/* The query finds the topic's newest inbox row with RETAIN, at m.value.  If that
- * row is newer than the row `arrival`, it would normally be published later.  But
- * we must assume that it went first in two cases:
- * - The row `arrival` is being retried, so later rows may have passed it.
+/* The query reads the topic's order record, `m`.  Its value is the arrival number
+ * of the topic's newest inbox row with RETAIN.  Rows are normally published oldest
+ * first.  But in two cases, a newer row may have overtaken the row `arrival`:
+ * - The row `arrival` is being retried.
  * - The newer row is gone or no longer `due`, so it has had its turn.  For example,
- *   it was published while the row `arrival` was dead, before a requeue. */
+ *   the newer row was published while the row `arrival` was dead, and the dead row
+ *   was then requeued. */
 int records_is_overtaken(struct store *s, const struct route *r,
     const char *topic, int64_t arrival, int is_retry)
 {
@@ -740,9 +749,9 @@ int records_prepare(struct bridge_context *ctx, struct route *broker)
     int found;
 
     if (broker != NULL) {
-        /* Note which values the local broker has received before this SUBSCRIBE.  A
-         * value counts as received if its inbox row is no longer due or dead.  In
-         * the record of each such value, set `carrier` to 0. */
+        /* Set `carrier` to 0 in the record of each value that the local broker has
+         * already received.  A value counts as received unless its row is still in
+         * the inbox with the state `due` or `dead`. */
         CHANGE(found, s,
             "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0",
             WITH_PREFIX " AND " CARRIER " < 0 AND NOT " IS_IN_INBOX, all.text);
@@ -885,11 +894,13 @@ int records_sweep_orphans(struct bridge_context *ctx)
 
     assert(!postbag__in_transaction(&s->db));
     /* Each relay stores a list of its brokers, and the code below deletes the
-     * records of brokers that are on no list.  This is a risk if there are other
-     * destinations, because their relays may not have stored their lists yet.
+     * records of brokers that are on no list.  But the relay of another destination
+     * may not have stored its list yet, and would then lose its records.
      *
-     * If our own relay has never forwarded, it has no records to clean up.  In that
-     * case, avoid the risk: continue only if ours is the only destination. */
+     * So the deletion runs only in these cases:
+     * - Our relay forwards now, or has stored a list before.  It may then have
+     *   records of its own to clean up.
+     * - Ours is the only destination, so no other relay can lose records. */
     int may_sweep =
         ctx->routes.first != NULL
             ? 1

@@ -22,10 +22,11 @@
  *    that broker.
  * 2. A forwarded row with RETAIN commits together with its records, or not at
  *    all.  See records_note_stored for the one exception.
- * 3. A broker's replay is compared only with the values that had reached that
- *    broker before our SUBSCRIBE.  Suppose that the broker replays A while we are
- *    still forwarding B to it on the same topic.  A is then not forwarded.
- *    Otherwise this broker would end up with B, and the other broker with A.
+ * 3. A replayed value is ignored if our own value for that topic had not yet
+ *    reached the broker when we subscribed.  Suppose that the broker replays A
+ *    while we are still forwarding B to it.  The record already describes B, so A
+ *    looks like a change.  But if we forwarded A, this broker would end up with B,
+ *    and the other broker with A.
  * 4. While a forwarded row with RETAIN may still be sent, its topic has an
  *    order record, whose position is at least that of the row.  Suppose that the
  *    row has seq 5 and the record says 8.  The topic then has a newer value.  So

@@ -26,8 +26,8 @@ enum {
     /* The replay counts as over after a silence of this length. */
     MARKED_QUIET_US = 200000,
     UNMARKED_QUIET_US = 2000000,
-    /* A message that comes later than this after the SUBSCRIBE does not postpone
-     * the end of the replay. */
+    /* These cap the length of a replay, measured from the SUBSCRIBE.  Once this
+     * time has passed, further messages no longer prolong the replay. */
     MARKED_MAX_US = 900000000,
     UNMARKED_MAX_US = 60000000
 };
@@ -182,9 +182,12 @@ static enum origin guess_unmarked(struct replay *r,
         return has_id ? ORIGIN_NEW : ORIGIN_REPLAY;
     /* If the broker marks its replayed values with our Subscription Identifier
      * (was_marked), an unmarked message is normally new.  But EMQX leaves some
-     * replayed values unmarked.  So we do not rely on the mark in the first replay
-     * after a reconnect to an existing session.  A value may have changed during
-     * the outage, and an old one that is taken for new could overwrite it. */
+     * replayed values unmarked.
+     *
+     * That matters after an outage, during which the other broker may have got a
+     * newer value.  If we took a replayed value for new, we would forward it and
+     * overwrite the newer value.  So in the first replay after a reconnect to an
+     * existing session, an unmarked message counts as ORIGIN_UNSURE. */
     int follows_outage = r->is_first && r->has_session;
     return r->was_marked && !follows_outage ? ORIGIN_NEW : ORIGIN_UNSURE;
 }
@@ -229,16 +232,17 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     return guess_unmarked(r, f, hints, is_open && !is_old);
 }
 
-/* A replay counts as over after a silence.  Some messages restart the wait for that
- * silence:
+/* A replay counts as over after a silence.  Some messages prolong the replay, by
+ * restarting the wait for that silence:
  * - A replayed value does.
  * - A message that was queued in the broker's session does too, because the
  *   replayed values come only after the queued messages.
  * - A new message does not, because steady traffic could then prolong the replay
  *   for ever.
  *
- * Returns for how long after the SUBSCRIBE a message of this kind restarts the
- * wait, or 0 if it never does. */
+ * Returns a deadline for this kind of message, measured from the SUBSCRIBE.  The
+ * message prolongs the replay only if it arrives before the deadline.  A result of
+ * 0 means that it never does. */
 static int64_t prolongs_us(
     const struct replay *r, unsigned hints, enum origin origin)
 {

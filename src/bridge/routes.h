@@ -71,7 +71,10 @@ enum rule_test {
      * stored.  They are stored unless the rule meets the condition
      * RULE_DROPS. */
     RULE_STORES,
-    RULE_REACHES /* the rule's filter at the other broker overlaps `text` */
+    /* The rule can publish on a topic that matches `text`.  A rule has a filter for
+     * each broker, because their topic prefixes may differ.  This test uses the
+     * filter for the broker that the rule forwards to. */
+    RULE_REACHES
 };
 unsigned routes_count(const struct routes *all, const struct route *r,
     enum side from, enum rule_test test, const char *text);

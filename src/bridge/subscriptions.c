@@ -197,12 +197,13 @@ static int save(const struct subscriptions *s, const char *session)
  * section has its own session at the broker, so the messages that the broker queued
  * for the old section are lost.
  *
- * A filter counts as moved if both of these are true:
- * - The filter is new here: the database does not yet list it for this session.
- * - Another section has given the filter up.  For example, the database lists the
- *   filter for two other sessions, but only one other section still wants it.
+ * The database lists the filters that each section had before.  A filter counts as
+ * moved if both of these are true:
+ * - This section did not have the filter before.
+ * - Another section has given the filter up.  We detect that by counting the other
+ *   sections: more of them had the filter before than want it now.
  *
- * Call this before save(), which stores the filter for this session. */
+ * Call this before save(), which adds the filter to this section's list. */
 static void report_moved_filter(
     const struct subscriptions *s, const char *session)
 {

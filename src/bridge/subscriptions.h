@@ -40,9 +40,11 @@ int subscriptions_prepare(
  * from earlier connections match the topic.  Also returns 1 if those filters are
  * not loaded yet.  Any thread may call this, with store_lock held. */
 int subscriptions_overlapped(const struct subscriptions *s, const char *topic);
-/* Returns 1 if a wanted filter may be new to the session, and 0 if the session
- * certainly had them all when this connection began.  The lists are compared
- * position by position, so moving or removing a filter can also give 1. */
+/* Returns 1 if the rules may want a filter that the session did not have when this
+ * connection began.  Returns 0 if the session certainly had every wanted filter.
+ *
+ * The wanted filters are compared with s->earlier position by position.  So moving
+ * or removing a filter can also give 1. */
 int subscriptions_have_grown(const struct subscriptions *s);
 /* Logs a warning if the broker granted a shorter session expiry than we asked
  * for. */
