@@ -69,13 +69,13 @@ POSTBAG_CHECK int postbag__lost_note(const struct dest *d,
  * were not dropped. */
 POSTBAG_CHECK int postbag__lost_note_range(const struct dest *d,
     const struct lost *lost, const char *reason, int64_t at_ms);
-/* Creates a cover for n dropped rows whose seqs are unknown.  The summary for
- * `reason` must already count these rows.  Their count is moved from that summary
- * to the cover.
+/* Creates a cover for n dropped rows whose seqs are unknown.  A dropped row that is
+ * still in the log looks delivered until an entry lists its seq.  Any row that
+ * looks delivered could therefore be one of the n rows, so the cover's range spans
+ * all rows that look delivered.
  *
- * A dropped row can remain in the log.  As long as no entry lists its seq, the row
- * looks just like a delivered row.  So the cover's range spans all log rows that
- * look delivered. */
+ * The summary for `reason` must already count the n rows.  This function moves
+ * their count from the summary to the cover. */
 POSTBAG_CHECK int postbag__lost_cover(
     const struct dest *d, const char *reason, int64_t n);
 

@@ -281,14 +281,11 @@ int postbag__receipt_drop(
     return err == POSTBAG_OK ? postbag__receipt_forget(d, seq) : err;
 }
 
-/*
- * Copies the message to outbox_held.  The ledger has already counted it as
- * delivered.  To keep the ledger balanced, 1 is added to `replayed`, the counter of
- * messages that count a second time.
+/* Copies an unconfirmed message to outbox_held, to be retried or kept as dead.
  *
- * The copy is sent late, and must not overwrite a newer value.  So it loses RETAIN.
- * It also gets the flag `revived`, which lets a newer row replace it by coalescing.
- */
+ * The copy is sent late, and must not overwrite a newer value.  So the copy loses
+ * its RETAIN flag.  It also gets the flag `revived`, which lets a newer row replace
+ * it by coalescing. */
 int postbag__receipt_requeue(
     const struct dest *d, int64_t seq, int is_dead, int64_t wall_ms)
 {
@@ -306,6 +303,8 @@ int postbag__receipt_requeue(
             " iif(?3, ?4, NULL), " ROW_COLUMNS " FROM outbox_owed" OF_ROW,
             SQL_TEXT(d->name), SQL_INT(seq), SQL_INT(is_dead),
             SQL_INT(wall_ms));
+    /* The message was put once, but the ledger now has it twice: as delivered, and
+     * as held or dead.  Adding 1 to `replayed` makes up for the difference. */
     if (err == POSTBAG_OK && postbag__changes(d->db) > 0)
         err = SQL_RUN(d->db,
             "UPDATE outbox_cursor SET replayed = replayed + 1 WHERE dest = ?1"

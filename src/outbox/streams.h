@@ -42,10 +42,10 @@ struct streams {
 /* Starts a new stream for this run of the relay.  Call it in a transaction with
  * synchronous = FULL.
  *
- * If is_unbroken is set, the previous stream is kept, and ends at the highest
- * saved cursor.  Otherwise that stream is forgotten.  Set is_unbroken only if
- * every cursor move during the previous stream was made by a relay that used that
- * stream. */
+ * Set is_unbroken only if the relay that started the previous stream is the only
+ * one to have moved the cursors since then.  The previous stream is then kept, and
+ * ends at the highest saved cursor.  If is_unbroken is 0, the previous stream is
+ * forgotten. */
 POSTBAG_CHECK int postbag__streams_renew(struct db *db, const char *dest,
     int is_unbroken, const uint8_t random[STREAM_RANDOM_BYTES],
     struct streams *out);

@@ -163,9 +163,9 @@ int postbag__writer_check_transaction(
                   ? postbag__guard_check_process(&w->db)
                   : postbag__guard_check(&w->db);
 
-    /* A postbag_begin inside an open transaction fails and sets is_nested, which
-     * keeps postbag_end from rolling that transaction back.  But the caller is now
-     * writing in the transaction, so postbag_end must be able to roll it back. */
+    /* The caller is about to write in the open transaction, so postbag_end must be
+     * able to roll that transaction back.  An earlier, failed postbag_begin may
+     * have set is_nested, which would prevent the rollback. */
     w->is_nested = 0;
     /* If the check above returned EBUSY, a COMMIT now would overwrite another
      * process's commit.  Roll back, so that the caller cannot commit. */

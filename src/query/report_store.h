@@ -20,8 +20,9 @@ POSTBAG_CHECK int postbag__waiting_read(
 /* Fills out->wal_used_bytes.  The caller must have set out->page_bytes. */
 POSTBAG_CHECK int postbag__wal_used_read(
     struct db *db, struct postbag_database *out);
-/* Fills the number of replies that wait in the inbox for room in the outbox, and
- * the age of the oldest. */
+/* Counts the kept replies, which wait in the inbox for room in the outbox.  Stores
+ * the count in out->kept_replies, and the age of the oldest reply in
+ * out->kept_reply_age_ms. */
 POSTBAG_CHECK int postbag__kept_replies_read(
     struct db *db, const struct moment *now, struct postbag_database *out);
 /* Fills in the age and the consumer of the oldest due command.  The caller must

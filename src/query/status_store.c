@@ -22,7 +22,8 @@
 
 enum {
     LANES = 4,
-    /* most rows scanned for the destination's oldest pending row */
+    /* The search for a destination's oldest pending row reads at most this many
+     * rows per lane. */
     SCAN_ROWS = 10000,
     /* How far, in seqs, the search for the oldest bulk row goes past the first
      * pending urgent row. */

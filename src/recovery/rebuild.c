@@ -15,10 +15,10 @@
 /* A temporary table name that no application will use. */
 #define BLANK "postbag_rebuild_7c1e94"
 
-/* Limits on the search for readable rows after a damaged page.  The first
- * EACH_ROWID rowids after the last copied row are tried one by one.  After
- * that, each step skips 1/STRIDE_DIVISOR of the distance from that row.  The
- * search gives up at a distance of max_gap. */
+/* Limits on the search for the next readable row after a damaged page.  The search
+ * starts at the last copied row, and tries the next EACH_ROWID rowids one by one.
+ * Then its steps grow: each step is 1/STRIDE_DIVISOR of the distance searched so
+ * far.  The search gives up after max_gap rowids. */
 enum { EACH_ROWID = 16384, STRIDE_DIVISOR = 1024 };
 static const int64_t max_gap = INT64_C(1) << 40;
 

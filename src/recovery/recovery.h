@@ -39,10 +39,12 @@ struct recovered {
 };
 
 void postbag__recovery_suspect(struct recovery *r, int64_t now_us);
-/* Records signs of damage.  Pass has_dropped if the engine has dropped a
- * damaged row, and is_unbalanced if rows are missing.  `r` remembers both flags
- * until the next check for damage.  If either is set in `r`, this function
- * schedules that check. */
+/* Records signs of damage in `r`, and schedules a check for damage.  Set
+ * has_dropped if the engine has dropped a damaged row.  Set is_unbalanced if rows
+ * are missing.
+ *
+ * A recorded sign stays in `r` until a check has run without an error.  If both
+ * arguments are 0 and `r` holds no earlier sign, this function does nothing. */
 void postbag__recovery_note(
     struct recovery *r, int has_dropped, int is_unbalanced, int64_t now_us);
 void postbag__recovery_postpone(struct recovery *r, int64_t due_us);

@@ -13,9 +13,9 @@
 #include "recovery/salvage_copy.h"
 
 /* Returns 1 if the table or index `name` must be copied without evaluating its
- * definition.  That is the case if our SQLite could compute different values from
- * the definition than the application's SQLite did.  Otherwise returns 0, or
- * ENOMEM. */
+ * definition, 0 if not, or ENOMEM.  Such a copy is needed if our SQLite and the
+ * application's SQLite might get different results.  For example, the application
+ * may have replaced the function lower(), which an index uses. */
 POSTBAG_CHECK int postbag__salvage_is_opaque(
     struct salvage *s, const char *name);
 

@@ -110,12 +110,12 @@ enum { POSTBAG__LOST_MOST = 1000 };
 #define POSTBAG__LOST_NAMES_ROW \
     "(" POSTBAG__LOST_COVERS_ROW " AND l.n > l.hi - l.lo)"
 /* True if the outbox_lost entry `l` lists the row `o` as dropped.  The view
- * outbox_status uses this test.
+ * outbox_status uses this test.  Unlike in the two macros above, an entry with the
+ * reason "limit" can match, but only if `o` is a bulk row.
  *
- * The two macros above ignore entries with the reason "limit".  This one accepts
- * them if `o` is a bulk row.  But a trigger from earlier releases can write a
- * "limit" range that includes rows that were not dropped.  The view would show
- * those rows as dropped, so postbag__lost_correct removes such entries. */
+ * This test relies on postbag__lost_correct to remove wrong "limit" entries.  A
+ * trigger from earlier releases can write such an entry, whose range includes rows
+ * that were not dropped.  Until the entry is removed, those rows match too. */
 #define POSTBAG__LOST_NAMES_ROW_IN_VIEW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact" \
     " AND (o.priority = 0 OR l.reason <> 'limit'))"

@@ -25,8 +25,9 @@ struct ack_timeout {
     /* Set once the check halfway through the timeout has run.  That check fills the
      * two fields below. */
     int is_half_seen;
-    /* Set if bytes were still waiting to be sent halfway through the timeout.  If
-     * none were, the timeout ends on time, even if the peer receives more bytes. */
+    /* Set if bytes were still waiting to be sent halfway through the timeout.  A
+     * timeout that runs out is restarted only if this flag is set, because only
+     * then may a slow transfer explain the missing PUBACK. */
     int was_moving;
     /* How many bytes the peer had received halfway through the timeout.  If it has
      * received more by the end of the timeout, the connection is making progress. */

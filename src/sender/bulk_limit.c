@@ -53,21 +53,21 @@ static void measure(
     b->measured_us = now_us;
 }
 
-/* Returns the PUBACK delay to tolerate, because it can occur even if nothing is
- * queued on the link.  This is normally four round trips of `path_ms` each:
- * - one as usual;
+/* Returns how long a PUBACK may take even if nothing is queued on the link.  The
+ * bulk limit tolerates a delay of this length.  It is normally four round trips of
+ * `path_ms` each:
+ * - one for the message and its PUBACK;
  * - one more if the broker uses Nagle's algorithm, as mosquitto does;
- * - two more to repair a lost TCP segment.
- *
- * The longer the tolerated delay, the more bulk bytes can queue ahead of an alarm.
- * On a slow link such as GPRS, four round trips would delay the alarm too much.  So
- * the result is reduced for slow links, which costs little throughput. */
+ * - two more to repair a lost TCP segment. */
 static uint32_t unqueued_ms(uint32_t path_ms)
 {
     uint32_t ms = 4 * path_ms;
 
     if (ms <= LONG_MS)
         return ms;
+    /* The link is slow, as with GPRS.  Tolerating all four round trips would let so
+     * much bulk queue up that an alarm behind it would wait too long.  So tolerate
+     * less, which costs little throughput. */
     return ms - (uint32_t)lesser(ms - LONG_MS, GIVEN_UP_MS);
 }
 

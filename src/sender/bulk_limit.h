@@ -22,8 +22,8 @@ struct bulk_limit {
      * shortest PUBACK delay since the last such pause. */
     uint32_t trip_ms;
     /* The size of the first packet that was answered after the last pause, or 0
-     * until that answer arrives.  trip_ms includes the time to transmit a packet.
-     * So if packets become much smaller than this, trip_ms is measured again. */
+     * until that answer arrives.  If later packets are much smaller than
+     * trip_packet, they take less time to transmit, so trip_ms is measured again. */
     uint32_t trip_packet;
     /* The shortest round trip that the transport reported; 0 if unknown. */
     uint32_t path_ms;

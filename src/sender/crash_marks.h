@@ -46,10 +46,10 @@ struct crash_mark {
      * dies during the send.  The number of real crashes is crashes - is_flying. */
     int is_flying;
     int is_unsaved; /* the mark must be committed before the next send */
-    /* Set from the restart after a crash until the broker first answers a row of
-     * this lane.  During that time, the first row to be sent is marked if it may
-     * have been in flight at the crash (seq <= upto).  Other rows are marked only
-     * after two crashes. */
+    /* After a crash, this flag is 1 until the broker first answers a row of this
+     * lane.  The flag lets the lane's first row get a crash mark after just one
+     * crash, whereas other rows need two.  The first row must have seq <= upto,
+     * since a later row was not in flight at the crash. */
     int is_open;
 };
 

@@ -535,9 +535,9 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
         err = check_order(c, lane, row.seq);
         if (err != POSTBAG_OK)
             break;
-        /* The scan moves the cursor past a row for another destination.  But the
-         * cursor may pass only reserved rows, so stop if this row is not yet
-         * reserved. */
+        /* Stop at a row for another destination if the row is not yet reserved.
+         * add_scanned would settle the row at once, which lets the cursor move past
+         * it.  But the cursor must never pass an unreserved row. */
         if (!row.is_ours && row.seq > l->sent_hi) {
             unreserved = row.seq;
             break;

@@ -205,9 +205,10 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
     if (result == ATTEMPT_SENT && s->ctx.is_pipelined)
         remove_from(p->seen, key);
     if (result == ATTEMPT_SETTLED) {
-        /* The row is settled, so clear its key's bit in p->seen to let the key's
-         * later rows go.  But several keys can share one bit.  If the same bit is
-         * set in p->stuck, another key may still need it, so the bit stays set. */
+        /* The row is settled, so the later rows of its key need not wait any more.
+         * Remove the key from p->seen, unless the key seems to be in p->stuck.
+         * Several keys can share one bit, so the stuck key may be a different one,
+         * whose later rows must still wait. */
         if (key != 0 && !is_in(p->stuck, key))
             remove_from(p->seen, key);
         /* Settling may have removed rows from the front of the look-ahead.  Move

@@ -30,13 +30,12 @@ struct eviction {
  * the rows at the front of each lane. */
 POSTBAG_CHECK int postbag__evict_expired(
     struct eviction *e, struct sender *s, int most);
-/* Drops the oldest dead letters until the remaining ones take about `share` bytes of
- * the disk.
+/* Drops the oldest dead letters until the remaining ones take about `share` bytes
+ * of the disk.  It is called when room is short.
  *
- * Dead letters without a fixed limit (held_limit.h) can pile up while there is room.
- * This function runs when room is short.  So it keeps at most about
- * HELD_DEFAULT_ROWS such letters and HELD_DEFAULT_BYTES bytes, even if `share` would
- * allow more. */
+ * If no fixed limit applies to dead letters (see held_limit.h), very many may have
+ * piled up.  In that case, two more limits apply besides `share`: at most about
+ * HELD_DEFAULT_ROWS letters and HELD_DEFAULT_BYTES bytes are kept. */
 POSTBAG_CHECK int postbag__evict_dead(
     struct sender *s, int64_t share, int most);
 /* Drops the oldest bulk rows, if option overflow is drop_oldest. */

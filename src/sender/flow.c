@@ -131,9 +131,10 @@ int postbag__flow_has_bytes(
     return fits(f, t, f->window.bytes + bytes, f->ctx->config->window_bytes);
 }
 
-/* Call this when a message must wait for room in the send window.  Records the cause
- * of the wait in is_blocking: 0 if the broker is throttling us, and otherwise 1,
- * which blames the messages in flight. */
+/* Call this when a message must wait for room in the send window.  Sets
+ * is_blocking, which means that the messages in flight are holding up another
+ * message.  But if the broker is throttling us, the throttling is to blame for the
+ * wait, so is_blocking is cleared instead. */
 static void note_no_room(struct flow *f)
 {
     f->is_blocking = !postbag__flow_is_throttled(f);

@@ -59,9 +59,9 @@ struct batch {
     uint32_t max_bytes; /* size limit; lowered when a batch fails */
     /* After this many more PUBACKs, max_bytes gets its full value again. */
     uint32_t pubacks_left;
-    /* How many PUBACKs a lowered max_bytes lasts; pubacks_left counts down from
-     * here.  The value doubles each time the full size is tried again.  So if large
-     * batches keep failing, they are tried less and less often. */
+    /* The starting value of pubacks_left when max_bytes is lowered.  `backoff`
+     * doubles each time max_bytes returns to its full value.  So if large batches
+     * keep failing, they are tried less and less often. */
     uint32_t backoff;
 
     struct {

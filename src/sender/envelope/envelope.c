@@ -46,9 +46,10 @@ static void set_time(
     postbag__rfc3339(put_ms, out->when);
     out->time = put_ms == 0 ? NULL : out->when;
     out->time_quality = put_ms == 0 ? "unset" : NULL;
-    /* Mark the time as "unsynced" if the clock was set but not synchronized at the
-     * put.  If the clock was not even set, the row gets no such mark, because
-     * postbag__row_put_ms then ignores created_ms. */
+    /* Mark the time as "unsynced" if it was read from a clock that was set but not
+     * synchronized.  If the clock was not even set at the put, put_ms does not come
+     * from that reading.  It is then either calculated back from `now`, or
+     * unknown. */
     if (row->is_unsynced && row->created_ms >= POSTBAG_CLOCK_IS_SET_MS)
         out->time_quality = "unsynced";
 }

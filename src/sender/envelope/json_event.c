@@ -40,8 +40,9 @@
 /* Columns of select_headers. */
 enum { COL_NAME, COL_TEXT, COL_IS_RESERVED, COL_JSON };
 
-/* The attribute names that the event already uses, so that a renamed header gets a
- * different one.  This is a hash set with linear probing. */
+/* The attribute names that the event already uses, as a hash set with linear
+ * probing.  A header that is not valid as an attribute must be renamed (see the top
+ * of this file).  The set shows whether a new name is still free. */
 struct names {
     struct arena text;
     /* Each slot is 1 + a name's offset in `text`, or 0 if it is free. */
@@ -420,8 +421,7 @@ static const char *expiry_of(
 }
 
 /* Copies the finished event from the statement to j->text, and points out->payload
- * to the copy.  Until now, j->text may have held the row's payload in base64.  The
- * event includes that base64 text, so the buffer is free to be reused. */
+ * to the copy. */
 static int take_event(
     const struct json_event *j, struct stmt *s, struct postbag_frame *out)
 {
@@ -429,6 +429,8 @@ static int take_event(
     const void *json = postbag__col_bytes(s, 0, &len);
     ptrdiff_t at;
 
+    /* j->text may still hold the row's payload in base64.  That text can be
+     * overwritten, because `json` contains its own copy. */
     postbag__arena_reset(j->text);
     at = postbag__arena_add(j->text, json, len);
     if (at == ARENA_NONE)

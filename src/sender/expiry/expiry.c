@@ -18,7 +18,7 @@ enum {
      * because setting the wall clock can make rows expire earlier than
      * planned. */
     LATEST_MS = 60 * 1000,
-    /* The shortest interval between two records of first-seen times. */
+    /* After adding a first-seen mark, wait at least this long to add another. */
     MARK_US = 5 * 1000 * 1000
 };
 
@@ -259,14 +259,14 @@ static void add_mark(struct expiry *x, int64_t newest, int64_t now_us)
  * write. */
 static int update_seen(struct expiry *x, int64_t now_us)
 {
-    /* Find out which rows still need a first-seen time: the held rows, and the log
-     * rows after live.settled.  Without receipts, live.settled comes from the
-     * cursors in memory.
+    /* `live` describes the rows that still need a first-seen time: the held rows,
+     * and the log rows after live.settled.
      *
      * With receipts, unconfirmed rows need that time too, since they may be resent.
-     * The database shows a row as unconfirmed only once the saved cursor has passed
-     * it.  So live.settled starts at the saved cursors, and postbag__ttl_unstamped
-     * then lowers it to below the first unconfirmed row. */
+     * postbag__ttl_unstamped lowers live.settled to include them, but it finds only
+     * those up to the saved cursors.  A delivered row beyond a saved cursor would
+     * be missed.  So with receipts, take live.settled from the saved cursors
+     * instead of the cursors in memory. */
     struct live_rows live = {.settled = postbag__cursor_passed(
                                  x->cursor, sender_uses_receipts(x->ctx))};
     int64_t newest = 0;
@@ -274,9 +274,9 @@ static int update_seen(struct expiry *x, int64_t now_us)
 
     if (err != POSTBAG_OK)
         return err;
-    /* Forget the first-seen marks that no row needs.  The call returns 1 if it has
-     * forgotten the newest mark.  Only the newest mark can be missing from the
-     * database, so no mark is then left to save. */
+    /* Forget the first-seen marks that no row needs.  The call returns 1 if the
+     * newest mark was among them.  In that case there is no mark left to save,
+     * because all older marks have been saved already. */
     if (postbag__first_seen_forget(&x->seen, &live))
         x->is_seen_unsaved = 0;
     if (x->is_seen_unsaved)

@@ -21,10 +21,12 @@
  *   in just seq, ttl_ms and the timestamps, so row->topic is NULL.  If the rule
  *   needs more columns, add them to the queries in ttl_store.c, eviction.c and
  *   batch/wait.c.
- * - Three searches skip rows without a ttl_ms: those for held rows, for eviction
- *   and for first-seen times (POSTBAG__UNSTAMPED).  Some of them rely on partial
- *   indexes, and the stored schema cannot change.  So the simplest way to make such
- *   a row expire is to give it a ttl_ms when it is put.
+ * - If the rule is for rows that have no ttl_ms, it is simplest to give those rows
+ *   a ttl_ms when they are put.  Otherwise three searches would skip them: the
+ *   searches for held rows, for eviction and for first-seen times
+ *   (POSTBAG__UNSTAMPED).  These searches are hard to extend, because some use
+ *   indexes that list only rows with a ttl_ms.  The indexes are part of the stored
+ *   schema, which cannot change.
  *
  * Rows that an operator has discarded are dropped by postbag__expiry_step too.
  * attempt.c and retry/pass.c also check for them before a send.  batch/ needs no

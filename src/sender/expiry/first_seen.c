@@ -90,8 +90,9 @@ static int is_of_use(
     if (live->first_held == 0 || mark->seq < live->first_held)
         return 0;
     /* All rows up to mark->seq are settled, so only held rows can still need this
-     * mark.  They do not need it if an earlier mark of the same boot already shows
-     * that they all existed.  Their age then counts from that earlier mark. */
+     * mark.  A row's age counts from the oldest mark that includes the row.  So
+     * this mark is useless if an earlier mark of the same boot includes every held
+     * row. */
     for (int j = 0; j < i; j++)
         if (s->list[j].seq >= live->last_held &&
             is_of_boot(&s->list[j].at, &mark->at))

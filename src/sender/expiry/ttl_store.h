@@ -28,15 +28,17 @@ void postbag__ttl_read(struct stmt *s, struct ageing *out);
 POSTBAG_CHECK int postbag__ttl_held(
     const struct dest *d, int64_t after, struct ageing *out);
 
-/* Finds the *unstamped* rows: those that have a ttl_ms, and were put by plain SQL or
- * before the clock was set.  Their timestamps do not always give their age, so the
- * age is counted from when the relay first saw them.
+/* Finds the *unstamped* rows: those that have a ttl_ms, and were put by plain SQL
+ * or before the clock was set.  Their timestamps do not always give their age, so
+ * the age is counted from when the relay first saw them.
  *
- * Sets *newest to the seq of the last unstamped row in the log, or to 0.  Also
- * widens *live to cover the rows that may be sent again:
- * - Sets first_held and last_held to the lowest and highest seq of the unstamped
- *   rows that are held, dead or owed.
- * - Lowers `settled` until it is below every unconfirmed row. */
+ * Sets *newest to the seq of the last unstamped row in the log, or to 0.
+ *
+ * Also updates *live, so that it includes the rows that may be sent again:
+ * - live->first_held and live->last_held become the lowest and highest seq of the
+ *   unstamped rows that are held, dead or owed.
+ * - live->settled, which the caller must have set, is lowered if necessary, so that
+ *   all unconfirmed rows in the log come after it. */
 POSTBAG_CHECK int postbag__ttl_unstamped(
     const struct dest *d, int64_t *newest, struct live_rows *live);
 /* postbag__ttl_load reads the times at which rows were first seen.
