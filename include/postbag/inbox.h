@@ -123,20 +123,21 @@ struct postbag_version_rules {
  * Set one consumer's version rules, after its postbag_on() and before
  * postbag_start() or the first postbag_step().  The last call wins.
  *
- * The rules accept, defer or refuse a command when it arrives.  A deferred command
- * waits for the versions that it skipped.  Deferring and refusing do not involve
- * the handler.  An accepted command reaches the handler with its field `order` set.
- * The options version_defer_ms and version_defer_rows limit deferring, and apply to
- * all consumers.
+ * When a command arrives, the rules accept, defer or refuse it.  An accepted command
+ * reaches the handler with its field `order` set.  The handler is not called to
+ * defer or refuse a command.  A deferred command waits for the versions that it
+ * skipped.  The options version_defer_ms and version_defer_rows limit deferring,
+ * and apply to all consumers.
  *
- * Changing the rules does not release commands that are already deferred.  Even if
- * you set `gap` to "accept", a new command that skips a version cannot overtake
- * them.  It waits until the lower versions of its key are released.
+ * Changing the rules does not release commands that are already deferred.  For
+ * example, version 5 of a key is deferred, and you then set `gap` to "accept".
+ * Version 5 stays deferred.  If version 7 of that key arrives now, it is deferred
+ * too, so that it cannot overtake version 5.
  * @param rules  copied
  * @return POSTBAG_OK, or with the rules unchanged: EINVAL (NULL, or an unknown
  *         word, which is logged), ENOTFOUND (unknown consumer), ESTATE
  *         (running), EVERSION
- * @note The thread that opened the engine.  Does not block.
+ * @note Call this on the thread that opened the engine.  It does not block.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_on_versions(struct postbag *p,
     const char *consumer, const struct postbag_version_rules *rules);
@@ -198,7 +199,7 @@ struct postbag_consumer_options {
  * @param options  copied
  * @return POSTBAG_OK, or with the options unchanged: EINVAL (the log says why),
  *         ENOTFOUND (unknown consumer), ESTATE (running), EVERSION, ENOMEM
- * @note The thread that opened the engine.  Does not block.
+ * @note Call this on the thread that opened the engine.  It does not block.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_on_options(struct postbag *p,
     const char *consumer, const struct postbag_consumer_options *options);

@@ -132,7 +132,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_open(struct postbag **out,
  * threads if there are command handlers.
  * @return POSTBAG_OK, ESTATE (already running, or the port has no threads),
  *         EBUSY, EIO, ENOSPC, ENOMEM
- * @note The thread that opened the engine.  Does not block.
+ * @note Call this on the thread that opened the engine.  It does not block.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_start(struct postbag *p);
 
@@ -246,18 +246,17 @@ POSTBAG_API void postbag_rollback(struct postbag_writer *w);
  * relay treats the messages that were in flight as possible causes of the crash.
  * This call sends nothing new; to send the backlog, call postbag_drain() first.
  *
- * Unacknowledged messages are resent with the same ID after the next start;
- * acknowledged ones normally are not.
+ * After the next start, unacknowledged messages are resent with the same ID.
+ * Acknowledged messages are resent only if the cursor could not move past them.
  *
- * The exception is an acknowledged message that has overtaken older ones, such as
- * messages that wait for their key.  The cursor stops at the older messages, and
- * the next relay resends what lies after the cursor.  To prevent that,
- * postbag_stop() sets the older messages aside as held, so the cursor can move on.
+ * For example, message 5 waits for its key, and message 6 is acknowledged.  The
+ * cursor cannot pass message 5 while that message is pending.  So postbag_stop()
+ * sets message 5 aside as held, and moves the cursor past both messages.  Message 6
+ * is then not resent.  But a limit can keep message 5 from being held.
  *
- * There is a limit to this.  Let N be 4 x `window`, plus 8 x batch_max if batch_max
- * is above 1.  Messages are set aside only within the `held_max_*` limits, and only
- * up to N per key.  If that is not enough, up to N acknowledged messages per lane
- * are resent.
+ * The limits are the options `held_max_*`, and at most N held messages per key.
+ * N is 4 x `window`, plus 8 x batch_max if batch_max is above 1.  If a limit is
+ * reached, up to N acknowledged messages per lane are resent.
  * @param grace_ms  longest wait for PUBACKs
  * @return POSTBAG_OK, EAGAIN (messages were still in flight)
  * @note Call this on the thread that opened the engine.  The call can block for a
@@ -535,9 +534,10 @@ enum postbag_outcome {
     /** Commit the handler's changes, its replies and the state "done"
         together. */
     POSTBAG_DONE = 0,
-    /** Roll back and retry after a backoff.  An attempt that fails because of a
-        full outbox or a storage error does not count towards max_attempts.  The
-        error must come from a Postbag call or from your last SQL statement. */
+    /** Roll back and retry after a backoff.  The attempt counts towards
+        max_attempts, unless Postbag sees that a full outbox or a storage error
+        made it fail.  Postbag can see such an error only in a call to Postbag or
+        in your last SQL statement. */
     POSTBAG_RETRY = 1,
     POSTBAG_REJECT = 2 /**< roll back and dead-letter the command */
 };
@@ -572,9 +572,10 @@ typedef enum postbag_outcome (*postbag_handler)(
  * Subscribe a consumer, before postbag_start() or the first postbag_step().
  * Each consumer that matches a message gets its own inbox row.
  *
- * To store a command, Postbag waits at most inbox_accept_ms for the write lock.
- * If your transactions each take longer and run back to back, no command is
- * received meanwhile (docs/caveats.md).
+ * Long transactions can keep commands from being received.  To store a command,
+ * Postbag needs the write lock, and waits at most inbox_accept_ms for it.  So no
+ * command is received while your transactions run back to back and each takes
+ * longer than inbox_accept_ms (docs/caveats.md).
  * @param consumer  1..64 bytes, part of a command's identity; copied
  * @param filter    MQTT topic filter, wildcards allowed; copied
  * @param handler   NULL: commands are stored and acknowledged, and you pull
@@ -674,8 +675,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_id_parse(
  * the ID of the transaction's last message, since coalescing or drop_oldest may
  * have dropped its earlier messages.
  * @code
- * // Set m->id from postbag_id_new().  After EBUSY or EIO, wait and call this
- * // again with the same ID; is_unknown is 1 once any call has returned EIO.
+ * // Set m->id from postbag_id_new().  If store_once() returns EBUSY or EIO, wait
+ * // and call store_once() again with the same ID.  Pass is_unknown = 1 if any
+ * // earlier try has returned EIO, and 0 otherwise.
  * int store_once(struct postbag_writer *w, const char *sql,
  *     const struct postbag_message *m, int is_unknown)
  * {
@@ -716,7 +718,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_step(
  * worker threads of postbag_start().
  * @param did_out  1 if a handler ran or a command was dead-lettered, else 0
  * @return POSTBAG_OK, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
- * @note Always the same thread.  Blocks for as long as the handler does.
+ * @note Make every call from the same thread.  The call blocks until the handler
+ *       returns.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_work(struct postbag *p, int *did_out);
 

@@ -407,7 +407,8 @@ struct postbag_consumer {
 };
 
 /**
- * Call back for each consumer with inbox rows, in name order.  Scans the inbox.
+ * Call `each` once for every consumer that has rows in the inbox, in the order of
+ * the consumers' names.  This function scans the inbox.
  * @return POSTBAG_OK, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_consumers(struct postbag_admin *a,

@@ -41,7 +41,8 @@ int postbag__linux_reserve_pages(void *ctx, volatile void *at, size_t len)
         cause = touch((volatile char *)at + i);
     if (cause == EFAULT)
         return POSTBAG_ENOSPC;
-    /* ENOSYS is no error: without futexes, the pages just stay unreserved */
+    /* ENOSYS means that the kernel lacks the futex call that touch() uses.  The
+     * pages cannot be reserved on such a kernel, and we go on without an error. */
     return cause == 0 || cause == ENOSYS ? POSTBAG_OK
                                          : postbag__linux_error(cause);
 }

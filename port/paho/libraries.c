@@ -100,10 +100,11 @@ int postbag__paho_libraries_check(
             "uri: ssl:// needs libpaho-mqtt3as, but Paho's functions come from "
             "%s, which has no TLS; link libpaho-mqtt3as instead, or first",
             async_library());
-    /* Refuse a mixture of two Paho libraries that use different allocators.  A
-     * library that is built with heap tracking has its own allocator, and defines
-     * Heap_get_info.  If that function comes from the asynchronous library, the
-     * other library would free the allocator's blocks with plain free(). */
+    /* Refuse a mixture of two Paho libraries that would corrupt the heap.  If
+     * async_library() defines Heap_get_info, it was built with heap tracking, and
+     * so has its own allocator.  In a mixture, some of its functions are replaced
+     * by those of properties_library().  The replacements would pass that
+     * allocator's blocks to plain free(). */
     if (postbag__paho_is_v5(t) && postbag__paho_mixture_warning() != NULL &&
         Heap_get_info != NULL &&
         strcmp(name_of((uintptr_t)Heap_get_info), async_library()) == 0)

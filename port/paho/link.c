@@ -135,11 +135,11 @@ static void connected(
     postbag__paho_tls_forget(t);
     postbag__paho_tls_report(t, link);
     postbag__paho_target_worked(t);
-    /* Remember a lost session until t->up->up has reported it to the engine.  The
-     * checks below may drop the connection first.  The broker has just created an
-     * empty session, so its next CONNACK would say "session present" and hide the
-     * loss.  t->sessionless_server holds the server's index plus 1, or 0 for no
-     * loss. */
+    /* Make sure that the engine learns of a lost session, even if a check below
+     * drops this connection before we report the event `up`.  The broker has just
+     * created an empty session, so on the next connection it would say "session
+     * present".  We therefore remember the loss in t->sessionless_server, and clear
+     * session_present on each connection to that broker until `up` is reported. */
     if (t->sessionless_server == link->server + 1)
         link->session_present = 0;
     if (!link->session_present)

@@ -42,11 +42,15 @@ static void set_state(struct paho *t, enum link_state state)
 
 /* ---- connect ------------------------------------------------------------- */
 
-/* Creates the Paho client for this attempt, with two Paho features turned off:
- * - Persistence.  It crashes, leaks memory, and restores messages out of order
- *   (Paho issues 998, 1373, 1374, 1388).  It also would not make Paho hold back an
- *   incoming message's PUBACK.
- * - The offline queue.  It drops messages without a callback (Paho issue 1542). */
+/* Creates the Paho client for this attempt.
+ *
+ * Paho's persistence is off, because it crashes, leaks memory, and restores messages
+ * out of order (Paho issues 998, 1373, 1374, 1388).  We do need to hold back a
+ * command's PUBACK until we have stored the command, but persistence does not help
+ * with that.
+ *
+ * Paho's offline queue is off, because it drops messages without a callback (Paho
+ * issue 1542). */
 static int create_handle(struct paho *t)
 {
     MQTTAsync_createOptions o = MQTTAsync_createOptions_initializer;

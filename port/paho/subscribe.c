@@ -8,10 +8,11 @@
  * A *two-way* filter is one whose topics are forwarded in both directions between
  * two brokers.  Such a filter may be subscribed twice: see subscribe_twice().
  *
- * Each call that subscribes to two-way filters starts a new *round*.  The round's
- * number is in the upper bits of the Subscription Identifiers.  So a message's
- * identifier shows whether the message has waited in the broker's session since an
- * earlier round.
+ * Each call that subscribes to two-way filters starts a new *round*.  We put the
+ * round's number into the upper bits of each Subscription Identifier.  The broker
+ * attaches the Subscription Identifier to each matching message when it queues the
+ * message.  So if a message arrives with the number of an earlier round, it has
+ * waited in the broker's session since that round.
  */
 #include <stdio.h>
 #include <string.h>
@@ -148,13 +149,13 @@ unsigned postbag__paho_replay_hints(
     pthread_mutex_lock(&t->lock);
     if (t->round_state == ROUND_ANSWERED)
         hints |= POSTBAG_HINT_ANSWERED;
-    /* Flag a message that comes from an earlier subscription.  Each time we
-     * subscribe to two-way filters, begin_round picks a new number, t->round.  That
-     * number goes into the upper bits of our Subscription Identifiers.  So another
-     * number in those bits means an earlier subscription.
+    /* Flag a message that the broker queued for an earlier subscription.  The
+     * message's Subscription Identifier contains the number that begin_round chose
+     * for that subscription.  The subscription is an earlier one if that number
+     * differs from t->round, or if this connection has not begun a round yet.
      *
-     * We never pick 0.  An identifier with 0 there was chosen by an older release
-     * or by the broker, and is not flagged. */
+     * begin_round never chooses 0.  So an identifier with round 0 comes from an
+     * older release or from the broker itself, and is not flagged. */
     unsigned round = t->arrived_filter_id / IDS_PER_ROUND;
     if (round != 0 && (round != t->round || t->round_state == ROUND_NONE))
         hints |= POSTBAG_HINT_OLD_ID;

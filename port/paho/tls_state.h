@@ -119,8 +119,9 @@ int postbag__paho_pkcs11_load(EVP_PKEY **out, const char *uri, const char *pin,
  * the file has no such URI, returns OK and loads nothing. */
 int postbag__paho_pkcs11_load_pem(EVP_PKEY **out, const struct bytes *file,
     const char *pin, struct postbag_fault *why);
-/* tls_token.c.  Loads a key from a PKCS#11 token, as the `load` of a key_attempt.
- * a->source is the key's URI, without the PIN. */
+/* tls_token.c.  Loads a key from a PKCS#11 token.  Use this function as the
+ * callback `load` in struct key_attempt, and set a->source to the key's URI without
+ * the PIN. */
 int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why);
 
 /* workarounds/tls_write_guard.c.  Hides failed writes on this connection from

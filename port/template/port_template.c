@@ -4,8 +4,8 @@
  * The file compiles unchanged, but the unfilled functions return POSTBAG_EIO,
  * so that postbag_open fails instead of starting a faulty relay.
  *
- * postbag/port.h is the contract, and docs/porting.md has the checklist.  The
- * members are in the best order for filling them in.
+ * postbag/port.h is the contract, and docs/porting.md has the checklist.  It is
+ * best to fill in the functions of this file from top to bottom.
  *
  * FILL: describe this port's state, its callers and their threads.
  */
@@ -192,9 +192,8 @@ static int storage_check(void *ctx, const char *path)
 /* FILL: add the optional members that your platform can provide.  The table below
    leaves them NULL.  This is what happens without them:
 
-   wake_watch         The engine polls for commits (option poll_ms).  Your
-                      wake_watch may also start to watch for network changes, such
-                      as POSTBAG_ROUTE_ADDED.
+   wake_watch         The engine polls for commits (option poll_ms).  The port
+                      cannot report network changes, such as POSTBAG_ROUTE_ADDED.
    thread_start,
    thread_join        If either is missing, postbag_start returns POSTBAG_ESTATE.
                       The firmware must call postbag_step and postbag_work itself.

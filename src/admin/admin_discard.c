@@ -57,9 +57,10 @@ static int drop_row(struct job *j, int is_dead, int64_t wall_ms)
     /* A row can be dropped only after the saved cursor has passed it.  Until then,
      * this call returns EAGAIN. */
     err = postbag__discard(j->dest.db, j->dest.name, j->after, NULL, wall_ms);
-    /* Record the result only if no discard request covers this row.  If a request
-     * covers the row, store_requests has already counted it.  EAGAIN is then no
-     * problem either, because the relay will carry out the request later. */
+    /* A row that matches a discard request needs no bookkeeping here.
+     * store_requests has already counted the row.  If the row could not be dropped
+     * yet (EAGAIN), the relay will drop it later, when it carries out the
+     * request. */
     if (!is_requested) {
         j->count += err == POSTBAG_OK;
         j->is_blocked |= err == POSTBAG_EAGAIN;

@@ -226,7 +226,9 @@ static int prepare(const char *path, int first, int last)
     (void)fclose(file);
     for (int i = first; err == SQLITE_OK && i <= last; i++) {
         err = sqlite3_prepare_v2(db, at, -1, &sql[i], &at);
-        if (err == SQLITE_OK && i == CREATE) /* KEEP needs the table */
+        /* Create the table inbox_reply now.  The next statement inserts into that
+         * table, and cannot be prepared until the table exists. */
+        if (err == SQLITE_OK && i == CREATE)
             err = run(CREATE);
     }
     return err;

@@ -50,8 +50,9 @@ static int report(struct postbag_app *app, const char *sql,
     return err;
 }
 
-/* Inserts a row if ?1 is like {"litres":5}.  On MQTT 3.1.1, ?1 is a CloudEvent,
- * and that object is in its member "data". */
+/* Inserts a row into the table `dose` if the payload ?1 is like {"litres":5}.
+ * On MQTT 3.1.1, the payload is wrapped in a CloudEvent, like this:
+ * {"specversion":"1.0", ..., "data":{"litres":5}} */
 static const char dose[] =
     "WITH args(text) AS (SELECT CASE WHEN NOT json_valid(?1) THEN NULL"
     "  WHEN json_type(?1, '$.specversion') IS NULL THEN ?1"

@@ -30,10 +30,7 @@ static const char message[] =
 static const char state[] =
     "INSERT INTO reading(sensor, celsius) VALUES (?1, ?2)";
 
-/*
- * Runs a statement and returns SQLite's code. sqlite3_reset returns the error
- * of a failed step.
- */
+/* Runs a statement and returns SQLite's result code. */
 static int run(sqlite3 *db, const char *sql, const char *sensor, double celsius)
 {
     sqlite3_stmt *s = NULL;
@@ -44,7 +41,7 @@ static int run(sqlite3 *db, const char *sql, const char *sensor, double celsius)
     if (err == SQLITE_OK)
         err = sqlite3_bind_double(s, 2, celsius);
     if (err == SQLITE_OK && sqlite3_step(s) != SQLITE_DONE)
-        err = sqlite3_reset(s);
+        err = sqlite3_reset(s); /* returns the error of the failed step */
     (void)sqlite3_finalize(s);
     return err;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Firmware that holds the server's settings.  It needs SQLite 3.38.
- * Argument: a configuration file from postbag setup. */
+/* Firmware that receives its settings from the back end and stores them.
+ * It needs SQLite 3.38.  Argument: a configuration file from postbag setup. */
 #include <postbag/app.h>
 #include <signal.h>
 #include <sqlite3.h>
@@ -114,8 +114,11 @@ static int report(struct postbag_app *app)
     return failed;
 }
 
-/* Deletes invalid values, which another firmware version may have stored.  Settings
- * with unknown names stay, because they may be the gateway's own. */
+/* Creates the table of settings, and deletes any invalid values from it.  Another
+ * firmware version, with other rules, may have stored such values.
+ *
+ * A setting whose name REFUSAL does not know is kept, because other code on this
+ * gateway may have stored the setting for its own use. */
 static int setup(void *ctx, struct postbag_app *app)
 {
     if (sqlite3_exec(app->db,

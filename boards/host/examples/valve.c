@@ -48,7 +48,8 @@ int main(int argc, char **argv)
         .source = "/gateways/gw1",
         .reply_topics = "gw/gw1/res/#",
         .reply_dead = 1, /* a command that fails gets a reply too */
-        .health_topic = "gw/gw1/health", /* the back end sees that it is up */
+        /* Health reports show the back end that this gateway is running. */
+        .health_topic = "gw/gw1/health",
         .port = postbag_linux_port(),
         .log = log_line};
     struct postbag_fault why;

@@ -83,8 +83,10 @@ struct tls *postbag__paho_tls_of(const SSL *ssl)
     return SSL_get_ex_data(ssl, slot_index);
 }
 
-/* Finds our connection attempt whose alias is this handshake's SNI name.  Returns a
- * new reference to its TLS state, or NULL if the handshake is not ours. */
+/* Finds the connection attempt that this handshake belongs to.  Each of our attempts
+ * gives Paho its own host string, t->tls_alias, which Paho sets as the server name
+ * (SNI).  So the server name identifies the attempt.  Returns a new reference to the
+ * attempt's TLS state, or NULL if the handshake is not ours. */
 static struct tls *find_attempt(const SSL *ssl)
 {
     struct tls *found = NULL;

@@ -34,9 +34,11 @@ void postbag__paho_tls_write_guard(SSL *ssl)
 {
     BIO_set_callback_ex(SSL_get_wbio(ssl), on_write);
 #ifdef SSL_OP_IGNORE_UNEXPECTED_EOF
-    /* Treat an EOF without close_notify as a normal close.  Otherwise OpenSSL 3
-     * would fail Paho's next write before on_write can hide the failure.  A
-     * truncated stream does no harm, because MQTT packets state their length. */
+    /* Paho must never see a write fail, but on_write can hide only failures of the
+     * socket.  If OpenSSL 3 reads an EOF without close_notify, it treats that as a
+     * fatal error.  It then fails the next write itself, without calling on_write.
+     * So make OpenSSL treat such an EOF as a normal close.  A truncated stream does
+     * no harm, because MQTT packets state their length. */
     (void)SSL_set_options(ssl, SSL_OP_IGNORE_UNEXPECTED_EOF);
 #endif
 }

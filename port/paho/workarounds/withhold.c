@@ -108,9 +108,9 @@ static int divert(struct paho *t)
 int postbag__paho_withhold_puback(struct postbag_transport *base)
 {
     struct paho *t = postbag__paho_of(base);
-    /* Give up unless the socket is writable.  If an earlier write is unfinished,
-     * Paho would queue the PUBACK and send it later, when we cannot intercept
-     * it. */
+    /* We can intercept the PUBACK only if Paho writes it at once.  If the socket is
+     * not writable, Paho may still be in the middle of an earlier write.  Paho would
+     * then queue the PUBACK and send it later, so we give up. */
     if (postbag__paho_socket_ready(t) != POSTBAG_OK)
         return 0;
     return t->servers.is_tls && t->tunnel == NULL
