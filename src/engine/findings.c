@@ -51,8 +51,10 @@ static int read_outbox(struct findings *f, const struct engine_context *ctx,
     int64_t urgent_ms = 0;
     int err = postbag__refused_read(ctx->db, c->dest, 1, s);
 
-    /* Urgent messages are never delayed on purpose, so their full age counts.
-     * bulk_ms may be less than that age, so read the age separately. */
+    /* The oldest message may be an urgent one, and those are never delayed on
+     * purpose.  Subtracting the delay above could then hide a late urgent
+     * message.  So also read the age of the oldest urgent message, and grade the
+     * greater age. */
     if (err == POSTBAG_OK && may_have_waited)
         err = postbag__urgent_age_read(ctx->db, c->dest, now, &urgent_ms);
     postbag__findings_set(f, FINDING_age, greater(bulk_ms, urgent_ms) / 1000);

@@ -60,10 +60,12 @@ struct live {
     int64_t rate_us;    /* when the current measurement of the rate began */
     int64_t rate_milli; /* messages per 1000 s; -1 until measured */
     int is_off;
-    /* The longest time between two engine steps.  A heartbeat (the regular rewrite
-     * of the state file) happens only in a step, so it can be late by this much.
-     * The heartbeat interval that the file states therefore includes poll_ms.  Set
-     * this field after postbag__live_open. */
+    /* The longest time between two engine steps.  Set this field after
+     * postbag__live_open.
+     *
+     * The relay rewrites the state file regularly, as a heartbeat.  It can do so
+     * only in a step, so a heartbeat may be late.  To allow for that, this field
+     * is added to the interval that is written to the file as heartbeat_ms. */
     uint32_t poll_ms;
     int64_t heartbeat_us; /* when to rewrite the file even if nothing changed */
 

@@ -96,14 +96,15 @@ static void save(struct losses *l, const struct moment *now, uint32_t now_s)
         return;
     memcpy(l->stored, totals, sizeof(totals));
     memcpy(l->saved, counts, sizeof(counts));
-    /* Each total is saved with the age of its last loss.  That age keeps growing,
-     * so schedule another save.  Wait as long as the system has been up (now_s),
-     * but at most MAX_AGE_S.  For example, a save 10 minutes after boot is repeated
-     * 20 minutes after boot.  So after a power cut, the saved age is too low by at
-     * most half of the uptime.
+    /* Schedule the next save.  Each total is stored with the age of its last
+     * loss, and the stored age falls behind as time passes.
      *
-     * That bound holds only for a recent loss, and only from MIN_AGE_S seconds after
-     * boot.  In the other cases, must_save skips the repeats. */
+     * Wait as long as the system has been up (now_s), but at most MAX_AGE_S.  For
+     * example, a save 10 minutes after boot is repeated 20 minutes after boot.
+     * The stored age thus lags by at most half of the uptime if the power fails.
+     *
+     * There are two exceptions.  must_save skips this save if no loss is recent, and
+     * delays it until the system has been up for MIN_AGE_S. */
     l->age_s = now_s + (now_s < MAX_AGE_S ? now_s : MAX_AGE_S);
 }
 

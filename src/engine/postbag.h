@@ -25,8 +25,9 @@ struct postbag {
     int is_running;
     /* Set if nothing was in flight or unsaved when the engine last stopped. */
     int is_drained;
-    /* When the engine thread's next step is due.  During a step, this is when that
-     * step began.  postbag_late_s compares this time with the current time. */
+    /* While the engine thread waits, this is the time at which its next step is
+     * due.  While the thread runs a step, this is the time at which the running
+     * step began.  postbag_late_s returns how long ago this time was. */
     atomic_uint due_s;
     /* Whether the engine held the lease after its last step.  postbag_is_owner
      * reads it from other threads. */

@@ -148,17 +148,18 @@ static int is_unbalanced(const struct lease *lease)
 }
 
 /*
- * Looks for outbox rows that have vanished.  Each seq that the lanes have
- * scanned should belong to a settled or a waiting message.  If there are fewer
- * such messages than seqs, the difference is called a gap, and r->has_gap is
- * set.
+ * Looks for outbox rows that have vanished.  Each seq that the lanes have scanned
+ * should belong to a settled or a waiting message.  For example, the lanes have
+ * scanned up to seq 10, but only 9 messages are settled and none waits.  One
+ * message is missing, so the function sets r->has_gap.
  *
- * A gap can be a false alarm, because the count of settled messages comes from
+ * That can be a false alarm, because the number of settled messages comes from
  * our copy of the ledger.  If another connection drops rows, our copy does not
- * count them until we next save the cursors.  So the function returns 1 only if
- * the gap remains after both of these have happened:
- * - Every lane's cursor has moved past the gap.
- * - At least one cursor has been saved after it moved past the gap.
+ * count them until we next save the cursors.  So the function returns 1 only if a
+ * message is still missing after both of these have happened:
+ * - Every lane's cursor has risen above the number of settled messages, 9 in the
+ *   example.
+ * - At least one cursor has been saved with such a value.
  */
 static int check_for_gap(struct repair *r)
 {

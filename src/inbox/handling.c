@@ -509,24 +509,18 @@ static int handle_slow(
 /* ---- commands that crash the process ----------------------------------- */
 
 /*
- * Records an attempt on disk before the handler runs, so that the attempt
- * counts even if the handler crashes the process.  The attempt is stored as a
- * failed one, with a retry time.  So after a crash, other commands go first,
- * and max_attempts limits the number of crashes.
+ * Records an attempt on disk before the handler runs, so that the attempt counts
+ * even if the handler crashes the process.  The attempt is stored as a failed
+ * one, with a retry time.  So after a crash, other commands go first, and
+ * max_attempts limits the number of crashes.
  *
  * The function commits, begins a new transaction, and reads the row again.  It
- * returns 1 if the handler may run, 0 if another process has finished the
- * command meanwhile, or an error.
+ * returns 1 if the handler may run, 0 if another process has finished the command
+ * meanwhile, or an error.
  *
- * The commit costs a sync.  To save it, a command's first attempt is not recorded
- * if is_proven is set.  Each process starts with is_proven clear, and sets it when
- * one first attempt has ended without a crash.  The flag is never set if the
- * consumer has its own max_attempts, or has effects outside the database.
- *
- * So a crash can go unrecorded, but not forever.  Suppose that the new commands A
- * and B wait, and that B crashes the handler.  A's attempt is recorded, and sets
- * is_proven.  B then crashes unrecorded.  After the restart, is_proven is clear
- * again and A has had its first attempt, so B's attempt is recorded.
+ * is_proven means that, since this process started, the consumer's handler has
+ * made the first attempt at some command without crashing.  The flag is never set
+ * if the consumer has its own max_attempts, or has effects outside the database.
  */
 static int count_attempt_first(
     struct handling *h, struct inbox_row *row, int is_proven)
@@ -535,6 +529,14 @@ static int count_attempt_first(
     uint32_t delay_ms = retry_delay_ms(h, row->attempts + 1);
     int err;
 
+    /* Recording an attempt needs a sync, which is slow.  So once is_proven is
+     * set, a command's first attempt is not recorded.
+     *
+     * A crash can then go unrecorded, but not forever.  Suppose that the new
+     * commands A and B wait, and that B crashes the handler.  A's attempt is
+     * recorded, and sets is_proven.  B's attempt crashes without a record.  After
+     * the restart, is_proven is clear again.  A has already had its first attempt
+     * and cannot set the flag, so B's next attempt is recorded. */
     if (is_proven && row->attempts == 0)
         return 1;
     /* Check for space first, so that the row is not rewritten again and again

@@ -146,8 +146,9 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
        the oldest row.  Otherwise continue where the last batch ended. */
     if (next.excess == 0 || sweep->excess > 0)
         r.from = sweep->from;
-    /* The range covers the next p->rows rows, but never the newest
-       INBOX_KEEP_NEWEST arrivals. */
+    /* Find r.to, the last arrival number of this batch.  p->rows limits the size
+     * of the batch.  The batch must also end before the most recent commands,
+     * which are always kept (INBOX_KEEP_NEWEST). */
     if (err == POSTBAG_OK)
         err = error_of(SQL_FIND(db,
             "SELECT ifnull(min("

@@ -55,10 +55,12 @@ static int reaches_alarm_space(const struct room *r, int64_t headroom)
      * to other files, so limiting the inbox would not help. */
     if (reserve < lesser(r->max_payload, DB_AHEAD_BYTES))
         return 0;
-    /* postbag__room_is_below compares the room with r->bulk_floor plus an offset.
-     * The space for alarms begins at the offset -inbox_half.  Adding `headroom`
-     * stops the inbox earlier.  Subtracting `releasable` has the same effect as
-     * adding that space to the room. */
+    /* The space for alarms lies below bulk_floor - inbox_half.  So we test:
+     *
+     *     room + releasable <= bulk_floor - inbox_half + headroom
+     *
+     * postbag__room_is_below has the room on the left and bulk_floor on the
+     * right.  Its argument is the sum of the other terms, moved to the right. */
     return postbag__room_is_below(r, headroom - inbox_half - releasable);
 }
 

@@ -51,12 +51,12 @@ static int answer_replaces(const struct polling *p, const char *announcement)
     if (find_filter(c, announcement) == c->count ||
         !find_topic(p, announcement, topic))
         return 0;
-    /* The answer arrives on .../start-next/accepted.  If no consumer's filter
-     * matches that topic, the engine changes the topic to .../notify-next, so the
-     * answer reaches the consumers of the announcement.
+    /* The answer must reach the consumers that subscribe to the announcement's
+     * topic, .../notify-next.  But the answer arrives on .../start-next/accepted,
+     * so the engine has to change its topic to .../notify-next.
      *
-     * If a filter does match, the answer keeps its topic and misses those
-     * consumers.  So in that case we return 0. */
+     * The engine makes that change only if no consumer's filter matches the
+     * answer's original topic.  So return 1 only in that case. */
     (void)snprintf(answer, sizeof(answer), "%s/accepted", topic);
     return !postbag__consumers_match(c, answer);
 }

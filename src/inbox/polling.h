@@ -28,9 +28,12 @@ struct polling {
     struct link *link;
     struct lease *lease;
     const struct consumers *consumers;
-    /* The option reply_topics.  A job request is sent only to a topic that this
-     * option allows.  NULL turns requests off.  Pass NULL if the service's answers
-     * would arrive on another connection. */
+    /* The topics to which a job request may be sent: the option reply_topics.
+     * NULL turns job requests off.
+     *
+     * The engine leaves this field NULL if it publishes on one connection and
+     * receives on another.  The cloud service's answer to a request would then
+     * not arrive on the connection that receives commands. */
     const char *topics;
     /* Set when a job request was put into the outbox.  It signals to the engine
      * that the outbox has changed.  The engine clears it. */

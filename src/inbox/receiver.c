@@ -87,8 +87,9 @@ struct receiver {
     atomic_uint accepted;
     atomic_uint duplicates;
     atomic_uint conflicts;
-    /* For the log: where in the message the latest conflict had its id.  A conflict
-     * is a command with a known id but different content. */
+    /* A conflict is a command with a known id but different content.  This field
+     * names the part of the message from which the latest conflict's id was
+     * taken.  It is used in the log line about conflicts. */
     _Atomic(const char *) conflict_place;
     atomic_uint dead;
     atomic_uint nacks;

@@ -272,11 +272,14 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     /* Find out whether we have received this message before.  If it equals the
      * topic's last recorded message, it is a repeat.
      *
-     * Otherwise this message was published after the recorded one.  We may already
-     * have received it then, without the RETAIN flag.  So search for it among the
-     * commands that arrived after the record was written, at t.arrival.  A command
-     * from before t.arrival is too old to be this message, even if it has the same
-     * content. */
+     * Otherwise the message is newer than the recorded one.  But if we were
+     * subscribed when the message was published, the broker has already sent it
+     * to us without the RETAIN flag.  So search for it among the earlier
+     * commands.
+     *
+     * Only commands with an arrival number above t.arrival count.  The others
+     * came before the recorded message.  They are too old to be this message,
+     * even if they have the same content. */
     found = t.is_same ? 1 : was_purged(db, consumer, identity, t.arrival);
     if (found == 0 && identity->is_random)
         found = index_contents(db, port, t.arrival);

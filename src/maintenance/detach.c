@@ -367,14 +367,15 @@ static int detach_some(struct detach *d, int is_partial, int64_t now_us)
     return result;
 }
 
-/* With overflow = drop_oldest, checks whether another destination's backlog nearly
- * fills the outbox.  If so, it drops that destination's oldest bulk rows.
+/* With overflow = drop_oldest, checks whether another destination's backlog
+ * nearly fills the outbox.  If so, it drops that destination's oldest bulk rows.
  *
- * The check has two triggers:
- * - There has been a put, or we have committed.  The relay is awake then anyway,
- *   and fast puts cannot fill the outbox unnoticed.
- * - CHECK_US has passed since the last check.  This trigger serves only to notice
- *   new limits and destinations, so it does not wake an idle relay. */
+ * The check runs after a put or one of our own commits, so that fast puts cannot
+ * fill the outbox unnoticed.
+ *
+ * The check also runs if CHECK_US has passed since the last one, in order to
+ * notice new limits and destinations.  That is not urgent, so an idle relay is
+ * not woken for it. */
 static int follow_limits(struct detach *d, int64_t now_us)
 {
     int64_t changes = d->lease->anchor.newest + d->db->commits;

@@ -88,9 +88,11 @@ POSTBAG_CHECK int postbag__housekeeper_open(struct housekeeper *h,
     const struct housekeeper_options *options);
 /* Call this at a clean stop.  It prepares a small disk for the time when no relay
  * runs:
- * - It moves the space that is reserved inside the database file to the spare file
- *   (disk/spare.h).  Another program's checkpoint cannot release the space there.
- * - It updates the allowance, the bytes that plain SQL may add to the outbox.
+ * - Another program's checkpoint could release the space that is reserved inside
+ *   the database file.  To keep that space reserved, the function moves it to the
+ *   spare file (disk/spare.h).
+ * - The function updates the allowance, the bytes that plain SQL may add to the
+ *   outbox.
  *
  * Work that fails is left to the next housekeeper. */
 POSTBAG_CHECK int postbag__housekeeper_shut(struct housekeeper *h);

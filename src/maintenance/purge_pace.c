@@ -72,8 +72,9 @@ int64_t postbag__purge_pace_checkpoint_frames(
      * checkpoint due at once, however short the WAL is. */
     if (p->wants_checkpoint)
         return 0;
-    /* While the purge is slowed (p->is_on), let the WAL grow twice as long as usual
-     * before a checkpoint.  Do not do so if `frames` is already large. */
+    /* While the purge is slowed, put off the checkpoint by doubling the usual
+     * threshold, `frames`.  A threshold of LONG_WAL_FRAMES or more is high enough
+     * already. */
     return p->is_on && frames < LONG_WAL_FRAMES ? 2 * frames : frames;
 }
 

@@ -16,7 +16,7 @@
 #include "outbox/purge_store.h"
 
 struct purger {
-    /* The owner sets the fields from db to keep_rows, and zeroes the rest. */
+    /* The owner sets this first group of fields, and zeroes all the others. */
     struct db *db;
     struct shared *shared;
     const struct log *log;

@@ -95,10 +95,10 @@ static int is_other_file(uint64_t a, uint64_t b)
  * stored in the database, and with `note`, which was stored in <db>-witness.
  *
  * These two changes do not count as a copy:
- * - The file id is new, but the path is the same and no rows are lost.  The
- *   database was then dumped and reloaded, or its file system has no stable file
+ * - A new file id at the same path, with no rows lost.  This happens if the
+ *   database is dumped and reloaded, or if its file system has no stable file
  *   ids.
- * - The path is new, but the file id is the same.  The file was then renamed. */
+ * - A new path with the same file id.  This happens if the file is renamed. */
 enum witness_verdict postbag__witness_judge(const struct witness_note *current,
     const struct witness_note *record, const struct witness_note *note)
 {

@@ -87,9 +87,10 @@ static int add(struct db *db, const char *name, enum postbag_from from)
 
 /* ---- removing ---- */
 
-/* Deletes a destination's rows from every table except the log.  The log may still
- * have rows for this destination alone.  The other destinations skip those rows,
- * which are then deleted like any settled row. */
+/* Deletes a destination's rows from every table except the log.  Messages that
+ * were addressed only to this destination therefore stay in the log for now.  The
+ * other destinations skip those messages, which are later deleted like any
+ * settled row. */
 static int delete_rows(struct db *db, const char *name)
 {
     int err = SQL_RUN(

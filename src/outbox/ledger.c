@@ -130,9 +130,13 @@ static struct lost pending_in(const struct gap *gap, int64_t acked)
     return lost;
 }
 
-/* Records the d->rows missing log rows in outbox_lost.  If the unreadable ranges
- * (fix->gaps) contain exactly d->rows pending rows, each range gets its own entry.
- * Otherwise one summary entry counts all missing rows. */
+/* Records in outbox_lost that rows are missing from the log.  d->rows is the
+ * number of missing rows, and fix->gaps lists the ranges of seqs that could not
+ * be read.
+ *
+ * If the number of pending rows in those ranges equals d->rows, each range gets
+ * its own entry.  Otherwise we do not know which rows are missing, so one summary
+ * entry counts them all. */
 static int record_log(const struct dest *dest, const struct deficit *d,
     const struct ledger_fix *fix)
 {

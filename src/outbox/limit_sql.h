@@ -85,17 +85,18 @@
     " WHERE key = '" META_MAX_BYTES "'))"
 
 /*
- * SQL that drops the log rows which match the condition `rows`, and records them in
- * outbox_lost as a range of seqs.
+ * SQL that drops the log rows which match the condition `rows`, and records them
+ * in outbox_lost as a range of seqs.
  *
- * If possible, it extends the newest 'limit' entry instead of adding an entry.  For
- * example, that entry ends at seq 10, and rows 14 and 15 are dropped.  The entry is
- * then extended to 15, so it also includes 11 to 13.
+ * If possible, it extends the newest 'limit' entry instead of adding an entry.
+ * For example, that entry ends at seq 10, and rows 14 and 15 are dropped.  The
+ * entry is then extended to 15, so it also includes 11 to 13.
  *
- * That would be wrong if one of 11 to 13 were a bulk row that may have been sent.
- * A bulk row is always reserved before it is sent.  So the entry is extended only
- * if its end, 10, is above every reserved bulk seq.  Rows 11 to 13 can then only be
- * dropped rows, or rows of another lane or destination.
+ * The extended entry must not list a bulk row as dropped if that row may have
+ * been sent.  A bulk row is always reserved before it is sent.  So the entry is
+ * extended only if its end is above RESERVED.  In the example, no bulk row from
+ * 11 to 13 can then have been sent.  Each of these rows was either dropped, or
+ * belongs to another lane or destination.
  */
 #define DROP_FOR_LIMIT(rows) \
     DROP_COUNT(rows, "0") \

@@ -167,9 +167,9 @@ static uint32_t option(uint32_t given, uint32_t stored)
     return given == POSTBAG__NO_LIMIT ? 0 : given;
 }
 
-/* Checks whether the options would change the database's limits.  Sets *was to the
- * stored limits, and *now to the limits with the options applied.  Returns 1 if
- * the stored limits and their triggers already match *now, 0 if not, or an error. */
+/* Returns 1 if the stored limits and their triggers already match the options, 0
+ * if they need an update, or an error.  Sets *was to the stored limits, and *now
+ * to the limits with the options applied. */
 static int compare(struct db *db, const struct limit_options *options,
     struct limits *was, struct limits *now)
 {

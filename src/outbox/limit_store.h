@@ -29,14 +29,16 @@ struct limits {
  * unknown policy. */
 POSTBAG_CHECK int postbag__overflow_parse(const char *name, struct limits *l);
 
-/* postbag__limits_take stores these options as the limits, in a transaction of
- * its own.  An option that is not given keeps its stored value.  Nothing is
- * written if nothing changes.  On success, `was` and `now` are the old and new
- * limits.  An unknown policy returns EINVAL. */
+/* The options that set the outbox's limits.  An option that is not given is 0, or
+ * "" for `overflow`. */
 struct limit_options {
     uint32_t max_rows, max_bytes;
     const char *overflow;
 };
+/* Stores `options` as the database's limits, in a transaction of its own.  An
+ * option that is not given keeps its stored value.  Nothing is written if nothing
+ * changes.  On success, *was holds the old limits and *now the new ones.  Returns
+ * EINVAL for an unknown overflow policy. */
 POSTBAG_CHECK int postbag__limits_take(struct db *db,
     const struct limit_options *options, struct limits *was,
     struct limits *now);

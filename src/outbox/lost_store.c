@@ -2,10 +2,12 @@
 /*
  * Implements lost_store.h.  Any thread may call these functions, on its own
  * connection.  Three facts about the table outbox_lost shape the code:
- * - Its key begins with the destination and the last seq of the entry's range.  So
- *   one index seek finds the range to extend, or the range that contains a row.
- * - The sum of its column n must equal the ledger's count of dropped rows.  So if
- *   the same range is recorded twice, both counts are added to its entry.
+ * - Its key begins with the destination and the last seq of the entry's range.
+ *   So one index seek finds the range to extend, or the range that contains a
+ *   row.
+ * - The sum of its column n must equal the ledger's count of dropped rows.  So
+ *   recording a range a second time adds to the existing entry's n, and does not
+ *   overwrite it.
  * - Its size is limited by triggers and not by this code.  That is because, with
  *   drop_oldest, a put by any program can add entries.
  */

@@ -113,11 +113,13 @@ const struct postbag_frame *postbag__identified_frame(
 POSTBAG_CHECK int postbag__identifier_expand(
     struct identifier *i, const char *text, char out[TEMPLATE_RESULT_SIZE]);
 /* Returns 1 if a stored command has the same content as the frame that was last
- * passed to postbag__identify.  `hash` is the stored command's hash.  It is
- * compared with both of the frame's hashes: the content hash and the stable hash.
+ * passed to postbag__identify.  `hash` is the stored command's hash.  It may
+ * match either the frame's content hash or its stable hash.
  *
- * The frame is hashed with `topic` in place of its own topic.  So the caller can
- * recognize a repeated request that has a new request number in its topic. */
+ * Both hashes include a topic, for which this function uses `topic`.  Normally,
+ * pass the frame's own topic.  But a request that was stored with .../request/7
+ * may be repeated on .../request/8.  To recognize such a repeat, pass the stored
+ * command's topic. */
 int postbag__identity_matches(const struct identifier *i, const char *topic,
     const uint8_t hash[SHA256_BYTES]);
 

@@ -10,8 +10,10 @@
 #include "schema/meta_keys.h"
 
 enum {
-    /* A step of a loop normally counts as 1 towards inbox_loop_limit.  It counts as
-     * REPEAT_COST if the handler puts the same message that it received. */
+    /* In a feedback loop, a handler's message comes back as a command, whose
+     * handler puts another message.  Each such command normally counts as 1
+     * towards inbox_loop_limit.  It counts as REPEAT_COST if its handler puts the
+     * same message that it received. */
     REPEAT_COST = 8,
     ECHOES_MAX = 16384,
     TRIM_EVERY = 256
@@ -245,12 +247,13 @@ static int spend_budget(struct db *db, const struct echo *cause,
  * a message. */
 enum { CONSUMER, FILTER, BUDGET, TOPIC, MESSAGE_ID, PAYLOAD };
 
-/* Records that a message is expected to come back as a command.  `pair` holds the
- * message and the consumer that will receive it.  `cause` is the command whose
- * handler put the message.
+/* Records an echo: a message that a handler has put, and that is expected to come
+ * back as a command.  `pair` holds the message and the consumer that will receive
+ * it.  `cause` is the command that the handler was handling.
  *
- * If `cause` is itself an echo, it uses some of its chain's budget (loops.h).
- * *spent is then set to the total that the chain has used.
+ * If `cause` came back in the same way, we may be in a feedback loop.  The
+ * function then counts `cause` towards inbox_loop_limit, and sets *spent to the
+ * loop's count so far.
  *
  * A handler may put many messages, but its command must be counted only once.  So
  * set *spent to 0 before the first call for a `cause`, and pass the same variable
