@@ -2,14 +2,15 @@
 /*
  * Decides which rows of a key may be in flight together.  This module does no I/O.
  *
- * Rows of one key that are in flight together must have the same topic, because
- * MQTT keeps the order only within a topic.  Topics are compared by a hash, which
- * is known once the row has been fetched.
+ * Rows of one key that are in flight together must have the same topic, because MQTT
+ * keeps the order only within a topic.  Topics are compared by a hash, which is
+ * known once the row has been fetched.
  *
  * Some rows must be the only row of their key in flight:
  * - A retained or coalescing row.  Otherwise an old value could arrive last.
- * - A row that the broker has refused because of the send rate or the connection.
- *   Otherwise more and more rows would overtake it.
+ * - A row that the broker has refused with "quota exceeded" or "packet identifier in
+ *   use".  Such a row is sent again, and may be refused again.  Each time, more rows
+ *   of its key would overtake it if they were in flight too.
  */
 #ifndef POSTBAG_SRC_SENDER_KEY_ORDER_H
 #define POSTBAG_SRC_SENDER_KEY_ORDER_H

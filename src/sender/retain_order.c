@@ -128,14 +128,14 @@ static int may_have_overtaken(struct cursor *c, const struct slot *slot)
 {
     int64_t from = slot->seq;
 
-    /* Search from the first row that another lane may still send.  Normally that is
-     * the lane's first unsettled row.
+    /* The row in `slot` has just given the broker a new retained value.  To look for
+     * an older value that could still replace it, start at the first unsettled row
+     * of the other lanes.
      *
-     * A crash can also make a lane send rows again, starting at its saved cursor.
-     * An old retained value may then replace the new one at the broker.  If the row
-     * in `slot` is a log row, that is harmless: the row is sent again too, and
-     * restores the new value.  But a held row is not sent again.  So for a held row,
-     * the search starts at the saved cursors. */
+     * If `slot` is a held row, start further back, at those lanes' saved cursors.
+     * After a crash, each lane sends its log rows again from its saved cursor, so an
+     * older value could be sent again.  A new value from the log would then be sent
+     * again too, and be restored.  A new value from the held queue would not. */
     for (int i = 0; i < POSTBAG__LANES; i++)
         if (i != slot->lane)
             from = lesser(from, settled_to(&c->lanes[i], slot->is_held));

@@ -63,12 +63,13 @@ static uint32_t first_sends_in_flight(const struct receipts *r, int lane)
     return weight;
 }
 
-/* Returns 1 if the lane may have another unconfirmed row.  `unsent` is the weight
- * (see weight_of) of a batch that is still being built.  Two limits apply:
- * - The option receipt_window is a fixed limit on all of the lane's unconfirmed
- *   rows.
- * - r->lanes[lane].window is a limit that shrinks when rows are lost.  It ignores
- *   rows that are still missing after a resend (`resting`).  Otherwise a few rows
+/* Returns 1 if the lane has room for one more unconfirmed row.  `unsent` is the
+ * weight (see weight_of) of a batch that is still being built.
+ *
+ * The lane must be below two limits:
+ * - The option receipt_window is fixed.  All unconfirmed rows count towards it.
+ * - r->lanes[lane].window shrinks when rows are lost.  Rows that are still missing
+ *   after a resend (`resting`) do not count towards it.  If they did, a few rows
  *   that never reach the back end could stop the lane. */
 static int has_room(const struct receipts *r, int lane, uint32_t unsent)
 {
@@ -287,10 +288,11 @@ void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
 {
     int64_t now_us;
 
-    /* A row that needs no receipt is normally ignored here, but a held row is not.
-     * A trigger copies every delivered held row to outbox_owed.  If the row needs
-     * no receipt, it is listed as RECEIPT_DONE, so that the next save deletes the
-     * copy. */
+    /* A row from the log is added to r->list only if it needs a receipt.
+     *
+     * A held row is added even if it needs none, because a trigger copies every
+     * delivered held row to outbox_owed.  Listing the row as RECEIPT_DONE makes the
+     * next save delete that unneeded copy. */
     if (slot->is_held ? !r->is_on : !slot->needs_receipt)
         return;
     now_us = sender_now_us(r->ctx);
@@ -387,12 +389,12 @@ static void apply_answer(struct receipts *r, int64_t now_us)
     r->save_us = now_us + (int64_t)r->ctx->config->ack_delay_ms * 1000;
 }
 
-/* Returns the *floor*, a seq that is sent with each question.  The relay needs no
- * more receipts up to that seq, so the back end may forget those rows.  Even after a
- * crash, none of them is sent from the log again.
+/* Returns the *floor*, a seq that is sent with each question.  The back end may
+ * forget the rows up to that seq, because the relay is not waiting for their
+ * receipts.  The lanes' cursors will not return to those rows, even after a crash.
  *
- * A held row with a lower seq may still be sent later.  That row then needs a
- * receipt, so the floor falls again. */
+ * The floor ignores rows that wait in the held queue.  So if the floor is 100 and
+ * held row 40 is then sent, the floor drops below 40 until that row is confirmed. */
 static int64_t find_floor(const struct receipts *r)
 {
     const struct window *w = &r->flow->window;
@@ -505,10 +507,11 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
     if (may_adopt(r))
         err = adopt_options(r);
     else
-        /* adopt_options checks the rows of outbox_owed over several steps, and keeps
-         * its position in owed_after.  While it cannot run, its checks may become
-         * outdated: a save may add rows to that table, or a reconnect may change the
-         * MQTT version.  So make it start again at the first row. */
+        /* Make adopt_options start again at the first row of outbox_owed when it
+         * next runs.  It checks that table over several steps, and owed_after
+         * records how far it has got.  During a pause, a save may add rows to the
+         * table, or a reconnect may change the MQTT version.  The checks made before
+         * the pause would then be out of date. */
         r->change.owed_after = 0;
     if (err >= 0 && !may_adopt(r))
         err = read_log(r);

@@ -41,9 +41,12 @@ static int points_to_topic(const struct retry *r, const struct slot *slot)
                r->ctx->link->info.max_packet != 0);
 }
 
-/* The table of refused topics is kept only in RAM.  After a restart, the only sign
- * that a topic was refused is that its row is parked.  So this function checks both
- * the table and the row. */
+/* Returns 1 if the message in `slot` counts as a probe, because the broker was
+ * already thought to refuse its topic.
+ *
+ * The table of topics normally shows this.  But the table is kept only in RAM, and
+ * is empty after a restart.  So a parked row also counts as a probe: it was parked
+ * because its topic was refused. */
 int postbag__hang_up_is_probe(struct retry *r, const struct slot *slot)
 {
     const struct topic topic = postbag__probe_topic(r, slot->topic);
@@ -93,17 +96,16 @@ static int park_lost(struct retry *r, int reason)
 
 /* Looks at the messages that come after the suspect `slot` in its lane.
  *
- * Sets *has_witness if one of them can test whether the broker allows the suspect's
- * topic.  That message must have the same topic.  It must not have the same key,
- * because it would then have to wait for the suspect.
+ * Sets *has_witness if one of them has the suspect's topic, but not its key.
+ * Sending that message will show whether the broker refuses the whole topic.  A
+ * message with the same key is of no use, because it must wait for the suspect.
  *
- * Sets *keeps_order if the suspect has no key, or if the key's next message has the
- * same topic.  The suspect can then become dead and be requeued later without
- * breaking the order of its key.
- *
- * The order is safe because a suspect is requeued only if the broker refuses its
- * topic.  Such a broker also refuses the key's next message, and the rest of the
- * key's messages wait behind that message. */
+ * Sets *keeps_order if the suspect can become dead now and be requeued later,
+ * without breaking the order of its key.  That is so in two cases:
+ * - The suspect has no key.
+ * - The key's next message has the same topic.  park_suspect requeues the suspect
+ *   only after finding that the whole topic is refused.  In that case the next
+ *   message has not got through either, and the rest of the key waits behind it. */
 static int look_behind(struct retry *r, const struct slot *slot,
     int64_t *has_witness, int64_t *keeps_order)
 {
@@ -128,11 +130,14 @@ static int look_behind(struct retry *r, const struct slot *slot,
  * its topic may be the cause, this parks the suspect and returns 1.  Otherwise it
  * returns 0 or an error.
  *
- * There is one exception.  Suppose that the broker has accepted a message on this
- * connection, but no other message can test the suspect's topic.  The topic's first
- * suspect is then treated as a bad message, and becomes dead.  If the topic later
- * has a second suspect, the topic was at fault after all.  The first suspect is then
- * requeued, unless that could break the order of its key.
+ * The suspect is parked until another message of its topic shows whether the broker
+ * refuses the whole topic.  There may be no such message to send (look_behind).  In
+ * that case, if the broker has accepted any message on this connection, the suspect
+ * is not parked.  It is taken for a bad message, and becomes dead.
+ *
+ * If the broker later hangs up on a second suspect of that topic, the topic was at
+ * fault after all.  The dead suspect is then requeued, unless that could break the
+ * order of its key.
  */
 static int park_suspect(struct retry *r)
 {

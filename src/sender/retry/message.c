@@ -100,12 +100,13 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
         return restart_lane(
             r, postbag__held_queue_add(r->held, lane, e, HOLD_PARKED, error));
     }
-    /* After repeated crashes, rows are sent singly to find the one that causes
-     * them.  So do not batch any row that may have been in flight at the last
-     * crash.  The crash mark's field `upto` is the seq of the last such row.
+    /* After repeated crashes, rows are sent one at a time to find the row that
+     * causes the crashes.  A batch would hide that row among others.  So do not
+     * batch the rows up to `upto`, which may have been in flight at the last crash.
      *
-     * Checking postbag__flow_isolates is not enough.  With a window of 64, it is
-     * true for only 64 rows.  But 64 whole batches may have been in flight. */
+     * postbag__flow_isolates also prevents batches, but not for long enough.  With a
+     * window of 64, that function covers only the first 64 rows, although 64 whole
+     * batches may have been in flight. */
     *may_batch = r->ctx->config->batch_max > 1 && admission == MAY_SEND &&
                  !postbag__flow_isolates(r->flow) &&
                  !(marks->did_isolate && e->seq <= marks->marks[lane].upto);
@@ -113,11 +114,14 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
     return postbag__poison_mark(r, lane, e->seq, &against);
 }
 
-/* Parks a held row whose topic is blocked, so that the row waits for a probe.  A
- * row that is parked already is sent only if postbag__probe_admit allows it.
+/* Decides whether a held row's topic allows the row to be sent now.
  *
- * A held row can become due even though its topic is blocked.  For example, it
- * becomes due when the older row of its key leaves the held queue. */
+ * If the current round of probes has chosen this parked row (`offered`),
+ * postbag__probe_admit decides.
+ *
+ * Any other row may be sent unless its topic is blocked.  If the topic is blocked,
+ * the row is parked to wait for a probe.  This happens, for example, when a row
+ * becomes due because the older row of its key has left the held queue. */
 static int check_topic(struct retry *r, int lane, const struct row *row)
 {
     uint32_t topic = postbag__outbox_hash(row->topic);

@@ -20,9 +20,10 @@ struct topic {
     /* The seq of the topic's last refused message.  It keeps a repeated refusal of
      * that message from being counted again. */
     int64_t refused;
-    /* The seq of a suspect that was made dead because no other message could test
-     * this topic.  It is 0 if there is no such suspect.  If the topic turns out to
-     * be at fault, hang_up.c may requeue the suspect. */
+    /* The seq of a suspect that became dead, although its topic may have been at
+     * fault; 0 if there is none.  Sending another message of the topic would have
+     * shown which was at fault, but no such message could be sent.  If the topic
+     * later proves to be at fault, hang_up.c may requeue the suspect. */
     int64_t given_up;
     uint32_t hash;
     /* How many of the topic's messages have become suspects since the broker last
@@ -75,10 +76,10 @@ struct probe {
     /* Increases whenever topics may have been unblocked.  pass.c watches this
      * counter to notice that waiting rows may now be sent. */
     uint32_t changes;
-    /* How many messages were refused, on all topics.  Counting stops once this
-     * exceeds FIRST_REFUSALS (probe.c).  The relay then assumes that the broker is
-     * at fault, and refused messages wait for a probe instead of using up their
-     * attempts. */
+    /* The total number of refused messages.  A few refusals suggest bad messages,
+     * but more than FIRST_REFUSALS (probe.c) suggest a problem at the broker.  Above
+     * that number, counting stops, and refused messages may wait for a probe instead
+     * of using up their attempts. */
     uint32_t refusals;
     int reason; /* reason code of the last refusal; 0 if a hang-up gave none */
     /* Set if the broker is known to accept at least some messages.  An accepted
@@ -222,11 +223,12 @@ void postbag__probe_note_hang_up(
     struct retry *r, const struct slot *slot, int reason, int must_block);
 /* Call when a message has become a suspect by ending connections. */
 void postbag__probe_note_suspect(struct retry *r, const struct slot *slot);
-/* Call when a suspect is about to become dead because no other message can test its
- * topic.  Remembers the suspect in the topic's `given_up`.
+/* Records the suspect in its topic's `given_up`, so that it can be requeued if the
+ * topic later proves to be at fault.  Call this just before the suspect becomes
+ * dead, if the relay could not find out whether the broker refuses the whole topic.
  *
- * Also resets the topic's count of suspects.  Otherwise the topic would be blocked
- * as soon as a connection ended with its next message in flight. */
+ * Also resets the topic's count of suspects.  Without the reset, the topic would be
+ * blocked as soon as a connection ended with the topic's next message in flight. */
 void postbag__probe_note_given_up(
     struct retry *r, const struct slot *slot, int may_return);
 void postbag__probe_link_up(struct retry *r);

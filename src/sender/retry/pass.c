@@ -9,8 +9,8 @@
  * lane's look-ahead are copied in groups, with one commit per group.
  *
  * There are three reasons to copy:
- * - The cursor should get past a certain row of the look-ahead, such as one that is
- *   already delivered (justifies_copies).
+ * - Waiting rows keep the cursor from passing a later row (justifies_copies).  For
+ *   example, row 5 is waiting, and row 6 is already delivered.
  * - The backlog has reached half of max_rows or max_bytes (must_all_leave).
  * - The look-ahead is full, and a row beyond it could be sent.  The first such row
  *   is called the *candidate* (find_candidate).
@@ -314,8 +314,8 @@ static int send_ahead(struct retry *r, const struct turn *t, int64_t seq)
     admission = postbag__flow_admit(r->flow, t, postbag__row_bytes(&row), 0);
     if (admission != ATTEMPT_PROCEED)
         return admission;
-    /* Sync the WAL if necessary.  Otherwise a power cut could undo the put after
-     * the broker has received the row.  postbag__cursor_sync moves no cursor. */
+    /* Make sure that the row is on disk before it is sent.  Otherwise a power cut
+     * could undo the put of a message that the broker has already received. */
     err = postbag__cursor_sync(r->cursor, t->lane, seq);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(r->transmit, t, &row, 0, 0);
@@ -328,21 +328,16 @@ void postbag__pass_note_puback(struct retry *r, const struct slot *slot)
         r->passing.lanes[slot->lane].accepted = slot->seq;
 }
 
-/* Sends each lane's *candidate* out of turn, as a probe, if that is needed.  The
- * candidate is the first row beyond the look-ahead that need not wait.
+/* Sends each lane's *candidate* early, as a probe, to learn whether the broker
+ * accepts it.  The candidate is the first row beyond the look-ahead whose topic is
+ * not blocked, and which is not waiting for an older row of its key.
  *
- * A row can be settled only when it is in the look-ahead.  To make room there for
- * the candidate, the lane must copy its waiting rows to the held queue.  Those
- * copies would be wasted if the broker refused the candidate too.  So the probe
- * first tests whether the broker accepts it.  The probe settles nothing, and the
- * candidate is sent again in its turn.
+ * To send the candidate normally, the lane must first make room for it in the
+ * look-ahead, by copying the waiting rows to the held queue.  Those copies would be
+ * wasted if the broker refused the candidate too.  If the broker accepts the probe,
+ * the copying goes ahead, even until the held queue fills its share of the disk.
  *
- * The probe is sent only when nothing is in flight.  It is not needed if
- * is_worth_passing already allows the copies, for example because the held queue is
- * far from full (held_limit.h).
- *
- * If the broker accepts the probe, the held queue may grow until it fills its share
- * of the disk.  postbag__retry_save drops the excess. */
+ * The probe settles nothing, so the candidate is sent again in its turn. */
 int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 {
     int first_lane = r->held->pauses->bulk_waits ? 1 : 0;
@@ -350,6 +345,8 @@ int postbag__retry_end_sends(struct retry *r, int64_t now_us)
     for (int i = first_lane; i < POSTBAG__LANES; i++) {
         const struct turn t = {.lane = i, .now_us = now_us};
         struct pass_lane *w = &r->passing.lanes[i];
+        /* No probe is needed if the waiting rows may be copied anyway, for example
+         * because the held queue is far from full (held_limit.h). */
         int needs_probe =
             has_candidate(r, i) && w->since_us != 0 && !is_worth_passing(r, w);
         int result;
@@ -498,23 +495,27 @@ int postbag__retry_save(struct retry *r, int64_t now_us, int force)
     int err;
 
     r->passing.due_us = INT64_MAX;
-    /* While the broker refuses messages, set drops_excess to turn the default
-     * held_max_* limits off.  Those limits apply when the held queue exceeds its
-     * share of the disk, and they can stop all sends.  Without sends, we would never
-     * learn whether the broker accepts other messages. */
+    /* Choose what happens if the held queue outgrows its share of the disk.
+     * Normally the queue keeps its rows, and the default held_max_* limits stop
+     * further growth.  But those limits can stop all sends.  If the broker is
+     * refusing messages, we would then never learn whether it accepts others.  So in
+     * that case, let the queue drop its excess rows instead. */
     postbag__held_queue_set_drops_excess(r->held, is_refusing);
     /* Drop the rows by which the held queue exceeds its share, but only if the
      * broker refuses some messages and accepts others. */
     if (r->held->limit.excess > 0 && is_refusing && r->probe.accepts)
         dropped = postbag__held_queue_shed(r->held);
     if (dropped > 0 && r->ctx->link->state == LINK_UP) {
-        r->passing.due_us = now_us; /* drop the rest before copying more */
+        /* The held queue may still be too large.  Come back at once to drop more of
+         * its rows, before step_lane copies new rows into it. */
+        r->passing.due_us = now_us;
         return POSTBAG_OK;
     }
     err = dropped < 0 ? dropped : POSTBAG_OK;
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++) {
-        /* If the broker accepts a topic again, restart the search for a candidate.
-         * The search may have skipped rows of that topic. */
+        /* find_candidate searches the log for a row that can be sent, and skips the
+         * rows of blocked topics.  If a topic has been unblocked, some skipped rows
+         * can now be sent, so restart that search. */
         if (was_topic_unblocked)
             r->passing.lanes[i].searched_to = r->passing.lanes[i].candidate = 0;
         if (r->passing.lanes[i].since_us != 0)

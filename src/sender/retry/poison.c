@@ -214,13 +214,12 @@ static void reconnect_sooner(struct retry *r, int is_refused, int64_t age_us)
     int was_stable = p->suspicion.was_acked &&
                      age_us >= (int64_t)r->ctx->config->stable_ms * 1000;
 
-    /* Keep the normal backoff if many suspects have failed in a row.  Otherwise
-     * suspects of many topics could end one connection after another, always with a
-     * short backoff.
+    /* Do not shorten the backoff once the broker has hung up on more than
+     * QUICK_SUSPECTS suspects in a row.  Without this limit, suspects of many topics
+     * could keep the relay reconnecting rapidly.
      *
-     * p->hang_ups cannot count these failures, because it is reset when a connection
-     * has lasted YOUNG_US.  A suspect often waits that long before it is sent.  So
-     * p->failed_suspects counts them instead. */
+     * This needs its own counter, because p->hang_ups is reset when a connection has
+     * lasted YOUNG_US.  A suspect often waits that long before it is sent. */
     if (is_refused && r->flow->is_alone && age_us < INT64_C(2) * YOUNG_US &&
         ++p->failed_suspects > QUICK_SUSPECTS)
         return;

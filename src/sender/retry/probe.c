@@ -29,8 +29,8 @@ enum {
     FIRST_REFUSALS = 100,
     UNSPECIFIED_ERROR = 0x80,
     DAY_MS = 86400000,
-    /* The most waiting rows that a lane sends as probes after one backoff.  This
-     * bounds the traffic if many topics are refused. */
+    /* In one round, a lane sends at most this many waiting rows as probes.  This
+     * limits the traffic if many topics are refused. */
     ROUND_PROBES = 12,
     /* The search for rows to send as probes skips parked rows that must still wait.
      * After every STEP_SKIPS skipped rows, the search pauses until the next step.
@@ -215,11 +215,11 @@ static int is_topics_fault(
     if (topic->refusals == IN_A_ROW ? are_many || is_denial
                                     : are_many && topic->accepted == 0)
         block(r, topic);
-    /* If the topic is blocked, blame the topic.  If is_denial is set, blame the
-     * topic too, unless an accepted message suggests that the topic is allowed.
-     *
-     * An accepted message that is newer than the refused message always suggests
-     * that.  An older one suggests it only at the first refusal (is_new). */
+    /* A blocked topic is always at fault.  Any other topic is at fault only if
+     * is_denial is set.  Even then, the message is blamed instead in two cases:
+     * - The broker has accepted a newer message of the topic.
+     * - The broker has accepted an older message of the topic, and has refused this
+     *   message for the first time (is_new). */
     return topic->is_blocked ||
            (is_denial && topic->refused > topic->accepted &&
                !(is_new && topic->accepted != 0));
@@ -314,10 +314,13 @@ void postbag__probe_link_up(struct retry *r)
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
         struct probe_round *round = &p->rounds[i];
-        /* If no round has begun yet, the hang-up may be due to just an expired
-         * access token, so an early probe is worthwhile.  But a bulk lane with a
-         * backlog does not take that risk, because another hang-up would interrupt
-         * the drain. */
+        /* is_first spares the lane the long backoff below if no round has begun yet.
+         * The broker may have hung up only because an access token expired, so an
+         * early probe may well succeed.
+         *
+         * If the probe fails, though, the broker hangs up again.  That would
+         * interrupt a drain, so the bulk lane is not spared while it has a
+         * backlog. */
         int is_first = round->number == 0 &&
                        (i > 0 || !postbag__cursor_has_backlog(r->cursor));
 
@@ -332,9 +335,13 @@ void postbag__probe_link_up(struct retry *r)
         if (is_renewed) {
             *round = (struct probe_round){0};
         } else if (p->has_hung_up) {
-            /* Use a long backoff only if messages were delivered between the last
-             * two hang-ups.  If none were, another hang-up would interrupt nothing,
-             * and the cause may be an outage. */
+            /* A refused probe would end this connection too, and interrupt other
+             * messages.  So if messages were delivered between the last two
+             * hang-ups, wait a long time before probing.
+             *
+             * If none were delivered, there is nothing to interrupt, and the
+             * hang-ups may have been just an outage.  The normal backoff is then
+             * enough. */
             if (!is_first && p->delivered[0] != p->delivered[1])
                 round->number = (uint32_t)greater(round->number, HANG_UP_ROUND);
             round->probes = 2 * ROUND_PROBES;
@@ -428,15 +435,13 @@ static enum admission admission_of(
 {
     const struct probe *p = &r->probe;
     const struct probe_round *round = &p->rounds[lane];
-    /* If is_dear is set, a topic that is not in the table is treated as blocked.
-     *
-     * A parked row has been waiting because its topic was refused.  So assume that
-     * the topic is still refused, until a successful probe starts a sweep.
-     *
-     * Any other row may take space in the held queue if it is refused.  So keep the
-     * row back if that space is scarce and the broker seems to refuse all topics.
-     * The broker seems to do so if some topic is blocked, and we do not know that
-     * other messages still get through (p->accepts is 0). */
+    /* The row's topic may be missing from the table.  Such a topic is treated as
+     * blocked (is_dear) in two cases:
+     * - The row is parked, so its topic was once refused.  This case does not apply
+     *   during a sweep, which sends the parked rows after a probe has succeeded.
+     * - The row is not parked, but the broker may be refusing all topics: one is
+     *   blocked, and none is known to be accepted.  In addition, the held queue is
+     *   short of space, and a refused row could use up more of it. */
     int is_dear =
         is_parked ? !round->is_sweep
                   : p->blocked != 0 && !p->accepts && !r->held->limit.is_ample;
@@ -483,16 +488,16 @@ int postbag__probe_take(struct retry *r, int lane)
 
 /* ---- rounds ---- */
 
-/* Prepares the topics for the lane's new round.  It clears the lane's bit in each
+/* Prepares the topics for the lane's new round.  Clears the lane's bit in each
  * topic's `probed`, so that the topic may be probed again.
  *
- * The exception is a topic that the broker refuses by hanging up.  A round probes
- * only one such topic, and must not always choose the same one.  So that topic's
- * bit stays set until the lane has probed every blocked topic.
+ * Topics that make the broker hang up must take turns, because a round can probe
+ * only one of them.  Each of these topics therefore keeps its bit until the lane has
+ * probed every blocked topic.
  *
- * This function also unblocks each topic that has had no refusal for many rounds.
- * Otherwise a topic could stay blocked for ever, if its messages are too deep in
- * the backlog to be chosen as probes. */
+ * Also unblocks each topic that has had no refusal for many rounds.  Otherwise a
+ * topic could stay blocked for ever, if its messages are too deep in the backlog to
+ * be chosen as probes. */
 static void renew_topics(struct probe *p, int lane)
 {
     int forgets = p->rounds[lane].number % IDLE_ROUNDS == 0;

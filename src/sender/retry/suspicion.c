@@ -80,10 +80,11 @@ static void count_disconnect(
         s->disconnects = SUSPICION_DISCONNECTS;
     if (s->disconnects >= SUSPICION_DISCONNECTS && s->to_isolate < lost)
         s->to_isolate = lost;
-    /* s->to_isolate is the number of messages to send one at a time, and all lanes
-     * share it.  It was already raised at this message's previous failure, yet the
-     * message was again in flight with others.  So other lanes must have used up
-     * the number before this message's turn.  This time, add enough for them too. */
+    /* s->to_isolate counts down the messages that are still to be sent one at a
+     * time, whatever their lane.  The oldest message has failed before, and the
+     * countdown was then set so that this message would be sent alone.  Yet it was
+     * again in flight with others.  So messages of other lanes must have brought the
+     * countdown to 0 first.  This time, start higher to allow for those lanes. */
     if (shared > SUSPICION_FAILURES)
         s->to_isolate = lost + OTHER_LANES_ROWS;
 }
