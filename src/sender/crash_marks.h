@@ -46,10 +46,10 @@ struct crash_mark {
      * dies during the send.  The number of real crashes is crashes - is_flying. */
     int is_flying;
     int is_unsaved; /* the mark must be committed before the next send */
-    /* After a crash, this flag is 1 until the broker first answers a row of this
-     * lane.  The flag lets the lane's first row get a crash mark after just one
-     * crash, whereas other rows need two.  The first row must have seq <= upto,
-     * since a later row was not in flight at the crash. */
+    /* Set from the restart after a crash until the broker first answers a row of
+     * this lane.  Normally a row gets a crash mark only after two crashes.  While
+     * this flag is set, one crash is enough for the first row that the lane sends,
+     * if that row may have been in flight at the crash (seq <= upto). */
     int is_open;
 };
 

@@ -128,14 +128,14 @@ static int may_have_overtaken(struct cursor *c, const struct slot *slot)
 {
     int64_t from = slot->seq;
 
-    /* The row in `slot` has just given the broker a new retained value.  To look for
-     * an older value that could still replace it, start at the first unsettled row
-     * of the other lanes.
+    /* The row in `slot` has just given the broker a new retained value.  An older
+     * value in another lane could still replace it.  So search the other lanes,
+     * starting at their first unsettled row.
      *
      * If `slot` is a held row, start further back, at those lanes' saved cursors.
-     * After a crash, each lane sends its log rows again from its saved cursor, so an
-     * older value could be sent again.  A new value from the log would then be sent
-     * again too, and be restored.  A new value from the held queue would not. */
+     * After a crash, each lane resends its log rows from its saved cursor, so an old
+     * value can reach the broker again.  If the new value is in the log, it is
+     * resent too, which repairs the damage.  But a held row is not resent. */
     for (int i = 0; i < POSTBAG__LANES; i++)
         if (i != slot->lane)
             from = lesser(from, settled_to(&c->lanes[i], slot->is_held));

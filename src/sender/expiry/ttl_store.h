@@ -37,8 +37,9 @@ POSTBAG_CHECK int postbag__ttl_held(
  * Also updates *live, so that it includes the rows that may be sent again:
  * - live->first_held and live->last_held become the lowest and highest seq of the
  *   unstamped rows that are held, dead or owed.
- * - live->settled, which the caller must have set, is lowered if necessary, so that
- *   all unconfirmed rows in the log come after it. */
+ * - The caller must have set live->settled.  It is lowered until the log's
+ *   unconfirmed rows come after it.  Only unconfirmed rows up to the saved cursors
+ *   are found. */
 POSTBAG_CHECK int postbag__ttl_unstamped(
     const struct dest *d, int64_t *newest, struct live_rows *live);
 /* postbag__ttl_load reads the times at which rows were first seen.

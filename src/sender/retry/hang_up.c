@@ -130,14 +130,14 @@ static int look_behind(struct retry *r, const struct slot *slot,
  * its topic may be the cause, this parks the suspect and returns 1.  Otherwise it
  * returns 0 or an error.
  *
- * The suspect is parked until another message of its topic shows whether the broker
- * refuses the whole topic.  There may be no such message to send (look_behind).  In
- * that case, if the broker has accepted any message on this connection, the suspect
- * is not parked.  It is taken for a bad message, and becomes dead.
+ * The suspect stays parked until another message of its topic shows whether the
+ * broker refuses the whole topic.  But there may be no such message to send
+ * (look_behind).  The topic's first suspect is then taken for a bad message and
+ * becomes dead, provided that the broker has accepted a message on this connection.
  *
  * If the broker later hangs up on a second suspect of that topic, the topic was at
- * fault after all.  The dead suspect is then requeued, unless that could break the
- * order of its key.
+ * fault after all.  The second suspect is parked.  The first suspect is requeued,
+ * unless that could break the order of its key.
  */
 static int park_suspect(struct retry *r)
 {

@@ -335,7 +335,8 @@ void postbag__pass_note_puback(struct retry *r, const struct slot *slot)
  * To send the candidate normally, the lane must first make room for it in the
  * look-ahead, by copying the waiting rows to the held queue.  Those copies would be
  * wasted if the broker refused the candidate too.  If the broker accepts the probe,
- * the copying goes ahead, even until the held queue fills its share of the disk.
+ * the lane makes the copies.  They may fill the held queue's whole share of the
+ * disk.
  *
  * The probe settles nothing, so the candidate is sent again in its turn. */
 int postbag__retry_end_sends(struct retry *r, int64_t now_us)

@@ -435,13 +435,15 @@ static enum admission admission_of(
 {
     const struct probe *p = &r->probe;
     const struct probe_round *round = &p->rounds[lane];
-    /* The row's topic may be missing from the table.  Such a topic is treated as
-     * blocked (is_dear) in two cases:
-     * - The row is parked, so its topic was once refused.  This case does not apply
-     *   during a sweep, which sends the parked rows after a probe has succeeded.
-     * - The row is not parked, but the broker may be refusing all topics: one is
-     *   blocked, and none is known to be accepted.  In addition, the held queue is
-     *   short of space, and a refused row could use up more of it. */
+    /* is_dear is set if a topic that is not in the table must be treated as blocked.
+     *
+     * For a parked row it is set, because the row's topic was once refused.  The
+     * exception is a sweep, which sends the parked rows after a successful probe.
+     *
+     * For any other row it is set only if both of these are true:
+     * - The broker may be refusing all topics, because one topic is blocked and no
+     *   message is known to get through.
+     * - The held queue is short of space, which a refused row could use up. */
     int is_dear =
         is_parked ? !round->is_sweep
                   : p->blocked != 0 && !p->accepts && !r->held->limit.is_ample;
