@@ -247,16 +247,16 @@ POSTBAG_API void postbag_rollback(struct postbag_writer *w);
  * This call sends nothing new; to send the backlog, call postbag_drain() first.
  *
  * After the next start, unacknowledged messages are resent with the same ID.
- * Acknowledged messages are resent only if the cursor could not move past them.
+ * Acknowledged messages are normally not resent.
  *
- * For example, message 5 waits for its key, and message 6 is acknowledged.  The
- * cursor cannot pass message 5 while that message is pending.  So postbag_stop()
- * sets message 5 aside as held, and moves the cursor past both messages.  Message 6
- * is then not resent.  But a limit can keep message 5 from being held.
+ * The next relay resends what lies after the cursor, so this call tries to move the
+ * cursor past every acknowledged message.  Suppose that message 5 waits for its key,
+ * and message 6 is acknowledged.  The cursor cannot pass a pending message.  So this
+ * call sets message 5 aside as held, and then moves the cursor past both messages.
  *
- * The limits are the options `held_max_*`, and at most N held messages per key.
- * N is 4 x `window`, plus 8 x batch_max if batch_max is above 1.  If a limit is
- * reached, up to N acknowledged messages per lane are resent.
+ * Messages are set aside only within the `held_max_*` limits, and only up to N per
+ * key.  N is 4 x `window`, plus 8 x batch_max if batch_max is above 1.  If that is
+ * not enough, up to N acknowledged messages per lane are resent.
  * @param grace_ms  longest wait for PUBACKs
  * @return POSTBAG_OK, EAGAIN (messages were still in flight)
  * @note Call this on the thread that opened the engine.  The call can block for a

@@ -102,9 +102,9 @@ int postbag__paho_libraries_check(
             async_library());
     /* Refuse a mixture of two Paho libraries that would corrupt the heap.  If
      * async_library() defines Heap_get_info, it was built with heap tracking, and
-     * so has its own allocator.  In a mixture, some of its functions are replaced
-     * by those of properties_library().  The replacements would pass that
-     * allocator's blocks to plain free(). */
+     * so has its own allocator.  In a mixture, properties_library() replaces some
+     * functions of async_library().  The replacements would call plain free() on
+     * blocks that came from that allocator. */
     if (postbag__paho_is_v5(t) && postbag__paho_mixture_warning() != NULL &&
         Heap_get_info != NULL &&
         strcmp(name_of((uintptr_t)Heap_get_info), async_library()) == 0)

@@ -45,9 +45,8 @@ static void set_state(struct paho *t, enum link_state state)
 /* Creates the Paho client for this attempt.
  *
  * Paho's persistence is off, because it crashes, leaks memory, and restores messages
- * out of order (Paho issues 998, 1373, 1374, 1388).  We do need to hold back a
- * command's PUBACK until we have stored the command, but persistence does not help
- * with that.
+ * out of order (Paho issues 998, 1373, 1374, 1388).  Nor would persistence make Paho
+ * hold back a command's PUBACK until we have stored the command.
  *
  * Paho's offline queue is off, because it drops messages without a callback (Paho
  * issue 1542). */

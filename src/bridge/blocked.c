@@ -156,8 +156,8 @@ void blocked_end_scan(struct blocked *b)
          * that probe.
          *
          * A second probe must be a row newer than `tried`, and this scan has run
-         * out of such rows.  Reset `tried`, so that the next round can use the
-         * older rows again. */
+         * out of such rows.  Reset `tried`, so that later rounds can use the older
+         * rows as second probes again. */
         if (t->second_until_ms != 0)
             t->second_until_ms = t->tried = 0;
         if (t->is_blocked && !(t->needs_probe && b->is_probing))

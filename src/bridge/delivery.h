@@ -50,7 +50,8 @@ struct delivery {
      * call. */
     int64_t kept;
     /* Limits how many delivered rows one commit removes from the inbox.  It is 0
-     * (no limit) until a commit fails, for example because the WAL is full. */
+     * (no limit) until a commit fails with an error other than EBUSY, for example
+     * because the WAL is full. */
     size_t record_max;
     /* How many times in succession the results could not be stored.  After too many
      * failures, the pause before the next try gets longer. */

@@ -199,8 +199,8 @@ static void subscribe(struct endpoint *e, struct peer *peer, int64_t now_us)
  *
  * The option drop_qos0 requires us to drop the messages that the broker queued
  * while we were disconnected.  We can distinguish those from new messages only
- * after we have subscribed.  So if that option applies to a rule, the SUBSCRIBE
- * never waits. */
+ * after we have subscribed.  So the SUBSCRIBE never waits if that option applies to
+ * a rule that forwards from this broker. */
 static int sends_first(struct endpoint *e, const struct peer *peer)
 {
     const struct subscriptions *s = &e->subscriptions;

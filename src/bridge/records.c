@@ -391,9 +391,9 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
 
     if (state < 0)
         return state;
-    /* is_void is set if the record describes a value that the remote broker never
-     * got.  That can happen because we write the record as soon as the value enters
-     * the outbox.  Both of these must be true:
+    /* We record a value for the remote broker as soon as the value enters the
+     * outbox.  So the record may describe a value that the broker never got.  We
+     * assume this, and set is_void, if both of these are true:
      * - The outbox has dropped the value's row (LOST).
      * - The record is marked "must be forwarded again" (r.way is 0). */
     int is_void = broker == NULL && state == LOST && r.way == 0;
