@@ -13,12 +13,12 @@ static int applies(const struct bridge_context *ctx, const struct route *r,
            routes_count(&ctx->routes, r, from, RULE_STORES, topic) == 0;
 }
 
-/* Returns 1 if the broker queued this message while we were disconnected.  The option
- * drop_qos0 must drop such a message.
+/* Returns 1 if the broker queued this message while we were disconnected.  The
+ * option drop_qos0 must drop such a message.
  *
- * That option applies to messages that match only QoS 0 rules, which a broker
- * normally does not queue.  But the same topic may also match another of our
- * subscriptions, one with QoS 1.  The broker then queues the message. */
+ * A broker normally queues nothing for the QoS 0 rules to which drop_qos0 applies.
+ * But it does queue the message if the topic also matches a QoS 1 subscription of
+ * ours, for example one from another [forward] section. */
 static int is_late(const struct peer *source, const struct arrival *a)
 {
     return a->qos > 0 && !source->is_read &&

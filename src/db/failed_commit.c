@@ -49,12 +49,11 @@ static int clear_tail(sqlite3_file *wal, int64_t frames, int may_erase)
         if (page_size == 0 || is_zero(frame) ||
             memcmp(frame + 8, header + 16, 8) != 0)
             return 1;
-        /* Stop at the first commit frame, because erasing a later one would be
-         * unsafe.  Recovery applies every commit before the erased frame, and these
-         * commits may be old.  That happens if SQLite has failed to restart the WAL
-         * from its beginning: the WAL can then still hold several commits that are
-         * already checkpointed.  Applying only the earlier ones would overwrite pages
-         * with outdated versions. */
+        /* Only the first commit frame is safe to erase.  If SQLite has failed to
+         * restart the WAL from its beginning, the tail can hold several old
+         * commits that are already checkpointed.  Suppose that we erased the
+         * second of them.  Recovery would still apply the first, and so overwrite
+         * pages with outdated versions. */
         if (!is_zero(frame + 4))
             return may_erase && erase_frame(wal, at);
     }

@@ -146,11 +146,11 @@ struct spare {
      * preallocated in the database file.  At other times the spare file holds that
      * space, as its "share".
      *
-     * The database file is the safer place, because any program's checkpoint can use
-     * the space there.  Space in the spare file is usable only after Postbag has
-     * shrunk that file, and release 0.3.0 cannot do so.  For example, the relay
-     * may crash, and the user may go back to that release.  The trigger in
-     * sql_guard.h still admits rows then, and their checkpoint needs space. */
+     * The reason is that the trigger in sql_guard.h admits rows even when no relay
+     * runs, and those rows need a checkpoint.  Any program's checkpoint can use
+     * space in the database file.  Space in the spare file is usable only after
+     * Postbag has shrunk that file.  That may never happen: after a crash, the
+     * user may go back to release 0.3.0, which cannot shrink the file. */
     int has_no_share;
     /* Set when an operator starts a purge.  If the database has filled the disk,
      * the spare file is then freed all at once instead of in parts. */
@@ -231,7 +231,7 @@ POSTBAG_CHECK int postbag__disk_space_resize_spare(
 /* Returns 1 if so much space is preallocated in the database file that a clean stop
  * should move this space to the spare file.
  *
- * While the disk is nearly full, the database file holds the space for the next
+ * While disk space is short, the database file holds the space for the next
  * checkpoint (see has_no_share).  But after the stop, another program's checkpoint
  * could truncate the database file and so release that space.  In the spare file, the
  * space stays set aside. */

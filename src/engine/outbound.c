@@ -127,8 +127,8 @@ int postbag__outbound_poll(struct outbound *o, int64_t now_us)
     int end_err = POSTBAG_OK;
     enum suspicion_end end;
 
-    /* record_results writes the outcome of each publish to the database.  Any
-     * transaction that it began must have ended before we call the link below. */
+    /* record_results may write to the database.  Any transaction that it began
+     * must have ended before we call the link below. */
     assert(!postbag__in_transaction(o->ctx->db));
     /* Since the last poll, the link may have gone down because a SUBSCRIBE could
      * not be sent.  No message is to blame for that. */

@@ -539,10 +539,10 @@ static enum link_change await_suback(struct link *l, int64_t now_us)
         /* Count the SUBACK as proof that the connection works.  The first command
          * would also prove it, but may not come for weeks. */
         l->proved = 1;
-        /* With single_connection, the link named "outbound" also receives.  This
-         * log line is about receiving, so it should say "inbound" even then.  It
-         * does so for every link with a persistent session, because such a link
-         * receives commands or messages to forward. */
+        /* This log line is about receiving, so it calls every receiving link
+         * "inbound".  That includes the link named "outbound", if
+         * single_connection is set.  A link with a persistent session is a
+         * receiving link: it gets commands or messages to forward. */
         if (!l->is_subscribed)
             postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
                 "%s link: subscribed",

@@ -16,8 +16,8 @@
 
 enum relay_life { RELAY_UNKNOWN, RELAY_STOPPED, RELAY_RUNS };
 
-/* Marks asked_ms in struct live as unknown.  Relays up to release 0.4.0 do not write
- * asked_ms to the state file.  They do not write lease_owner either. */
+/* The value of asked_ms in struct live when it is unknown.  Relays up to release
+ * 0.4.0 write neither asked_ms nor lease_owner to the state file. */
 #define LIVE_ASKED_UNKNOWN INT64_MIN
 /* Initializes a struct live for a relay whose state has not been read. */
 #define LIVE_UNKNOWN .session_expiry_s = -1, .asked_ms = LIVE_ASKED_UNKNOWN
