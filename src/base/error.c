@@ -50,8 +50,8 @@ int postbag__fail(struct postbag_fault *why, int code, const char *format, ...)
         return code;
     why->code = code;
     why->cause = 0;
-    /* Mark the fault as new.  The last byte of the text buffer is the flag that
-     * postbag__fault_set_old sets. */
+    /* The last byte of the text buffer marks a fault from an earlier transaction
+     * (see postbag__fault_set_old).  Clear that mark. */
     why->text[sizeof(why->text) - 1] = '\0';
     va_start(args, format);
     (void)vsnprintf(why->text, sizeof(why->text), format, args);

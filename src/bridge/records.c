@@ -330,9 +330,9 @@ static void compare_earlier(struct bridge_context *ctx,
 {
     struct route *broker = broker_at(c, c->from);
     const struct replay *replay = &peer_of(ctx, broker)->replay;
-    /* The broker may answer our SUBSCRIBE with the retained value that it had
-     * before we sent ours.  We normally recognize such an answer by its hash in
-     * r->replaced, or by its Subscription Identifier.
+    /* The broker may answer our SUBSCRIBE with an old retained value, which the
+     * value that we sent has since replaced.  We normally recognize such an answer
+     * by its hash in r->replaced, or by its Subscription Identifier.
      *
      * If we have no hash and the broker sends no identifiers, any message could be
      * that answer, so assume that it is.  Only a message with the DUP flag is ruled

@@ -165,9 +165,9 @@ struct inbox_row {
         SQL_TEXT_OR_BLOB((a)->id_is_text, (a)->id, (a)->id_len)
 
 /*
- * Selects the consumer's oldest row that may run now.  The row must be due, and
- * no due row of its key may precede it.  If it has a retry time, that time must
- * have passed or be from another boot.  Arrivals before `from` are skipped.
+ * Selects the consumer's oldest row that may run now.  The row must be the first
+ * of its key in the state 'due'.  If it has a retry time, that time must have
+ * passed or be from another boot.  Arrivals before `from` are skipped.
  * Returns 1, 0 if there is none, or an error.  *row borrows its strings from
  * `s`; finish `s` in every case.
  */
