@@ -12,8 +12,9 @@ postbag_add_process_test(checker_commands ${CMAKE_CURRENT_SOURCE_DIR}/run
 postbag_add_process_test(checker_suite_models
   ${CMAKE_CURRENT_SOURCE_DIR}/test_suite_models.py)
 # Each runs many seeds at once, and together they would exceed their deadlines.
+# The lock `cpus` keeps them apart from RabbitMQ, which would not boot in time.
 set_tests_properties(checker_seeds checker_forward checker_commands
-  PROPERTIES TIMEOUT 3000 COST 100 RESOURCE_LOCK checker)
+  PROPERTIES TIMEOUT 3000 COST 100 RESOURCE_LOCK "checker;cpus")
 postbag_add_process_test(checker_flow ${CMAKE_CURRENT_SOURCE_DIR}/flow.py)
 # Beside the suites its relay gets too little CPU to checkpoint within PATIENCE_S.
 set_tests_properties(checker_flow PROPERTIES RUN_SERIAL ON)
