@@ -11,10 +11,10 @@ postbag_add_process_test(checker_commands ${CMAKE_CURRENT_SOURCE_DIR}/run
   --suite commands)
 postbag_add_process_test(checker_suite_models
   ${CMAKE_CURRENT_SOURCE_DIR}/test_suite_models.py)
-# Each runs many seeds at once, and together they would exceed their deadlines.
-# The lock `cpus` keeps them apart from RabbitMQ, which would not boot in time.
+# Each runs many seeds at once, with dozens of processes. They run alone, because
+# a test beside them gets too little CPU time to meet its deadlines.
 set_tests_properties(checker_seeds checker_forward checker_commands
-  PROPERTIES TIMEOUT 3000 COST 100 RESOURCE_LOCK "checker;cpus")
+  PROPERTIES TIMEOUT 3000 COST 100 RUN_SERIAL ON)
 postbag_add_process_test(checker_flow ${CMAKE_CURRENT_SOURCE_DIR}/flow.py)
-# Beside the suites its relay gets too little CPU to checkpoint within PATIENCE_S.
+# Beside other tests, its relay gets too little CPU to checkpoint in time.
 set_tests_properties(checker_flow PROPERTIES RUN_SERIAL ON)

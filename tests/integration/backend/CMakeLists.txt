@@ -36,10 +36,6 @@ postbag_label(prove backend_recent backend_fleet_script)
 postbag_label(search backend_command_long backend_operation_long
   backend_mistakes_long backend_settings_long)
 set_tests_properties(backend_recent PROPERTIES TIMEOUT 3600 COST 500)
-# These tests must not run beside the checker. They restart a worker several
-# times before a deadline, and the checker's load makes each start too slow.
-set_tests_properties(backend_recent backend_isolation
-  PROPERTIES RESOURCE_LOCK checker)
 postbag_add_process_test(backend_documents ${test}_documents.py Sqlite)
 postbag_add_process_test(backend_documents_postgresql ${test}_documents.py
   Postgresql)
