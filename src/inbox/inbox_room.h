@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Limits how much of a small disk the inbox may use.  While the inbox holds
- * only a few commands, it may use all free space, even the last min_free_bytes.
- * With a backlog of commands, it must leave some space for the outbox. */
+/* Limits how much of a small disk the inbox may use.  A small inbox may use even
+ * the last min_free_bytes.  An inbox with many waiting commands, or with many
+ * remembered IDs, must leave some space for the outbox. */
 #ifndef POSTBAG_SRC_INBOX_INBOX_ROOM_H
 #define POSTBAG_SRC_INBOX_INBOX_ROOM_H
 

@@ -29,9 +29,9 @@
 
 #include "sender/context.h"
 
-/* A held queue of up to this many rows counts as small.  A small queue is assumed
- * to fit on any disk.  Its rows are added and removed one per commit, instead of in
- * groups. */
+/* A held queue of up to this many rows counts as small.  Its rows are added and
+ * removed one per commit, instead of in groups.  If a small queue also has few bytes
+ * (FEW_BYTES in held_limit.c), it is assumed to fit on any disk. */
 enum { HELD_FEW = 100 };
 /* The defaults of the fixed limits, both for held rows and for dead letters. */
 enum { HELD_DEFAULT_ROWS = 10000, HELD_DEFAULT_BYTES = 16777216 };
@@ -43,8 +43,9 @@ struct held_limit {
     /* Set if dead letters are limited by the queue's share of the disk, instead of
      * by fixed limits. */
     int dead_use_share;
-    /* Set while new bulk messages must wait.  That begins when the held queue
-     * reaches 7/8 of a limit, and ends when it is below 6/8 again. */
+    /* Set while the held queue counts as full.  That begins at 7/8 of a limit, and
+     * ends below 6/8.  Requeues and resends wait meanwhile.  New bulk messages do
+     * not depend on this flag: they wait only from 7/8 on. */
     int is_reached;
     /* Set if fixed limits apply instead of a share of the disk.  They apply if the
      * user has set held_max_rows or held_max_bytes, or if the free space is

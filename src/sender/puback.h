@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Applies the result of a send to its row.  A PUBACK for a row of the log moves
- * the cursor.  Every other result is left to retry/retry.h.
+ * Applies the result of a send to its row.  A PUBACK settles a row of the log.  The
+ * cursor passes the row once all older rows of its lane are settled too.  Every
+ * other result is left to retry/retry.h.
  *
  * If the database is busy, the row keeps its slot in the send window until its
  * result can be recorded.  The row is therefore not sent again.
