@@ -348,7 +348,7 @@ static int start_serving(struct engine *e, int64_t now_us)
     if (err == POSTBAG_OK)
         err = postbag__repair_read_damage(&e->repair);
     if (err != POSTBAG_OK) {
-        postbag__lease_note_failed_start(&e->lease, now_us);
+        postbag__lease_lose(&e->lease, now_us);
         return err;
     }
     /* Read the stored loss counts at once: the previous lease owner may have just
@@ -670,6 +670,12 @@ void postbag__engine_shut(struct engine *e)
     postbag__live_hurry(&e->live);
     report(e, now_us); /* write the state file while we still own the lease */
     err = release_lease(e);
+    /* A detach raises the epoch but leaves this relay's name in outbox_dest.  Remove
+     * the name, or the next relay would count this stop as a crash. */
+    if (err == POSTBAG_EFENCED && !must_reload(e)) {
+        postbag__lease_lose(&e->lease, now_us);
+        err = release_lease(e);
+    }
     if (was_owner)
         postbag__witness_step(
             &e->witness, now_us, postbag__sender_status(&e->sender).newest, 1);

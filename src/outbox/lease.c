@@ -311,11 +311,6 @@ static void end_ownership(struct lease *l, int64_t seen_epoch, int64_t check_us)
 void postbag__lease_lose(struct lease *l, int64_t now_us)
 {
     end_ownership(l, l->epoch, now_us + CHECK_US);
-}
-
-void postbag__lease_note_failed_start(struct lease *l, int64_t now_us)
-{
-    postbag__lease_lose(l, now_us);
     l->is_unused = !l->follows_crash;
 }
 

@@ -62,9 +62,9 @@ struct lease {
     /* Set if this relay has ever been a standby.  It may then inherit the receipt
      * options of the previous owner. */
     int has_stood_by;
-    /* Set if this relay acquired the lease and then failed to start.  outbox_dest
-     * still names this relay as the owner, until postbag__lease_give_back frees the
-     * lease.  This flag is not set if `follows_crash` is set. */
+    /* Set if this relay has lost the lease, but outbox_dest may still name it as
+     * the owner.  That happens after a failed start or a detach.  The flag stays 0
+     * if `follows_crash` is set, so that the next relay sees that crash too. */
     int is_unused;
     int follows_crash; /* the previous owner did not stop cleanly */
     int64_t epoch;     /* the epoch at which we acquired the lease */
@@ -92,15 +92,12 @@ int64_t postbag__lease_deadline(const struct lease *l, int has_work);
  * it before sending.  It reads the database only if our lease may have expired or
  * l->anchor.is_partial is set. */
 POSTBAG_CHECK int postbag__lease_verify(struct lease *l, int64_t now_us);
-/* Gives up ownership of the lease.  The next attempt to acquire it comes a second
- * later. */
+/* Gives up ownership of the lease, after EFENCED or after a failed start.  The next
+ * attempt to acquire the lease comes a second later. */
 void postbag__lease_lose(struct lease *l, int64_t now_us);
-/* Like postbag__lease_lose, for a relay that acquired the lease but then could not
- * load its state. */
-void postbag__lease_note_failed_start(struct lease *l, int64_t now_us);
-/* Removes this relay as the owner in outbox_dest after a failed start, so that the
- * next relay does not assume a crash.  Call it at a clean stop.  It does nothing
- * unless l->is_unused is set. */
+/* Removes this relay as the owner in outbox_dest after it has lost the lease, so
+ * that the next relay does not assume a crash.  Call it at a clean stop.  It does
+ * nothing unless l->is_unused is set, and never removes another owner. */
 POSTBAG_CHECK int postbag__lease_give_back(struct lease *l);
 /* These two give up the lease at a clean stop.  Call postbag__lease_free in a
  * transaction from postbag__lease_begin, and postbag__lease_freed after the

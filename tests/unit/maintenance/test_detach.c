@@ -553,6 +553,39 @@ CASE(test_detach_also_drops_rows_that_are_in_flight)
     assert_int_equal(status(p, "cloud").dropped, 12);
 }
 
+/* Detaches the running relay of "cloud", and stops it cleanly after `run_ms`.
+ * Returns the number of crashes that the next relay counts. */
+static int64_t crashes_after_detach_and_stop(struct pair *p, int run_ms)
+{
+    relay_open(&p->b);
+    put(p, 12, 0, "");
+    relay_run_ms(&p->b, 10);
+    open_a(p, 0, 100);
+    assert_detached(p, 1);
+    if (run_ms > 0) {
+        (void)fake_settle_all(p->b.out, 0);
+        relay_run_ms(&p->b, run_ms);
+    }
+    assert_int_equal(p->b.e.lease.is_owner, run_ms == 0);
+    relay_close(&p->b);
+    relay_init(&p->b, &p->w);
+    p->b.options.dest = "cloud";
+    relay_open(&p->b);
+    relay_run_ms(&p->b, 10);
+    assert_true(p->b.e.lease.is_owner);
+    return p->b.e.shared.meter.takeovers;
+}
+
+CASE(test_stop_before_the_relay_notices_a_detach_is_not_a_crash)
+{
+    assert_int_equal(crashes_after_detach_and_stop(p, 0), 0);
+}
+
+CASE(test_stop_just_after_the_relay_notices_a_detach_is_not_a_crash)
+{
+    assert_int_equal(crashes_after_detach_and_stop(p, 500), 0);
+}
+
 CASE(test_destination_that_keeps_up_is_not_detached)
 {
     int64_t epoch;
