@@ -280,10 +280,23 @@ class View:
                     found[message].append(loss)
         return found
 
+    @functools.cached_property
+    def detached_behind_a_gap(self):
+        """Returns the detached messages that come after one that never arrived.
+        A detach drops all messages above the saved cursor, which cannot pass
+        such a gap.  So it also counts those that had overtaken the gap."""
+        detached = [m for m in self.known if any(
+            loss.reason == "detached" for loss in self.records[m])]
+        gaps = [m.seq for m in detached if not self.has_arrived(m)]
+        first_gap = min(gaps, default=len(self.trail.messages))
+        return {m for m in detached if m.seq > first_gap}
+
     def may_count_as_dropped(self, message):
         """Whether outbox_lost may count a message as dropped although it
         arrived.  The manual allows that if the relay sent the message but did
         not record its PUBACK."""
+        if message in self.detached_behind_a_gap:
+            return True
         return (message.rewound or message.discarded or any(
             send.doubted and send.fate != "refused"
             # The back end cannot confirm a message that was sent without an

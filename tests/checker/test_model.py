@@ -252,6 +252,15 @@ class Controls(unittest.TestCase):
         message.lane = 1
         self.expect("unaccounted", "overcounted")
 
+    def test_detach_may_count_a_delivered_message_only_behind_a_missing_one(self):
+        self.trail.has_other_dest = True
+        older, newer = (self.put(may_overflow=True) for _ in range(2))
+        self.record(1, 2, 2, "detached")
+        self.send(newer)
+        self.expect()
+        self.send(older)
+        self.expect("overcounted", "falsely_dropped")
+
     def test_loss_records_may_be_merged_only_if_outbox_lost_is_full(self):
         self.put(ttl_ms=1)
         self.send(self.put())
