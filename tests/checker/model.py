@@ -282,7 +282,7 @@ class View:
 
     @functools.cached_property
     def detached_behind_a_gap(self):
-        """Returns the detached messages that come after one that never arrived.
+        """Returns the detached messages after one that never arrived.
         A detach drops all messages above the saved cursor, which cannot pass
         such a gap.  So it also counts those that had overtaken the gap."""
         detached = [m for m in self.known if any(

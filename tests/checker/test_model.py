@@ -252,7 +252,7 @@ class Controls(unittest.TestCase):
         message.lane = 1
         self.expect("unaccounted", "overcounted")
 
-    def test_detach_may_count_a_delivered_message_only_behind_a_missing_one(self):
+    def test_detach_may_count_a_delivered_message_only_after_a_gap(self):
         self.trail.has_other_dest = True
         older, newer = (self.put(may_overflow=True) for _ in range(2))
         self.record(1, 2, 2, "detached")
