@@ -282,14 +282,21 @@ class View:
 
     @functools.cached_property
     def detached_behind_a_gap(self):
-        """Returns the detached messages after one that never arrived.
-        A detach drops all messages above the saved cursor, which cannot pass
-        such a gap.  So it also counts those that had overtaken the gap."""
-        detached = [m for m in self.known if any(
-            loss.reason == "detached" for loss in self.records[m])]
-        gaps = [m.seq for m in detached if not self.has_arrived(m)]
-        first_gap = min(gaps, default=len(self.trail.messages))
-        return {m for m in detached if m.seq > first_gap}
+        """Returns the messages that a detach dropped after one that never
+        arrived.  A detach drops all messages above the saved cursor, which
+        cannot pass such a gap.  So it also counts those that overtook it."""
+        found, is_behind_gap = set(), False
+        for m in sorted(self.known, key=lambda m: m.seq):
+            if any(loss.reason == "detached" for loss in self.records[m]):
+                if is_behind_gap:
+                    found.add(m)
+                is_behind_gap |= not self.has_arrived(m)
+            elif (self.may_be_detached(m) and self.has_arrived(m)
+                  and not (m.key or self.may_have_failed(m))):
+                # This message was never held, so a detach would have dropped
+                # it.  Any later drop belongs to another detach.
+                is_behind_gap = False
+        return found
 
     def may_count_as_dropped(self, message):
         """Whether outbox_lost may count a message as dropped although it

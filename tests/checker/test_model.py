@@ -261,6 +261,15 @@ class Controls(unittest.TestCase):
         self.send(older)
         self.expect("overcounted", "falsely_dropped")
 
+    def test_gap_of_one_detach_does_not_excuse_the_next_detach(self):
+        self.trail.has_other_dest = True
+        _, between, last = (self.put(may_overflow=True) for _ in range(3))
+        self.state.losses = self.state.shown_losses = [
+            Loss(seq, seq, 1, "detached", True, 20) for seq in (1, 3)]
+        self.send(between)
+        self.send(last)
+        self.expect("overcounted", "falsely_dropped")
+
     def test_loss_records_may_be_merged_only_if_outbox_lost_is_full(self):
         self.put(ttl_ms=1)
         self.send(self.put())
