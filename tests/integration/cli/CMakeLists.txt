@@ -31,6 +31,9 @@ if(NOT POSTBAG_SANITIZE)
 endif()
 
 set_tests_properties(cli_forward_kill cli_forward_rules PROPERTIES TIMEOUT 1800)
+# This test needs much CPU time in the relay's thread, which has a low priority.
+# Beside other busy tests, that thread runs over ten times slower.
+set_tests_properties(cli_many_dead PROPERTIES RUN_SERIAL ON)
 postbag_label(quick cli_commands)
 postbag_label(asan cli_config cli_status)
 postbag_label(threads cli_forward_reload cli_forward_settings)
