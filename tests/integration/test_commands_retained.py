@@ -17,8 +17,9 @@ class Retained(rig.Case):
         if self.relay is not None:
             self.assertEqual(self.relay.end(), 0)
         self.starts += 1
-        self.relay = self.gateway(self.link.uri(), "commands=cmd/#",
-                                  "inbox_done_max_rows=1000", *options)
+        self.relay = self.gateway(
+            self.link.uri(), "commands=cmd/#", "inbox_done_max_rows=1000",
+            rig.LONG_LOCK_WAIT, *options)
         self.link.wait_err("Sending SUBACK to gateway-in\n", self.starts)
         self.own = self.database()
         self.flush()

@@ -19,8 +19,7 @@ class Slow(rig.Case):
         self.firmware = self.gateway(
             self.link.uri(), "commands=cmd/#", "slow_part=slow/#",
             f"slow_ms={SLOW_S * 1000}", f"keepalive_s={KEEPALIVE_S}",
-            "work=100000", "gap_us=20000",
-            "inbox_accept_ms=1000")  # a loaded machine is not the matter here
+            "work=100000", "gap_us=20000", rig.LONG_LOCK_WAIT)
         self.firmware.wait_err("inbound link: subscribed")
         self.own = self.database()
 

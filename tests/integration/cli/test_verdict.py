@@ -135,7 +135,10 @@ class Verdict(RelayCase):
         self.wait_for_status(delivered=2, unconfirmed=1, receipts_exempt=1)
 
     def test_relay_warns_about_reused_ids_and_replies_that_need_receipts(self):
+        # A redelivered command causes no warning. The long wait for the write
+        # lock prevents a redelivery on a loaded machine.
         relay = self.start("receipt_topic = gw/r\nreply_topics = gw/res\n"
+                           "inbox_accept_ms = 1000\n"
                            "[consumer a]\nfilter = gw/cmd\n")
         self.command(b'{"id":"door"}\n' * 3)
         self.wait_for_status(inbound_duplicates=2)
