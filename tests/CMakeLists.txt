@@ -8,7 +8,7 @@
 #
 # tests/run --full repeats the tests with these labels:
 #
-#   asan       under ASan and UBSan; with asan_only, not in the plain build too
+#   asan       under ASan and UBSan; a unit test then runs only there
 #   threads    under TSan
 #
 # The gate runs the tests labelled slow_asan under ASan and UBSan.

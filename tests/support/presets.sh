@@ -10,9 +10,9 @@ export Python3_ROOT_DIR=${Python3_ROOT_DIR:-/usr}
 # Debian keeps mosquitto and other tools outside an ordinary user's PATH.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
-# build PRESET [TARGET]: warnings are errors.
+# build PRESET [TARGET [CMAKE-OPTION ...]]: warnings are errors.
 build() {
-    local defines=(-DPOSTBAG_WERROR=ON)
+    local defines=(-DPOSTBAG_WERROR=ON "${@:3}")
     # gold links the hundreds of test programs two to three times as fast.
     if command -v ld.gold >/dev/null; then
         case $1 in
@@ -39,13 +39,13 @@ test_label() { build "$1" "$3_tests" && run_tests "$1" "$2"; }
 # Many tests mostly wait, so the sanitizer builds run beside them at the lowest
 # priority.  If one of those builds fails, its own stage reports the error.
 test_debug_and_build_ahead() {
-    local status=0
+    local status=0 plain=-DPOSTBAG_TEST_WITHOUT_ASAN_UNITS=ON
     (renice -n 19 -p "$BASHPID" && build asan asan_tests &&
         build tsan threads_tests) >/dev/null 2>&1 &
     # Run the quick tests first, as tests/run does, to detect a program that
     # the target quick_tests does not build.
-    { build debug quick_tests && run_tests debug quick -LE asan_only; } || status=$?
-    { build debug && run_tests debug ci; } || status=$?
+    { build debug quick_tests $plain && run_tests debug quick; } || status=$?
+    { build debug all $plain && run_tests debug ci; } || status=$?
     wait
     return "$status"
 }
