@@ -45,7 +45,14 @@ test_debug_and_build_ahead() {
     # Run the quick tests first, as tests/run does, to detect a program that
     # the target quick_tests does not build.
     { build debug quick_tests $plain && run_tests debug quick; } || status=$?
-    { build debug all $plain && run_tests debug ci; } || status=$?
+    if build debug all $plain; then
+        # The checker's tests run one at a time, and leave a core idle.  They
+        # come early, while the sanitizer builds can still use that core.
+        run_tests debug checker || status=$?
+        run_tests debug ci || status=$?
+    else
+        status=1
+    fi
     wait
     return "$status"
 }
