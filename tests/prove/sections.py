@@ -62,8 +62,7 @@ ROUNDS = (
      Section("long", "(unit|port|process|test|cli|clients|crash|compat|fuzz"
              "|bench_growth|docs_follow)_",
              "the other tests, with forwarding, upgrade and rollback",
-             share="unit_test_(lane|poison_crash_counts|puback|quarantine"
-             "|refused_topics|refused_hang_ups)"
+             share="unit_test_(lane|poison_crash_counts|puback|quarantine)"
              "|test_paho_.*(resets|attempts)|fuzz_"
              "|cli_(forward(_kill)?$|in_ram|runs)")),
     (Section("brokers", "brokers_",

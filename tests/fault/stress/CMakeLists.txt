@@ -17,9 +17,8 @@ endfunction()
 add_wal_reset(test_wal_reset)
 foreach(company alone foreign hostile)
   add_stress_test(wal_reset_${company} test_wal_reset ${company})
+  postbag_label(prove stress_wal_reset_${company})
 endforeach()
-
-postbag_label(prove stress_wal_reset_foreign stress_wal_reset_hostile)
 
 # Controls: the same with a checkpointer that lacks the guard, linked before
 # the library's own; where SQLite has the bug (3.44.6 is the first without).
