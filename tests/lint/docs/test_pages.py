@@ -8,6 +8,7 @@ import sqlite3
 import subprocess
 import sys
 import unittest
+from pathlib import Path
 
 import generate
 import harness
@@ -187,8 +188,11 @@ class Pages(harness.CliTest):
                  for names in re.findall(r"Tests:((?:\s+`\w+`,?)+)", text)
                  for name in pages.quoted(names)}
         self.assertTrue(named)
-        self.assertEqual(
-            named - set(re.findall(r"#\d+: (\S+)", listed.stdout)), set())
+        # CI's plain build lacks most unit tests, but each has a file.
+        units = {f"unit_{source.stem}" for source
+                 in Path(pages.ROOT, "tests/unit").rglob("test_*.c")}
+        tests = set(re.findall(r"#\d+: (\S+)", listed.stdout))
+        self.assertEqual(named - tests - units, set())
 
 
 if __name__ == "__main__":
