@@ -58,12 +58,12 @@ endfunction()
 foreach(name abi cli databases firmware headers receipts setup state wire)
   compat_test(${name})
 endforeach()
-postbag_label(asan compat_firmware)
+postbag_label(slow_asan compat_firmware)
 
 if(NOT POSTBAG_SANITIZE)
   compat_test(backend)
-  # compat_backend leaves this class out, to keep CI short.
-  compat_test_of(backend backend_postgresql Postgresql050)
+  # compat_backend leaves these classes out, to keep CI short.
+  compat_test_of(backend backend_postgresql Postgresql Postgresql050)
   postbag_label(prove compat_backend_postgresql)
   compat_test(layout)
   # It shares the Node driver that the clients' own tests compile.

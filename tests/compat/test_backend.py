@@ -322,7 +322,7 @@ class Postgresql050(Tests050, Postgresql):
     pass
 
 
-load_tests = released.only_in_proof(Postgresql050)
+load_tests = released.only_in_proof(Postgresql, Postgresql050)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")

@@ -62,7 +62,7 @@ ROUNDS = (
      Section("long", "(unit|port|process|test|cli|clients|crash|compat|fuzz"
              "|bench_growth|docs_follow)_",
              "the other tests, with forwarding, upgrade and rollback",
-             share="unit_test_(lane|poison_crash_counts|puback|quarantine)"
+             share="unit_test_(lane|puback|quarantine)"
              "|test_paho_.*(resets|attempts)|fuzz_"
              "|cli_(forward(_kill)?$|in_ram|runs)")),
     (Section("brokers", "brokers_",
@@ -87,13 +87,14 @@ ROUNDS = (
              "installing and linking; Debian packages on a clean system",
              is_searched=False),
      Section("cpus", "cross_", "other CPUs under qemu"),
-     Section("musl", "musl_",
+     Section("musl", "musl_|lint_musl",
              "unit and contract tests on musl; the static command",
              is_searched=False),
      Section("mutants", "mutants",
              "code with one guarantee broken must fail a test",
              is_searched=False),
-     Section("tidy", "clang_analyzer", "clang-tidy with the static analyzer",
+     Section("tidy", "clang_analyzer|lint_.*selftest",
+             "clang's static analyzer; tests of the linters and of the gate",
              is_searched=False),
      Section("budget", "bench_budget",
              "the benchmark's counted figures against their budget",

@@ -17,12 +17,11 @@ execute_process(COMMAND stat -f -c %a /dev/shm
 
 # Every test_NAME.c is the test unit_test_NAME, in the quick tier unless it is
 # listed here.
-set(full_tier attempt_coalesce quarantine_mixed puback
-  quarantine_silence puback_throttle poison_crash_counts refused_backlog
-  refused_recovery small_disk)
+set(full_tier attempt_coalesce quarantine_mixed puback puback_throttle
+  refused_backlog refused_recovery small_disk)
 set(prove_tier engine_outages no_statement no_statement_repair
-  no_statement_salvage disk_budget held_limit_dead refused_topics
-  refused_hang_ups year)
+  no_statement_salvage disk_budget held_limit_dead poison_crash_counts
+  quarantine_silence refused_hang_ups refused_topics year)
 # These take a quarter of the unit tests' time under ASan, so only the gate runs
 # them there.
 set(slow_asan detach expiry expiry_first_seen held_queue_bound held_queue_requeue

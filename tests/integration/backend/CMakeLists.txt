@@ -31,7 +31,7 @@ postbag_add_process_test(backend_isolation ${test}_isolation.py Sqlite)
 postbag_label(prove backend_isolation)
 postbag_add_process_test(backend_fleet ${test}_fleet.py Kills)
 postbag_add_process_test(backend_fleet_script ${test}_fleet.py Command)
-postbag_label(prove backend_recent backend_fleet_script)
+postbag_label(prove backend_recent backend_fleet backend_fleet_script)
 # In the gate, backend_recent runs these classes on paho-mqtt 2.
 postbag_label(search backend_command_long backend_operation_long
   backend_mistakes_long backend_settings_long)

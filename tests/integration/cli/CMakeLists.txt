@@ -38,7 +38,7 @@ postbag_label(quick cli_commands)
 postbag_label(asan cli_config cli_status)
 postbag_label(threads cli_forward_reload cli_forward_settings)
 postbag_label(prove cli_relay_several cli_relay_locked cli_no_quiet_loss
-  cli_refused_topics cli_service_disk cli_many_dead cli_backup)
+  cli_refused_topics cli_service_disk cli_many_dead cli_backup cli_completion)
 
 # The configuration reader by itself.
 postbag_add_test(cli_config_spellings config_spellings.c postbag_cli_parts)
