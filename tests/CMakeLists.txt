@@ -69,6 +69,14 @@ endfunction()
 
 include(compat/layout.cmake)
 
+# The emulated SD card is preloaded, so it goes with no sanitizer.
+if(NOT POSTBAG_SANITIZE)
+  add_library(test_card MODULE ${support}/card.c)
+  target_link_libraries(test_card PRIVATE postbag_build ${CMAKE_DL_LIBS})
+  set_target_properties(test_card PROPERTIES
+    LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
+endif()
+
 # Each test also has the last part of its folder's path as a label.
 set(POSTBAG_TEST_FOLDERS
   unit contract/port contract/process contract/transport contract/app
@@ -85,7 +93,7 @@ endforeach()
 
 # What the tests in Python start.
 foreach(program postbag_cli test_gateway test_ids test_killpoint test_putter
-    test_mock_adjtimex)
+    test_mock_adjtimex test_card)
   foreach(label ${built_labels})
     if(TARGET ${program})
       add_dependencies(${label}_tests ${program})

@@ -11,11 +11,6 @@ target_link_libraries(bench_work PRIVATE postbag_cli_parts
 target_link_options(bench_work PRIVATE
   LINKER:--wrap=sqlite3_libversion_number)
 
-add_library(bench_slow_sync MODULE preload/slow_sync.c)
-target_link_libraries(bench_slow_sync PRIVATE Threads::Threads postbag_build)
-set_target_properties(bench_slow_sync PROPERTIES
-  LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-
 # Costs at N and 10 N rows.  They are counted, not timed, so they are tests.
 if(TARGET postbag_unit_support)
   foreach(store inbox outbox)

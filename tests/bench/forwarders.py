@@ -6,14 +6,13 @@ import os
 import pathlib
 import re
 import sqlite3
-import sys
 
+import card
 import rig
 from lab import BUILD, MIB, POSTBAG
 from targets import run
 
 SYNC_US = 5000
-SLOW_SYNC = f"{BUILD}/tests/bench/libbench_slow_sync.so"
 # Settings for mosquitto.  A mosquitto bridge needs an unlimited queue to hold
 # a backlog.  To keep comparisons fair, Postbag's local broker gets the same
 # settings.
@@ -73,11 +72,9 @@ class Forwarder(contextlib.ExitStack):
         memory = self.enter_context(lab.empty("/dev/shm"))
         disk, words = lab.mount("noatime", "256M", memory, self)
         self.disk, self.device = disk or memory, words.get("device")
-        self.counter = pathlib.Path(memory, "syncs")
-        self.counter.write_bytes(bytes(8))
-        self.slowly = ("env", f"LD_PRELOAD={SLOW_SYNC}",
-                       f"SLOW_SYNC_US={SYNC_US}",
-                       f"SLOW_SYNC_COUNTER={self.counter}")
+        self.card = card.Card(memory, f"{BUILD}/tests/libtest_card.so",
+                              card.Profile(SYNC_US / 1e6))
+        self.slowly = self.card.prefix
         self.broker = self.writer = None
 
     def own(self, process):
@@ -93,7 +90,7 @@ class Forwarder(contextlib.ExitStack):
             sectors = pathlib.Path(self.device).read_text().split()[6]
             device = 512 * int(sectors)
         return Costs(field(self.writer, "io", "wchar"), device,
-                     int.from_bytes(self.counter.read_bytes(), sys.byteorder),
+                     self.card.state.syncs,
                      sum(map(cpu_us, {self.broker, self.writer})))
 
     def peak_mib(self):
