@@ -36,7 +36,7 @@ import test_cli
 sys.path.insert(1, str(release.HERE.parent / "integration/backend"))
 import backend  # noqa: E402
 import psycopg  # noqa: E402
-from postbag_backend import arguments  # noqa: E402
+from postbag_backend.cli import arguments  # noqa: E402
 
 PROGRAM = [sys.executable, "-B", "-m", "postbag_backend"]
 GATEWAY = {

@@ -6,7 +6,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
-from .database import Database
+from .db.database import Database
 from .model import Error, Handler, Message
 
 # Shared workers take their gateways in one order, but not the keys of a

@@ -8,10 +8,10 @@ import unicodedata
 from datetime import UTC, datetime
 from typing import Any
 
-from . import dead, overview
-from .database import Database
+from .db.database import Database
 from .model import DEFAULT_CONSUMER, Error
-from .overview import Record
+from .store import dead, overview
+from .store.overview import Record
 
 FLEET = (*overview.COLUMNS, "reported_ms")
 DEAD = ("number", "received_ms", "gateway", "topic", "error")

@@ -5,14 +5,14 @@ import contextlib
 import logging
 
 import rig
-from postbag_backend import wire
-from postbag_backend.cli import open_database
+from postbag_backend.cli.verbs import open_database
 from postbag_backend.counters import Counters
-from postbag_backend.intake import Intake
-from postbag_backend.topics import Topics
+from postbag_backend.protocol import wire
+from postbag_backend.protocol.topics import Topics
 from postbag_backend.web.server import serving
 from postbag_backend.web.site import WorkerSite
-from postbag_backend.writer import Writer
+from postbag_backend.worker.intake import Intake
+from postbag_backend.worker.writer import Writer
 from samples import bare, health, message, question
 
 SECRET = b"4711-secret"

@@ -13,8 +13,8 @@ from urllib.parse import quote
 import backend  # noqa: F401
 import rig
 import scene
-from postbag_backend import schema
-from postbag_backend.cli import open_database
+from postbag_backend.cli.verbs import open_database
+from postbag_backend.store import schema
 
 DESKTOP, PHONE = 1200, 360
 # A script that returns the text, the text colour and the background colour of

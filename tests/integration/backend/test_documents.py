@@ -16,12 +16,15 @@ from unittest import mock
 import backend
 import psycopg
 import rig
-from postbag_backend import cli, commands, metrics, report, schema, wire
-from postbag_backend.intake import Intake
+from postbag_backend import report
+from postbag_backend.cli import verbs
+from postbag_backend.protocol import wire
+from postbag_backend.protocol.topics import Topics
 from postbag_backend.settings import sync
-from postbag_backend.topics import Topics
-from postbag_backend.web import fleet_page, gateway_page
-from postbag_backend.writer import Writer
+from postbag_backend.store import commands, schema
+from postbag_backend.web import fleet_page, gateway_page, metrics
+from postbag_backend.worker.intake import Intake
+from postbag_backend.worker.writer import Writer
 from samples import bare, event, health, message, reply
 
 INSERT = "INSERT INTO postbag_setting(gateway, name, value) VALUES "
@@ -31,7 +34,7 @@ class Rules:
     def setUp(self):
         self.place = self.new_database()
         self.db = self.enterContext(
-            contextlib.closing(cli.open_database(self.place, True)))
+            contextlib.closing(verbs.open_database(self.place, True)))
         schema.create(self.db)
         self.seq = 0
 
@@ -44,7 +47,7 @@ class Rules:
         argv = ["", *words, "--db", self.place]
         with mock.patch.object(sys, "argv", argv), \
                 contextlib.redirect_stdout(io.StringIO()) as out:
-            self.assertEqual(cli.main(), code)
+            self.assertEqual(verbs.main(), code)
         return out.getvalue()
 
     def receive(self, *publishes, handler=None, **options):

@@ -19,7 +19,7 @@ import unittest
 import backend
 import fleet
 import rig
-from postbag_backend.broker import CAN_DELAY_ACKS
+from postbag_backend.mqtt.broker import CAN_DELAY_ACKS
 
 # MESSAGES and COMMANDS are counts per gateway. KILLS says how often the
 # broker, PostgreSQL and each back-end worker are killed.

@@ -21,7 +21,7 @@ import backend
 import pages
 import rig
 import workers
-from postbag_backend.broker import CAN_DELAY_ACKS
+from postbag_backend.mqtt.broker import CAN_DELAY_ACKS
 from test_command import PROGRAM
 
 GUIDE = pages.read("port/backend/operations.md")
@@ -33,7 +33,7 @@ SHOW_LEVEL = """
 import logging
 from postbag_backend import cli
 cli.main()
-print(logging.getLevelName(cli.log.level))
+print(logging.getLevelName(cli.verbs.log.level))
 """
 HANDLER = """
 def handle(db, message):

@@ -15,8 +15,8 @@ import backend
 import crowd
 import rig
 import scene
-from postbag_backend import schema
-from postbag_backend.cli import open_database
+from postbag_backend.cli.verbs import open_database
+from postbag_backend.store import schema
 from postbag_backend.web import server
 from samples import message, reply
 
@@ -175,7 +175,7 @@ class Sqlite(OnSqlite, Contents, Case):
             self.assertNotIn("Fleet", self.get("/", 403, Host=host))
 
     def test_bad_requests_are_refused(self):
-        for path in ("/x", "/../schema.sql", "/?page=0", "/?show=x",
+        for path in ("/x", "/../store/schema.sql", "/?page=0", "/?show=x",
                      "/?page=" + "9" * 30, "/gateway?name=%ff"):
             self.get(path, 404)
         self.get("/?q=%00", 400)

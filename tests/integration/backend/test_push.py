@@ -15,7 +15,8 @@ from unittest import mock
 import backend  # noqa: F401
 import events
 import rig
-from postbag_backend import Message, sqlite
+from postbag_backend import Message
+from postbag_backend.db import sqlite
 from postbag_backend.model import Error
 from postbag_backend.push import event, headers, lease, queue, sender
 from postbag_backend.push.client import Client, Failure

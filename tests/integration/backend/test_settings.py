@@ -20,9 +20,9 @@ import rig
 import samples
 import scene
 import workers
-from postbag_backend import schema
-from postbag_backend.broker import CAN_DELAY_ACKS
-from postbag_backend.cli import open_database
+from postbag_backend.cli.verbs import open_database
+from postbag_backend.mqtt.broker import CAN_DELAY_ACKS
+from postbag_backend.store import schema
 from test_command import PROGRAM
 
 HANDLERS = """

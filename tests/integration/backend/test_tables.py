@@ -20,16 +20,18 @@ import backend
 import pages
 import psycopg
 import rig
-from postbag_backend import (RetryLater, commands, consumers, dead, in_order,
-                             metrics, postponed, prune, report, schema, wire,
-                             writer)
-from postbag_backend.cli import open_database
-from postbag_backend.heartbeat import Heartbeat
-from postbag_backend.intake import Intake
+from postbag_backend import RetryLater, in_order, report
+from postbag_backend.cli.verbs import open_database
 from postbag_backend.model import Error
-from postbag_backend.retention import Retention
-from postbag_backend.topics import Topics
-from postbag_backend.writer import Writer
+from postbag_backend.protocol import wire
+from postbag_backend.protocol.topics import Topics
+from postbag_backend.store import commands, consumers, dead, postponed, schema
+from postbag_backend.store.retention import Retention
+from postbag_backend.web import metrics
+from postbag_backend.worker import prune, writer
+from postbag_backend.worker.heartbeat import Heartbeat
+from postbag_backend.worker.intake import Intake
+from postbag_backend.worker.writer import Writer
 from samples import bare, event, health, message, question, reply
 
 DAY_S = 86400
@@ -97,7 +99,7 @@ class Rules:
     def states(self):
         return self.sql("SELECT state FROM postbag_command ORDER BY number")
 
-    @mock.patch("postbag_backend.retention.STEP_ROWS", 2)
+    @mock.patch("postbag_backend.store.retention.STEP_ROWS", 2)
     def test_retention_deletes_only_old_messages_and_settled_commands(self):
         self.receive(*map(message, range(1, 8)))
         self.sql("UPDATE postbag_message SET received_ms = 0"

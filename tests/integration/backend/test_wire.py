@@ -7,8 +7,8 @@ import zlib
 
 import backend  # noqa: F401
 import rig
-from postbag_backend import structured, wire
-from postbag_backend.topics import Topics
+from postbag_backend.protocol import structured, wire
+from postbag_backend.protocol.topics import Topics
 from samples import bare, event, health, message, question
 
 

@@ -19,7 +19,7 @@ import pages
 import psycopg
 import rig
 import workers
-from postbag_backend.broker import CAN_DELAY_ACKS
+from postbag_backend.mqtt.broker import CAN_DELAY_ACKS
 
 STORE = "--handler=app:store"
 RECEIPTS = "receipt_topic = gw/a/receipts\nreceipt_s = 1"

@@ -29,7 +29,10 @@ import pages  # noqa: E402
 from option_rows import output  # noqa: E402
 
 sys.path.append(os.path.join(pages.ROOT, "port/backend"))
-from postbag_backend import counters, schema, send, sqlite  # noqa: E402
+from postbag_backend import counters  # noqa: E402
+from postbag_backend.cli import send  # noqa: E402
+from postbag_backend.db import sqlite  # noqa: E402
+from postbag_backend.store import schema  # noqa: E402
 from postbag_backend.web import site  # noqa: E402
 
 PART = re.compile(

@@ -79,9 +79,9 @@ def meanings_on_the_fleet_page():
 def problems_of_the_back_end():
     return {*meanings_on_the_fleet_page(),
             *re.findall(r"(?:THEN|ELSE) '(\w+) '",
-                        pages.read(BACKEND + "additions.sql")),
+                        pages.read(BACKEND + "store/additions.sql")),
             *re.findall(r"problems \|\| ' (\w+)'",
-                        pages.read(BACKEND + "overview.py"))}
+                        pages.read(BACKEND + "store/overview.py"))}
 
 
 class Troubleshooting(unittest.TestCase):
@@ -109,8 +109,9 @@ class Troubleshooting(unittest.TestCase):
         """Ignores source strings of fewer than four words, because they are
         keys or only fragments of a warning."""
         warnings = [text for place in (
-            ("consumers.py", "problems"), ("push/state.py", "problems"),
-            ("push/state.py", "NOTHING_STORED"), ("refusals.py", "Refusals"))
+            ("store/consumers.py", "problems"), ("push/state.py", "problems"),
+            ("push/state.py", "NOTHING_STORED"),
+            ("worker/refusals.py", "Refusals"))
             for text in python_texts(definition(*place))
             if len(re.findall(r"\w+", text)) >= 4]
         quoted = quotes("Warning text")

@@ -15,8 +15,8 @@ from email.utils import parsedate_to_datetime
 from urllib.parse import urlsplit
 
 from .. import __version__
-from ..endpoint import tls_context
 from ..model import Error
+from ..mqtt.endpoint import tls_context
 from . import headers
 
 TICK_S = 0.1

@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 from urllib.parse import quote
 
 from ..model import Message
-from ..structured import JSON_TYPE
+from ..protocol.structured import JSON_TYPE
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 TEXT_TYPE = re.compile(r"text/.*|[^;]*[/+]xml\s*(;.*)?", re.IGNORECASE)

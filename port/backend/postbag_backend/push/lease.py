@@ -5,9 +5,10 @@ import secrets
 import socket
 import time
 
-from .. import __version__, consumers, schema
-from ..database import Database, Unavailable
+from .. import __version__
+from ..db.database import Database, Unavailable
 from ..model import Error
+from ..store import consumers, schema
 from . import queue
 
 RENEW_S = 2

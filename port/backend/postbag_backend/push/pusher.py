@@ -10,13 +10,13 @@ import time
 from collections.abc import Callable
 from typing import Concatenate
 
-from .. import batches, wire
-from ..database import Database, Unavailable
+from ..db.database import Database, Unavailable
 from ..model import Error, printable
+from ..protocol import batches, wire
 from ..watchdog import STOP_S
 from . import event, lease, queue, state
 from .client import TICK_S, Client, Failure
-from .sender import P, Sender, T
+from .sender import P, T, Sender
 
 FINISH_S = 5  # for the last request, after SIGTERM
 RETRY_S = 1

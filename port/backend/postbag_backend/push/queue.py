@@ -4,10 +4,10 @@ transaction."""
 import json
 from dataclasses import dataclass
 
-from .. import dead
-from ..database import Database
+from ..db.database import Database
+from ..db.sqlite import Sqlite
 from ..model import Message
-from ..sqlite import Sqlite
+from ..store import dead
 
 NAME = "push"  # for `dead --consumer` and `retire`
 REQUEST_BYTES = 1024 * 1024  # of payloads; the last one may exceed this

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
-from ..database import Database
+from ..db.database import Database
 from . import queue
 from .client import Failure
 from .queue import Entry

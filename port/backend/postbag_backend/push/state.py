@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: MIT
 """Describes pushing for `status`, the metrics, the page and the log."""
-from .. import consumers
-from ..database import Database
+from ..db.database import Database
 from ..model import Error
-from ..overview import Record
 from ..report import span
+from ..store import consumers
+from ..store.overview import Record
 from . import lease, queue
 
 NOTHING_STORED = ("a worker with --handler stores nothing in postbag_message,"

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from ..model import one_line
-from .document import ID_PREFIX, Document, parse_report
+from ..protocol.settings_document import ID_PREFIX, Document, parse_report
 
 MAX_REASON_LENGTH = 300
 # After more sends, an unanswered document no longer holds back a newer one.

@@ -4,9 +4,10 @@ import logging
 from collections import defaultdict
 from dataclasses import fields, replace
 
-from .. import commands
-from ..database import Database, Row, json_array
-from .document import COLUMNS, COMMAND_KEY, COMMAND_NAME, FLEET, Document
+from ..db.database import Database, Row, json_array
+from ..protocol.settings_document import (COLUMNS, COMMAND_KEY, COMMAND_NAME,
+                                          FLEET, Document)
+from ..store import commands
 from .state import Command, State
 
 # No more are queued in one period than can be sent in it.

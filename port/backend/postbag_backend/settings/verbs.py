@@ -3,13 +3,13 @@
 import logging
 from argparse import Namespace
 
-from ..commands import NOT_MQTT
-from ..database import Database, Row
+from ..db.database import Database, Row
 from ..model import Error
-from ..overview import Record
-from ..topics import MAX_NAME_LENGTH
-from .document import (COLUMNS, FLEET, MAX_BYTES, Document, parse_report,
-                       parse_setting, to_json)
+from ..protocol.settings_document import (COLUMNS, FLEET, MAX_BYTES, Document,
+                                          parse_report, parse_setting, to_json)
+from ..protocol.topics import MAX_NAME_LENGTH
+from ..store.commands import NOT_MQTT
+from ..store.overview import Record
 
 ALL = ("gateway", "name", "value", "problem")
 ONE = ("name", "value", "origin", "held", "problem")

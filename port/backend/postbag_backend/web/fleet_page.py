@@ -2,13 +2,13 @@
 """The first page: totals, workers, and the gateways with the worst first."""
 import re
 
-from .. import consumers, overview
-from ..database import Database
-from ..overview import Record
+from ..db.database import Database
 from ..push import state
 from ..report import span
-from .layout import (badge, document, error_text, explanation, foreign,
-                     notice, section, severity)
+from ..store import consumers, overview
+from ..store.overview import Record
+from .layout import (badge, document, error_text, explanation, foreign, notice,
+                     section, severity)
 from .markup import Html, join, number, relative_time, tag, url
 from .queries import ROWS
 from .server import Query, Response

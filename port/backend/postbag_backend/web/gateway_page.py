@@ -2,13 +2,13 @@
 """The page of one gateway: its problems, commands and dead letters."""
 from typing import Any
 
-from .. import control
-from ..database import Database
-from ..overview import Record
+from ..db.database import Database
+from ..protocol import control
 from ..report import span
+from ..store.overview import Record
 from . import queries
-from .layout import (badge, document, error_text, explanation, foreign,
-                     notice, section, severity)
+from .layout import (badge, document, error_text, explanation, foreign, notice,
+                     section, severity)
 from .markup import Html, number, relative_time, tag
 from .server import Query, Response
 

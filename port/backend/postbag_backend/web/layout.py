@@ -3,8 +3,8 @@
 import re
 from collections.abc import Sequence
 
-from ..overview import Record
 from ..report import SEVERITIES
+from ..store.overview import Record
 from .markup import Html, join, relative_time, table, tag, url, utc
 from .server import Response
 

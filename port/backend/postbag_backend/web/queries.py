@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Reads a gateway's rows, in bounded numbers and without payloads."""
-from .. import overview
-from ..database import Database
-from ..overview import COLUMNS, REPORTED, SETTINGS, Record
+from ..db.database import Database
+from ..store import overview
+from ..store.overview import COLUMNS, REPORTED, SETTINGS, Record
 
 ROWS = 50
 # No index finds a gateway's settled commands, so only the newest are searched.

@@ -7,11 +7,10 @@ import time
 from collections.abc import Callable, Iterator
 from importlib import resources
 
-from .. import metrics
 from ..counters import Counters
-from ..database import Database, Unavailable
+from ..db.database import Database, Unavailable
 from ..model import Error, printable
-from . import fleet_page, gateway_page
+from . import fleet_page, gateway_page, metrics
 from .layout import notice
 from .server import Query, Response
 

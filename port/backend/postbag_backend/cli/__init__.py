@@ -1,0 +1,5 @@
+# SPDX-License-Identifier: MIT
+"""The command postbag-backend."""
+from .verbs import main
+
+__all__ = ["main"]

@@ -1,0 +1,332 @@
+# SPDX-License-Identifier: MIT
+"""Runs the verb on the command line."""
+import contextlib
+import fcntl
+import gc
+import inspect
+import json
+import logging
+import os
+import pkgutil
+import re
+import shutil
+import signal
+import sys
+import time
+from argparse import Namespace
+from collections.abc import Callable, Iterator
+from types import AsyncGeneratorType, GeneratorType
+from typing import Any
+
+from .. import logs, report
+from ..db.database import Database
+from ..db.sqlite import Sqlite
+from ..model import DEFAULT_CONSUMER, Error, Handler
+from ..mqtt import broker
+from ..mqtt.endpoint import Endpoint
+from ..protocol.topics import Topics
+from ..push import lease, queue, state
+from ..push.client import Client
+from ..push.pusher import Pusher
+from ..settings import verbs as settings
+from ..store import consumers, dead, overview, schema
+from ..store.retention import Retention
+from ..watchdog import Watchdog
+from ..web import metrics
+from ..web.server import serving
+from ..web.site import MetricsSite, WorkerSite
+from ..worker import prune
+from ..worker.loop import Worker
+from ..worker.observer import InUse
+from ..worker.writer import Writer
+from . import arguments
+from .send import send
+
+GATEWAY_KEEPS_IDS_S = 7 * 86400  # the least default of inbox_keep_s
+# Signs of a connection string, an address or an unexpanded variable.
+NOT_A_FILE = re.compile(r"[=:@$]|^[\s~]|\s$")
+# An environment file can leave quotes, a CR or a BOM in a value.
+QUOTES = tuple("'\"`\u2018\u2019\u201c\u201d")
+CONTROL = re.compile("[\0-\x1f\x7f-\x9f\u2028\u2029\ufeff]")
+log = logging.getLogger("postbag_backend")
+
+
+def main() -> int:
+    """Runs the verb on the command line, and returns the exit code."""
+    args = arguments.parse()
+    if args.verb == "run":
+        logs.for_worker(args.log_level)
+    elif args.verb == "push":
+        logs.for_worker("info")
+    else:
+        logs.for_command()
+    for warning in args.warnings:
+        log.warning("%s", warning)
+    if os.getpid() == 1:  # as in a container, where SIGTERM has no default
+        signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    verbs = {"init": _init, "run": _run, "send": send, "status": _status,
+             "metrics": _metrics, "dead": _dead, "forget": _forget,
+             "retire": _retire, "push": _push, "set": settings.set_value,
+             "unset": settings.unset_value, "settings": _settings}
+    creates = args.verb in ("init", "run", "push")
+    try:
+        with contextlib.closing(open_database(args.db, creates)) as db:
+            if not creates:
+                schema.check(db)
+            return verbs[args.verb](db, args)
+    except BrokenPipeError:
+        return 128 + signal.SIGPIPE
+    except KeyboardInterrupt:
+        return 128 + signal.SIGINT
+    except (InUse, lease.Retired) as error:
+        log.error("%s", error)
+        return 2  # as for wrong options, so that systemd does not restart it
+    except (Error, OSError, UnicodeError) as error:
+        log.error("%s", error)
+        return 1
+    except MemoryError:
+        log.error("there is not enough memory")
+        return 1
+
+
+def open_database(place: str, create: bool) -> Database:
+    """Refuses a value of --db that is probably a mistake. Does not connect."""
+    if place.startswith(("postgresql://", "postgres://")):
+        try:
+            from ..db.postgresql import Postgresql
+        except ImportError as error:
+            raise Error(f"PostgreSQL needs psycopg 3: {error}") from error
+        return Postgresql(place)
+    if place in ("", ":memory:") or "://" in place or "dbname=" in place:
+        raise Error("--db needs a file name or a postgresql:// URL")
+    if control := CONTROL.search(place):
+        raise Error(f"the file name of --db has the control character"
+                    f" {control[0]!a}; check POSTBAG_BACKEND_DB too")
+    if place.startswith(QUOTES):
+        raise Error("the file name of --db is in quotes; check"
+                    " POSTBAG_BACKEND_DB too, or begin the name with ./")
+    if (NOT_A_FILE.search(place) and not os.path.exists(place)
+            and not place.startswith(("/", "./"))):
+        raise Error("--db needs a file name or a postgresql:// URL; if this"
+                    " is a file name, begin it with ./")
+    if not create and not os.path.exists(place):
+        raise Error(f"{place} does not exist; check --db, or create it with"
+                    " `init` or `run`")
+    return Sqlite(os.path.abspath(place))
+
+
+def _init(db: Database, _args: Namespace) -> int:
+    schema.create(db)
+    return 0
+
+
+def _forget(db: Database, args: Namespace) -> int:
+    prune.forget(db, args.gateway)
+    return 0
+
+
+def _retire(db: Database, args: Namespace) -> int:
+    with db.transaction(write=False):
+        is_push = args.consumer == queue.NAME and lease.is_on(db)
+    if is_push:
+        lease.retire(db)
+    else:
+        consumers.retire(db, args.consumer)
+    return 0
+
+
+def _settings(db: Database, args: Namespace) -> int:
+    records = settings.read(db, args.gateway)
+    if args.output != "json":
+        records = list(map(settings.as_text, records))
+    return _show(db, args, settings.ALL if args.gateway in (None, "*")
+                 else settings.ONE, records)
+
+
+def _push(db: Database, args: Namespace) -> int:
+    client = Client(args.url, args.headers_file, args.ca_file, args.timeout)
+    Pusher(db, client, args.batch).run()
+    return 0
+
+
+def _run(db: Database, args: Namespace) -> int:
+    if args.name is not None and not re.fullmatch("[^/+#]+", args.name):
+        raise Error("--name must not be empty, or contain /, + or #")
+    ending = "" if args.consumer == DEFAULT_CONSUMER else f".{args.consumer}"
+    if (ending or args.transaction) and args.handler is None:
+        raise Error("--consumer and --transaction need --handler")
+    if args.max_packet and args.mqtt_version != "5":
+        raise Error("--max-packet needs MQTT 5")
+    topics = Topics(args.topics, args.commands, args.replies, args.health)
+    endpoints = [Endpoint(url.strip(), args.username, args.password_file,
+                          args.ca_file, args.cert_file, args.key_file)
+                 for url in args.broker.split(",")]
+    if len({each.has_tls for each in endpoints}) > 1:
+        raise Error("either all brokers or none must use TLS")
+    shared = not args.alone and not isinstance(db, Sqlite)
+    subscription = broker.Subscription(
+        topics.filter, args.name or "", ending + ".observe" * args.observe,
+        args.mqtt_version == "5", shared, args.max_packet)
+    # First, because its module may set up the handler's framework.
+    begin = None if args.transaction is None else _load(args.transaction)
+    handler = None if args.handler is None else _load_handler(args.handler)
+    logs.restore()
+    writer = Writer(db, topics, handler, shared, args.consumer,
+                    observe=args.observe,
+                    watchdog=Watchdog(args.handler_timeout))
+    worker = Worker(writer, begin, endpoints, subscription, args.resend_for,
+                    args.keep_days, args.max_command, _retentions(args),
+                    (args.handler or "").replace(":", "."))
+    log.info("using %s", db.name)
+    if args.resend_for >= GATEWAY_KEEPS_IDS_S:
+        log.warning("a command can run twice unless the gateways'"
+                    " inbox_keep_s (default 7d) exceeds --resend-for")
+    if shared:
+        log.warning("shared workers LOSE MESSAGES of gateways without"
+                    " receipts, which `status` marks; otherwise use --alone")
+    if not broker.CAN_DELAY_ACKS:
+        log.warning("paho-mqtt 1.6 needs a commit for each message, which is"
+                    " many times slower; install paho-mqtt 2 for a fleet")
+    gc.set_threshold(20_000)  # do not scan each group while it is gathered
+    with contextlib.ExitStack() as stack:
+        if isinstance(db, Sqlite):
+            stack.enter_context(_only_worker(args.db, ending))
+        if args.listen:
+            stack.enter_context(serving(args.listen, WorkerSite(
+                db, args.limit, args.consumer, worker.counters,
+                worker.is_ready)))
+        worker.run()
+    return 0
+
+
+def _retentions(args: Namespace) -> list[Retention]:
+    retentions = []
+    for option, table, keep_s in (
+            ("--keep-messages", "postbag_message", args.keep_messages),
+            ("--keep-commands", "postbag_command", args.keep_commands)):
+        if keep_s:
+            retentions.append(Retention(table, keep_s))
+            retentions[-1].warn_if_short(option)
+    return retentions
+
+
+@contextlib.contextmanager
+def _only_worker(path: str, ending: str) -> Iterator[None]:
+    with open(os.path.realpath(path) + "-worker" + ending, "ab") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise Error(f"{path} already has a worker; several need"
+                        " PostgreSQL") from None
+        yield
+
+
+def _load(name: str, *parameters: str) -> Callable[..., Any]:
+    if os.getcwd() not in sys.path:
+        sys.path.insert(0, os.getcwd())
+    try:
+        function: Callable[..., Any] = pkgutil.resolve_name(name)
+        inspect.signature(function).bind(*parameters)
+    except Exception as error:
+        logs.restore()
+        raise Error(f"cannot use {name} as MODULE:FUNCTION"
+                    f"({', '.join(parameters)}): {error}") from error
+    if inspect.iscoroutinefunction(function):
+        raise Error(f"{name} must not be async")
+    return function
+
+
+def _load_handler(name: str) -> Handler:
+    function = _load(name, "db", "message")
+
+    def handler(*given: object) -> None:
+        result = function(*given)
+        if result is not None and (inspect.isawaitable(result) or isinstance(
+                result, (GeneratorType, AsyncGeneratorType))):
+            raise Error("the handler has not run: it is async or a generator")
+    return handler
+
+
+def _status(db: Database, args: Namespace) -> int:
+    push = state.read(db)
+    if args.workers:
+        workers = consumers.workers(db) + ([push] if push else [])
+        _show(db, args, consumers.WORKERS, workers[:args.limit])
+    else:
+        fleet = report.fleet(db, args.limit)
+        _show(db, args, report.FLEET, fleet)
+        if args.output != "json":
+            sys.stdout.writelines(report.differing_settings(fleet))
+    if push:
+        print(state.summary(push),
+              file=sys.stderr if args.output == "json" else sys.stdout)
+    sys.stdout.flush()
+    for problem in consumers.problems(db) + state.problems(db, push):
+        log.warning("WARNING: %s", problem)
+    return 0
+
+
+def _show(db: Database, args: Namespace, columns: tuple[str, ...],
+          records: list[overview.Record]) -> int:
+    if args.output == "json":
+        print(json.dumps(records))
+        return 0
+    with db.transaction(write=False):
+        now_ms = db.now_ms()
+    width = shutil.get_terminal_size().columns if sys.stdout.isatty() else None
+    print(report.table(columns, records, now_ms, width))
+    return 0
+
+
+def _metrics(db: Database, args: Namespace) -> int:
+    if not args.listen:
+        print(metrics.of_database(db, args.limit), end="")
+        return 0
+    db.close()
+    # As in release 0.4.0, a scraper may use any host name.
+    with serving(args.listen, MetricsSite(db, args.limit), check_host=False):
+        while True:
+            time.sleep(60)
+
+
+def _check_owner(db: Database, consumer: str) -> None:
+    with db.transaction(write=False):
+        owners = dead.owners(db)
+        is_known = (consumer in (DEFAULT_CONSUMER, *owners)
+                    or consumers.exists(db, consumer)
+                    or consumer == queue.NAME and lease.is_on(db))
+    if hints := [f"--consumer {name}" for name in owners if name != consumer]:
+        log.warning("other consumers have dead letters; use %s",
+                    " or ".join(hints))
+    if not is_known:
+        raise Error(f"there is no consumer {consumer}")
+
+
+def _dead(db: Database, args: Namespace) -> int:
+    _check_owner(db, args.consumer)
+    if args.action == "list":
+        return _show(db, args, report.DEAD,
+                     report.dead_letters(db, args.limit, args.consumer))
+    if args.all == bool(args.numbers):
+        raise Error(f"dead {args.action} needs either numbers or --all")
+    if args.action == "show":
+        letters = report.whole_dead_letters(db, args.consumer, args.numbers,
+                                            args.limit)
+        print(json.dumps(letters) if args.output == "json"
+              else "\n\n".join(map(report.details, letters)))
+        return 0
+    table, own, values = dead.place(args.consumer)
+    change, outcome = {
+        "retry": (f"UPDATE {table} SET retry = true", "queued for retry"),
+        "discard": (f"DELETE FROM {table}", "discarded")}[args.action]
+    change += f" WHERE {own}"
+    with db.transaction():
+        changed = db.run(f"{change} RETURNING 1", *values) if args.all else []
+        for number in set(args.numbers):
+            found = db.run(f"{change} AND number = ? RETURNING 1", *values,
+                           number)
+            if not found:
+                raise Error(f"there is no dead letter {number}")
+            changed += found
+    print(len(changed), outcome)
+    return 0

@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: MIT
+"""One interface to SQLite and PostgreSQL."""

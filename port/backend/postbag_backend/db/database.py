@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: MIT
+"""What the other modules need from SQLite and PostgreSQL.
+
+Statements are written once, with ? for parameters and these macros:
+
+    {now}          the database's clock, in milliseconds since 1970
+    {rows}         a table with a row `value` for each element of a JSON array
+    {among}        tests whether a text is in a JSON array
+    {row_id}       the address of a row
+    {as_digest}    converts 32 hex digits to the type {digest}
+    {skip_locked}  locks the selected rows, and omits those already locked
+    {locked}       is true, once it has the lock with the given number
+"""
+import json
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from typing import Any
+
+from ..model import Error, Handler, Message
+
+Row = tuple[Any, ...]
+
+
+class Unavailable(Error):
+    """The database has failed in a way that waiting may resolve."""
+    is_suspect = False  # one message can cause this, as by a slow handler
+
+
+def causes(error: BaseException | None) -> Iterator[BaseException]:
+    """The error, and those that a framework or a handler has wrapped in it."""
+    seen = set()
+    while error is not None and id(error) not in seen:
+        seen.add(id(error))
+        yield error
+        error = error.__cause__ or error.__context__
+
+
+def json_array(elements: Iterable[object]) -> str:
+    """A parameter for {rows} or {among} that contains text. PostgreSQL cannot
+    decode the escapes of JSON in a database with the encoding SQL_ASCII."""
+    return json.dumps(list(elements), ensure_ascii=False)
+
+
+def insert_sql(table: str, columns: str) -> str:
+    """An INSERT with a parameter for each of the columns."""
+    marks = "?" + ", ?" * columns.count(",")
+    return f"INSERT INTO {table}({columns}) VALUES ({marks})"
+
+
+class Database(ABC):
+    """One connection, for one thread."""
+    name: str  # for the log, without a password
+    limits_lock_waits = False
+
+    @abstractmethod
+    def transaction(self, write: bool = True) -> AbstractContextManager[None]:
+        """Connects if necessary. Raises Unavailable for temporary errors."""
+
+    @abstractmethod
+    def translate(self, error: Exception) -> Exception:
+        """Unavailable or Error for an error of the driver, or else `error`."""
+
+    @abstractmethod
+    def encoding(self) -> str:
+        """The encoding of the database's text, such as UTF8."""
+
+    @abstractmethod
+    def borrow(self, connection: Any) -> AbstractContextManager[None]:
+        """Runs the statements in the transaction of this connection."""
+
+    @abstractmethod
+    def twin(self) -> "Database":
+        """The same database with its own connection, for another thread."""
+
+    @abstractmethod
+    def run(self, sql: str, *values: object) -> list[Row]:
+        """Runs one statement and returns its rows."""
+
+    @abstractmethod
+    def insert(self, table: str, columns: str, rows: Sequence[Row]) -> None:
+        """Inserts many rows quickly."""
+
+    @abstractmethod
+    def call(self, handler: Handler, messages: Iterable[Message]) -> None:
+        """Runs the handler, which must not end the transaction."""
+
+    @abstractmethod
+    def try_lock(self, name: str) -> bool:
+        """Takes a lock among the workers, until the transaction ends."""
+
+    @abstractmethod
+    def has_table(self, name: str) -> bool:
+        """Whether a statement would find this table."""
+
+    @abstractmethod
+    def close(self) -> None:
+        """The next transaction connects again."""
+
+    @contextmanager
+    def translate_errors(self) -> Iterator[None]:
+        """Raises Unavailable or Error for the errors of the driver."""
+        try:
+            yield
+        except Exception as error:
+            translated = self.translate(error)
+            if translated is error:
+                raise
+            if isinstance(translated, Unavailable):
+                self.close()  # the server may have become a standby
+            raise translated from error
+
+    def restore_settings(self) -> None:
+        """During `call`, undoes the settings that could hide the tables."""
+
+    def interrupt(self) -> None:
+        """From another thread, ends a statement that ignores signals."""
+
+    def storable(self, text: str) -> str:
+        """Spells out characters that the database cannot store."""
+        return text.replace("\0", r"\x00")
+
+    def peek(self, sql: str) -> Row:
+        """Outside a transaction, reads one row as cheaply as possible."""
+        with self.transaction(write=False):
+            return self.run(sql)[0]
+
+    def now_ms(self) -> int:
+        """The database's clock. In PostgreSQL, the transaction's start."""
+        return int(self.run("SELECT {now}")[0][0])

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: MIT
+"""Decides what a PUBLISH contains, following docs/wire-format.md."""
+from dataclasses import replace
+from typing import Any
+
+from ..model import Arrival, Message, Publish
+from . import batches, control, settings_document, structured
+from .topics import Topics
+
+EVENT_TYPE = "application/cloudevents+json"
+
+
+def decode(topics: Topics, publish: Publish) -> list[Arrival]:
+    """Never fails: bad input yields an arrival with an error."""
+    gateway, subtopic = topics.split(publish.topic)
+    whole = Message(gateway, publish.topic, publish.properties,
+                    publish.payload)
+    try:
+        if not gateway:
+            raise ValueError("the topic names no gateway")
+        arrivals = _unpack(whole, subtopic == topics.health)
+    except ValueError as error:
+        arrivals = [_malformed(whole, error)]
+    if subtopic.startswith(topics.commands):
+        # The subscription also returns the commands to the gateways.
+        arrivals = [arrival for arrival in arrivals
+                    if "sequence" in arrival.message.attributes]
+    for arrival in arrivals:
+        if subtopic in (settings_document.REPORT_SUBTOPIC, topics.replies):
+            _mark_settings(arrival,
+                           subtopic == settings_document.REPORT_SUBTOPIC)
+        if arrival.control is None:
+            arrival.live = not publish.retained
+        if arrival.live and "sequence" in arrival.message.attributes:
+            arrival.mqtt5 = bool(publish.properties)
+    return arrivals
+
+
+def decode_again(topics: Topics, message: Message) -> list[Arrival]:
+    """Decodes the message of a malformed arrival."""
+    attributes = message.attributes
+    if attributes.get("datacontenttype") == EVENT_TYPE:
+        attributes = {"datacontenttype": EVENT_TYPE}
+    return decode(topics, Publish(message.topic, message.payload, attributes,
+                                  retained=True))
+
+
+def answer(publish: Publish) -> dict[str, Any]:
+    """The members of an answer that was just published, or none."""
+    if publish.retained or not publish.topic.endswith("/answer"):
+        return {}
+    given = control.members(publish.payload)
+    return given if {"nonce", "have"} <= given.keys() else {}
+
+
+def _mark_settings(arrival: Arrival, is_report: bool) -> None:
+    message = arrival.message
+    if not is_report:
+        arrival.is_settings = settings_document.is_reply(message)
+    elif arrival.needs_handler:
+        try:
+            settings_document.parse_report(message.payload)
+            arrival.is_settings = True
+        except ValueError as error:
+            arrival.error, arrival.malformed = f"malformed: {error}", True
+
+
+def _unpack(whole: Message, on_health_topic: bool) -> list[Arrival]:
+    attributes, payload = whole.attributes, whole.payload
+    if "id" in attributes or "specversion" in attributes:
+        return [Arrival(whole)]
+    content_type = attributes.get("datacontenttype")
+    if content_type == EVENT_TYPE:
+        return [_event(whole, payload)]
+    if payload.startswith(batches.RAW_MAGIC):
+        shared = {name: value for name, value in attributes.items()
+                  if value != "application/vnd.postbag.batch"}
+        return [Arrival(replace(whole, attributes=shared, payload=part))
+                for part in batches.raw_payloads(payload)]
+    if batches.has_events(content_type, payload):
+        return [_event(whole, part) for part in batches.events(payload)]
+    if b'"specversion"' in payload:
+        event = _event(whole, payload)
+        if "specversion" in event.message.attributes:
+            return [event]
+    return _bare(whole, on_health_topic)
+
+
+def _bare(whole: Message, on_health_topic: bool) -> list[Arrival]:
+    level = whole.topic.rpartition("/")[2]
+    if on_health_topic or level in ("ask", "answer"):
+        given = control.members(whole.payload)
+        if level == "answer" and {"nonce", "have"} <= given.keys():
+            return []
+        if level == "ask" and {"nonce", "ask"} <= given.keys():
+            return [Arrival(whole, control.question(given))]
+        if on_health_topic and given.get("state") in ("online", "offline"):
+            health = control.health(given)
+            return [Arrival(whole, health, live=health.online)]
+    return [Arrival(whole)]
+
+
+def _event(whole: Message, event: bytes) -> Arrival:
+    message = Message(whole.gateway, whole.topic, {}, event)
+    try:
+        message.payload = structured.decode(event, message.attributes)
+    except ValueError as error:
+        message.attributes["datacontenttype"] = EVENT_TYPE
+        return _malformed(message, error)
+    return Arrival(message)
+
+
+def _malformed(message: Message, error: ValueError) -> Arrival:
+    return Arrival(message, error=f"malformed: {error}", malformed=True)

@@ -1,0 +1,159 @@
+# SPDX-License-Identifier: MIT
+"""Adds, lists and retires consumers, and names the back end's own problems."""
+import logging
+from typing import Any
+
+from ..db.database import Database
+from ..model import Error
+
+WORKERS = ("consumer", "state", "id", "host", "version", "started_ms",
+           "heartbeat_ms", "stalled_ms", "reason")
+FOREIGN_ANSWER_MS = 15 * 60 * 1000
+# The other consumers whose handler is the given one or is unknown, because
+# only an earlier release has run them. The last column is true if one runs.
+RELATED = """SELECT name, handler IS NOT NULL, name IN (
+  SELECT consumer FROM postbag_worker_state WHERE state <> 'dead')
+FROM (SELECT name FROM postbag_consumer
+  UNION SELECT consumer FROM postbag_setup) AS known
+LEFT JOIN postbag_setup ON consumer = name
+WHERE name <> ? AND (handler = ? OR handler IS NULL) ORDER BY name"""
+log = logging.getLogger(__name__)
+
+
+def register(db: Database, name: str) -> None:
+    """Adds the consumer if it is new, with a warning if there are others."""
+    if db.run("INSERT INTO postbag_consumer(name) VALUES (?)"
+              " ON CONFLICT DO NOTHING RETURNING 1", name) and (
+            known := others(db, name)):
+        log.warning("consumer %s is new, beside %s. It applies each message"
+                    " too, and receipts wait for it. If that is a mistake,"
+                    " stop it and run `postbag-backend retire %s`",
+                    name, ", ".join(sorted(known)), name)
+
+
+def check_start(db: Database, name: str, handler: str) -> None:
+    """Refuses a new name for the handler of a stopped consumer. Ids are hashed
+    with their consumer's name, so they cannot be moved to another name."""
+    with db.transaction(write=False):
+        if exists(db, name) or not _has_ids(db):
+            return
+        related = db.run(RELATED, name, db.storable(handler))
+    for old, is_known, is_running in related:
+        if not is_running:
+            raise Error(_doubling(old, name) + (
+                "" if is_known else
+                f". For another handler, first run {old} with this release"))
+        if is_known:
+            log.warning("consumer %s has the handler of %s, so that handler"
+                        " gets each message twice", name, old)
+
+
+def last_filter(db: Database, name: str) -> str | None:
+    """The consumer's topic filter, as `note_setup` has last stored it."""
+    with db.transaction(write=False):
+        rows = db.run("SELECT topic_filter FROM postbag_setup"
+                      " WHERE consumer = ?", name)
+    return str(rows[0][0]) if rows else None
+
+
+def note_setup(db: Database, name: str, handler: str,
+               topic_filter: str) -> None:
+    """Stores what a later start is compared with."""
+    with db.transaction():
+        db.run("INSERT INTO postbag_setup VALUES (?, ?, ?)"
+               " ON CONFLICT (consumer) DO UPDATE SET"
+               " handler = excluded.handler,"
+               " topic_filter = excluded.topic_filter",
+               name, db.storable(handler), db.storable(topic_filter))
+
+
+def _check_retirement(db: Database, name: str) -> None:
+    """Release 0.5.0 has accepted a new name for a handler. So this refuses if
+    the handler is unknown, and no remaining consumer has run beside it."""
+    for successor, is_later in db.run(
+            "SELECT name, started_ms > heartbeat_ms FROM postbag_consumer,"
+            " postbag_answering WHERE consumer = ?"
+            " ORDER BY started_ms LIMIT 1", name):
+        if is_later and _has_ids(db) and not (
+                db.has_table("postbag_setup") and db.run(
+                    "SELECT 1 FROM postbag_setup WHERE consumer = ?", name)):
+            raise Error(_doubling(name, successor) + ". Otherwise first run"
+                        f" {name} with this release")
+
+
+def _has_ids(db: Database) -> bool:
+    return bool(db.run("SELECT 1 FROM postbag_id LIMIT 1"))
+
+
+def _doubling(old: str, new: str) -> str:
+    return (f"consumer {new} cannot replace {old}: it would apply the"
+            f" unconfirmed messages of {old} again. For the same handler, keep"
+            f" --consumer {old}")
+
+
+def exists(db: Database, name: str) -> bool:
+    """Whether the consumer is registered and not retired."""
+    return db.has_table("postbag_consumer") and bool(
+        db.run("SELECT 1 FROM postbag_consumer WHERE name = ?", name))
+
+
+def others(db: Database, consumer: str) -> dict[str, bool]:
+    """Whether each of the other consumers has a running worker."""
+    return {name: bool(is_running) for name, is_running in db.run(
+        "SELECT name, name IN (SELECT consumer FROM postbag_worker_state"
+        " WHERE state = 'running') FROM postbag_consumer WHERE name <> ?",
+        consumer)}
+
+
+def workers(db: Database) -> list[dict[str, Any]]:
+    """A consumer without a worker has a record with the state `absent`."""
+    with db.transaction(write=False):
+        if not db.has_table("postbag_consumer"):
+            return []
+        return [dict(zip(WORKERS, row)) for row in db.run(
+            "SELECT name, coalesce(state, 'absent'), id, host, version,"
+            " w.started_ms, heartbeat_ms, stalled_ms, stalled_reason"
+            " FROM postbag_consumer LEFT JOIN postbag_worker_state AS w"
+            " ON consumer = name ORDER BY name, w.started_ms")]
+
+
+def problems(db: Database) -> list[str]:
+    """The problems of the workers and consumers, as sentences."""
+    records = workers(db)
+    found = [f"worker {each['id']} on {each['host']} is {each['state']}: "
+             + ("it has no heartbeat" if each["state"] == "dead"
+                else each["reason"])
+             for each in records if each["state"] in ("dead", "stalled")]
+    found += [f"worker {each['id']} on {each['host']}: {each['reason']}"
+              for each in records
+              if each["state"] == "running" and each["reason"]]
+    idle = ({each["consumer"] for each in records} - {
+        each["consumer"] for each in records if each["state"] == "running"})
+    found += [f"consumer {name} has no running worker, so gateways get no"
+              " receipts and may be listed as away" for name in sorted(idle)]
+    with db.transaction(write=False):
+        if records and has_rival(db):
+            found.append("another back end, or a worker of release 0.4.0,"
+                         " answers receipt questions")
+    return found
+
+
+def has_rival(db: Database) -> bool:
+    """Whether another back end has recently answered a receipt question."""
+    return bool(db.run(
+        "SELECT 1 FROM postbag_worker WHERE foreign_answer_ms > {now} - ?",
+        FOREIGN_ANSWER_MS))
+
+
+def retire(db: Database, name: str) -> None:
+    """Its dead letters and postponed messages stay."""
+    with db.transaction():
+        if not (db.has_table("postbag_consumer") and db.run(
+                "DELETE FROM postbag_consumer WHERE name = ? RETURNING 1",
+                name)):
+            raise Error(f"there is no consumer {name}")
+        if db.run("SELECT 1 FROM postbag_worker_state"
+                  " WHERE consumer = ? AND state <> 'dead'", name):
+            raise Error(f"consumer {name} has a live worker; stop it first")
+        _check_retirement(db, name)
+        db.run("DELETE FROM postbag_worker WHERE consumer = ?", name)

@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: MIT
+"""Keeps the messages that could not be applied."""
+import json
+from collections.abc import Iterable
+
+from ..db.database import Database, Row, json_array
+from ..model import DEFAULT_CONSUMER, Arrival, Message, printable
+
+RETRY_STEP = 200
+# As `row` writes them, and as `message` reads them.
+COLUMNS = "gateway, topic, attributes, payload, error, malformed"
+MESSAGE = "gateway, topic, CAST(attributes AS text), CAST(payload AS {bytes})"
+NUMBERS = "number IN (SELECT CAST(value->>0 AS bigint) FROM {rows})"
+
+
+def place(consumer: str) -> tuple[str, str, Row]:
+    """The consumer's table, and a condition for its rows with the values.
+
+    A worker of release 0.4.0 would retry any row of postbag_dead."""
+    if consumer == DEFAULT_CONSUMER:
+        return "postbag_dead", "true", ()
+    return "postbag_consumer_dead", "consumer = ?", (consumer,)
+
+
+def owners(db: Database) -> list[str]:
+    """The consumers that have dead letters, retired ones too."""
+    rows = db.run("SELECT 1 FROM postbag_dead LIMIT 1")
+    names = [DEFAULT_CONSUMER] if rows else []
+    if db.has_table("postbag_consumer_dead"):
+        names += [name for name, in db.run(
+            "SELECT DISTINCT consumer FROM postbag_consumer_dead ORDER BY 1")]
+    return names
+
+
+def row(db: Database, arrival: Arrival) -> Row:
+    """The values for COLUMNS, in a form that the database can store."""
+    kept = arrival.message
+    return (db.storable(kept.gateway), db.storable(kept.topic),
+            json.dumps(kept.attributes), kept.payload, _error(db, arrival),
+            arrival.malformed)
+
+
+def _error(db: Database, arrival: Arrival) -> str:
+    return db.storable(printable(arrival.error or ""))
+
+
+def message(gateway: str, topic: str, attributes: str,
+            payload: bytes) -> Message:
+    """The message in the columns of MESSAGE."""
+    return Message(gateway, topic, json.loads(attributes), payload)
+
+
+def add(db: Database, consumer: str, arrivals: Iterable[Arrival]) -> None:
+    """Stores failed arrivals as dead letters."""
+    table, _, owner = place(consumer)
+    db.insert(table, "consumer, " * len(owner) + COLUMNS,
+              [(*owner, *row(db, arrival)) for arrival in arrivals])
+
+
+def to_retry(db: Database, consumer: str = DEFAULT_CONSUMER) -> list[Arrival]:
+    """The next dead letters for which a retry is requested."""
+    table, own, values = place(consumer)
+    with db.transaction(write=False):
+        rows = db.run(
+            f"SELECT number, malformed, {MESSAGE} FROM {table}"
+            f" WHERE retry AND {own} ORDER BY number LIMIT ?",
+            *values, RETRY_STEP)
+    return [Arrival(message(*parts), live=False, dead_number=number,
+                    malformed=bool(malformed))
+            for number, malformed, *parts in rows]
+
+
+def lock(db: Database, consumer: str, numbers: list[int | None]) -> set[int]:
+    """Begins a retry. Omits the rows for which another worker was faster."""
+    return {number for number, in db.run(
+        f"SELECT number FROM {place(consumer)[0]} WHERE retry AND {NUMBERS}"
+        " {skip_locked}", number_rows(numbers))}
+
+
+def keep(db: Database, consumer: str, arrivals: list[Arrival]) -> None:
+    """Ends the retry of dead letters that have failed again."""
+    if arrivals:
+        db.run(f"UPDATE {place(consumer)[0]} SET retry = false,"
+               " error = value->>1 FROM {rows}"
+               " WHERE number = CAST(value->>0 AS bigint)",
+               json_array((each.dead_number, _error(db, each))
+                          for each in arrivals))
+
+
+def remove(db: Database, consumer: str, numbers: list[int | None]) -> None:
+    """Ends the retry of dead letters that are applied or postponed."""
+    db.run(f"DELETE FROM {place(consumer)[0]} WHERE {NUMBERS}",
+           number_rows(numbers))
+
+
+def number_rows(numbers: list[int | None]) -> str:
+    """The parameter of NUMBERS."""
+    return json_array([number] for number in numbers)

@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: MIT
+"""Records what is known about each gateway."""
+import json
+from collections import defaultdict
+from collections.abc import Iterable
+
+from ..db.database import Database, json_array
+from ..model import Arrival, Health, Question
+
+# Each gateway's number and day, by its name.
+Known = dict[str, tuple[int, int]]
+
+HEARD, MESSAGE, ASKED, UNPROTECTED, MQTT5, MQTT3 = (1 << n for n in range(6))
+MISSED_REPORTS = 3
+# Another worker may still be committing what was sent before a last will.
+WILL_HOLDS_MS = 5000
+
+# This is an upsert because an UPDATE cannot choose the order of its locks.
+CONTACT = f"""
+INSERT INTO postbag_gateway AS g(number, name, contact_ms, message_ms,
+  asked_ms, unprotected_ms, mqtt5, shared)
+SELECT number, '',
+  CASE WHEN signs & {HEARD} > 0 THEN now END,
+  CASE WHEN signs & {MESSAGE} > 0 THEN now END,
+  CASE WHEN signs & {ASKED} > 0 THEN now END,
+  CASE WHEN signs & {UNPROTECTED} > 0 THEN now END,
+  CASE WHEN signs & {MQTT5 | MQTT3} > 0 THEN signs & {MQTT5} > 0 END, ?
+FROM (SELECT CAST(value->0 AS integer) AS number, (SELECT {{now}}) AS now,
+  CAST(value->1 AS integer) AS signs FROM {{rows}} ORDER BY 1) AS given
+WHERE true ON CONFLICT (number) DO UPDATE SET
+  day = g.day + CASE WHEN excluded.message_ms / 86400000
+    > g.message_ms / 86400000 THEN 1 ELSE 0 END,
+  offline_ms = CASE WHEN excluded.contact_ms > g.offline_ms + {WILL_HOLDS_MS}
+    THEN NULL ELSE g.offline_ms END,
+  contact_ms = coalesce(excluded.contact_ms, g.contact_ms),
+  message_ms = coalesce(excluded.message_ms, g.message_ms),
+  asked_ms = coalesce(excluded.asked_ms, g.asked_ms),
+  unprotected_ms = coalesce(excluded.unprotected_ms, g.unprotected_ms),
+  mqtt5 = coalesce(excluded.mqtt5, g.mqtt5), shared = excluded.shared"""
+
+WILL = """
+UPDATE postbag_gateway SET offline_ms = {now} WHERE number = ? AND (? OR NOT
+  EXISTS (SELECT 1 FROM postbag_report WHERE gateway = number AND worker <> ?
+    AND reported_ms > {now} - ?))"""
+
+REPORTED = """
+INSERT INTO postbag_report(worker, gateway, reported_ms)
+SELECT ?, CAST(value->0 AS integer), {now} FROM {rows} WHERE true
+ON CONFLICT (gateway) DO UPDATE
+SET worker = excluded.worker, reported_ms = excluded.reported_ms"""
+
+
+def register(db: Database, names: set[str]) -> Known:
+    """Locks no existing row, so that the workers' handlers run in parallel."""
+    stored = {name: db.storable(name) for name in names}
+    known = _register(db, set(stored.values()))
+    return {name: known[stored[name]] for name in names}
+
+
+def _register(db: Database, names: set[str]) -> Known:
+    find = "SELECT name, number, day FROM postbag_gateway WHERE name"
+    rows = (db.run(find + " = ?", *names) if len(names) == 1  # a cheaper plan
+            else db.run(find + " {among}", json_array(names)))
+    known = {name: (number, day) for name, number, day in rows}
+    if new := names - known.keys():
+        known |= {name: (number, day) for name, number, day in db.run(
+            "INSERT INTO postbag_gateway(name) SELECT value->>0 FROM {rows}"
+            " WHERE true ON CONFLICT DO NOTHING RETURNING name, number, day",
+            json_array([name] for name in sorted(new)))}
+    if raced := names - known.keys():
+        known |= _register(db, raced)
+    return known
+
+
+def note_contact(db: Database, known: Known, arrivals: Iterable[Arrival],
+                 new: Iterable[Arrival], shared: bool) -> None:
+    """Locks the gateways' rows until the commit."""
+    signs: dict[str, int] = defaultdict(int)
+    for arrival in arrivals:
+        sign = HEARD if arrival.live else 0
+        if arrival.mqtt5 is not None:
+            sign |= MQTT5 if arrival.mqtt5 else MQTT3
+        if isinstance(arrival.control, Question):
+            sign |= ASKED
+        signs[arrival.message.gateway] |= sign
+    for arrival in new:
+        signs[arrival.message.gateway] |= (
+            MESSAGE if arrival.message.id else MESSAGE | UNPROTECTED)
+    db.run(CONTACT, shared, json.dumps(
+        [(known[name][0], sign) for name, sign in signs.items()]))
+
+
+def note_health(db: Database, known: Known, arrivals: Iterable[Arrival],
+                worker: str, lag_s: float) -> None:
+    """When a gateway reconnects, its old will and its new report can go to
+    different workers. So a will is ignored if another worker has committed a
+    report in the last `lag_s`, for which the will may have queued."""
+    reported = set()
+    for arrival in arrivals:
+        health, name = arrival.control, arrival.message.gateway
+        if not isinstance(health, Health):
+            continue
+        number = known[name][0]
+        if not health.online:
+            db.run(WILL, number, name in reported, worker, int(lag_s * 1000))
+            continue
+        report = arrival.message.payload.decode()
+        if db.storable(report) != report:  # use the escapes of JSON
+            report = json.dumps(json.loads(report))
+        db.run("UPDATE postbag_gateway SET offline_ms = NULL, health = ?,"
+               " away_after_ms = ?, backlog = ?, problems = ?, critical = ?"
+               " WHERE number = ?", report,
+               MISSED_REPORTS * 1000 * health.interval_s or None,
+               health.backlog, db.storable(" ".join(health.problems)),
+               "CRITICAL" in health.problems.values(), number)
+        reported.add(name)
+    if reported:
+        db.run(REPORTED, worker,
+               json.dumps([[known[name][0]] for name in reported]))

@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: MIT
+"""Detects duplicates by consumer, gateway, source and id."""
+import hashlib
+import json
+
+from ..db.database import Database
+from ..model import DEFAULT_CONSUMER, Arrival, Message
+from .gateways import Known
+
+
+def scope(consumer: str) -> str:
+    """Ends a hashed name. The default consumer has the keys of 0.4.0."""
+    return "" if consumer == DEFAULT_CONSUMER else f"\0{consumer}"
+
+
+def digest(message: Message, ending: str) -> str | None:
+    """128 bits, so that every id takes the same space. No part has a NUL."""
+    if message.id is None:
+        return None
+    name = f"{message.gateway}\0{message.source}\0{message.id}{ending}"
+    return hashlib.sha256(name.encode()).hexdigest()[:32]
+
+
+def release(db: Database, arrivals: list[Arrival], consumer: str) -> None:
+    """Undoes `claim`, in the same transaction."""
+    keys = (digest(each.message, scope(consumer)) for each in arrivals)
+    db.run("DELETE FROM postbag_id WHERE digest IN"
+           " (SELECT (value->>0){as_digest} FROM {rows})",
+           json.dumps([[key] for key in keys if key]))
+
+
+def claim(db: Database, known: Known, arrivals: list[Arrival],
+          consumer: str) -> list[Arrival]:
+    """Stores the ids, and returns the arrivals that are not duplicates.
+
+    A worker with the same id waits until this transaction ends. The ids are
+    sorted, so that two workers cannot wait for each other."""
+    if not arrivals:
+        return []
+    ending = scope(consumer)
+    keyed = [(digest(each.message, ending), each) for each in arrivals]
+    rows = sorted((key, *known[arrival.message.gateway])
+                  for key, arrival in keyed if key)
+    claimed = {key.replace("-", "") for key, in db.run(
+        "INSERT INTO postbag_id(digest, gateway, day)"
+        " SELECT (value->>0){as_digest}, CAST(value->1 AS integer),"
+        " CAST(value->2 AS integer) FROM {rows} WHERE true"
+        " ON CONFLICT DO NOTHING RETURNING CAST(digest AS text)",
+        json.dumps(rows))}
+    new = []
+    for key, arrival in keyed:
+        if key is None or key in claimed:
+            claimed.discard(key)
+            new.append(arrival)
+    return new

@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: MIT
+"""Reads the fleet's totals and its worst gateways."""
+from typing import Any
+
+from ..db.database import Database
+
+Record = dict[str, Any]
+
+COLUMNS = ("gateway", "severity", "online", "contact_ms", "backlog",
+           "waiting_commands", "unknown_commands", "dead_letters", "problems")
+SETTINGS = ("settings_differ_ms", "settings_cause", "settings_reason")
+# Each total has a condition that selects its gateways, and an amount to sum.
+TOTALS = {
+    "gateways": ("true", "1"),
+    "critical": ("severity = 2", "1"),
+    "warning": ("severity = 1", "1"),
+    "away": ("NOT online", "1"),
+    "backlog": ("backlog > 0", "CAST(backlog AS double precision)"),
+    "waiting_commands": ("waiting_commands > 0", "waiting_commands"),
+    "dead_letters": ("dead_letters > 0", "dead_letters"),
+    "settings_differ": ("settings_differ_ms IS NOT NULL", "1")}
+MATCHES = "lower(gateway || ' ' || problems) LIKE lower(?) ESCAPE '!'"
+# When the last health report of a gateway in `matching` arrived.
+REPORTED = """(SELECT reported_ms FROM postbag_gateway AS g JOIN postbag_report
+  AS r ON r.gateway = g.number WHERE g.name = matching.gateway)"""
+# Select the sort keys before the other columns. PostgreSQL sorts several times
+# more slowly if a text or a NULL comes before the keys in a row.
+SORT_KEYS = """severity AS by_severity, online AS by_online,
+  coalesce(backlog, 0) AS by_backlog, waiting_commands AS by_commands,
+  coalesce(contact_ms, 0) AS by_contact"""
+WORST_FIRST = ("by_severity DESC, by_online, by_backlog DESC,"
+               " by_commands DESC, by_contact, gateway")
+
+
+def source(db: Database) -> str:
+    """A subquery for the gateways, with `health`, COLUMNS and SETTINGS. Older
+    workers share the views, so the settings are added here."""
+    if not db.has_table("postbag_setting"):
+        view = ("postbag_judged" if db.has_table("postbag_judged")
+                else "postbag_fleet")  # in a database of release 0.4.0
+        return f"""(SELECT *, CAST(NULL AS bigint) AS settings_differ_ms,
+          NULL AS settings_cause, NULL AS settings_reason FROM {view})"""
+    return """(SELECT j.gateway, online, contact_ms, backlog, waiting_commands,
+      unknown_commands, dead_letters, health,
+      CASE WHEN severity = 0 AND differs_ms IS NOT NULL THEN 1
+        ELSE severity END AS severity,
+      CASE WHEN differs_ms IS NULL THEN problems
+        ELSE problems || ' settings_differ' END AS problems,
+      differs_ms AS settings_differ_ms, cause AS settings_cause,
+      reason AS settings_reason
+    FROM postbag_judged AS j LEFT JOIN postbag_setting_state AS s
+      ON s.gateway = j.gateway AND differs_ms IS NOT NULL)"""
+
+
+def read(db: Database, limit: int, offset: int = 0, show: str = "gateways",
+         search: str = "") -> tuple[dict[str, int], list[Record]]:
+    """Returns the totals of all gateways, and the worst ones that match.
+
+    One statement reads both, so that the view is computed only once."""
+    sums = ", ".join(f"sum({amount}) FILTER (WHERE {condition})"
+                     for condition, amount in TOTALS.values())
+    pattern = "".join(f"!{char}" if char in "!%_" else char for char in search)
+    with db.transaction(write=False):
+        reported = REPORTED if db.has_table("postbag_judged") else "NULL"
+        rows = db.run(f"""
+            WITH fleet AS MATERIALIZED (
+              SELECT {", ".join(COLUMNS + SETTINGS)} FROM {source(db)} AS j),
+            matching AS (
+              SELECT {SORT_KEYS}, * FROM fleet WHERE {TOTALS[show][0]}
+              AND (? OR {MATCHES}) ORDER BY {WORST_FIRST} LIMIT ? OFFSET ?)
+            SELECT *, {reported} FROM (SELECT {sums} FROM fleet) AS totals
+            LEFT JOIN matching ON true ORDER BY {WORST_FIRST}""",
+                      not search, f"%{pattern}%", limit, offset)
+    names = (*COLUMNS, *SETTINGS, "reported_ms")
+    found = (dict(zip(names, row[-len(names):])) for row in rows)
+    return ({name: int(total or 0) for name, total in zip(TOTALS, rows[0])},
+            [each | {"gateway": str(each["gateway"]),  # bytes in SQLite
+                     "online": bool(each["online"]),
+                     "problems": each["problems"].split()}
+             for each in found if each["gateway"] is not None])

@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: MIT
+"""Remembers sequence numbers, and answers the gateways' questions."""
+import hashlib
+import json
+import re
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+
+from ..db.database import Database
+from ..model import Message, Publish, Question, Range
+from . import floors, ids
+from .gateways import Known
+
+# Other senders may use this attribute in another format.
+SEQUENCE = re.compile(r"([0-9a-f]{32})-([0-9]{20})")
+STREAMS = """{rows} CROSS JOIN postbag_sequence AS s
+WHERE gateway = CAST(value->>0 AS integer)
+  AND stream = CAST(value->>1 AS bigint)"""
+
+Stream = tuple[int, int]  # the gateway's number, and a hash
+
+
+@dataclass
+class Asked:
+    """A question, and the part of its ranges that is committed."""
+    message: Message
+    gateway: int
+    question: Question
+    have: list[Range]
+
+    def stream(self, consumer: str) -> Stream:
+        """The key of the question's stream for this consumer."""
+        return self.gateway, _stream_key(
+            self.question.source, self.question.stream, consumer)
+
+
+def note(db: Database, known: Known, messages: Iterable[Message],
+         consumer: str) -> None:
+    """Stores the sequence numbers of these messages, as ranges."""
+    streams = defaultdict(list)
+    for message in messages:
+        parts = SEQUENCE.fullmatch(message.attributes.get("sequence", ""))
+        if parts and (seq := int(parts[2])) < 2**63:
+            streams[message.gateway, message.source, parts[1]].append(
+                (seq, seq))
+    db.insert("postbag_sequence", "gateway, day, stream, low, high", [
+        (*known[gateway], _stream_key(source, stream, consumer), low, high)
+        for (gateway, source, stream), ranges in streams.items()
+        for low, high in _merge(ranges)])
+
+
+def look_up(db: Database, known: Known,
+            questions: list[tuple[Message, Question]], consumer: str,
+            last_break: floors.Break | None) -> list[Asked]:
+    """Finds what this consumer has, and deletes it up to each floor."""
+    asked = [Asked(message, known[message.gateway][0], question, [])
+             for message, question in questions]
+    streams = [each.stream(consumer) for each in asked]
+    stored = _stored(db, streams)
+    highest: dict[Stream, int] = {}
+    for each, stream in zip(asked, streams):
+        each.have = _common(stored[stream], _merge(each.question.ask))
+        highest[stream] = max(highest.get(stream, 0), each.question.floor)
+    db.run("DELETE FROM postbag_sequence WHERE {row_id} IN (SELECT s.{row_id}"
+           f" FROM {STREAMS} AND high <= CAST(value->>2 AS bigint))",
+           json.dumps([(*stream, floor) for stream, floor in highest.items()]))
+    if last_break:
+        before = floors.advance(db, consumer, highest)
+        names = {each.gateway: each.message.gateway for each in asked}
+        for stream, floor in highest.items():
+            if missing := floors.first_missing(
+                    stored[stream], before.get(stream, 0), floor):
+                floors.note_gap(db, last_break, names[stream[0]], stream[0],
+                                missing)
+    return asked
+
+
+def agree(db: Database, asked: list[Asked], others: list[str]) -> list[Asked]:
+    """Keeps what all consumers have.
+
+    If this one lacks nothing but another does, that one answers when it gets
+    to the question. An earlier answer would resend what it has yet to read."""
+    stored = _stored(db, [each.stream(other)
+                          for each in asked for other in others])
+    agreed = []
+    for each in asked:
+        have = each.have
+        for other in others:
+            have = _common(have, stored[each.stream(other)])
+        if have == each.have or each.have != _merge(each.question.ask):
+            agreed.append(replace(each, have=have))
+    return agreed
+
+
+def answer(asked: Asked, worker: str) -> Publish:
+    """`by` lets the workers recognise the answers of another back end."""
+    members = {"stream": asked.question.stream, "nonce": asked.question.nonce,
+               "have": asked.have, "by": worker}
+    return Publish(asked.message.topic.removesuffix("ask") + "answer",
+                   json.dumps(members, separators=(",", ":")).encode())
+
+
+def _stored(db: Database, streams: list[Stream]) -> dict[Stream, list[Range]]:
+    found: dict[Stream, list[Range]] = {stream: [] for stream in streams}
+    for gateway, stream, low, high in db.run(
+            f"SELECT gateway, stream, low, high FROM {STREAMS}",
+            json.dumps(list(found))):
+        found[gateway, stream].append((low, high))
+    return {stream: _merge(ranges) for stream, ranges in found.items()}
+
+
+def _common(ranges: list[Range], others: list[Range]) -> list[Range]:
+    return [(max(low, first), min(high, last)) for low, high in ranges
+            for first, last in others if low <= last and first <= high]
+
+
+def _stream_key(source: str, stream: str, consumer: str) -> int:
+    name = f"{source}\0{stream}{ids.scope(consumer)}"
+    digest = hashlib.sha256(name.encode()).digest()
+    return int.from_bytes(digest[:8], "big", signed=True)
+
+
+def _merge(ranges: Iterable[Range]) -> list[Range]:
+    merged: list[Range] = []
+    for low, high in sorted(ranges):
+        if merged and low <= merged[-1][1] + 1:
+            merged[-1] = merged[-1][0], max(merged[-1][1], high)
+        else:
+            merged.append((low, high))
+    return merged

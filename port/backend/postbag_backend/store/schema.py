@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: MIT
+"""Creates the tables and checks their version."""
+import logging
+import re
+import secrets
+import time
+from importlib import resources
+
+from ..db.database import Database
+from ..model import Error
+from . import settings_events
+
+VERSION = 1
+RELEASED_NAME = "postbag-backend"
+log = logging.getLogger(__name__)
+
+
+def create(db: Database) -> None:
+    """Creates the tables that are missing. Workers may call this
+    concurrently."""
+    with db.transaction():
+        while not db.try_lock("schema"):
+            time.sleep(0.05)
+        name, is_new = RELEASED_NAME, not db.has_table("postbag_version")
+        _check_encoding(db, is_new)
+        if is_new:
+            for statement in _statements("schema.sql"):
+                db.run(statement)
+            db.run("INSERT INTO postbag_version VALUES (?)", VERSION)
+            name += "-" + secrets.token_hex(3)
+        _check_version(db)
+        had_settings = db.has_table("postbag_setting")
+        _add_missing(db)
+        if not had_settings:
+            settings_events.create_triggers(db)
+        if not db.run("SELECT 1 FROM postbag_name"):
+            db.run("INSERT INTO postbag_name VALUES (?)", name)
+
+
+def check(db: Database) -> None:
+    """The additions may be missing, as in a database of release 0.4.0."""
+    with db.transaction(write=False):
+        if not db.has_table("postbag_version"):
+            raise Error("the database has no tables of postbag-backend;"
+                        " check --db, or create them with `init` or `run`")
+        _check_version(db)
+
+
+def default_name(db: Database) -> str:
+    """The stored default of --name."""
+    with db.transaction(write=False):
+        return str(db.run("SELECT min(name) FROM postbag_name")[0][0])
+
+
+def _statements(file: str) -> list[str]:
+    script = resources.files("postbag_backend.store") / file
+    return script.read_text("utf-8").split(";\n")[:-1]
+
+
+def _add_missing(db: Database) -> None:
+    is_missing = False
+    for statement in _statements("additions.sql"):
+        # An index is created with the table before it.
+        if created := re.search(r"CREATE (?:TABLE|VIEW) (\w+)", statement):
+            is_missing = not db.has_table(created[1])
+        if is_missing:
+            db.run(statement)
+
+
+def _check_encoding(db: Database, is_new: bool) -> None:
+    if (encoding := db.encoding()) == "UTF8":
+        return
+    problem = f"the database has the encoding {encoding}, not UTF-8"
+    if is_new:
+        raise Error(f"{problem}; use one that was created with UTF-8")
+    log.warning("%s; a message that it cannot store becomes a dead letter,"
+                " with escapes in its topic", problem)
+
+
+def _check_version(db: Database) -> None:
+    (version,), = db.run("SELECT max(version) FROM postbag_version")
+    if version != VERSION:
+        raise Error(f"the tables have version {version}, but this"
+                    f" postbag-backend supports only version {VERSION}")

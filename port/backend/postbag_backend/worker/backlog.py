@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: MIT
+"""Divides the uncommitted arrivals into groups, one for each transaction."""
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from ..model import Arrival
+
+
+@dataclass
+class Backlog:
+    """Uncommitted arrivals. Those that are present when no group is left form
+    the next round. A round begins as one group, which failures split."""
+    arrivals: list[Arrival] = field(default_factory=list)
+    groups: deque[int] = field(default_factory=deque)  # the next sizes
+    faults: int = 0  # that the first arrival may have caused
+    _is_sorted: bool = False
+    _committed: int = 0  # in this round, if it is sorted
+
+    @property
+    def group(self) -> list[Arrival]:
+        """The arrivals of the next transaction."""
+        return self.arrivals[:self.groups[0]]
+
+    @property
+    def unsettled(self) -> int:
+        """How many of the latest arrivals must not be acknowledged yet."""
+        return len(self.arrivals) + self._committed
+
+    def begin_round(self, by_gateway: bool) -> None:
+        """Sorting by gateway keeps the order of each gateway's messages."""
+        assert self.arrivals and not self.groups
+        self.groups.append(len(self.arrivals))
+        self._is_sorted = by_gateway
+        if by_gateway:
+            self.arrivals.sort(key=lambda each: each.message.gateway)
+
+    def remove(self, count: int) -> None:
+        """Removes committed arrivals from the start of the next group."""
+        assert 0 < count <= self.groups[0]
+        del self.arrivals[:count]
+        self.faults = 0
+        self.groups[0] -= count
+        if not self.groups[0]:
+            self.groups.popleft()
+        self._committed = (self._committed + count
+                           if self._is_sorted and self.groups else 0)
+
+    def limit(self, size: int) -> None:
+        """Splits the next group if it has more arrivals than this."""
+        assert size > 0
+        if self.groups[0] > size:
+            self.groups[0] -= size
+            self.groups.appendleft(size)
+
+    def isolate(self, is_wanted: Callable[[Arrival], object]) -> None:
+        """Lets the next group contain such an arrival only if it is alone."""
+        for index, arrival in enumerate(self.group):
+            if is_wanted(arrival):
+                self.limit(max(index, 1))
+                return
+
+    def separate(self) -> None:
+        """Gives each arrival of the next group a transaction of its own."""
+        self.groups.extendleft([1] * self.groups.popleft())

@@ -1,0 +1,424 @@
+# SPDX-License-Identifier: MIT
+"""The main loop: receive, commit, acknowledge, and do the periodic work."""
+import contextlib
+import logging
+import random
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+from ..db.database import Database, Unavailable
+from ..model import Arrival, Error, Publish
+from ..mqtt import broker
+from ..mqtt.endpoint import Endpoint
+from ..protocol import topics, wire
+from ..push import state
+from ..settings import sync
+from ..store import commands, consumers, dead, postponed, schema
+from ..store.retention import Retention
+from . import application, observer, prune, rescue
+from .backlog import Backlog
+from .heartbeat import Heartbeat
+from .intake import Intake
+from .refusals import Refusals
+from .writer import Writer
+
+# A group is committed at the first of these limits.
+GROUP_MESSAGES = 500
+GROUP_BYTES = 4 * 1024 * 1024
+GROUP_S = 0.5
+GROUP_PAUSE_S = 0.01
+
+PERIOD_S = 0.25
+PERIODIC_SHARE = 0.2  # of the worker's time, at most
+TIDY_S = 3600
+MAX_OLD_FILTERS = 200  # that one connection tries to remove
+RETRY_S = 1
+LONGEST_RECONNECT_S = 30
+STABLE_S = 60  # a connection that lasts this long resets the delay
+LOG_AGAIN_S = 60
+READY_S = 20  # after the last periodic work
+# Whether there may be commands to send, messages to retry, ids to prune, and
+# settings to compare. Each `min` uses an index, whatever the statistics say.
+HAS_WORK = """SELECT
+  (SELECT min(gateway) FROM postbag_command WHERE state = 'waiting')
+    IS NOT NULL,
+  coalesce((SELECT min(number) FROM postbag_dead WHERE retry),
+    (SELECT min(number) FROM postbag_consumer_dead WHERE retry),
+    (SELECT min(number) FROM postbag_postponed)) IS NOT NULL,
+  (SELECT min(number) FROM postbag_gateway WHERE pruned_day < day)
+    IS NOT NULL,
+  (SELECT min(number) FROM postbag_setting_event) IS NOT NULL"""
+log = logging.getLogger(__name__)
+
+
+class Stopped(BaseException):
+    """Ends a wait. Uncommitted messages stay unacknowledged."""
+
+
+@dataclass
+class Worker:
+    """Connects a Writer to the broker, and outlasts outages of both sides."""
+    writer: Writer
+    begin: application.Begin | None
+    endpoints: list[Endpoint]
+    subscription: broker.Subscription
+    resend_for_s: float
+    keep_days: int
+    max_command: int
+    retentions: list[Retention]
+    handler_name: str  # empty without a handler
+
+    def __post_init__(self) -> None:
+        self.db, self._watchdog = self.writer.db, self.writer.watchdog
+        self.db.limits_lock_waits = True
+        self.heartbeat = Heartbeat(self.writer.consumer, self.writer.observe,
+                                   self.writer.handler is not None)
+        self.writer.worker = self.heartbeat.id
+        self._intake = Intake(
+            self.writer, self._wait, self.begin,
+            self.heartbeat.crashes if self.writer.handler else None)
+        self.counters = self._intake.counters
+        self._link = broker.Connection(self.subscription, self._receive)
+        self._refusals = Refusals()
+        # The possible filters of an earlier --topics, and if each is removed.
+        self._old_filters: dict[str, bool] = {}
+        self._stored_filter: str | None = None  # in the database
+        self._has_pruned = False
+        self._backlog = Backlog()
+        self._backlog_bytes = 0
+        # For each unacknowledged PUBLISH, `_arrived` after its last arrival.
+        self._ends: deque[int] = deque()
+        self._arrived = 0
+        self._failures = 0  # of connections, in a row
+        self._blocked = False
+        self._tidy_at = 0.0
+        self._ready_until = 0.0
+        self._logged = "", 0.0
+
+    def run(self) -> None:
+        """Runs in the main thread, until SIGTERM or SIGINT."""
+        self._watchdog.start(lambda: self._link.keep_alive(),
+                             self.db.interrupt)
+        try:
+            self._prepare()
+            threading.Thread(target=self.heartbeat.stand_in, daemon=True,
+                             args=(self.db.twin(),)).start()
+            while not self._watchdog.stop_by:
+                self._try_broker()
+        except Stopped:
+            pass
+        except observer.InUse:
+            self.heartbeat.end(self.db)
+            raise
+        self.heartbeat.end(self.db)
+
+    def is_ready(self) -> bool:
+        """For any thread. Periodic work needs the broker and the database."""
+        return (time.monotonic() < self._ready_until
+                and not self.heartbeat.stalled()
+                and not self._watchdog.stop_by)
+
+    def _prepare(self) -> None:
+        while True:
+            try:
+                schema.create(self.db)
+                self.subscription.name = (self.subscription.name
+                                          or schema.default_name(self.db))
+                if self.writer.observe:
+                    observer.check(self.db)
+                else:
+                    self._register()
+                state.check_name(self.db, self.writer.consumer)
+                self.heartbeat.beat(self.db)
+                if self.writer.handler and state.is_bypassed(self.db):
+                    log.warning(state.NOTHING_STORED)
+                return
+            except Unavailable as error:
+                self._wait(error)
+
+    def _register(self) -> None:
+        """An earlier filter stays stored until the session has lost it."""
+        consumer = self.writer.consumer
+        consumers.check_start(self.db, consumer, self.handler_name)
+        self._note_setup(consumers.last_filter(self.db, consumer)
+                         or self.writer.topics.filter)
+
+    def _note_setup(self, topic_filter: str) -> None:
+        consumers.note_setup(self.db, self.writer.consumer, self.handler_name,
+                             topic_filter)
+        self._stored_filter = topic_filter
+
+    def _try_broker(self) -> None:
+        endpoint, began = self.endpoints[0], time.monotonic()
+        try:
+            if not self.writer.observe:
+                commands.give_up(self.db, self.resend_for_s)
+            self._connect(endpoint)
+        except Unavailable as error:
+            self._wait(error)
+        except broker.Lost as error:
+            self.counters.errors += 1
+            reason = f"{endpoint.url}: {error}"
+            if time.monotonic() > began + STABLE_S:
+                self._failures = 0
+            elif (self._failures and self._link.subscribed
+                  and self._link.may_be_taken_over
+                  and not self.subscription.shared):
+                reason += (", repeatedly; another worker may have the client"
+                           f" id {self.subscription.client_id}")
+            self.endpoints.append(self.endpoints.pop(0))
+            while self._backlog.arrivals and not self._watchdog.stop_by:
+                self._step()
+            rounds = min(self._failures // len(self.endpoints), 20)
+            self._failures += 1
+            self._wait(reason, random.uniform(0.5, 1) * min(
+                RETRY_S * 1.5**rounds, LONGEST_RECONNECT_S))
+
+    def _connect(self, endpoint: Endpoint) -> None:
+        was_blocked, self._blocked = self._blocked, False
+        self._ends.clear()
+        self._old_filters.clear()
+        self._refusals.note_break()
+        if self._stored_filter not in (None, self.writer.topics.filter):
+            self.subscription.old_filter = self._stored_filter
+        self._link = broker.Connection(self.subscription, self._receive)
+        with contextlib.closing(self._link):
+            self._link.open(endpoint)
+            try:
+                self._serve()
+                return
+            except broker.Unreadable as error:
+                cause = error
+            self._warn(cause)
+            self._commit_all()
+            self._acknowledge()
+            time.sleep(rescue.LINGER_S)
+        # If it comes first twice in a row, it is at the head of the session.
+        if self._link.received or self.subscription.shared:
+            return
+        self._blocked = not was_blocked
+        if was_blocked:
+            rescue.take_first(endpoint, self.subscription, self._intake, cause)
+
+    def _serve(self) -> None:
+        due = due_if_idle = time.monotonic() + PERIOD_S
+        while not self._watchdog.stop_by:
+            has_progressed = self._take_turn()
+            began = time.monotonic()
+            # A session's backlog arrives before the SUBACK.
+            if (has_progressed
+                    and (began >= due or self.writer.caught_up >= due_if_idle)
+                    and (self._link.subscribed or self._link.received)):
+                self._do_periodic_work()
+                spent = min(time.monotonic() - began, 2)
+                due = began + max(PERIOD_S, spent / PERIODIC_SHARE)
+                due_if_idle = max(began + PERIOD_S, time.monotonic())
+        if self.subscription.shared and self._link.subscribed:
+            self._drain()
+
+    def _drain(self) -> None:
+        """The broker discards what it has queued for a shared worker. It has
+        no more if nothing arrives between the last PUBACK and an UNSUBACK."""
+        before = None
+        while before != self._link.received:
+            while self._backlog.arrivals:
+                self._take_turn()
+            before = self._link.received
+            self._link.unsubscribe(self.subscription.shared_filter)
+            while self._link.is_unsubscribing:
+                self._take_turn()
+        while self._backlog.arrivals:
+            self._take_turn()
+
+    def _take_turn(self) -> bool:
+        """False if a transaction has failed."""
+        self._gather()
+        before = len(self._backlog.arrivals)
+        if before:
+            self._publish(self._step())
+        self._acknowledge()
+        return not before or len(self._backlog.arrivals) < before
+
+    def _gather(self) -> None:
+        link, arrivals = self._link, self._backlog.arrivals
+        if not arrivals:
+            self._backlog_bytes = 0
+            if not link.poll(GROUP_PAUSE_S):
+                self.writer.caught_up = time.monotonic()
+                if not link.poll(PERIOD_S):
+                    return
+        # Do not pause between the transactions of a group that was split.
+        pause_s = 0 if self._backlog.groups else GROUP_PAUSE_S
+        end = time.monotonic() + GROUP_S
+        while (len(arrivals) < GROUP_MESSAGES
+               and self._backlog_bytes < GROUP_BYTES and time.monotonic() < end
+               and link.poll(pause_s)):
+            pass
+
+    def _receive(self, publish: Publish) -> None:
+        if self.writer.topics.matches(publish.topic):
+            arrivals = wire.decode(self.writer.topics, publish)
+            if not arrivals and not self.writer.observe:
+                self._note_answer(publish)
+        else:
+            arrivals = []
+            self._note_old_filter(publish.topic)
+        for arrival in arrivals:
+            message = arrival.message
+            self._backlog_bytes += len(message.payload) + sum(
+                map(len, message.attributes.values()))
+        self._backlog.arrivals += arrivals
+        self._arrived += len(arrivals)
+        if broker.CAN_DELAY_ACKS:
+            self._ends.append(self._arrived)
+        else:
+            self._commit_all()
+
+    def _note_old_filter(self, topic: str) -> None:
+        """The session has queued this under an earlier --topics. That filter
+        may not be stored, so it is derived from the topic."""
+        if not self._old_filters:
+            log.warning("ignoring messages outside --topics, such as on"
+                        " %.200r, and removing the session's old filter; they"
+                        " get no receipt", topic)
+        if len(self._old_filters) < MAX_OLD_FILTERS:
+            for each in topics.possible_filters(topic):
+                self._old_filters.setdefault(each, False)
+
+    def _remove_old_filters(self) -> None:
+        for each, is_removed in list(self._old_filters.items()):
+            if not is_removed and not self.subscription.shared:
+                self._old_filters[each] = True
+                self._link.unsubscribe(each)
+
+    def _note_answer(self, publish: Publish) -> None:
+        if answer := wire.answer(publish):
+            self._refusals.note_outcome(publish.topic)
+            worker = answer.get("by")
+            self.heartbeat.note_answer(
+                worker if isinstance(worker, str) else None,
+                self.writer.topics.split(publish.topic)[0])
+
+    @contextlib.contextmanager
+    def _busy(self) -> Iterator[None]:
+        self.heartbeat.busy_since = time.monotonic()
+        try:
+            yield
+        finally:
+            self.heartbeat.busy_since = None
+
+    def _step(self) -> list[Publish]:
+        try:
+            if self.writer.observe:
+                observer.check(self.db)
+        except Unavailable as error:
+            self._wait(error)
+            return []
+        with self._busy():
+            return self._intake.step(self._backlog)
+
+    def _commit_all(self) -> None:
+        while self._backlog.arrivals:
+            self._publish(self._step())
+
+    def _publish(self, answers: list[Publish]) -> None:
+        for answer in answers:
+            is_probe = (self._link.has_room
+                        and self._refusals.wants_probe(answer.topic))
+            self._refusals.note_sent(answer.topic, is_probe)
+            self._link.send_answer(
+                answer, self._refusals.note_outcome if is_probe else None)
+
+    def _acknowledge(self) -> None:
+        committed, count = self._arrived - self._backlog.unsettled, 0
+        while self._ends and self._ends[0] <= committed:
+            self._ends.popleft()
+            count += 1
+        self._link.acknowledge(count)
+
+    def _do_periodic_work(self) -> None:
+        self.heartbeat.resume()
+        sees_all = self.heartbeat.is_only_worker or not self.writer.shared
+        self.heartbeat.report(self._refusals.problem(
+            self.writer.caught_up if sees_all else None))
+        self._remove_old_filters()
+        try:
+            if self.writer.observe:
+                observer.check(self.db)
+            self.heartbeat.beat(self.db)
+            if (self.subscription.old_filter and self._link.subscribed
+                    and not self.subscription.shared):
+                self._note_setup(self.writer.topics.filter)
+                self.subscription.old_filter = None
+            has_commands, has_retries, has_old_ids, has_settings = (
+                self.db.peek(HAS_WORK))
+            self._ready_until = time.monotonic() + READY_S
+            if has_commands:
+                self._send_commands()
+            if has_retries:
+                self._retry(dead.to_retry)
+                self._retry(postponed.due)
+            if has_old_ids:
+                self._prune()
+            for retention in self.retentions:
+                retention.step(self.db)
+            if has_settings and not self.writer.observe:
+                sync.step(self.db)
+            if time.monotonic() > self._tidy_at:
+                self._tidy_at = time.monotonic() + TIDY_S
+                prune.tidy(self.db)
+        except broker.Lost:
+            raise
+        except Error as error:
+            self.counters.errors += 1
+            if isinstance(error, Unavailable):
+                self._ready_until = 0
+                self.writer.note_break()
+            self._warn(error)
+
+    def _send_commands(self) -> None:
+        if not self.writer.observe and not self._link.has_unsent_commands:
+            self._link.send_commands(commands.take_due(
+                self.db, self.writer.topics, self.resend_for_s,
+                self.subscription.mqtt5, self._check_size))
+
+    def _retry(self, fetch: Callable[[Database, str], list[Arrival]]) -> None:
+        end = time.monotonic() + GROUP_S
+        with self._busy():
+            while time.monotonic() < end and self._intake.retry(
+                    fetch(self.db, self.writer.consumer), end):
+                pass
+
+    def _prune(self) -> None:
+        if (count := prune.step(self.db, self.keep_days)) and (
+                not self._has_pruned):
+            self._has_pruned = True
+            log.info("the first purge of ids has begun with %d that are older"
+                     " than --keep-days %d; a replay of their messages is"
+                     " applied again", count, self.keep_days)
+
+    def _check_size(self, command: Publish) -> None:
+        if not self._link.fits(command):
+            raise ValueError("it is too large for the broker")
+        # A gateway does not reply to a command above its max_payload.
+        if len(command.payload) > self.max_command:
+            raise ValueError(f"it has {len(command.payload)} bytes, and"
+                             f" --max-command is {self.max_command}")
+
+    def _wait(self, reason: object, seconds: float = RETRY_S) -> None:
+        self._warn(reason)
+        self.heartbeat.stall(" ".join(str(reason).split()))
+        end = time.monotonic() + seconds
+        while time.monotonic() < end and not self._watchdog.stop_by:
+            time.sleep(0.05)
+        if self._watchdog.stop_by:
+            raise Stopped
+
+    def _warn(self, reason: object) -> None:
+        text, now = " ".join(str(reason).split()), time.monotonic()
+        if text != self._logged[0] or now > self._logged[1] + LOG_AGAIN_S:
+            log.warning("%s; trying again", text)
+            self._logged = text, now

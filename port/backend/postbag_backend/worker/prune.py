@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: MIT
+"""Forgets old ids and sequence numbers, in small steps.
+
+Age counts only the days on which the gateway delivered a new message. So a
+gateway that was away, paused or stalled finds its ids as it left them.
+"""
+from ..db.database import Database
+from ..model import Error
+from ..settings import sync
+
+STEP_ROWS = 2000
+STEP_GATEWAYS = 20
+SEQUENCE_DAYS = 1  # forgetting these can only cause a resend
+
+
+def step(db: Database, keep_days: int) -> int:
+    """Deletes some old rows, and returns how many of them were ids."""
+    left, ids = STEP_ROWS, 0
+    with db.transaction():
+        for gateway, day in db.run(
+                "SELECT number, day FROM postbag_gateway"
+                " WHERE pruned_day < day ORDER BY number LIMIT ?"
+                " {skip_locked}", STEP_GATEWAYS):
+            # A day's first rows still carry the number of the day before.
+            day -= 1
+            count = len(db.run(
+                "DELETE FROM postbag_id WHERE digest IN (SELECT digest"
+                " FROM postbag_id WHERE gateway = ? AND day < ? ORDER BY day"
+                " LIMIT ?) RETURNING 1", gateway, day - keep_days, left))
+            left, ids = left - count, ids + count
+            left -= len(db.run(
+                "DELETE FROM postbag_sequence WHERE {row_id} IN ("
+                "SELECT {row_id} FROM postbag_sequence WHERE gateway = ?"
+                " AND day < ? ORDER BY stream LIMIT ?) RETURNING 1",
+                gateway, day - SEQUENCE_DAYS, left))
+            if left == 0:
+                break
+            db.run("UPDATE postbag_gateway SET pruned_day = day"
+                   " WHERE number = ?", gateway)
+    return ids
+
+
+def tidy(db: Database) -> None:
+    """Deletes the rows that have lost their purpose."""
+    with db.transaction():
+        db.run("DELETE FROM postbag_attempt WHERE began_ms < {now} - 86400000")
+        db.run("DELETE FROM postbag_handler"
+               " WHERE worker NOT IN (SELECT id FROM postbag_worker)")
+        # A foreign key would do this too, but would forbid TRUNCATE.
+        db.run("DELETE FROM postbag_command_extra WHERE NOT EXISTS"
+               " (SELECT 1 FROM postbag_command WHERE number = command)")
+
+
+def forget(db: Database, name: str) -> None:
+    """Removes a gateway with its ids and versions. Its messages stay."""
+    with db.transaction():
+        found = db.run("DELETE FROM postbag_gateway WHERE name = ?"
+                       " RETURNING number", name)
+        if not found:
+            raise Error(f"there is no gateway {name}")
+        for table in ("postbag_id", "postbag_sequence"):
+            db.run(f"DELETE FROM {table} WHERE gateway = ?", *found[0])
+        for table, key in (
+                ("postbag_report", found[0][0]), ("postbag_key", name),
+                ("postbag_floor", found[0][0]), ("postbag_gap", name)):
+            if db.has_table(table):
+                db.run(f"DELETE FROM {table} WHERE gateway = ?", key)
+        if db.has_table("postbag_setting"):
+            sync.forget(db, name)
