@@ -23,6 +23,10 @@ add_executable(postbag_example_gateway examples/gateway.c)
 target_link_libraries(postbag_example_gateway PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build)
 
+add_executable(postbag_example_sensors examples/sensors.c)
+target_link_libraries(postbag_example_sensors PRIVATE
+  postbag::paho postbag::linux postbag::postbag postbag_build Threads::Threads)
+
 add_executable(postbag_example_valve examples/valve.c)
 target_link_libraries(postbag_example_valve PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build)

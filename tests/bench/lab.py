@@ -78,13 +78,17 @@ class Broker(rig.Broker):
                 "max_queued_messages 0", *lines, ""]))
 
 
+def build():
+    run("cmake", "-G", "Ninja", "-S", ROOT, "-B", BUILD,
+        "-DPOSTBAG_BOARDS=OFF", "-DPOSTBAG_TEST_FOLDERS=bench")
+    run("cmake", "--build", BUILD, "-j", JOBS)
+
+
 class Lab(contextlib.ExitStack):
     def __init__(self, is_quick):
         super().__init__()
         self.is_quick = is_quick
-        run("cmake", "-G", "Ninja", "-S", ROOT, "-B", BUILD,
-            "-DPOSTBAG_BOARDS=OFF", "-DPOSTBAG_TEST_FOLDERS=bench")
-        run("cmake", "--build", BUILD, "-j", JOBS)
+        build()
         self.folder = self.enter_context(tempfile.TemporaryDirectory(dir=BUILD))
         self.broker = Broker(self.folder)
         self.callback(self.broker.clean_up)
