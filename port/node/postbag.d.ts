@@ -14,6 +14,10 @@ export type Consumer = {
     knownNames?: string[] | undefined;
     hasExec?: boolean | undefined;
     /**
+     * A command's arrival and attempts.
+     */
+    awaited?: string | undefined;
+    /**
      * The commands before `start` wait for a retry,
      * or behind one.
      */

@@ -26,6 +26,10 @@ const MAX_REPLY_FIELDS = 32768; // the relay adds headers, and allows 65535
 const MAX_REASON_BYTES = 200;
 const CONFIG_TIMEOUT_MS = 30000;
 const POLL_MS = 100;
+const LOCK_RETRY_MS = 0.5;
+// SQLite's busy handler tries only every 100 ms.  So once transactions slower
+// than FAST_MS add up to MAX_HELD_MS, a loop leaves the lock free for FREE_MS.
+const FAST_MS = 5, MAX_HELD_MS = 1000, FREE_MS = 110;
 const BOOKMARK_MS = 60000;
 const REPACK_BYTES = 512;
 const INT64 = 2n ** 63n;
@@ -37,7 +41,7 @@ const STORAGE =
 // node:sqlite gives only the numbers.
 const CODES = new Map([[1, "ERROR"], [5, "BUSY"], [7, "NOMEM"], [8, "READONLY"],
   [10, "IOERR"], [11, "CORRUPT"], [13, "FULL"], [14, "CANTOPEN"],
-  [15, "PROTOCOL"], [787, "CONSTRAINT_FOREIGNKEY"],
+  [15, "PROTOCOL"], [517, "BUSY_SNAPSHOT"], [787, "CONSTRAINT_FOREIGNKEY"],
   [1811, "CONSTRAINT_TRIGGER"]]);
 const CONTROL = /[\p{Control}\p{Surrogate}]/gu;
 // MQTT forbids these too, and the back end's paho-mqtt cannot parse U+FEFF.
@@ -120,8 +124,8 @@ const PAD = "REPLACE INTO outbox_meta VALUES ('padding', randomblob(4096))";
 const AGE = `
 SELECT ifnull(iif(boot IS :boot, :mono_ms - mono_ms, NULL), :mono_ms) AS ms
 FROM inbox WHERE arrival = :arrival AND state = 'due' AND attempts = :stored`;
-const WAS_LOCKED = `
-SELECT 1 FROM inbox WHERE arrival = :arrival AND instr(error, 'is locked')`;
+const LAST_ERROR = `
+SELECT ifnull(error, '') AS error FROM inbox WHERE arrival = :arrival`;
 const CONSUMERS = `
 SELECT DISTINCT j.key AS name FROM outbox_meta AS m,
  json_each(iif(json_valid(m.value), m.value, NULL)) AS j
@@ -359,6 +363,50 @@ function checkpointPages(db, path) {
   return Math.max(16, Math.min(Math.floor(pages), 1000));
 }
 
+const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4));
+/** @param {number} ms */
+const sleepSync = (ms) => Atomics.wait(NEVER_NOTIFIED, 0, 0, ms);
+
+/**
+ * Returns 0 also if the application forbids the pragma.
+ * @param {Connection} db
+ */
+function busyTimeoutMs(db) {
+  try {
+    return Number(Object.values(query(db, "PRAGMA busy_timeout")[0])[0]);
+  } catch {
+    return 0;
+  }
+}
+
+/**
+ * Runs a statement that takes the write lock, within the busy timeout.
+ * SQLite's busy handler would miss the gaps between another's commits.
+ * @type {(db: Connection, sql: string) => unknown}
+ */
+function takeLock(db, sql) {
+  const timeoutMs = busyTimeoutMs(db);
+  if (!timeoutMs)
+    return query(db, sql);
+  const deadline = performance.now() + timeoutMs;
+  db.exec("PRAGMA busy_timeout = 0");
+  try {
+    for (;;) {
+      try {
+        return query(db, sql);
+      } catch (/** @type {any} */ error) {
+        // No wait helps an unfinished SELECT whose snapshot is old.
+        if (!/^SQLITE_BUSY(?!_SNAPSHOT)/.test(codeOf(error))
+            || performance.now() >= deadline)
+          throw error;
+      }
+      sleepSync(LOCK_RETRY_MS);
+    }
+  } finally {
+    db.exec(`PRAGMA busy_timeout = ${timeoutMs}`);
+  }
+}
+
 /**
  * better-sqlite3 cannot open a URI with psow=0, so a second commit fills the
  * last sector of the first.
@@ -367,7 +415,7 @@ function checkpointPages(db, path) {
 function pad(db) {
   try {
     if (meta(db, "sector_padding"))
-      query(db, PAD);
+      takeLock(db, PAD);
   } catch {
     // The first commit has succeeded.
   }
@@ -448,7 +496,10 @@ function checkFunction(name, value) {
 function transaction(db, body) {
   checkFunction("the transaction's body", body);
   const isNested = inTransaction(db);
-  query(db, isNested ? "SAVEPOINT postbag" : "BEGIN IMMEDIATE");
+  if (isNested)
+    query(db, "SAVEPOINT postbag");
+  else
+    takeLock(db, "BEGIN IMMEDIATE");
   try {
     const result = body();
     if (typeof (/** @type {any} */ (result))?.then === "function")
@@ -720,6 +771,7 @@ function checkSettings(db) {
  * @property {boolean} [isProven] A first attempt has ended without a crash.
  * @property {string[]} [knownNames]
  * @property {boolean} [hasExec]
+ * @property {string} [awaited] A command's arrival and attempts.
  * @property {{repairs: unknown, sinceMs: number, untilMs: number,
  *   start: bigint}} [bookmark] The commands before `start` wait for a retry,
  *   or behind one.
@@ -801,14 +853,7 @@ class Inbox {
    * @returns {boolean} false if none was due.
    */
   step() {
-    if (this.#consumers.size === 0)
-      throw new PostbagError("the inbox has no handler: call on() first");
-    if (inTransaction(this.#db))
-      throw new PostbagError(
-        "commands cannot be handled in an open transaction");
-    this.#recordFailure();
-    return [...this.#consumers.values()]
-      .map((consumer) => this.#take(consumer)).includes(true);
+    return this.#handled().map((each) => this.#step(each)).includes(true);
   }
 
   /**
@@ -820,14 +865,27 @@ class Inbox {
   async run(signal) {
     if (signal !== undefined && !(signal instanceof AbortSignal))
       throw new TypeError("signal must be an AbortSignal");
-    let trouble = "";
+    let trouble = "", heldMs = 0;
     while (!signal?.aborted) {
-      const begun = performance.now();
-      let pause = POLL_MS;
+      let pause;
       try {
+        let busyMs = 0;
+        for (const consumer of this.#handled()) {
+          const begun = performance.now();
+          if (this.#step(consumer)) {
+            const tookMs = performance.now() - begun;
+            busyMs += tookMs;
+            heldMs += tookMs > FAST_MS ? tookMs : 0;
+          }
+          if (heldMs > MAX_HELD_MS) {
+            await sleep(FREE_MS);
+            heldMs = 0;
+            if (signal?.aborted) // the application may have closed db
+              return;
+          }
+        }
         // Leave the write lock to the relay for as long again.
-        if (this.step())
-          pause = Math.min(performance.now() - begun, POLL_MS);
+        pause = Math.min(busyMs || POLL_MS, POLL_MS);
         trouble = "";
       } catch (/** @type {any} */ error) {
         if (!isTemporary(error) && !inTransaction(this.#db))
@@ -839,6 +897,21 @@ class Inbox {
       }
       await sleep(pause);
     }
+  }
+
+  #handled() {
+    if (this.#consumers.size === 0)
+      throw new PostbagError("the inbox has no handler: call on() first");
+    return [...this.#consumers.values()];
+  }
+
+  /** @param {Consumer} consumer */
+  #step(consumer) {
+    if (inTransaction(this.#db))
+      throw new PostbagError(
+        "commands cannot be handled in an open transaction");
+    this.#recordFailure();
+    return this.#take(consumer);
   }
 
   /** @type {(sql: string, values?: object) => any[]} */
@@ -898,7 +971,7 @@ class Inbox {
     return row;
   }
 
-  /** @param {Consumer} consumer */
+  /** @type {(consumer: Consumer) => boolean} */
   #take(consumer) {
     if (this.#hasExec(consumer))
       return false;
@@ -912,8 +985,12 @@ class Inbox {
       const row = this.#next(consumer);
       return { row, attempt: row ? this.#prepare(consumer, row) : undefined };
     });
-    if (attempt === undefined)
+    if (row === undefined)
       return false;
+    if (attempt === undefined) {
+      sleepSync(FREE_MS);
+      return this.#take(consumer);
+    }
     if (attempt.error) {
       this.#failed = attempt;
     } else {
@@ -924,11 +1001,21 @@ class Inbox {
     return true;
   }
 
-  /** @type {(consumer: Consumer, row: any) => Attempt} */
+  /**
+   * undefined if another process should get the lock first.
+   * @type {(consumer: Consumer, row: any) => Attempt | undefined}
+   */
   #prepare(consumer, { arrival, attempts, expired }) {
-    const before = Number(attempts);
+    const before = Number(attempts), found = `${arrival} ${attempts}`;
+    const [{ error }] = this.#sql(LAST_ERROR, { arrival });
+    if (error === CRASHED && consumer.awaited !== found) {
+      // The process that counted this attempt may be alive, if its commit
+      // stalled until the retry was due.
+      consumer.awaited = found;
+      return undefined;
+    }
     const attempt = { consumer, arrival, stored: before, count: before,
-      wasLocked: this.#sql(WAS_LOCKED, { arrival }).length > 0 };
+      wasLocked: error.includes("is locked") };
     if (before >= consumer.maxAttempts)
       return { ...attempt, status: "failed",
         error: `${CRASHED}, and it was the last attempt` };

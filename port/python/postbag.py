@@ -41,6 +41,10 @@ _MAX_REPLY_FIELDS = 32768  # the relay adds headers, and allows 65535 bytes
 _MAX_REASON_BYTES = 200
 _CONFIG_TIMEOUT_S = 30
 _POLL_S = 0.1
+_LOCK_RETRY_S = 0.0005
+# SQLite's busy handler tries only every 100 ms.  So once transactions slower
+# than _FAST_S add up to _MAX_HELD_S, a loop leaves the lock free for _FREE_S.
+_FAST_S, _MAX_HELD_S, _FREE_S = 0.005, 1, 0.11
 _BOOKMARK_MS = 60000
 _REPACK_BYTES = 512
 _CRASHED = "the process ended while the handler ran"
@@ -131,8 +135,7 @@ _PAD = "REPLACE INTO outbox_meta VALUES ('padding', randomblob(4096))"
 _AGE = """
 SELECT ifnull(iif(boot IS :boot, :mono_ms - mono_ms, NULL), :mono_ms) AS ms
 FROM inbox WHERE arrival = :arrival AND state = 'due' AND attempts = :stored"""
-_WAS_LOCKED = """
-SELECT 1 FROM inbox WHERE arrival = :arrival AND instr(error, 'is locked')"""
+_LAST_ERROR = "SELECT ifnull(error, '') FROM inbox WHERE arrival = :arrival"
 _CONSUMERS = """
 SELECT DISTINCT j.key AS name FROM outbox_meta AS m,
  json_each(iif(json_valid(m.value), m.value, NULL)) AS j
@@ -444,6 +447,43 @@ def _check_database(db: sqlite3.Connection) -> None:
         raise Error("the database is not in WAL mode: run `postbag init`")
 
 
+def _busy_timeout_ms(db: sqlite3.Connection) -> int:
+    """Return 0 also if the application forbids the pragma."""
+    try:
+        cursor = db.cursor()
+        cursor.row_factory = None
+        return int(cursor.execute("PRAGMA busy_timeout").fetchall()[0][0])
+    except Exception:  # each driver has its own classes
+        return 0
+
+
+def _take_lock(db: sqlite3.Connection, execute: Callable[[str], object],
+               sql: str) -> None:
+    """Run a statement that takes the write lock, within the busy timeout.
+    SQLite's busy handler would miss the gaps between another's commits."""
+    timeout_ms = _busy_timeout_ms(db)
+    if not timeout_ms:
+        execute(sql)
+        return
+    deadline = time.monotonic() + timeout_ms / 1000
+    try:
+        db.execute("PRAGMA busy_timeout = 0")
+        while True:
+            try:
+                execute(sql)
+                return
+            except Exception as error:  # each driver has its own classes
+                # No wait helps an unfinished SELECT whose snapshot is old.
+                if ("database is locked" not in str(error)
+                        or time.monotonic() >= deadline
+                        or getattr(error, "sqlite_errorname", "")
+                        == "SQLITE_BUSY_SNAPSHOT"):
+                    raise
+            time.sleep(_LOCK_RETRY_S)
+    finally:
+        db.execute(f"PRAGMA busy_timeout = {timeout_ms}")
+
+
 class _Padded(sqlite3.Connection):
     """SQLite pads the commits of this connection."""
 
@@ -453,7 +493,7 @@ def _pad(db: sqlite3.Connection) -> None:
     whatever happens here."""
     with contextlib.suppress(Exception):  # each driver has its own classes
         if not isinstance(db, _Padded) and _meta(db, "sector_padding"):
-            db.executescript(_PAD)
+            _take_lock(db, db.executescript, _PAD)
 
 
 def _checkpoint_pages(db: sqlite3.Connection, path: Path) -> int:
@@ -537,7 +577,7 @@ def _transaction(db: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
     # The savepoint is missing from a transaction that the driver began later.
     has_savepoint = nested or _begins_implicitly(db)
     if not nested:
-        db.execute("BEGIN IMMEDIATE")
+        _take_lock(db, db.execute, "BEGIN IMMEDIATE")
     if has_savepoint:
         db.execute("SAVEPOINT postbag")
     try:
@@ -788,6 +828,7 @@ class _Consumer:
     is_proven: bool = False  # a first attempt has ended without a crash
     known_names: list[str] | None = None
     has_exec: bool = False
+    awaited: tuple[int, int] | None = None  # a command's arrival and attempts
     bookmark: _Bookmark = dataclasses.field(default_factory=_Bookmark)
 
     def backoff_ms(self, attempts: int) -> int:
@@ -842,23 +883,25 @@ class Inbox:
 
     def step(self) -> bool:
         """Take up to one command per consumer.  False if none was due."""
-        if not self._consumers:
-            raise Error("the inbox has no handler: call on() first")
-        if self._db.in_transaction:
-            raise Error("commands cannot be handled in an open transaction")
-        self._record_failure()
-        return any([self._take(each) for each in self._consumers.values()])
+        return any([self._step(each) for each in self._handled()])
 
     def run(self, stop: threading.Event | None = None) -> None:
         """Handle commands until `stop` is set.  Outlasts storage errors."""
-        trouble = ""
+        trouble, held_s = "", 0.0
         while not (stop and stop.is_set()):
-            begun = time.monotonic()
             try:
-                pause = _POLL_S
-                if self.step():
-                    # Leave the write lock to the relay for as long again.
-                    pause = min(time.monotonic() - begun, _POLL_S)
+                busy_s = 0.0
+                for consumer in self._handled():
+                    begun = time.monotonic()
+                    if self._step(consumer):
+                        took_s = time.monotonic() - begun
+                        busy_s += took_s
+                        held_s += took_s if took_s > _FAST_S else 0
+                    if held_s > _MAX_HELD_S:
+                        time.sleep(_FREE_S)
+                        held_s = 0
+                # Leave the write lock to the relay for as long again.
+                pause = min(busy_s or _POLL_S, _POLL_S)
                 trouble = ""
             except sqlite3.Error as error:
                 if not _is_temporary(error):
@@ -867,6 +910,17 @@ class Inbox:
                     _log.warning("postbag: commands wait: %s", error)
                 pause, trouble = 1, str(error)
             time.sleep(pause)
+
+    def _handled(self) -> list[_Consumer]:
+        if not self._consumers:
+            raise Error("the inbox has no handler: call on() first")
+        return list(self._consumers.values())
+
+    def _step(self, consumer: _Consumer) -> bool:
+        if self._db.in_transaction:
+            raise Error("commands cannot be handled in an open transaction")
+        self._record_failure()
+        return self._take(consumer)
 
     def _sql(self, sql: str, **values: object) -> list[sqlite3.Row]:
         return _rows(
@@ -918,9 +972,18 @@ class Inbox:
             rows = self._next(consumer)
             if not rows:
                 return False
-            locked = self._sql(_WAS_LOCKED, arrival=rows[0]["arrival"])
-            attempt = self._prepare(consumer, rows[0])
-            attempt.was_locked = bool(locked)
+            found = rows[0]["arrival"], rows[0]["attempts"]
+            last_error = self._sql(_LAST_ERROR, arrival=found[0])[0][0]
+            attempt = None
+            if last_error != _CRASHED or consumer.awaited == found:
+                attempt = self._prepare(consumer, rows[0])
+                attempt.was_locked = "is locked" in last_error
+        if attempt is None:
+            # The process that counted this attempt may be alive, if its commit
+            # stalled until the retry was due.  Let it take the lock first.
+            consumer.awaited = found
+            time.sleep(_FREE_S)
+            return self._take(consumer)
         if attempt.error:
             self._failed = attempt
         else:

@@ -87,7 +87,7 @@ def main(config: str, source: Path) -> int:
             except postbag.OutboxFull as error:  # commit the rows that fit
                 print(error, file=sys.stderr)
                 return 75
-        time.sleep(0.1)  # let the program and the relay write
+        time.sleep(0.11)  # SQLite retries a lock every 100 ms
 
 
 if len(sys.argv) != 3:

@@ -87,6 +87,10 @@ if ("pragma" in options)
 const { consumer = "valve", maxAttempts, retryMs = 10 } = options;
 const inbox = new postbag.Inbox(db).on(consumer, handle,
   { maxAttempts, retryBaseMs: retryMs, retryCapMs: retryMs });
+for (const name of options.others ?? [])
+  inbox.on(name, handle);
+if (options.sayReady)
+  console.log("ready");
 if (options.once) {
   while (inbox.step())
     continue;

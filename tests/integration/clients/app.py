@@ -98,6 +98,10 @@ inbox = postbag.Inbox(db).on(
     max_attempts=options.get("maxAttempts", 12),
     retry_base_ms=options.get("retryMs", 10),
     retry_cap_ms=options.get("retryMs", 10))
+for name in options.get("others", ()):
+    inbox.on(name, handle)
+if options.get("sayReady"):
+    print("ready", flush=True)
 if options.get("once"):
     while inbox.step():
         pass

@@ -36,6 +36,14 @@ test("connect sets the three SQLite pragmas", { skip: isBuiltIn }, () => {
     (name) => db.pragma(name, { simple: true })), [2, 5000, 1000]);
 });
 
+test("a transaction keeps a busy timeout that was changed", () => {
+  for (const ms of [70n, 0n, 9000n, 5000n]) {
+    db.exec(`PRAGMA busy_timeout = ${ms}`);
+    assert.deepEqual(
+      postbag.transaction(db, () => rows("PRAGMA busy_timeout")), [[ms]]);
+  }
+});
+
 test("a missing, foreign or newer file is refused", { skip: isBuiltIn }, () => {
   assert.throws(() => postbag.connect(`${path}.2`), /does not exist/);
   assert.ok(!fs.existsSync(`${path}.2`));

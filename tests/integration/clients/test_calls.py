@@ -108,6 +108,13 @@ class Python(languages.Case):
              ("synchronous", "busy_timeout", "wal_autocheckpoint")],
             [2, 5000, 1000])
 
+    def test_transaction_keeps_a_busy_timeout_that_was_changed(self):
+        for ms in 5000, 70, 0, 9000:
+            self.own.execute(f"PRAGMA busy_timeout = {ms}")
+            with postbag.transaction(self.own):
+                self.assertEqual(self.own.execute(
+                    "PRAGMA main.busy_timeout").fetchall(), [(ms,)])
+
     def test_missing_uninitialized_or_newer_database_is_refused(self):
         path = os.path.join(self.folder, "other?#%41.db")
         with self.assertRaisesRegex(postbag.Error, "does not exist"):
