@@ -10,6 +10,8 @@
  *   puts=N         messages per commit (1)
  *   payload=BYTES  size of each message (256)
  *   keys=N         number of keys that the messages use
+ *   alarms=N       every Nth commit is an alarm.  Its payload begins with its
+ *                  number, and the file `alarms` gets the time of its commit.
  *   writers=N      writer threads, or processes with processes=1
  *   lockstep=1     a writer waits for the PUBACK before its next commit
  *   acks=N         run until N PUBACKs have arrived
@@ -28,6 +30,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "work.h"
@@ -36,6 +39,7 @@ enum { WRITERS = 8, PAYLOAD = 65536 };
 
 static const struct system *the;
 static long commits, puts_each, keys, writers, is_lockstep, purged_rows;
+static long alarm_every;
 static int64_t *begin_ns, *commit_ns, *puback_ns;
 static struct {
     pthread_barrier_t all; /* for all writers and the main thread */
@@ -85,17 +89,35 @@ static void put_all(struct writer *w, long first)
     tally->allocations += costs_own_allocations() - before;
 }
 
-static void transact(struct writer *w, sqlite3_stmt *update)
+static void note_alarm(long n)
+{
+    struct timespec now;
+    FILE *file;
+
+    must(clock_gettime(CLOCK_REALTIME, &now), "clock");
+    must((file = fopen("alarms", "a")) == NULL, "alarms");
+    (void)fprintf(
+        file, "%ld %lld.%09ld\n", n, (long long)now.tv_sec, now.tv_nsec);
+    must(fclose(file), "alarms");
+}
+
+static void transact(struct writer *w, sqlite3_stmt *update, char *payload)
 {
     long n = tally->commits++;
+    int is_alarm = alarm_every > 0 && n % alarm_every == 0;
     int64_t begun = now_ns();
 
+    if (alarm_every > 0)
+        (void)snprintf(payload, PAYLOAD, "%ld", n);
+    w->priority = is_alarm ? 3 : 0;
     call(the->begin, w, "BEGIN IMMEDIATE");
     begin_ns[n] = now_ns() - begun;
     sql_run(update);
     put_all(w, n * puts_each);
     call(the->commit, w, "COMMIT");
     commit_ns[n] = now_ns() - begun;
+    if (is_alarm)
+        note_alarm(n);
     for (long i = 0; i < puts_each; i++)
         call(the->after, w, NULL);
     if (is_lockstep)
@@ -136,7 +158,7 @@ static void *write_all(void *arg)
     meet(); /* the main thread has started the measurement */
     tally->syncs -= costs_own_syncs();
     for (long i = 0; i < commits; i++) {
-        transact(&w, update);
+        transact(&w, update, payload);
         pause_us(pause);
         if (purged_rows > 0 && is_purged(w.db))
             break;
@@ -246,6 +268,7 @@ static void prepare(void)
     keys = number_of("keys", 0);
     writers = number_of("writers", commits > 0);
     is_lockstep = number_of("lockstep", 0);
+    alarm_every = number_of("alarms", 0);
     purged_rows = number_of("purged", 0);
     must(writers > WRITERS, "writers");
     begin_ns = one_for_each_commit();

@@ -118,7 +118,8 @@ static void put(struct writer *w)
         .topic = TOPIC,
         .payload = w->payload,
         .payload_len = w->payload_len,
-        .key = w->key};
+        .key = w->key,
+        .priority = w->priority};
 
     must(postbag_put(w->own, &m, NULL), postbag_writer_fault(w->own)->text);
 }

@@ -82,6 +82,7 @@ struct writer {
     const void *payload;
     size_t payload_len;
     const char *key;
+    unsigned priority; /* only Postbag has priorities */
 };
 
 /* A system under test. A NULL callback is skipped, except that `begin` and `commit`

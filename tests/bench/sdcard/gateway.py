@@ -39,21 +39,6 @@ class Mosquitto(rig.Broker):
         return ["allow_anonymous true", *lines]
 
 
-class Arrivals(rig.Process):
-    """Notes when messages reach a subscriber."""
-
-    def __init__(self, folder, broker, topic):
-        super().__init__(folder, "arrivals", ["stdbuf", "-oL", *broker.client(
-            "mosquitto_sub", "-d", "-t", topic, "-F", "at %U %x")])
-        self.wait_out("SUBACK")
-
-    def times(self):
-        """Maps each payload to its first arrival, in seconds since 1970."""
-        found = re.findall(r"(?m)^at (\S+) (\w*)\n", self.out())
-        return {bytes.fromhex(payload): float(at)
-                for at, payload in reversed(found)}
-
-
 class Gateway(contextlib.ExitStack):
     """The gateway gw1, with the file from `postbag setup --receipts`.  Only
     the programs from start() and postbag() use the card."""

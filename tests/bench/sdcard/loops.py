@@ -14,7 +14,8 @@ import time
 import card
 import paho.mqtt.client as mqtt
 import rig
-from gateway import Arrivals, Mosquitto, paced, wait_at_most
+from cards import Arrivals
+from gateway import Mosquitto, paced, wait_at_most
 from lab import Row
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties
@@ -260,7 +261,7 @@ def detach(gateway):
     """The relay drops the backlog of a destination that nobody serves."""
     gateway.postbag("dest", "add", gateway.db, "second")
     rows = settle(gateway, 1000)
-    gateway.configure(detach_after_bytes="1K")
+    gateway.configure(detach_after_s="1s")
     yield from run_relay(gateway, lambda: settled(gateway), rows - 10)
 
 

@@ -9,7 +9,8 @@ import subprocess
 import time
 
 import card
-from gateway import Arrivals, paced, wait_at_most
+from cards import Arrivals
+from gateway import paced, wait_at_most
 from lab import Row
 
 Commit = collections.namedtuple("Commit", "payload begun ended has_failed")
