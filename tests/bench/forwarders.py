@@ -72,8 +72,9 @@ class Forwarder(contextlib.ExitStack):
         memory = self.enter_context(lab.empty("/dev/shm"))
         disk, words = lab.mount("noatime", "256M", memory, self)
         self.disk, self.device = disk or memory, words.get("device")
+        # Without real syncs, the page cache would merge the device's writes.
         self.card = card.Card(memory, f"{BUILD}/tests/libtest_card.so",
-                              card.Profile(SYNC_US / 1e6))
+                              card.Profile(SYNC_US / 1e6), syncs_really=True)
         self.slowly = self.card.prefix
         self.broker = self.writer = None
 

@@ -6,8 +6,11 @@
  * Only a sync costs time, and only if its file was written since the last one.  The
  * syncs of all processes queue for one device: each books the next free span of
  * time, and sleeps until that span ends.  No lock is held meanwhile, so a killed
- * process blocks nobody.  The real sync is left out, so that the host's disk adds
- * no noise.
+ * process blocks nobody.  The real sync is left out unless it is asked for, so that
+ * the host's disk adds no noise.
+ *
+ * The C library's own writes for a FILE cannot be intercepted.  Such a file counts as
+ * written at fflush, but only with the bytes that were still buffered.
  */
 #undef _FILE_OFFSET_BITS
 #undef _TIME_BITS
@@ -19,9 +22,12 @@
 #include <fcntl.h>
 #include <stdatomic.h>
 #include <stdint.h>
+#include <stdio.h>
+#include <stdio_ext.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -44,11 +50,13 @@ struct card {
         _Atomic int64_t dirty_bytes;
         _Atomic int64_t clean_us; /* when this file's last booked sync ends */
     } files[FILES];               /* indexed by a hash of the inode */
+    int64_t syncs_really;
 };
 
 static struct card *card;
 static ssize_t (*real_write)(int, const void *, size_t);
 static ssize_t (*real_pwrite)(int, const void *, size_t, off64_t);
+static int (*real_fflush)(FILE *);
 
 /* Another library's constructor may write before ours has run. */
 __attribute__((constructor)) static void set_up(void)
@@ -59,6 +67,7 @@ __attribute__((constructor)) static void set_up(void)
         return;
     *(void **)&real_write = dlsym(RTLD_NEXT, "write");
     *(void **)&real_pwrite = dlsym(RTLD_NEXT, "pwrite64");
+    *(void **)&real_fflush = dlsym(RTLD_NEXT, "fflush");
     int fd = path == NULL ? -1 : open(path, O_RDWR);
     card = mmap(NULL, sizeof(*card), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (card == MAP_FAILED || close(fd) != 0)
@@ -127,7 +136,7 @@ static int64_t book(int64_t bytes)
     return end;
 }
 
-static int sync_slowly(int fd)
+static int sync_slowly(long call, int fd)
 {
     struct stat64 s;
 
@@ -141,18 +150,31 @@ static int sync_slowly(int fd)
     /* A sync with nothing to write still waits for the file's running sync. */
     if (bytes > 0)
         file->clean_us = book(bytes);
+    int result = card->syncs_really ? (int)syscall(call, fd) : 0;
+
     sleep_until(file->clean_us);
-    return 0;
+    return result;
 }
 
 EXPORTED int fsync(int fd)
 {
-    return sync_slowly(fd);
+    return sync_slowly(SYS_fsync, fd);
 }
 
 EXPORTED int fdatasync(int fd)
 {
-    return sync_slowly(fd);
+    return sync_slowly(SYS_fdatasync, fd);
+}
+
+EXPORTED int fflush(FILE *stream)
+{
+    set_up();
+    if (stream != NULL && __fwriting(stream)) {
+        size_t bytes = __fpending(stream);
+
+        (void)note_written(fileno(stream), bytes > 0 ? (ssize_t)bytes : 1);
+    }
+    return real_fflush(stream);
 }
 
 EXPORTED ssize_t write(int fd, const void *bytes, size_t size)
