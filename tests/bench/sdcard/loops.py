@@ -257,6 +257,15 @@ def expire(gateway):
     yield from run_relay(gateway, lambda: settled(gateway), rows)
 
 
+def evict(gateway):
+    """Near its limit, a paused relay drops expired rows behind a live one."""
+    gateway.postbag("pause", gateway.db)
+    gateway.sql("INSERT INTO outbox(topic, payload) VALUES ('gw/gw1/a', '')")
+    rows = fill(gateway, 1000, ttl_ms=1)
+    gateway.configure(max_rows=rows)
+    yield from run_relay(gateway, lambda: -gateway.count("outbox"), rows / 2)
+
+
 def detach(gateway):
     """The relay drops the backlog of a destination that nobody serves."""
     gateway.postbag("dest", "add", gateway.db, "second")
@@ -349,6 +358,7 @@ LOOPS = {
     "purge": purge,
     "reclaim": reclaim,
     "expire": expire,
+    "evict": evict,
     "detach": detach,
     "retention": retention,
     "admin-requeue": on_dead_letters("requeue", "--all"),
