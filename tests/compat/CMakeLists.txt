@@ -5,7 +5,7 @@
 if(NOT TARGET postbag_cli)
   return()
 endif()
-set(releases 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0)
+set(releases 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0)
 set(first ${CMAKE_CURRENT_SOURCE_DIR}/0.1.0)
 
 # The firmware of a release, built with the headers of a release or "current".
@@ -43,6 +43,7 @@ endforeach()
 set(environment
   POSTBAG_COMPAT_BUILD=${CMAKE_CURRENT_BINARY_DIR}
   POSTBAG_LIBRARIES=$<TARGET_FILE:postbag>:$<TARGET_FILE:postbag_linux>:$<TARGET_FILE:postbag_paho>
+  POSTBAG_WITH_TLS=$<BOOL:${POSTBAG_WITH_TLS}>
   POSTBAG_WITH_ZLIB=$<BOOL:${POSTBAG_WITH_ZLIB}>)
 # Further arguments name the classes to run.
 function(compat_test_of file name)
@@ -63,7 +64,8 @@ postbag_label(slow_asan compat_firmware)
 if(NOT POSTBAG_SANITIZE)
   compat_test(backend)
   # compat_backend leaves these classes out, to keep CI short.
-  compat_test_of(backend backend_postgresql Postgresql Postgresql050)
+  compat_test_of(backend backend_postgresql Postgresql Postgresql050
+    Postgresql060)
   postbag_label(prove compat_backend_postgresql)
   compat_test(layout)
   # It shares the Node driver that the clients' own tests compile.

@@ -19,7 +19,7 @@ import rig
 import test_receipts
 
 COMMITS = {"0.1.0": "c164cf4", "0.2.0": "7412daf", "0.3.0": "507d227c",
-           "0.4.0": "8f005116", "0.5.0": "ef543d8e"}
+           "0.4.0": "8f005116", "0.5.0": "ef543d8e", "0.6.0": "e9b54177"}
 LAST = list(COMMITS)[-1]
 
 

@@ -13,11 +13,16 @@ A release's folder `backend` has, for each of sqlite and postgresql:
 
 Since 0.5.0, the database also has the consumer "audit" with a killed worker,
 dead letters, a key's version and the postponed message "later".  The command
-"versioned" waits for gw5, and gw4 has a gap.
+"versioned" waits for gw5, and in 0.5.0, gw4 has a gap.
+
+Since 0.6.0, it also has a push queue with three messages, a killed pusher and
+the dead letter "unwanted".  The gateway gw6 has refused one of its settings,
+and is away.  A document with two later changes waits for it.
 """
 import contextlib
 import functools
 import http.client
+import http.server
 import io
 import json
 import os
@@ -25,6 +30,7 @@ import shutil
 import sqlite3
 import subprocess
 import sys
+import threading
 import unittest.mock
 from pathlib import Path
 
@@ -59,9 +65,20 @@ def get(port, path):
         return answer.status, answer.read().decode()
 
 
+class Endpoint(http.server.BaseHTTPRequestHandler):
+    """Accepts each pushed event, and adds it to the server's list `events`."""
+
+    def do_POST(self):
+        self.server.events.append(json.loads(
+            self.rfile.read(int(self.headers["Content-Length"]))))
+        self.send_response(204)
+        self.end_headers()
+
+
 class Flags(unittest.TestCase):
     POSITIONAL = {"run": "URL", "send": "gw1 echo", "dead": "list",
-                  "forget": "gw1", "retire": "audit"}
+                  "forget": "gw1", "retire": "audit", "push": "URL",
+                  "set": "gw1 label 1", "unset": "gw1 label"}
 
     def parse(self, *words, env=()):
         """Returns the parsed arguments, or None if they are refused."""
@@ -149,6 +166,9 @@ class Tests:
         consumer.  Those workers are needed because the back end confirms a
         message only when every consumer has committed it."""
 
+    def create_tables(self):
+        self.output("init")
+
     def repeat(self, topic, attributes, payload):
         self.publish(self.mosquitto, topic, payload.decode(), *(
             word for pair in json.loads(attributes).items()
@@ -211,7 +231,7 @@ class Tests:
         upgraded = self.rows(self.DEFINITIONS)
         self.assertLessEqual(set(frozen), set(upgraded))
         self.empty()
-        self.output("init")
+        self.create_tables()
         self.assertCountEqual(
             self.rows(self.DEFINITIONS), upgraded,
             "changed tables need a new version and a migration")
@@ -322,7 +342,91 @@ class Postgresql050(Tests050, Postgresql):
     pass
 
 
-load_tests = released.only_in_proof(Postgresql, Postgresql050)
+class Tests060(Tests050):
+    version = "0.6.0"
+
+    def start_pusher(self):
+        """Starts a pusher and its endpoint. Returns the pusher, and the list
+        of the events that arrive."""
+        server = http.server.HTTPServer(("127.0.0.1", 0), Endpoint)
+        server.events = []
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        port = server.server_port
+        return self.keep(rig.Process(
+            self.folder, f"pusher{port}",
+            [*PROGRAM, "push", f"http://127.0.0.1:{port}/"], self.env)
+        ), server.events
+
+    def create_tables(self):
+        """The first pusher adds a trigger."""
+        super().create_tables()
+        self.start_pusher()
+        rig.wait_for(lambda: self.rows("SELECT 1 FROM postbag_pusher"),
+                     "the pusher has started", interval=.05)
+
+    def assert_pushes(self, expected):
+        pusher, events = self.start_pusher()
+        rig.wait_for(lambda: len(events) >= len(expected) and not self.rows(
+            "SELECT 1 FROM postbag_push"), "an empty queue", interval=.05)
+        self.assertEqual(pusher.end(), 0, pusher.err())
+        self.assertCountEqual([event["data"] for event in events], expected)
+
+    def store(self, payload):
+        self.repeat("gw/gw2/t", json.dumps({"id": payload}), payload.encode())
+        rig.wait_for(lambda: self.rows(MESSAGES)[-1][-1] == payload.encode(),
+                     "the message is stored", interval=.05)
+
+    def assert_document_is_sent(self, values):
+        """Plays the gateway gw6. It reports its settings, gets a document with
+        `values`, and accepts them."""
+        commands = self.subscriber(self.mosquitto, topic="gw/gw6/cmd/#",
+                                   name=f"gw6-{values['interval_s']}")
+        self.repeat("gw/gw6/postbag/settings",
+                    json.dumps({"id": commands.name}), b'{"values":{}}')
+        command = rig.wait_for(lambda: [
+            one for one in commands.messages()
+            if json.loads(one.payload) == {"values": values}], "a document")[0]
+        self.repeat("gw/gw6/res/backend", json.dumps({
+            "id": commands.name + "-reply",
+            "causationid": command.property("id")}), command.payload.encode())
+        rig.wait_for(lambda: not any(row["problem"] for row in json.loads(
+            self.output("settings gw6 -o json"))), "equal settings")
+
+    def test_push_queue_and_settings_survive_an_upgrade_and_a_rollback(self):
+        worker = self.start_worker()
+        self.store("new")
+        self.output("dead retry --all --consumer push")
+        self.assert_pushes(["unwanted", "queued", "first of its run",
+                            "committed", "new"])
+        self.assert_document_is_sent(
+            {"colour": "red", "interval_s": 600, "label": None})
+
+        self.store("before the rollback")
+        self.assertEqual(worker.end(), 0, worker.err())
+        self.output("set * interval_s 900")
+        try:
+            source = released.source(self.version)
+        except SystemExit:
+            self.skipTest("the release is not in the git history")
+        self.env["PYTHONPATH"] = str(source / "port/backend")
+        self.start_worker()
+        self.store("after the rollback")
+        self.assert_pushes(["before the rollback", "after the rollback"])
+        self.assert_document_is_sent(
+            {"colour": "red", "interval_s": 900, "label": None})
+
+
+class Sqlite060(Tests060, Sqlite):
+    pass
+
+
+class Postgresql060(Tests060, Postgresql):
+    pass
+
+
+load_tests = released.only_in_proof(Postgresql, Postgresql050, Postgresql060)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")

@@ -72,6 +72,10 @@ The sample databases are listed below, under the release that wrote them.
   detach.db       the detach limits of the destination `main` in outbox_detach;
                   two messages not yet sent to the destination `backup`
   salvage-report.db  with the report of a salvage that lost two messages
+0.6.0:
+  setup-060.db    like setup.db, and used with setup-060.ini
+  renamed.db      outbox_name has the client id gw and the earlier one, bench;
+                  a rejection with a reason waits in inbox_reply
 
 wire.json has the messages that the released relay sent from each database,
 with receipts off.
@@ -209,6 +213,8 @@ class Databases(release.Case):
         self.ok("init", "--max-payload", str(meta["max_payload"]))
         if name == "replies.db":
             self.run_firmware("0.3.0")
+        elif "inbox_reply" in dict(frozen(name, DDL)):
+            self.reject_command()
         for dest, profile in destinations(name):
             if dest != "main":
                 self.ok("dest add", dest)
@@ -229,6 +235,15 @@ class Databases(release.Case):
             self.run_firmware("0.1.0", "full")
         if name in ("metered.db", "yielded.db"):
             self.run_firmware("0.3.0", "short")
+
+    def reject_command(self):
+        """The reply has to wait for a relay, which creates inbox_reply."""
+        self.database().run(
+            "INSERT INTO inbox(consumer, id, content_hash, topic, payload,"
+            " response_topic, received_ms)"
+            " VALUES ('c', '1', zeroblob(32), 'cmd', '', 'res', 1)")
+        self.ok("inbox fail", self.ok("inbox next", "c").strip(), "--reject",
+                "--reason", "any")
 
     def run_firmware(self, version, *words):
         subprocess.run(

@@ -44,6 +44,9 @@ device gw1 consumers 3
 doors 1
 reply ping
 discarded 0
+""", "0.6.0": """\
+reply pong
+reason unknown command
 """}
 
 

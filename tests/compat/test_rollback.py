@@ -128,6 +128,7 @@ class DiscardedTopic040(DiscardedTopic):
 
 
 class NameAndReason(Case):
+    old_reason = "too much"  # in the reply that the old relay sends
     options = {"reply_topics": "gw/res/#", "reply_dead": 1, "keep_s": 3600,
                "sections": "[consumer c]\nfilter = gw/cmd/#"}
 
@@ -154,10 +155,15 @@ class NameAndReason(Case):
             self.reject(str(count))
             self.take_over(command, lambda count=count: rig.wait_for(
                 lambda: len(self.replies()) == count, "the reply"))
-        self.assertEqual(self.replies(),
-                         [("rejected", None), ("rejected", "too much")])
+        self.assertEqual(self.replies(), [("rejected", self.old_reason),
+                                          ("rejected", "too much")])
         self.assertEqual(self.db.rows("SELECT * FROM outbox_name"),
                          [("main", "gw", "earlier")])
+
+
+class NameAndReason050(NameAndReason):
+    version = "0.5.0"
+    old_reason = None
 
 
 class SmallDisk(Case):
@@ -704,8 +710,25 @@ class ManyDeadLetters(Case):
         self.run_until(rig.COMMAND, strict, settled_rows=12020,
                        dead_rows=12000, held_rows=20)
 
-    def test_old_relay_applies_its_limit_to_dead_letters_when_it_starts(self):
+    def test_old_relay_keeps_or_limits_dead_letters_as_it_did_before(self):
         self.upgrade()
+        self.roll_back()
+
+    def roll_back(self):
+        cloud = self.subscriber(self.mosquitto)
+        self.options = {"retry_cap_ms": 1000}
+        self.run_until(self.old, None, delivered=20, dead_rows=12000)
+        self.ok_with(self.old, "dead requeue", "--all")
+        self.run_until(self.old, None, delivered=12020, dropped=0)
+        rig.wait_for(lambda: set(map(int, cloud.payloads())) == set(
+            range(1, 12021)), "all arrive", interval=.1)
+
+
+class ManyDeadLetters050(ManyDeadLetters):
+    """Release 0.5.0 keeps at most 10,000 dead letters by default."""
+    version = "0.5.0"
+
+    def roll_back(self):
         cloud = self.subscriber(self.mosquitto)
         # The old relay needs no broker to drop the oldest dead letters.
         self.options = {"dead_max_rows": 11900}
@@ -765,6 +788,66 @@ class BackEnd(Case):
             self.assertEqual(worker.end(), 0, worker.err())
             self.assertCountEqual(self.received(), self.expected)
             self.ok("replay", "--from", "1")
+
+
+class DroppedTables050(DroppedTables):
+    version = "0.5.0"
+
+
+class DiscardedTopic050(DiscardedTopic):
+    version = "0.5.0"
+
+
+class SmallDisk050(SmallDisk):
+    version = "0.5.0"
+
+
+class SmallPages050(SmallPages):
+    version = "0.5.0"
+
+
+class DropOldest050(DropOldest):
+    version = "0.5.0"
+
+
+class KeptReplies050(KeptReplies):
+    version = "0.5.0"
+
+
+class Forwarding050(Forwarding):
+    version = "0.5.0"
+
+
+class RetainedValues050(RetainedValues):
+    version = "0.5.0"
+
+
+class Losses050(Losses):
+    version = "0.5.0"
+
+
+class Receipts050(Receipts):
+    version = "0.5.0"
+
+
+class SourceAndPadding050(SourceAndPadding):
+    version = "0.5.0"
+
+
+class Parked050(Parked):
+    version = "0.5.0"
+
+
+class WrongAcl050(WrongAcl):
+    version = "0.5.0"
+
+
+class TablesOnDemand050(TablesOnDemand):
+    version = "0.5.0"
+
+
+class BackEnd050(BackEnd):
+    version = "0.5.0"
 
 
 class DroppedTables040(DroppedTables):
@@ -852,6 +935,9 @@ class Receipts020(Receipts):
 
 
 load_tests = released.only_in_proof(
+    DroppedTables050, DiscardedTopic050, SmallDisk050, DropOldest050,
+    KeptReplies050, Forwarding050, RetainedValues050, Losses050, Receipts050,
+    SourceAndPadding050, WrongAcl050,
     DroppedTables040, SmallDisk040, DropOldest040, KeptReplies040,
     Forwarding040, RetainedValues040, Losses040, Receipts040,
     SourceAndPadding040, DroppedTables030, Losses030, Receipts030, Receipts020,
@@ -861,7 +947,7 @@ if __name__ == "__main__":
     rig.need("mosquitto")
     test_receipts.PYTHON = test_receipts.python_with_paho()
     CAN_MOUNT = mounts.isolate()
-    for one in ("0.2.0", "0.3.0", "0.4.0", released.LAST):
+    for one in ("0.2.0", "0.3.0", "0.4.0", "0.5.0", released.LAST):
         # This skips all tests if the release is not in the git history.
         released.source(one)
     rig.main()

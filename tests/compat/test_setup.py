@@ -9,12 +9,16 @@ Release 0.5.0 wrote these files, and read each of them without a warning:
 - setup-fleet.ini was written with --offline --name '${device}'.
 - setup-metered.ini was written with those flags, --metered and --receipts.
 
+Release 0.6.0 wrote the same files, whose names end in -060. It also wrote
+setup-certificate.ini, with --name '${certificate}' and --mqtt-version 3.1.1.
+
 The tests change only paths, addresses, two long delays, and the time for which
 command ids are kept.
 """
 import json
 import os
 import re
+import subprocess
 from pathlib import Path
 
 import release
@@ -33,11 +37,17 @@ META = "SELECT value FROM outbox_meta WHERE key = ?"
 
 
 class Case(test_receipts.Case, test_cli.Case):
+    suffix = ""  # selects the release
+
+    def released(self, name):
+        """Returns the name that the file `name` has in this release."""
+        return name.replace(".", self.suffix + ".")
+
     def install(self, name, *changes):
         """Writes the released configuration file `name` to gw.ini, with this
         test's paths. Each item of `changes` is a pair: a pattern that matches
         one line, and the replacement for that line."""
-        path, = release.files(name)
+        path, = release.files(self.released(name))
         text = path.read_text("utf-8").replace(DATABASE, self.db_path).replace(
             "[postbag]\n", f"[postbag]\nrun_dir = {self.folder}/run\n")
         for pattern, replacement in changes:
@@ -76,7 +86,7 @@ class Case(test_receipts.Case, test_cli.Case):
 class Device(Case):
     def setUp(self):
         super().setUp()
-        self.copy("setup.db")
+        self.copy(self.released("setup.db"))
         self.pass_for_original()
 
     def test_config_written_by_an_earlier_setup_causes_no_warning(self):
@@ -121,7 +131,8 @@ class Device(Case):
         self.assert_same_options(db)
 
     def assert_same_options(self, db):
-        before = dict(release.frozen("setup.db", "SELECT * FROM outbox_meta"))
+        before = dict(release.frozen(self.released("setup.db"),
+                                     "SELECT * FROM outbox_meta"))
         for key in ("max_bytes", "max_rows", "overflow", "consumers/main",
                     "reply-priority/main", "session/main/0", "stream"):
             self.assertEqual(db.value(META, key), before[key], key)
@@ -193,7 +204,34 @@ class Fleet(Case):
             json.loads(self.db.value(META, "receipts/main")).items())
 
 
+class Device060(Device):
+    suffix = "-060"
+
+
+class Fleet060(Fleet):
+    suffix = "-060"
+
+
+class Certificate(Case):
+    def test_device_gets_its_name_from_the_certificate(self):
+        if os.environ["POSTBAG_WITH_TLS"] != "1":
+            self.skipTest("built without TLS")
+        subprocess.run(
+            ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+             "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=gw7",
+             "-keyout", "device.key", "-out", "device.pem"],
+            cwd=self.folder, check=True, capture_output=True)
+        self.ok("init")
+        self.install("setup-certificate.ini", *(
+            (f"({key} = .*)/etc/postbag(/.*)", rf"\1{self.folder}\2")
+            for key in ("device", "cert_file", "key_file")))
+        self.assert_read_without_a_warning()
+        self.assertEqual(self.postbag("config", "name", "-c", "gw.ini").stdout,
+                         "gw7\n")
+
+
 if __name__ == "__main__":
-    rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
+    rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf",
+             "openssl")
     test_receipts.PYTHON = test_receipts.python_with_paho()
     rig.main()

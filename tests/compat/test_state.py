@@ -347,6 +347,28 @@ class State050(Case):
         self.assertEqual((lost["reason"], lost["messages"]), ("damaged", 2))
 
 
+class State060(Case):
+    def test_waiting_rejection_is_sent_with_its_reason(self):
+        db = self.open("renamed.db")
+        broker = self.broker()
+        replies = self.subscriber(broker, topic="res/#")
+        self.relay(broker.uri(), reply_topics="res/#", reply_dead=1,
+                   sections=PULLED)
+        rig.wait_for(replies.messages, "the reply")
+        db.wait_drained()
+        reply, = self.all_messages(replies, "res/end")
+        self.assertEqual((reply.topic, reply.property("status")),
+                         ("res/dose", "rejected"))
+        self.assertIn("reason:too much", reply.properties)
+
+    def test_refusal_names_the_client_id_that_an_older_release_stored(self):
+        self.open("renamed.db").put("refused", "gw/bench/t")
+        acl = Path(self.folder, "acl")
+        acl.write_text("topic readwrite t\n", "utf-8")
+        relay = self.relay(self.broker(lines=[f"acl_file {acl}"]).uri())
+        relay.wait_err('"bench"')
+
+
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
     rig.main()

@@ -450,6 +450,10 @@ class From050(From040):
     version = rollback_to = "0.5.0"
 
 
+class From060(From050):
+    version = rollback_to = "0.6.0"
+
+
 class KilledFrom010(From010):
     is_killed = True
 
@@ -491,11 +495,21 @@ class KilledFrom040To040(KilledFrom040):
 
 class KilledFrom050(From050):
     is_killed = True
+    rollback_to = released.LAST
+
+
+class KilledFrom050To050(KilledFrom050):
+    rollback_to = "0.5.0"
+
+
+class KilledFrom060(From060):
+    is_killed = True
 
 
 load_tests = released.only_in_proof(
-    From010, From020, From030, From040, KilledFrom010To030, KilledFrom020To020,
-    KilledFrom020To030, KilledFrom030To030, KilledFrom040To040)
+    From010, From020, From030, From040, From050, KilledFrom010To030,
+    KilledFrom020To020, KilledFrom020To030, KilledFrom030To030,
+    KilledFrom040To040, KilledFrom050To050)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")
