@@ -24,6 +24,21 @@ struct postbag_app {
     /** Your connection.  It has the settings that docs/connection.md describes,
         and a busy timeout of 5 s. */
     struct sqlite3 *db;
+    /** Threads may share this writer and `db`, from postbag_begin() to
+        postbag_end().  The second thread waits in postbag_begin(), for up to 5 s.
+        While threads share them, these things are forbidden:
+        - Using `writer` or `db` outside such a transaction, even to read.  Plain SQL
+          would join another thread's transaction, and be rolled back with it.  A
+          thread that polls with postbag_pressure() or postbag_inbox_next() needs
+          its own connection and writer.
+        - Running BEGIN, COMMIT or ROLLBACK as plain SQL.  The other threads would
+          not notice that the transaction has ended.
+        - Ending a transaction that you have not begun.  postbag_end(),
+          postbag_commit() and postbag_rollback() would end that of another thread.
+        - Leaving a statement unfinished after postbag_end().
+
+        If your own lock keeps the threads apart, these rules do not apply.  A
+        command handler uses the writer that it is given, never this one. */
     struct postbag_writer *writer;
     /** The device's name, for use in topics.  It is the `device` argument of
         postbag_app_open(), or the client_id in the configuration file, or "" if
@@ -104,14 +119,15 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_on(struct postbag_app *app,
     const char *consumer, postbag_handler handler, void *ctx);
 
 /**
- * Wait for the backlog, stop the engine and close everything.  Finalize your
- * statements first.  Undelivered messages stay queued for the next run.  The
- * cause of any result but POSTBAG_OK is logged.  Accepts NULL.
+ * Wait for the backlog, stop the engine and close everything.  First stop your
+ * threads that write, close your own writers, and finalize your statements.
+ * Undelivered messages stay queued for the next run.  The cause of any result but
+ * POSTBAG_OK is logged.  Accepts NULL.
  * @param timeout_ms  longest wait for the backlog
  * @return as postbag_drain(); ESTATE (a transaction was not committed)
  * @note Call it on the thread that opened `app`.  After timeout_ms, it may wait
- *       up to another second for PUBACKs.  It also waits until a running
- *       handler returns.
+ *       up to another second for PUBACKs, and 5 s for the write lock.  It also
+ *       waits until a running handler returns.
  */
 POSTBAG_API int postbag_app_close(struct postbag_app *app, uint32_t timeout_ms);
 

@@ -162,8 +162,9 @@
     X(U32, inbox_dead_max_rows, 10000, 1, 100000000, "rows", \
         "maximum dead commands; beyond it the oldest are discarded, keeping " \
         "only what detects duplicates") \
-    X(U32, inbox_accept_ms, 100, 1, 1000, "ms", \
-        "longest wait for the write lock to store a command") \
+    X(U32, inbox_accept_ms, 5000, 1, 5000, "ms", \
+        "longest wait for the write lock to store a command; nothing is " \
+        "sent meanwhile; 0.6.0 refuses a value above 1s") \
     X(STR, identity, "cloudevents,id,correlation,json:$.id", 1, 255, "", \
         "where to find a command's ID, first match of up to 8: cloudevents " \
         "(id with source), id (user property), correlation (data), json:PATH " \

@@ -69,8 +69,9 @@
  *   the result, or repeat the call if it is idempotent.  Changes that you do not
  *   find may still be in the WAL.  Until the next COMMIT, a crash can make them
  *   appear.
- * - Use a writer only on the thread that uses its connection.  Its calls block
- *   on SQLite only, unless noted.
+ * - Threads may share a writer, if they use it and its connection only between
+ *   postbag_begin() and postbag_end().  app.h has the rules.  A writer's calls
+ *   block on SQLite only, unless noted.
  * - Open handles after fork() or daemon().  In a child, calls on an inherited
  *   handle return ESTATE, and closing it does nothing.
  * - A call that writes returns ESTORAGE once the database's files are gone from
@@ -155,13 +156,14 @@ POSTBAG_API POSTBAG_CHECK int postbag_writer_open(struct postbag_writer **out,
  * Enter the gate and run BEGIN IMMEDIATE.  The gate is a first-come,
  * first-served lock that an engine shares with its writers.  End the
  * transaction with postbag_end(), postbag_commit() or postbag_rollback().  Each
- * of them releases the gate.
+ * of them releases the gate.  If another thread has begun on this writer, the
+ * call waits until that transaction has ended.
  *
  * You may run your own BEGIN IMMEDIATE and COMMIT instead.  Do not omit
  * IMMEDIATE: without it, a write that follows a read can fail with
  * SQLITE_BUSY_SNAPSHOT despite any busy timeout.
- * @return POSTBAG_OK, ESTATE (a transaction is open), EBUSY (nothing was
- *         begun), EIO, ENOSPC, ENOMEM, ECORRUPT
+ * @return POSTBAG_OK, ESTATE (this thread has a transaction open), EBUSY (nothing
+ *         was begun), EIO, ENOSPC, ENOMEM, ECORRUPT
  * @note Blocks for at most begin_timeout_ms plus the connection's busy timeout.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_begin(struct postbag_writer *w);
@@ -200,6 +202,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_put_text(
  *
  * Transactions do not nest.  If postbag_begin() failed because a transaction was
  * already open, postbag_end() leaves that transaction unchanged and returns ESTATE.
+ * So a function that returns such a failure without its own postbag_end() makes its
+ * caller's transaction stay open.  postbag_rollback() ends it.
  * @code
  * int store(struct postbag_writer *w, const char *sql, const char *text)
  * {
@@ -260,9 +264,9 @@ POSTBAG_API void postbag_rollback(struct postbag_writer *w);
  * @param grace_ms  longest wait for PUBACKs
  * @return POSTBAG_OK, EAGAIN (messages were still in flight)
  * @note Call this on the thread that opened the engine.  The call can block for a
- *       little over grace_ms.  It also waits until a running handler and its slow
- *       part (inbox.h) return.  On a busy CPU it takes longer, because the engine's
- *       thread has a low priority.
+ *       little over grace_ms, and for 5 s more if the database is locked.  It also
+ *       waits until a running handler and its slow part (inbox.h) return.  On a busy
+ *       CPU it takes longer, because the engine's thread has a low priority.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_stop(
     struct postbag *p, uint32_t grace_ms);
@@ -342,8 +346,8 @@ struct postbag_writer_config {
         The writer takes turns with this engine for the write lock, and
         postbag_commit() wakes it. */
     struct postbag *engine;
-    /** How long postbag_begin() waits for its turn behind the engine and its
-        other writers; 0 means 5000. */
+    /** How long postbag_begin() waits for its turn behind the engine, its other
+        writers and other threads; 0 means 5000. */
     uint32_t begin_timeout_ms;
     /** Nonzero: accept a connection without a busy timeout.  On such a
         connection, your own BEGIN sometimes fails with SQLITE_BUSY, because the
@@ -460,7 +464,9 @@ struct postbag_fault {
     char text[200];
 };
 
-/** Return the writer's most recent error; never NULL. */
+/** Return the writer's most recent error; never NULL.  After a failed transaction,
+    a thread gets its own error, even if another thread has begun meanwhile.  Read
+    it on that thread, before its next call on any writer. */
 POSTBAG_API const struct postbag_fault *postbag_writer_fault(
     const struct postbag_writer *w);
 
@@ -572,10 +578,9 @@ typedef enum postbag_outcome (*postbag_handler)(
  * Subscribe a consumer, before postbag_start() or the first postbag_step().
  * Each consumer that matches a message gets its own inbox row.
  *
- * Long transactions can keep commands from being received.  To store a command,
- * Postbag needs the write lock, and waits at most inbox_accept_ms for it.  So no
- * command is received while your transactions run back to back and each takes
- * longer than inbox_accept_ms (docs/caveats.md).
+ * To store a command, Postbag needs the write lock, and waits at most
+ * inbox_accept_ms for it.  Nothing is sent meanwhile.  After that wait, Postbag
+ * reconnects to get the command again (docs/connection.md).
  * @param consumer  1..64 bytes, part of a command's identity; copied
  * @param filter    MQTT topic filter, wildcards allowed; copied
  * @param handler   NULL: commands are stored and acknowledged, and you pull

@@ -42,12 +42,35 @@ const char *postbag_version(void)
     return POSTBAG_VERSION;
 }
 
+/* This thread's copy of the fault `of`.  There is none if `of` is NULL. */
+static _Thread_local struct {
+    const struct postbag_fault *of;
+    struct postbag_fault copy;
+} kept;
+
+void postbag__fault_keep(
+    const struct postbag_fault *of, const struct postbag_fault *value)
+{
+    if (value != NULL) {
+        kept.of = of;
+        kept.copy = *value;
+    } else if (kept.of == of) {
+        kept.of = NULL;
+    }
+}
+
+const struct postbag_fault *postbag__fault_own(const struct postbag_fault *of)
+{
+    return kept.of == of ? &kept.copy : of;
+}
+
 int postbag__fail(struct postbag_fault *why, int code, const char *format, ...)
 {
     va_list args;
 
     if (why == NULL)
         return code;
+    postbag__fault_keep(why, NULL);
     why->code = code;
     why->cause = 0;
     /* The last byte of the text buffer marks a fault from an earlier transaction
@@ -92,6 +115,7 @@ int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
 
 int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from)
 {
+    postbag__fault_keep(why, NULL);
     if (why != NULL)
         *why = *from;
     return from->code;

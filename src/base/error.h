@@ -27,6 +27,14 @@ int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from);
 void postbag__fault_set_old(struct postbag_fault *fault);
 int postbag__fault_is_new(const struct postbag_fault *fault);
 
+/* These two let a thread read its error after another thread has begun to use the
+ * fault `of`.  postbag__fault_keep copies *value for this thread, or drops the copy
+ * if `value` is NULL.  postbag__fault_own returns that copy, or else `of`.  A thread
+ * has one copy at a time, and drops it when it fills `of` again. */
+void postbag__fault_keep(
+    const struct postbag_fault *of, const struct postbag_fault *value);
+const struct postbag_fault *postbag__fault_own(const struct postbag_fault *of);
+
 /*
  * Keeps the most important error from a series of operations.  The series goes on
  * after a failure, so a later operation may overwrite the fault in *last.  The fault

@@ -60,3 +60,25 @@ void postbag__gate_leave(struct shared *s)
     if (s != NULL && s->gate != NULL)
         s->port->gate_leave(s->port->ctx, s->gate);
 }
+
+int postbag__lobby_enter(struct shared *s, int64_t until_us)
+{
+    if (s == NULL || s->lobby == NULL)
+        return POSTBAG_OK;
+    const struct postbag_port *port = s->port;
+    int err = port->gate_enter(port->ctx, s->lobby, until_us);
+    if (err != POSTBAG_OK)
+        return err;
+    err = port->gate_enter(port->ctx, s->gate, until_us);
+    if (err != POSTBAG_OK)
+        port->gate_leave(port->ctx, s->lobby);
+    return err;
+}
+
+void postbag__lobby_leave(struct shared *s)
+{
+    if (s == NULL || s->lobby == NULL)
+        return;
+    s->port->gate_leave(s->port->ctx, s->gate);
+    s->port->gate_leave(s->port->ctx, s->lobby);
+}

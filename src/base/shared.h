@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The state that an engine shares with the writers in its process:
  * - the gate, a fair lock at which threads queue for SQLite's write lock;
+ * - the lobby, a second gate at which the application's threads queue first;
  * - the signal that wakes the engine;
  * - the newest seq that is known to be on disk;
  * - the metrics. */
@@ -17,6 +18,9 @@
 struct shared {
     const struct postbag_port *port;
     struct postbag_gate *gate;
+    /* The lobby lets one application thread at a time go on to the gate.  So
+     * Postbag's own threads wait for at most one transaction of the application. */
+    struct postbag_gate *lobby;
     struct postbag_wake *wake; /* wakes the engine */
     /* The newest seq that is known to be on disk.  A row is known to be on disk
      * once a commit with synchronous=FULL has returned after it.  Only the low 32
@@ -57,5 +61,9 @@ unsigned postbag__shared_traits(const struct shared *s);
  * POSTBAG_OK, or EBUSY after wait_ms.  Without a gate, it returns at once. */
 POSTBAG_CHECK int postbag__gate_enter(struct shared *s, uint32_t wait_ms);
 void postbag__gate_leave(struct shared *s);
+/* The same for an application's thread, which enters the lobby and then the gate.
+ * until_us is the deadline for both. */
+POSTBAG_CHECK int postbag__lobby_enter(struct shared *s, int64_t until_us);
+void postbag__lobby_leave(struct shared *s);
 
 #endif

@@ -5,15 +5,16 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/rest.h"
 #include "db/write_turn.h"
 #include "engine/postbag.h"
+#include "outbox/writer.h"
 #include "schema/meta_keys.h"
 
 /* How long to wait for SQLite's write lock: WAIT_MS in total, and TRY_MS per try.
- * The total is a compromise.  A longer wait could stall Paho's other connections.
- * A shorter wait would time out more often.  A timeout costs a reconnect, or loses
- * the message if its QoS is 0. */
-enum { WAIT_MS = 2000, TRY_MS = 150 };
+ * A timeout costs a reconnect, or loses the message if its QoS is 0.  But the wait
+ * can hold up Paho's other connections, so it only just outlasts a card's stall. */
+enum { WAIT_MS = DB_STALL_MS, TRY_MS = 150 };
 
 static int open_database(struct store *s, const struct postbag_config *c)
 {
@@ -124,6 +125,8 @@ int store_begin(struct store *s)
     int err = s->writer == NULL ? open_writer(s, NULL) : POSTBAG_OK;
     int tries = WAIT_MS / TRY_MS;
 
+    if (err == POSTBAG_OK)
+        err = postbag__rest(&s->writer->db);
     if (err != POSTBAG_OK)
         return err;
     do

@@ -43,6 +43,19 @@ struct db_guard {
     uint32_t seen;
 };
 
+/* When a connection must leave the write lock to other programs.  See rest.h. */
+struct db_rest {
+    int64_t locked_us; /* when the open transaction got the lock, or 0 */
+    /* The total time of the slow transactions in the second before from_us. */
+    int64_t slow_us;
+    int64_t from_us, until_us; /* the rest that those transactions earn */
+    int must_not_sleep;
+};
+
+/* A wait whose end costs something lasts this long.  An SD card may stall for 3 s in
+ * one sync, and the write lock is held meanwhile. */
+enum { DB_STALL_MS = 5000 };
+
 /* How many compiled statements a connection caches.  Each one takes between 2 KiB
  * and 20 KiB. */
 enum { DB_CACHED_STATEMENTS = 32 };
@@ -67,6 +80,10 @@ struct db {
     /* The connection's usual busy_ms.  postbag__turn_take saves it here before
      * setting a temporary value, and postbag__turn_release restores it. */
     uint32_t own_busy_ms;
+    int has_turn; /* set between postbag__turn_take and postbag__turn_release */
+    /* If not 0, a turn waits at least this long at the gate.  A timeout clears it, so
+     * that a series of turns does not wait so long again and again. */
+    uint32_t long_gate_ms;
     uint32_t random; /* random state for the jitter of lock waits */
     /* Counts the calls to postbag__commit.  The engine compares it with an earlier
      * value to see whether this connection has written. */
@@ -76,6 +93,7 @@ struct db {
      * own value here. */
     int64_t last_rowid;
     struct db_guard guard;
+    struct db_rest rest;
     struct postbag_fault fault; /* the last error */
 };
 

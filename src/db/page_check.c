@@ -12,7 +12,6 @@
 #include "db/stand_in.h"
 
 enum { MAX_FINDINGS = 100 }; /* the most that one quick_check reports */
-enum { LOCK_WAIT_MS = 2000 };
 
 struct scan {
     struct db reader;
@@ -196,7 +195,7 @@ static int run_without_views(struct scan *s)
     int err;
 
     postbag__db_defend(&s->reader, 0);
-    s->reader.busy_ms = LOCK_WAIT_MS;
+    s->reader.busy_ms = DB_STALL_MS;
     err = postbag__exec(&s->reader,
         "PRAGMA ignore_check_constraints = ON; PRAGMA cache_spill = OFF;"
         "PRAGMA writable_schema = ON; BEGIN IMMEDIATE;"

@@ -9,11 +9,15 @@
 #include "db/fault.h"
 #include "db/guard.h"
 #include "db/query.h"
+#include "db/rest.h"
 
 int postbag__begin(struct db *db, enum db_sync sync)
 {
-    int err;
+    /* A thread with a turn has rested before it entered the gate. */
+    int err = db->has_turn ? POSTBAG_OK : postbag__rest(db);
 
+    if (err != POSTBAG_OK)
+        return err;
     if (db->owned && sync != db->sync) {
         err = postbag__exec(db, sync == DB_FULL ? "PRAGMA synchronous=FULL"
                                                 : "PRAGMA synchronous=NORMAL");
@@ -21,10 +25,18 @@ int postbag__begin(struct db *db, enum db_sync sync)
             return err;
         db->sync = sync;
     }
-    err = SQL_RUN(db, "BEGIN IMMEDIATE");
-    if (err == POSTBAG_OK)
-        postbag__guard_note_write_lock(db);
-    return err;
+    return postbag__begin_now(db);
+}
+
+int postbag__begin_now(struct db *db)
+{
+    int err = SQL_RUN(db, "BEGIN IMMEDIATE");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__guard_note_write_lock(db);
+    postbag__rest_note_lock(db);
+    return POSTBAG_OK;
 }
 
 /* Returns the error to report for a failed COMMIT: `err`, or EIO if the outcome is
@@ -64,6 +76,7 @@ int postbag__commit(struct db *db)
     db->commits++;
     if (err != POSTBAG_OK)
         postbag__rollback(db);
+    postbag__rest_note_unlock(db);
     return err;
 }
 
@@ -81,6 +94,7 @@ void postbag__rollback(struct db *db)
 {
     int is_overtaken;
 
+    postbag__rest_note_unlock(db);
     if (!postbag__in_transaction(db) || postbag__is_forked(db))
         return;
     is_overtaken = postbag__guard_is_overtaken(db);

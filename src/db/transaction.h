@@ -6,11 +6,14 @@
 
 #include "db/handle.h"
 
-/* postbag__begin always runs BEGIN IMMEDIATE.  If postbag__commit fails, it
- * leaves no transaction open.  After EIO, it is unknown whether the changes
- * were committed.  After any other error, they were rolled back. */
+/* postbag__begin rests if that is due (rest.h), and runs BEGIN IMMEDIATE.  If
+ * postbag__commit fails, it leaves no transaction open.  After EIO, it is unknown
+ * whether the changes were committed.  After any other error, they were rolled
+ * back. */
 POSTBAG_CHECK int postbag__begin(struct db *db, enum db_sync sync);
 POSTBAG_CHECK int postbag__commit(struct db *db);
+/* Runs BEGIN IMMEDIATE, without a rest and at the connection's own sync level. */
+POSTBAG_CHECK int postbag__begin_now(struct db *db);
 void postbag__rollback(struct db *db);
 /* Commits if err is POSTBAG_OK; else rolls back and returns err. */
 POSTBAG_CHECK int postbag__db_end(struct db *db, int err);

@@ -8,7 +8,8 @@
 #include "db/wal.h"
 #include "postbag/port.h"
 
-enum { FIRST_STEP_US = 200, LAST_STEP_US = 100 * 1000, SEARCH_US = 1000000 };
+enum { FIRST_STEP_US = 200, LAST_STEP_US = 100 * 1000 };
+enum { SEARCH_US = 2 * DB_STALL_MS * 1000 };
 
 void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms)
 {

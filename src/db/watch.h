@@ -11,7 +11,7 @@
  * the fsync is not reported.  So after each report, PRAGMA data_version is polled,
  * first after 0.2 ms and then at doubling intervals.  This fast polling ends when:
  * - the version has changed, or
- * - a second has passed, or
+ * - ten seconds have passed, which outlasts a card's stall, or
  * - the WAL ends with a visible commit, so no other commit is under way.
  */
 #ifndef POSTBAG_SRC_WATCH_H

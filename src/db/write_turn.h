@@ -7,6 +7,8 @@
  * BEGIN IMMEDIATE, which waits for SQLite's write lock.  If a turn fails to start,
  * for example with EBUSY, the thread holds neither lock.
  *
+ * Before the gate, a connection rests if that is due (rest.h).
+ *
  * The parameter lock_ms limits each wait for another process during the turn.  With
  * 0, the connection's own timeout applies.
  *
@@ -26,7 +28,11 @@
 #include "db/handle.h"
 
 enum {
-    TURN_GATE_MS = 50, /* longest wait for other threads of this process */
+    TURN_GATE_MS = 50, /* a short wait for other threads of this process */
+    /* The wait of the engine's own thread, for db->long_gate_ms.  A thread that times
+     * out loses its place at the gate.  So this wait must outlast the transactions of
+     * the application, the receiver and the workers together. */
+    TURN_LONG_GATE_MS = 1000,
     /* A short wait for SQLite's write lock, to pass as lock_ms.  It is long enough
      * to get the lock between two commits of a busy writer. */
     TURN_POLL_MS = 20
@@ -36,6 +42,10 @@ enum {
  * with postbag__turn_end. */
 POSTBAG_CHECK int postbag__turn_begin(
     struct db *db, struct shared *shared, enum db_sync sync, uint32_t lock_ms);
+/* Like postbag__turn_begin for an unsynced commit, but without a rest.  Sending uses
+ * it, because those commits are short and an alarm may wait for them. */
+POSTBAG_CHECK int postbag__turn_begin_quick(
+    struct db *db, struct shared *shared);
 /* Like postbag__turn_begin, but wait_ms limits the total wait for other threads and
  * other processes. */
 POSTBAG_CHECK int postbag__turn_begin_within(

@@ -13,7 +13,7 @@
 #include "recovery/recreate.h"
 #include "schema/schema.h"
 
-enum { OPEN_BUSY_MS = 5000, RELEASE_TRIES = 25 };
+enum { OPEN_BUSY_MS = DB_STALL_MS };
 
 /* ---- opening and closing ---- */
 
@@ -26,6 +26,8 @@ static int open_shared(struct engine *e)
     e->shared.traits = POSTBAG__TRAITS(e->ctx.config);
     atomic_init(&e->shared.durable, 0);
     err = port->gate_new(port->ctx, &e->shared.gate);
+    if (err == POSTBAG_OK)
+        err = port->gate_new(port->ctx, &e->shared.lobby);
     if (err == POSTBAG_OK)
         err = port->wake_new(port->ctx, &e->shared.wake);
     if (err != POSTBAG_OK)
@@ -251,6 +253,8 @@ void postbag__engine_close(struct engine *e)
     postbag__db_close(&e->db);
     if (e->shared.gate != NULL)
         port->gate_free(port->ctx, e->shared.gate);
+    if (e->shared.lobby != NULL)
+        port->gate_free(port->ctx, e->shared.lobby);
     if (e->shared.wake != NULL)
         port->wake_free(port->ctx, e->shared.wake);
     postbag__destroy_transports(e->ctx.config);
@@ -603,6 +607,8 @@ int postbag__engine_step(
     int maintain_err;
     int err;
 
+    e->db.long_gate_ms = e->has_thread ? TURN_LONG_GATE_MS : 0;
+    e->db.rest.must_not_sleep = 1;
     postbag__link_note_network(&e->out.link, now_us, reasons);
     postbag__link_note_network(&e->in.link, now_us, reasons);
     if (postbag__storage_check_file(&e->storage, now_us))
@@ -639,15 +645,30 @@ int postbag__engine_is_drained(const struct engine *e)
     return status.in_flight == 0 && !status.has_unsaved;
 }
 
-/* Releases the lease at shutdown.  If another writer holds the write lock, this
- * function retries in a loop, because no later step will retry. */
+/* Lets the writes of a shutdown wait out a card's stall, because no later step will
+ * retry them.  If the write lock is not to be had even once in that time, they wait
+ * only briefly, so that the waits do not add up. */
+static void prepare_last_writes(struct engine *e)
+{
+    e->db.rest.must_not_sleep = 0;
+    e->db.long_gate_ms = 0;
+    if (e->lease.is_owner || e->lease.is_unused) {
+        int err = postbag__turn_begin_within(
+            &e->db, &e->shared, DB_NORMAL, DB_STALL_MS);
+
+        if (err == POSTBAG_OK)
+            postbag__turn_release(&e->db, &e->shared);
+        e->db.long_gate_ms = err == POSTBAG_EBUSY ? 0 : DB_STALL_MS;
+    }
+    postbag__set_lock_wait(
+        &e->db, e->db.long_gate_ms != 0 ? DB_STALL_MS : TURN_POLL_MS);
+}
+
 static int release_lease(struct engine *e)
 {
-    int err = POSTBAG_EBUSY;
-
-    for (int i = 0; i < RELEASE_TRIES && err == POSTBAG_EBUSY; i++)
-        err = e->lease.is_owner ? postbag__sender_release(&e->sender)
+    int err = e->lease.is_owner ? postbag__sender_release(&e->sender)
                                 : postbag__lease_give_back(&e->lease);
+
     if (err == POSTBAG_EBUSY && e->lease.is_owner)
         postbag__log(&e->log, POSTBAG_LOG_WARNING, err,
             "the database stays locked, so this stop counts as a crash: the"
@@ -661,7 +682,7 @@ void postbag__engine_shut(struct engine *e)
     int was_owner = e->lease.is_owner;
     int err;
 
-    postbag__set_lock_wait(&e->db, TURN_POLL_MS);
+    prepare_last_writes(e);
     stop_links(e, now_us, 1);
     postbag__delivery_log_flush(&e->sender.log, now_us, 1);
     postbag__repair_count_restore(&e->repair, now_us);

@@ -61,6 +61,7 @@ struct engine {
      * engine's own connection has committed since. */
     uint32_t commits;
     int was_locked_out; /* the last step could not get the write lock */
+    int has_thread;     /* no thread of the application runs the steps */
     int is_draining;    /* set by postbag_stop: send nothing new */
     atomic_int
         is_awaited; /* set by postbag_drain: send and save without delay */

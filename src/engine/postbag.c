@@ -211,7 +211,7 @@ static void set_running(struct postbag *p, int is_running)
 
     if (p->is_running == is_running)
         return;
-    p->is_running = is_running;
+    p->is_running = p->engine.has_thread = is_running;
     for (size_t i = 0; i < 2; i++)
         if (both[i] != NULL &&
             POSTBAG__TRANSPORT_HAS(both[i]->ops, engine_runs))

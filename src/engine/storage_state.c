@@ -110,7 +110,7 @@ void postbag__storage_note_writes(
     if (change == WRITE_STALL_BEGAN)
         postbag__log(s->ctx->log, POSTBAG_LOG_WARNING, err,
             "the cursor cannot be saved (%s): sending stops until it can",
-            err == POSTBAG_EBUSY ? "another process keeps the database locked"
+            err == POSTBAG_EBUSY ? "another writer keeps the database locked"
                                  : postbag_error_text(err));
     if (change == WRITE_STALL_OVER)
         postbag__log(s->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,

@@ -38,6 +38,8 @@
 /* This text is stored in inbox.error, so it is part of the database format. */
 #define CRASHED "the process ended while the handler ran"
 
+/* The wait for the write lock in postbag_work, on the application's thread. */
+enum { LOCK_WAIT_MS = 1000 };
 /* The wait for the write lock after a consumer's `slow` function has run.  It is
  * longer than usual, because a timeout would make that function run again. */
 enum { AFTER_SLOW_LOCK_WAIT_MS = 10000 };
@@ -126,9 +128,9 @@ int postbag__handling_open(struct handling *h, const struct inbox_config *c)
     int err;
 
     h->config = *c;
+    h->wait_ms = LOCK_WAIT_MS;
     err = postbag__db_open(&h->db, c->db_path,
-        DB_WRITE | postbag__shared_traits(c->shared), DB_FULL,
-        HANDLING_LOCK_WAIT_MS);
+        DB_WRITE | postbag__shared_traits(c->shared), DB_FULL, LOCK_WAIT_MS);
     if (err == POSTBAG_OK)
         err = postbag__guard_open(&h->db, c->port);
     if (err != POSTBAG_OK)
@@ -697,7 +699,7 @@ int postbag__handling_record(struct handling *h, int is_last_try)
 int postbag__handling_run(struct handling *h, const struct consumer *consumer,
     int64_t from, unsigned char *is_proven, int *did_out)
 {
-    int err = enter_gate(h, HANDLING_LOCK_WAIT_MS);
+    int err = enter_gate(h, h->wait_ms);
 
     if (err != POSTBAG_OK)
         return err;
@@ -725,7 +727,7 @@ int postbag__handling_release_overdue(
 
     if (found != 1)
         return found;
-    int err = enter_gate(h, HANDLING_LOCK_WAIT_MS);
+    int err = enter_gate(h, h->wait_ms);
     if (err != POSTBAG_OK)
         return err;
     at = postbag__handling_now(h);

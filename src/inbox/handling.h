@@ -29,10 +29,6 @@
 #include "inbox/inbox_store.h"
 #include "inbox/loops/loops.h"
 
-/* How long a worker waits to begin a transaction.  It may wait this long twice:
- * first for this process's other writers, then for SQLite's write lock. */
-enum { HANDLING_LOCK_WAIT_MS = 1000 };
-
 /* The result of one attempt. */
 struct outcome {
     enum postbag_outcome is;
@@ -70,6 +66,9 @@ struct handling {
      * handlers has put, and that has come back as a command. */
     struct echo echo;
     int has_warned_of_echo;
+    /* How long to wait to begin a transaction.  The worker may wait this long twice:
+     * first for this process's other writers, then for SQLite's write lock. */
+    uint32_t wait_ms;
     int holds_gate;
     /* Set while the handler runs.  SQLite then refuses BEGIN and COMMIT. */
     int in_handler;

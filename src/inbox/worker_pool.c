@@ -254,6 +254,8 @@ void postbag__worker_loop(void *worker)
     struct worker *w = worker;
     const struct postbag_port *port = w->port;
 
+    /* A timeout would cost this thread its place at the gate, and a pause. */
+    w->handling.wait_ms = DB_STALL_MS;
     while (!atomic_load(&w->stop)) {
         int64_t next_us;
         int did;

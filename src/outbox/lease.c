@@ -74,7 +74,9 @@ static int check_epoch(struct lease *l)
 
 int postbag__lease_begin(struct lease *l, enum db_sync sync)
 {
-    int err = postbag__turn_begin(l->db, l->shared, sync, 0);
+    int err = sync == DB_NORMAL
+                  ? postbag__turn_begin_quick(l->db, l->shared)
+                  : postbag__turn_begin(l->db, l->shared, sync, 0);
 
     if (err != POSTBAG_OK)
         return err;

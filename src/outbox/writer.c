@@ -91,7 +91,8 @@ void postbag_writer_close(struct postbag_writer *w)
     if (w == NULL || postbag__is_forked(&w->db))
         return;
     if (w->holds_gate)
-        postbag__gate_leave(w->shared);
+        postbag__lobby_leave(w->shared);
+    postbag__writer_turn_close(&w->turn);
     postbag__free(w->result);
     postbag__free(w->bookmarks);
     postbag__arena_free(&w->pulled);
@@ -106,7 +107,7 @@ struct sqlite3 *postbag_writer_db(struct postbag_writer *w)
 
 const struct postbag_fault *postbag_writer_fault(const struct postbag_writer *w)
 {
-    return &w->db.fault;
+    return postbag__fault_own(&w->db.fault);
 }
 
 /* ---- transactions ---- */
@@ -114,16 +115,44 @@ const struct postbag_fault *postbag_writer_fault(const struct postbag_writer *w)
 static void leave_gate(struct postbag_writer *w)
 {
     if (w->holds_gate)
-        postbag__gate_leave(w->shared);
+        postbag__lobby_leave(w->shared);
     w->holds_gate = w->is_nested = 0;
 }
 
-int postbag_begin(struct postbag_writer *w)
+/* Ends a call that had the writer's turn, and returns `err`.  If the turn passes to
+ * another thread, this thread first gets its own copy of any new error. */
+static int pass_turn(struct postbag_writer *w, int err)
 {
-    int err = postbag__guard_check_process(&w->db);
+    int has_failed = err != POSTBAG_OK || postbag__fault_is_new(&w->db.fault);
 
-    if (err != POSTBAG_OK)
-        return err;
+    if (w->turn.gate != NULL)
+        postbag__fault_keep(
+            &w->db.fault, has_failed && !w->holds_gate ? &w->db.fault : NULL);
+    postbag__writer_turn_pass(&w->turn, w->holds_gate);
+    return err;
+}
+
+/* Fails a call that did not get the writer's turn.  The writer's own fault belongs
+ * to another thread, so only this thread's copy is set. */
+static int fail_outside(struct postbag_writer *w, int code)
+{
+    struct postbag_fault why;
+
+    if (code == POSTBAG_EBUSY)
+        (void)postbag__fail(&why, code,
+            "other threads kept this writer for %lu ms: end each postbag_begin"
+            " with postbag_end, or raise begin_timeout_ms",
+            (unsigned long)w->begin_timeout_ms);
+    else
+        (void)postbag__fail(&why, code, "this thread has no open transaction");
+    postbag__fault_keep(&w->db.fault, &why);
+    return code;
+}
+
+static int begin(struct postbag_writer *w, int64_t until_us)
+{
+    int err;
+
     w->is_nested = postbag__in_transaction(&w->db);
     if (w->is_nested)
         return postbag__fail(&w->db.fault, POSTBAG_ESTATE,
@@ -133,23 +162,37 @@ int postbag_begin(struct postbag_writer *w)
      * still holds the gate (the process's write mutex).  So release the gate
      * before taking it again. */
     leave_gate(w);
-    err = postbag__gate_enter(w->shared, w->begin_timeout_ms);
+    err = postbag__lobby_enter(w->shared, until_us);
     if (err != POSTBAG_OK)
         return postbag__fail(&w->db.fault, err,
             "another thread kept the write lock for %lu ms",
             (unsigned long)w->begin_timeout_ms);
     w->holds_gate = 1;
     w->newest = 0;
-    err = SQL_RUN(&w->db, "BEGIN IMMEDIATE");
-    if (err == POSTBAG_OK) {
-        postbag__guard_note_write_lock(&w->db);
+    err = postbag__begin_now(&w->db);
+    if (err == POSTBAG_OK)
         return err;
-    }
     leave_gate(w);
     /* BEGIN may have failed because the database's file descriptors were closed.
      * SQLite's error does not reveal that cause, but postbag__guard_check detects
      * it.  So if that check fails, return its error instead. */
     return postbag__guard_check(&w->db) == POSTBAG_OK ? err : w->db.fault.code;
+}
+
+int postbag_begin(struct postbag_writer *w)
+{
+    int err = postbag__guard_check_process(&w->db);
+
+    if (err != POSTBAG_OK)
+        return err;
+    int64_t until_us =
+        w->port->mono_us(w->port->ctx) + (int64_t)w->begin_timeout_ms * 1000;
+    err = postbag__writer_turn_wait(&w->turn, until_us)
+              ? pass_turn(w, begin(w, until_us))
+              : fail_outside(w, POSTBAG_EBUSY);
+    if (err != POSTBAG_OK)
+        postbag__writer_turn_note_failed_begin();
+    return err;
 }
 
 int postbag__writer_check_transaction(
@@ -215,13 +258,11 @@ static int commits_full(struct postbag_writer *w)
     return level >= DB_FULL;
 }
 
-int postbag_commit(struct postbag_writer *w)
+static int commit(struct postbag_writer *w)
 {
     int is_full;
-    int err = postbag__guard_check_process(&w->db);
+    int err;
 
-    if (err != POSTBAG_OK)
-        return err;
     if (!postbag__in_transaction(&w->db)) {
         leave_gate(w);
         return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
@@ -239,13 +280,35 @@ int postbag_commit(struct postbag_writer *w)
     return err;
 }
 
-void postbag_rollback(struct postbag_writer *w)
+int postbag_commit(struct postbag_writer *w)
 {
-    if (postbag__is_forked(&w->db))
-        return;
+    int err = postbag__guard_check_process(&w->db);
+
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__writer_turn_claim(&w->turn, 0)
+               ? pass_turn(w, commit(w))
+               : fail_outside(w, POSTBAG_ENOTXN);
+}
+
+static void rollback(struct postbag_writer *w)
+{
     postbag__rollback(&w->db);
     w->newest = 0;
     leave_gate(w);
+}
+
+void postbag_rollback(struct postbag_writer *w)
+{
+    if (postbag__is_forked(&w->db) || !postbag__writer_turn_claim(&w->turn, 1))
+        return;
+    rollback(w);
+    /* If this thread has a copy of its error already, the writer's own fault may be
+     * that of another thread by now. */
+    if (postbag_writer_fault(w) == &w->db.fault)
+        (void)pass_turn(w, POSTBAG_OK);
+    else
+        postbag__writer_turn_pass(&w->turn, 0);
 }
 
 /* Returns the error that made this transaction fail.  Call it before the rollback,
@@ -274,6 +337,26 @@ static int find_cause(struct postbag_writer *w, int failed)
         fault, POSTBAG_ENOTXN, "no transaction is open on this connection");
 }
 
+static int end(struct postbag_writer *w, int failed)
+{
+    int err;
+
+    if (failed && w->is_nested && postbag__in_transaction(&w->db)) {
+        w->is_nested = 0;
+        err = POSTBAG_ESTATE;
+    } else if (!failed && postbag__in_transaction(&w->db)) {
+        err = commit(w);
+    } else {
+        err = find_cause(w, failed);
+        rollback(w);
+    }
+    /* Mark the fault as old, so that find_cause does not blame it for a failure
+     * of the next transaction.  This cannot be left to postbag_begin, because
+     * the application may begin the next transaction with plain SQL. */
+    postbag__fault_set_old(&w->db.fault);
+    return err;
+}
+
 int postbag_end(struct postbag_writer *w, int failed)
 {
     int err = postbag__guard_check_process(&w->db);
@@ -283,20 +366,17 @@ int postbag_end(struct postbag_writer *w, int failed)
     if (w->is_for_handlers)
         return postbag__fail(&w->db.fault, POSTBAG_ESTATE,
             "a handler cannot end its transaction: it returns an outcome");
-    if (failed && w->is_nested && postbag__in_transaction(&w->db)) {
-        w->is_nested = 0;
-        err = POSTBAG_ESTATE;
-    } else if (!failed && postbag__in_transaction(&w->db)) {
-        err = postbag_commit(w);
-    } else {
-        err = find_cause(w, failed);
-        postbag_rollback(w);
-    }
-    /* Mark the fault as old, so that find_cause does not blame it for a failure
-     * of the next transaction.  This cannot be left to postbag_begin, because
-     * the application may begin the next transaction with plain SQL. */
-    postbag__fault_set_old(&w->db.fault);
-    return err;
+    const struct postbag_fault *own = postbag_writer_fault(w);
+    int follows_failed_begin =
+        own != &w->db.fault && postbag__writer_turn_has_failed_begin(&w->turn);
+
+    if (!postbag__writer_turn_claim(&w->turn, failed))
+        return follows_failed_begin ? own->code
+                                    : fail_outside(w, POSTBAG_ENOTXN);
+    /* Other threads may have used the writer since this thread's begin failed. */
+    if (follows_failed_begin)
+        w->db.fault = *own;
+    return pass_turn(w, end(w, failed));
 }
 
 /* ---- put ---- */

@@ -8,6 +8,7 @@
 #include "base/shared.h"
 #include "db/db.h"
 #include "outbox/gauge.h"
+#include "outbox/writer_turn.h"
 #include "schema/schema.h"
 
 struct postbag_writer {
@@ -18,6 +19,7 @@ struct postbag_writer {
     struct gauge gauge;
     uint8_t boot[16];
     uint32_t begin_timeout_ms;
+    struct writer_turn turn;
     int holds_gate;
     /* Set if postbag_begin has just failed because a transaction was already
      * open.  postbag_end must then not roll that transaction back. */

@@ -104,8 +104,7 @@ class Subscriptions(Case):
 
     def test_other_filters_keep_working_when_the_broker_refuses_one(self):
         broker = self.guarded_broker("cmd/#")
-        self.start(broker, "commands=cmd/#", "failing=admin/update",
-                   rig.LONG_LOCK_WAIT)
+        self.start(broker, "commands=cmd/#", "failing=admin/update")
         # Four SUBACKs: one for each filter, and two for retries of the refused
         # filter.
         broker.wait_err("Sending SUBACK to gateway-in", 4)
@@ -132,7 +131,7 @@ class Subscriptions(Case):
 
     def test_qos0_commands_wait_for_a_busy_database(self):
         broker = self.broker()
-        self.start_subscribed(broker, "commands=cmd/#", rig.LONG_LOCK_WAIT)
+        self.start_subscribed(broker, "commands=cmd/#")
         self.own.run("BEGIN IMMEDIATE")
         for name in "abc":
             self.command(broker, name, "-q", "0")

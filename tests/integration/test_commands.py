@@ -10,7 +10,7 @@ class Commands(rig.Case):
         self.link = self.broker()
         self.sub = self.subscriber(self.link, topic="reply/#")
         self.relay = self.gateway(self.link.uri(), "commands=cmd/#",
-                                  "reply_topics=reply/#", rig.LONG_LOCK_WAIT)
+                                  "reply_topics=reply/#")
         self.link.wait_err("Sending SUBACK to gateway-in\n")
         self.own = self.database()
 

@@ -47,7 +47,7 @@ class Handlers(rig.Case):
     def test_failing_handler_holds_up_only_its_own_key(self):
         """It sees other keys and, once the bad one is dead, later commands of
         its key; the other consumer of the same message waits for nothing."""
-        self.set_up("failing=cmd/#", rig.LONG_LOCK_WAIT)
+        self.set_up("failing=cmd/#")
         self.firmware.pause()  # so that all three come before the retries
         self.send("bad", "cmd/bad", "k0")
         self.send("behind", "cmd/good", "k0")

@@ -19,7 +19,7 @@ class Slow(rig.Case):
         self.firmware = self.gateway(
             self.link.uri(), "commands=cmd/#", "slow_part=slow/#",
             f"slow_ms={SLOW_S * 1000}", f"keepalive_s={KEEPALIVE_S}",
-            "work=100000", "gap_us=20000", rig.LONG_LOCK_WAIT)
+            "work=100000", "gap_us=20000")
         self.firmware.wait_err("inbound link: subscribed")
         self.own = self.database()
 

@@ -91,7 +91,7 @@ class Routes(routes.Case):
         front = self.keep(routes.Front(certificate, key))
         self.gateway(
             f"wss://localhost:{front.port}/{broker.port}?a=$b",
-            f"ca_file={certificate}", "commands=cmd/#", rig.LONG_LOCK_WAIT,
+            f"ca_file={certificate}", "commands=cmd/#",
             prefix=routes.LAUNCHER)
         broker.wait_err("Sending SUBACK to gateway")
         database = self.database()
@@ -113,7 +113,7 @@ class Routes(routes.Case):
         firmware = self.gateway(
             f"wss://localhost:{self.ports['wss']}", f"ca_file={self.ca}",
             "single_connection=1", "failing=cmd/#", "inbox_max_rows=1",
-            "retry_base_ms=300000", rig.LONG_LOCK_WAIT, prefix=routes.LAUNCHER)
+            "retry_base_ms=300000", prefix=routes.LAUNCHER)
         firmware.wait_err("link: subscribed")
         self.publish(broker, "cmd/bad", '{"id":"fills the inbox"}')
         broker.wait_err("Received PUBACK from gateway ")

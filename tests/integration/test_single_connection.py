@@ -7,7 +7,7 @@ import subprocess
 import rig
 import test_disk_full
 
-SINGLE = ("single_connection=1", "commands=cmd/#", rig.LONG_LOCK_WAIT)
+SINGLE = ("single_connection=1", "commands=cmd/#")
 CONNECTED = "outbound link: connected"
 WITHHELD = "commands wait at the broker"
 

@@ -49,10 +49,6 @@ MOSQUITTO = os.environ.get("MOSQUITTO", "mosquitto")
 # and LAST_LIFE is for the final run, which must deliver the message.
 OFTEN_KILLED = ("retry_base_ms=10", "retry_cap_ms=100")
 LAST_LIFE = (*OFTEN_KILLED, "stable_ms=100")
-# On a loaded machine, another writer can hold the lock for longer than the
-# default of 100 ms.  The gateway then reconnects to get its command again.  A
-# test that counts connections or deliveries of commands needs this option.
-LONG_LOCK_WAIT = "inbox_accept_ms=1000"
 
 
 def need(*tools):

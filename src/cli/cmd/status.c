@@ -308,7 +308,7 @@ static void stalled_plain(const char *cause)
 {
     if (strcmp(cause, "locked") == 0)
         line("STALLED",
-            "nothing is sent: another process keeps the database locked");
+            "nothing is sent: another writer keeps the database locked");
     else if (strcmp(cause, "full") == 0)
         line("STALLED",
             "nothing is sent: there is no free space to save the cursor");

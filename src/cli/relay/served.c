@@ -391,7 +391,7 @@ static int open_engine(struct served *d)
             d->name, POSTBAG_LOG_WARNING, "created a new database: %s", path);
 
     if (err == POSTBAG_EBUSY)
-        return wait_because(d, "another process keeps the database locked");
+        return wait_because(d, "another writer keeps the database locked");
     /* SQLITE_READONLY here means that the database is writable, but its -wal or
      * -shm file is not.  Wait for that to be fixed, except with --once. */
     if (err == POSTBAG_EIO && (why.cause & 0xff) == SQLITE_READONLY &&

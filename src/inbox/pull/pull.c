@@ -21,6 +21,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "db/db.h"
+#include "db/rest.h"
 #include "db/wal.h"
 #include "inbox/consumer_store.h"
 #include "inbox/inbox_room.h"
@@ -184,7 +185,9 @@ static void rewind_marks(struct postbag_writer *w, int64_t arrival)
 static int begin_own(struct postbag_writer *w, int *is_own)
 {
     *is_own = !postbag__in_transaction(&w->db);
-    return *is_own ? postbag_begin(w) : POSTBAG_OK;
+    int err = *is_own ? postbag__rest(&w->db) : POSTBAG_OK;
+
+    return *is_own && err == POSTBAG_OK ? postbag_begin(w) : err;
 }
 
 static int end_own(struct postbag_writer *w, int is_own, int err)
@@ -398,7 +401,8 @@ int postbag_inbox_put_off(struct postbag_writer *w, int64_t arrival,
     /* postbag_begin fails and sets w->is_nested if a transaction is already open.
      * Normally the caller's postbag_end clears that flag.  This function does not
      * call postbag_end after a failed begin, so it must clear the flag itself. */
-    w->is_nested = 0;
+    if (err == POSTBAG_ESTATE)
+        w->is_nested = 0;
     if (err == POSTBAG_OK)
         err = end_own(w, 1, put_off(w, arrival, &mine, &is_dead));
     if (err == POSTBAG_OK && is_dead_out != NULL)

@@ -118,7 +118,7 @@ class Short(Case):
                 ("ssl://broker.example.com:8883", broker.uri()),
                 ("ca_file", "# ca_file"), ("/etc/postbag/", ""),
                 ("_ms = 5s", "_ms = 1"), ("_ms = 10s", "_ms = 1"),
-                ("receipt_s = 1m", f"receipt_s = 1\n{rig.LONG_LOCK_WAIT}")):
+                ("receipt_s = 1m", "receipt_s = 1")):
             self.assertIn(old, text)
             text = text.replace(old, new)
         Path("name").write_text("gw1\n")

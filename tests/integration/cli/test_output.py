@@ -177,7 +177,7 @@ class Colours(CliTest):
                     text += screen.read(4096)
                 process.terminate()
                 self.assertEqual(process.wait(DEADLINE_S), OK)
-        self.assertIn(b"warning: another process keeps the database", text)
+        self.assertIn(b"warning: another writer keeps the database", text)
 
 
 class Files(CliTest):

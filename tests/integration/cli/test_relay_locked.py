@@ -32,11 +32,11 @@ class RelayLocked(RelayCase):
         self.wait_for_status(link="up", stalled="locked")
         self.assertRegex(
             self.ok("status", self.db, "--run-dir", self.run_dir),
-            r"(?m)^STALLED +nothing is sent: another process keeps the")
+            r"(?m)^STALLED +nothing is sent: another writer keeps the")
         other.execute("COMMIT")
         self.wait_for_status(stalled=None, pending=0)
         self.assertEqual(relay.stop(), OK)
-        self.assertIn("another process keeps the database locked",
+        self.assertIn("another writer keeps the database locked",
                       relay.log_text())
         self.assertIn("the cursor is saved again", relay.log_text())
 

@@ -124,10 +124,11 @@ CASE(test_file_event_starts_fast_polling_until_the_commit_is_seen)
         postbag__watch_deadline(&p->w), p->now_us + POLL_MS * 1000);
 }
 
-CASE(test_fast_polling_ends_after_a_second_without_a_commit)
+CASE(test_fast_polling_ends_after_ten_seconds_without_a_commit)
 {
     assert_int_equal(step(p, POSTBAG_FILE_CHANGED), 0);
     assert_in_range(wake_ups(p, 1100), 15, 22);
+    assert_int_equal(wake_ups(p, 9000), 90);
     assert_int_equal(wake_ups(p, POLL_MS - 200), 0);
     assert_int_equal(wake_ups(p, POLL_MS), 1);
 }

@@ -351,7 +351,7 @@ CASE(test_engine_reports_a_stall_if_the_database_stays_locked)
     relay_run_ms(r, 4500);
     assert_null(strstr(r->log, "cannot be saved"));
     relay_idle_ms(r, 40 * 1000);
-    assert_has(r->log, "another process keeps the database locked");
+    assert_has(r->log, "another writer keeps the database locked");
     assert_has(live_state(r), "link=up\n");
     assert_has(live_state(r), "stalled=locked\n");
     assert_true(r->out->count < 300);

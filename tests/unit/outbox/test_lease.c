@@ -485,24 +485,6 @@ CASE(test_stop_after_a_failed_start_frees_the_lease)
     assert_int_equal(owners(p), 0);
 }
 
-static int commit_at_the_fourth_try(void *ctx, enum sim_call call)
-{
-    static int tries;
-
-    if (call == SIM_GATE_ENTER && ++tries == 4)
-        sql_run(ctx, "COMMIT");
-    return 0;
-}
-
-CASE(test_stop_waits_for_another_writer_and_then_frees_the_lease)
-{
-    sql_run(p->w.t.app, "BEGIN IMMEDIATE");
-    p->w.sim.decide = commit_at_the_fourth_try;
-    p->w.sim.decide_ctx = p->w.t.app;
-    relay_close(&p->a);
-    assert_int_equal(owners(p), 0);
-}
-
 CASE(test_stop_logs_a_warning_if_the_database_stays_locked)
 {
     sql_run(p->w.t.app, "BEGIN IMMEDIATE");

@@ -20,6 +20,9 @@
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct fixture *d, name)
 
+/* These are the writer's own gate, the lobby and the engine's gate. */
+enum { GATES_OF_A_WRITER = 3 };
+
 struct fixture {
     struct tempdb t;
     struct sim_port sim;
@@ -208,7 +211,7 @@ CASE(test_opening_a_writer_fails_if_the_boot_id_cannot_be_read)
 CASE(test_writer_holds_the_in_process_lock_from_begin_to_commit)
 {
     assert_ok(postbag_begin(d->w));
-    assert_int_equal(d->sim.open_gates, 1);
+    assert_int_equal(d->sim.open_gates, GATES_OF_A_WRITER);
     put(d->w);
     assert_ok(postbag_commit(d->w));
     assert_int_equal(d->sim.open_gates, 0);
@@ -257,7 +260,7 @@ CASE(test_in_process_lock_is_released_after_plain_sql_ends_a_transaction)
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "COMMIT");
     assert_ok(postbag_begin(d->w));
-    assert_int_equal(d->sim.open_gates, 1);
+    assert_int_equal(d->sim.open_gates, GATES_OF_A_WRITER);
     postbag_writer_close(d->w);
     assert_int_equal(d->sim.open_gates, 0);
     sql_run(d->t.app, "ROLLBACK");

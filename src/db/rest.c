@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: MIT */
+/* See rest.h. */
+#include "db/rest.h"
+
+#include <sqlite3.h>
+
+#include "base/error.h"
+#include "base/lesser.h"
+#include "postbag/port.h"
+
+enum {
+    SECOND_US = 1000 * 1000,
+    SLOW_US = 5 * 1000,   /* a transaction that takes longer is slow */
+    MUCH_US = 150 * 1000, /* slow transactions of this total earn a rest */
+    FREE_US = 110 * 1000, /* the lock must be free for this long */
+    /* Other loops may already hold the lock or wait for it when a rest begins.  The
+     * rest is longer by the time for their transactions, up to a limit. */
+    OTHER_TRANSACTIONS = 3,
+    OTHERS_MAX_US = 200 * 1000
+};
+
+static int64_t now_us(const struct db *db)
+{
+    return db->guard.port->mono_us(db->guard.port->ctx);
+}
+
+void postbag__rest_note_lock(struct db *db)
+{
+    db->rest.locked_us = db->guard.port == NULL ? 0 : now_us(db);
+}
+
+void postbag__rest_note_unlock(struct db *db)
+{
+    struct db_rest *r = &db->rest;
+    int64_t locked_us = r->locked_us;
+    int64_t held_us = locked_us == 0 ? 0 : now_us(db) - locked_us;
+
+    r->locked_us = 0;
+    if (held_us <= SLOW_US)
+        return;
+    int64_t from_us = locked_us - locked_us % SECOND_US + SECOND_US;
+    r->slow_us = held_us + (from_us == r->from_us ? r->slow_us : 0);
+    r->from_us = from_us;
+    if (r->slow_us < MUCH_US)
+        return;
+    int64_t others_us = lesser(OTHER_TRANSACTIONS * held_us, OTHERS_MAX_US);
+    r->until_us = greater(from_us + others_us, locked_us + held_us) + FREE_US;
+}
+
+int postbag__rest(struct db *db)
+{
+    const struct db_rest *r = &db->rest;
+    int64_t at_us = r->slow_us < MUCH_US ? 0 : now_us(db);
+
+    if (at_us < r->from_us || at_us >= r->until_us)
+        return POSTBAG_OK;
+    if (r->must_not_sleep)
+        return postbag__fail(
+            &db->fault, POSTBAG_EBUSY, "it is the turn of other writers");
+    (void)sqlite3_sleep((int)((r->until_us - at_us) / 1000) + 1);
+    return POSTBAG_OK;
+}
