@@ -9,6 +9,13 @@ from typing import Any
 Range = tuple[int, int]  # inclusive
 DEFAULT_CONSUMER = "default"
 MAX_ERROR_LENGTH = 1000
+# A transaction takes no further message once its messages have this size.
+GROUP_BYTES = 4 * 1024 * 1024
+# This property says why the other properties of a PUBLISH are incomplete.
+UNREADABLE = "postbag.unreadable"
+NO_MEMORY = ("there is not enough memory; limit the size of messages in the"
+             " broker (max_packet_size in mosquitto), or make it discard"
+             " larger ones with --max-packet")
 RFC_3339 = re.compile(r"\d{4}-\d\d-\d\dT([01]\d|2[0-3]):\d\d:\d\d(\.\d+)?"
                       r"(Z|[+-]\d\d:[0-5]\d)", re.ASCII)
 
@@ -84,6 +91,13 @@ class Message:
     def time_quality(self) -> str | None:
         """`unset` or `unsynced` if the gateway doubted its clock."""
         return self.attributes.get("timequality")
+
+
+def size_of(message: Message) -> int:
+    """About how many bytes the message takes in a table."""
+    attributes = message.attributes
+    return (len(message.topic) + len(message.payload)
+            + sum(map(len, attributes)) + sum(map(len, attributes.values())))
 
 
 # The first argument is a connection of sqlite3 or psycopg, in a transaction,

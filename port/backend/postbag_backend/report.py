@@ -5,11 +5,12 @@ import itertools
 import json
 import textwrap
 import unicodedata
+from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any
 
 from .db.database import Database
-from .model import DEFAULT_CONSUMER, Error
+from .model import DEFAULT_CONSUMER
 from .store import dead, overview
 from .store.overview import Record
 
@@ -45,29 +46,20 @@ def dead_letters(db: Database, limit: int,
 
 
 def whole_dead_letters(db: Database, consumer: str, numbers: list[int],
-                       limit: int) -> list[Record]:
+                       limit: int) -> Iterator[Record]:
     """These dead letters, or all, with their attributes and payloads. A
     payload that is not UTF-8 is in `payload_base64`."""
-    table, own, values = dead.place(consumer)
-    select = (f"SELECT {', '.join(DEAD)}, retry, CAST(attributes AS text),"
-              f" CAST(payload AS {{bytes}}) FROM {table} WHERE {own}")
-    if numbers:
-        select += f" AND {dead.NUMBERS}"
-        values += (dead.number_rows(list(numbers)),)
-    with db.transaction(write=False):
-        rows = db.run(f"{select} ORDER BY number LIMIT ?", *values,
-                      len(numbers) or limit)
-    if missing := set(numbers) - {row[0] for row in rows}:
-        raise Error(f"there is no dead letter {min(missing)}")
-    letters = []
-    for *head, retry, attributes, payload in rows[:limit]:
+    for number, received_ms, error, retry, *parts in dead.read(
+            db, consumer, numbers, limit):
+        message = dead.message(*parts)
         try:
-            content = {"payload": payload.decode()}
+            content = {"payload": message.payload.decode()}
         except UnicodeDecodeError:
-            content = {"payload_base64": base64.b64encode(payload).decode()}
-        letters.append({**dict(zip(DEAD, head)), "retry": bool(retry),
-                        "attributes": json.loads(attributes), **content})
-    return letters
+            content = {
+                "payload_base64": base64.b64encode(message.payload).decode()}
+        head = number, received_ms, message.gateway, message.topic, error
+        yield {**dict(zip(DEAD, head)), "retry": bool(retry),
+               "attributes": message.attributes, **content}
 
 
 def details(letter: Record) -> str:

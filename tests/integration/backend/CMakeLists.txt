@@ -11,6 +11,10 @@ endforeach()
 postbag_add_process_test(backend_command ${test}_command.py Short)
 postbag_add_process_test(backend_command_long ${test}_command.py Long)
 postbag_add_process_test(backend_worker ${test}_worker.py Short)
+postbag_add_process_test(backend_limits ${test}_limits.py
+  Decoding Sqlite Postgresql Short)
+postbag_add_process_test(backend_limits_long ${test}_limits.py Long)
+postbag_label(prove backend_limits_long)
 postbag_add_process_test(backend_page ${test}_page.py Sqlite Postgresql)
 postbag_add_process_test(backend_page_large ${test}_page.py
   LargeSqlite LargePostgresql)

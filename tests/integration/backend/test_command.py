@@ -51,6 +51,15 @@ def handle(db, message):
 async def later(db, message):
     pass
 """
+# A worker whose paho reads the properties by itself, and so refuses U+FEFF.
+STRICT_PAHO = """
+import sys
+from paho.mqtt import properties
+own = properties.readUTF
+from postbag_backend.cli import main
+properties.readUTF = own
+sys.exit(main())
+"""
 
 
 class Case(rig.Case):
@@ -68,10 +77,10 @@ class Case(rig.Case):
         self.assertNotIn("Traceback", done.stderr)
         return done.stderr if code else done.stdout
 
-    def start(self, *words, until="subscribed"):
+    def start(self, *words, until="subscribed", program=PROGRAM):
         self.starts += 1
         process = self.keep(rig.Process(self.folder, f"backend{self.starts}",
-                                        [*PROGRAM, *words]))
+                                        [*program, *words]))
         process.wait_err(until)
         return process
 
@@ -302,9 +311,10 @@ class Long(Case):
         (sends,), = self.rows(1, "SELECT sends FROM postbag_command")
         self.assertGreater(sends, 1)
 
-    def test_message_with_a_bom_in_a_property_does_not_block_others(self):
+    def test_message_that_paho_refuses_does_not_block_others(self):
         broker = self.broker()
-        worker = self.start("run", broker.uri())
+        worker = self.start("run", broker.uri(),
+                            program=[sys.executable, "-c", STRICT_PAHO])
         worker.pause()
         self.put(broker, "before")
         self.put(broker, "bom", "-D", "publish", "user-property",

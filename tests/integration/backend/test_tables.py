@@ -43,7 +43,9 @@ def effect(db, given):
     db.execute(f"INSERT INTO effect(n) VALUES ({int(given.id[2:])})")
 
 
-class Rules:
+class Tables:
+    """A database with the back end's tables, and ways to fill them."""
+
     def setUp(self):
         self.place = self.new_database()
         self.db = self.connect()
@@ -99,6 +101,8 @@ class Rules:
     def states(self):
         return self.sql("SELECT state FROM postbag_command ORDER BY number")
 
+
+class Rules(Tables):
     @mock.patch("postbag_backend.store.retention.STEP_ROWS", 2)
     def test_retention_deletes_only_old_messages_and_settled_commands(self):
         self.receive(*map(message, range(1, 8)))

@@ -21,7 +21,7 @@ from typing import Any
 from .. import logs, report
 from ..db.database import Database
 from ..db.sqlite import Sqlite
-from ..model import DEFAULT_CONSUMER, Error, Handler
+from ..model import DEFAULT_CONSUMER, NO_MEMORY, Error, Handler
 from ..mqtt import broker
 from ..mqtt.endpoint import Endpoint
 from ..protocol.topics import Topics
@@ -85,7 +85,8 @@ def main() -> int:
         log.error("%s", error)
         return 1
     except MemoryError:
-        log.error("there is not enough memory")
+        log.error(NO_MEMORY if args.verb == "run"
+                  else "there is not enough memory")
         return 1
 
 
@@ -302,6 +303,15 @@ def _check_owner(db: Database, consumer: str) -> None:
         raise Error(f"there is no consumer {consumer}")
 
 
+def _print_joined(start: str, texts: Iterator[str], separator: str,
+                  end: str) -> None:
+    """Prints each text at once, so that they are never all in memory."""
+    print(start, next(texts, ""), sep="", end="")
+    for text in texts:
+        print(separator, text, sep="", end="")
+    print(end)
+
+
 def _dead(db: Database, args: Namespace) -> int:
     _check_owner(db, args.consumer)
     if args.action == "list":
@@ -312,8 +322,10 @@ def _dead(db: Database, args: Namespace) -> int:
     if args.action == "show":
         letters = report.whole_dead_letters(db, args.consumer, args.numbers,
                                             args.limit)
-        print(json.dumps(letters) if args.output == "json"
-              else "\n\n".join(map(report.details, letters)))
+        if args.output == "json":
+            _print_joined("[", map(json.dumps, letters), ", ", "]")
+        else:
+            _print_joined("", map(report.details, letters), "\n\n", "")
         return 0
     table, own, values = dead.place(args.consumer)
     change, outcome = {

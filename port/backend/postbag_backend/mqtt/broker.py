@@ -18,8 +18,8 @@ from dataclasses import dataclass, field
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
-from ..model import Error, Publish, printable
-from . import paho_api
+from ..model import NO_MEMORY, UNREADABLE, Error, Publish, printable
+from . import paho_api, texts
 from .endpoint import Endpoint, is_padded
 from .paho_api import Client, Properties, Reason
 
@@ -72,6 +72,28 @@ def _words(given: Properties | None) -> str:
     """The broker's Reason String in brackets, or nothing."""
     text = getattr(given, "ReasonString", "")
     return text and f" ({printable(text)})"
+
+
+def _convert(message: paho_api.Message, has_invalid: bool) -> Publish:
+    """Marks a message as UNREADABLE if its topic or properties are altered."""
+    given = getattr(message, "properties", None)
+    user = getattr(given, "UserProperty", ())
+    found = dict(user[:texts.MAX_USER_PROPERTIES])
+    if content_type := getattr(given, "ContentType", None):
+        found.setdefault("datacontenttype", content_type)
+    if response_topic := getattr(given, "ResponseTopic", None):
+        found.setdefault("responsetopic", response_topic)
+    if correlation := getattr(given, "CorrelationData", None):
+        found.setdefault("correlationdatahex", correlation.hex())
+    try:
+        topic = message.topic
+    except UnicodeDecodeError as error:
+        topic, has_invalid = texts.escaped(error.object), True
+    if has_invalid:
+        found[UNREADABLE] = texts.NOT_TEXT
+    elif len(user) > texts.MAX_USER_PROPERTIES:
+        found[UNREADABLE] = texts.TOO_MANY
+    return Publish(topic, message.payload, found, bool(message.retain))
 
 
 class Connection:
@@ -214,9 +236,9 @@ class Connection:
 
     def fits(self, publish: Publish) -> bool:
         """Whether the broker's limits allow this PUBLISH."""
-        texts = (publish.topic, *publish.properties,
+        parts = (publish.topic, *publish.properties,
                  *publish.properties.values())
-        sizes = [len(text.encode()) + 3 for text in texts]
+        sizes = [len(text.encode()) + 3 for text in parts]
         return (max(sizes) <= 65535 and
                 21 + sum(sizes) + len(publish.payload) <= self._max_packet)
 
@@ -287,13 +309,18 @@ class Connection:
     def _call(self, function: Callable[[], int]) -> None:
         try:
             with self._lock:
+                texts.begin()
                 code = function()
         except Lost:
             raise
+        except MemoryError:
+            raise Lost(f"cannot receive a message: {NO_MEMORY}") from None
         except (paho_api.MQTTException, UnicodeDecodeError) as error:
             raise Unreadable(f"paho cannot read a message: {error}") from error
         except Exception as error:  # paho's parser raises many kinds
             raise Lost(f"{type(error).__name__}: {error}") from error
+        finally:
+            texts.end()
         if code or self._client.socket() is None:
             raise Lost(self._end or (
                 "connection lost" if self.subscribed else "closed before the"
@@ -377,6 +404,7 @@ class Connection:
                     reason: Reason | None = None,
                     given: Properties | None = None) -> None:
         """Only paho-mqtt 2 passes the reason, and only MQTT 5 has one."""
+        texts.begin()  # the same read may go on with a PUBLISH
         refusal = None
         if reason is not None and paho_api.code(reason) >= FIRST_FAILURE:
             refusal = f"{reason}{_words(given)}"
@@ -390,16 +418,7 @@ class Connection:
 
     def _on_message(self, _client: Client, _data: None,
                     message: paho_api.Message) -> None:
-        given = getattr(message, "properties", None)
-        found = dict(getattr(given, "UserProperty", ()))
-        if content_type := getattr(given, "ContentType", None):
-            found.setdefault("datacontenttype", content_type)
-        if response_topic := getattr(given, "ResponseTopic", None):
-            found.setdefault("responsetopic", response_topic)
-        if correlation := getattr(given, "CorrelationData", None):
-            found.setdefault("correlationdatahex", correlation.hex())
-        publish = Publish(message.topic, message.payload, found,
-                          bool(message.retain))
+        publish = _convert(message, has_invalid=texts.end())
         if CAN_DELAY_ACKS:
             self._receive(publish)
             self._unacknowledged.append((message.mid, message.qos))
@@ -410,3 +429,4 @@ class Connection:
             finally:
                 self._lock.acquire()
         self.received += 1
+        texts.begin()

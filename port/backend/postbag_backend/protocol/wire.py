@@ -3,8 +3,8 @@
 from dataclasses import replace
 from typing import Any
 
-from ..model import Arrival, Message, Publish
-from . import batches, control, settings_document, structured
+from ..model import NO_MEMORY, UNREADABLE, Arrival, Message, Publish
+from . import batches, control, limits, settings_document, structured
 from .topics import Topics
 
 EVENT_TYPE = "application/cloudevents+json"
@@ -18,9 +18,13 @@ def decode(topics: Topics, publish: Publish) -> list[Arrival]:
     try:
         if not gateway:
             raise ValueError("the topic names no gateway")
+        if UNREADABLE in publish.properties:
+            raise ValueError(publish.properties[UNREADABLE])
         arrivals = _unpack(whole, subtopic == topics.health)
     except ValueError as error:
         arrivals = [_malformed(whole, error)]
+    except MemoryError:
+        arrivals = [Arrival(whole, error=NO_MEMORY, malformed=True)]
     if subtopic.startswith(topics.commands):
         # The subscription also returns the commands to the gateways.
         arrivals = [arrival for arrival in arrivals
@@ -39,7 +43,8 @@ def decode(topics: Topics, publish: Publish) -> list[Arrival]:
 def decode_again(topics: Topics, message: Message) -> list[Arrival]:
     """Decodes the message of a malformed arrival."""
     attributes = message.attributes
-    if attributes.get("datacontenttype") == EVENT_TYPE:
+    if (attributes.get("datacontenttype") == EVENT_TYPE
+            and UNREADABLE not in attributes):
         attributes = {"datacontenttype": EVENT_TYPE}
     return decode(topics, Publish(message.topic, message.payload, attributes,
                                   retained=True))
@@ -68,21 +73,26 @@ def _mark_settings(arrival: Arrival, is_report: bool) -> None:
 def _unpack(whole: Message, on_health_topic: bool) -> list[Arrival]:
     attributes, payload = whole.attributes, whole.payload
     if "id" in attributes or "specversion" in attributes:
+        limits.check_payload(len(payload))
         return [Arrival(whole)]
     content_type = attributes.get("datacontenttype")
     if content_type == EVENT_TYPE:
-        return [_event(whole, payload)]
+        return _event(whole, payload)
     if payload.startswith(batches.RAW_MAGIC):
         shared = {name: value for name, value in attributes.items()
                   if value != "application/vnd.postbag.batch"}
+        limits.check(sum(map(len, (*shared, *shared.values()))),
+                     limits.MAX_BATCH_PROPERTIES,
+                     "the properties of a raw batch have", "characters")
         return [Arrival(replace(whole, attributes=shared, payload=part))
                 for part in batches.raw_payloads(payload)]
     if batches.has_events(content_type, payload):
-        return [_event(whole, part) for part in batches.events(payload)]
+        return [arrival for part in batches.events(payload)
+                for arrival in _event(whole, part)]
     if b'"specversion"' in payload:
-        event = _event(whole, payload)
-        if "specversion" in event.message.attributes:
-            return [event]
+        if event := _event(whole, payload, may_be_raw=True):
+            return event
+    limits.check_payload(len(payload))
     return _bare(whole, on_health_topic)
 
 
@@ -100,14 +110,22 @@ def _bare(whole: Message, on_health_topic: bool) -> list[Arrival]:
     return [Arrival(whole)]
 
 
-def _event(whole: Message, event: bytes) -> Arrival:
+def _event(whole: Message, event: bytes,
+           may_be_raw: bool = False) -> list[Arrival]:
+    """The event's arrival, or none if it may be raw and is not an event."""
     message = Message(whole.gateway, whole.topic, {}, event)
     try:
-        message.payload = structured.decode(event, message.attributes)
+        data = structured.decode(event, message.attributes)
+        limits.check_payload(len(data))
     except ValueError as error:
+        # A limit may have ended the decoding before `specversion`.
+        if may_be_raw and not ("specversion" in message.attributes
+                               or isinstance(error, limits.TooLarge)):
+            return []
         message.attributes["datacontenttype"] = EVENT_TYPE
-        return _malformed(message, error)
-    return Arrival(message)
+        return [_malformed(message, error)]
+    message.payload = data
+    return [Arrival(message)]
 
 
 def _malformed(message: Message, error: ValueError) -> Arrival:

@@ -6,7 +6,7 @@ from dataclasses import fields, replace
 
 from ..db.database import Database, Row, json_array
 from ..protocol.settings_document import (COLUMNS, COMMAND_KEY, COMMAND_NAME,
-                                          FLEET, Document)
+                                          FLEET, MAX_REPORT_BYTES, Document)
 from ..store import commands
 from .state import Command, State
 
@@ -41,8 +41,9 @@ def step(db: Database) -> None:
             json_array(name for name in names if isinstance(name, str)))}
         stored = {name: replace(state) for name, state in states.items()}
         latest = {row[0]: Command(*row[1:]) for row in db.run(
-            "SELECT gateway, id, state, sends, detail, CAST(reply AS {bytes})"
-            " FROM postbag_command WHERE id {among}",
+            "SELECT gateway, id, state, sends, detail,"
+            " substr(CAST(reply AS {bytes}), 1, ?)"  # enough to refuse it
+            " FROM postbag_command WHERE id {among}", MAX_REPORT_BYTES + 1,
             json_array(each.command for each in states.values()))}
         for _, name, report, settled in events:
             if report is not None:

@@ -140,7 +140,8 @@ def _detail(db: Database, status: str, reason: str) -> str | None:
     reason = db.storable(printable(reason).strip())[:MAX_REASON_LENGTH]
     if reason and status in DEAD_REPLIES:
         return f"the gateway reports: {status}: {reason}"
-    return f"the gateway reports: {db.storable(status)}" if status else None
+    status = db.storable(status[:MAX_REASON_LENGTH])
+    return f"the gateway reports: {status}" if status else None
 
 
 def _limits(db: Database, resend_for_s: float) -> tuple[int, int]:

@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: MIT
 """Keeps the messages that could not be applied."""
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from ..db.database import Database, Row, json_array
-from ..model import DEFAULT_CONSUMER, Arrival, Message, printable
+from ..model import (DEFAULT_CONSUMER, GROUP_BYTES, Arrival, Error, Message,
+                     printable)
 
 RETRY_STEP = 200
 # As `row` writes them, and as `message` reads them.
 COLUMNS = "gateway, topic, attributes, payload, error, malformed"
 MESSAGE = "gateway, topic, CAST(attributes AS text), CAST(payload AS {bytes})"
+SIZE = "length(payload) + length(CAST(attributes AS text)) + length(topic)"
 NUMBERS = "number IN (SELECT CAST(value->>0 AS bigint) FROM {rows})"
 
 
@@ -57,14 +59,47 @@ def add(db: Database, consumer: str, arrivals: Iterable[Arrival]) -> None:
               [(*owner, *row(db, arrival)) for arrival in arrivals])
 
 
+def read_step(db: Database, columns: str, table: str, condition: str,
+              order: str, *values: object) -> list[Row]:
+    """The first rows of a table of messages: these columns, and then MESSAGE.
+    They are no more than one transaction would take."""
+    numbers, total = [], 0
+    with db.transaction(write=False):
+        for number, size in db.run(
+                f"SELECT number, {SIZE} FROM {table} WHERE {condition}"
+                f" ORDER BY {order} LIMIT {RETRY_STEP}", *values):
+            if total < GROUP_BYTES:
+                numbers.append(number)
+            total += size
+        return numbers and db.run(
+            f"SELECT {columns}, {MESSAGE} FROM {table} WHERE {NUMBERS}"
+            f" ORDER BY {order}", number_rows(numbers))
+
+
+def read(db: Database, consumer: str, numbers: list[int],
+         limit: int) -> Iterator[Row]:
+    """Yields these dead letters, or all: the number, the time, the error,
+    `retry` and MESSAGE. Raises Error first if one of them is missing."""
+    table, own, values = place(consumer)
+    if numbers:
+        own, values = f"{own} AND {NUMBERS}", (*values, number_rows(numbers))
+        with db.transaction(write=False):
+            found = db.run(f"SELECT number FROM {table} WHERE {own}", *values)
+        if missing := set(numbers) - {number for number, in found}:
+            raise Error(f"there is no dead letter {min(missing)}")
+    last = 0
+    while limit > 0 and (rows := read_step(
+            db, "number, received_ms, error, retry", table,
+            f"{own} AND number > ?", "number", *values, last)):
+        yield from rows[:limit]
+        last, limit = rows[-1][0], limit - len(rows)
+
+
 def to_retry(db: Database, consumer: str = DEFAULT_CONSUMER) -> list[Arrival]:
     """The next dead letters for which a retry is requested."""
     table, own, values = place(consumer)
-    with db.transaction(write=False):
-        rows = db.run(
-            f"SELECT number, malformed, {MESSAGE} FROM {table}"
-            f" WHERE retry AND {own} ORDER BY number LIMIT ?",
-            *values, RETRY_STEP)
+    rows = read_step(db, "number, malformed", table, f"retry AND {own}",
+                     "number", *values)
     return [Arrival(message(*parts), live=False, dead_number=number,
                     malformed=bool(malformed))
             for number, malformed, *parts in rows]
@@ -93,6 +128,6 @@ def remove(db: Database, consumer: str, numbers: list[int | None]) -> None:
            number_rows(numbers))
 
 
-def number_rows(numbers: list[int | None]) -> str:
+def number_rows(numbers: Iterable[int | None]) -> str:
     """The parameter of NUMBERS."""
     return json_array([number] for number in numbers)

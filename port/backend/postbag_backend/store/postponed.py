@@ -33,12 +33,10 @@ def _delay_ms(arrival: Arrival) -> int:
 
 def due(db: Database, consumer: str) -> list[Arrival]:
     """The next messages whose time has come. Untried ones win a tie."""
-    with db.transaction(write=False):
-        rows = db.run(
-            f"SELECT number, malformed, attempts, {dead.MESSAGE}"
-            " FROM postbag_postponed WHERE consumer = ? AND due_ms <= {now}"
-            " ORDER BY due_ms, attempts, number LIMIT ?",
-            consumer, dead.RETRY_STEP)
+    rows = dead.read_step(
+        db, "number, malformed, attempts", "postbag_postponed",
+        "consumer = ? AND due_ms <= {now}", "due_ms, attempts, number",
+        consumer)
     return [Arrival(dead.message(*parts), live=False, postponed_number=number,
                     malformed=bool(malformed), attempts=attempts)
             for number, malformed, attempts, *parts in rows]

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import re
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -111,8 +112,15 @@ def _stored(db: Database, streams: list[Stream]) -> dict[Stream, list[Range]]:
 
 
 def _common(ranges: list[Range], others: list[Range]) -> list[Range]:
-    return [(max(low, first), min(high, last)) for low, high in ranges
-            for first, last in others if low <= last and first <= high]
+    """The numbers that are in both lists, which `_merge` has made."""
+    common = []
+    for first, last in others:
+        index = bisect_left(ranges, first, key=lambda each: each[1])
+        while index < len(ranges) and ranges[index][0] <= last:
+            low, high = ranges[index]
+            common.append((max(low, first), min(high, last)))
+            index += 1
+    return common
 
 
 def _stream_key(source: str, stream: str, consumer: str) -> int:

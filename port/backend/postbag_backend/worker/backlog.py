@@ -4,13 +4,14 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from ..model import Arrival
+from ..model import GROUP_BYTES, Arrival, size_of
 
 
 @dataclass
 class Backlog:
     """Uncommitted arrivals. Those that are present when no group is left form
-    the next round. A round begins as one group, which failures split."""
+    the next round. A round begins as one group, unless that would be too
+    large, and failures split it."""
     arrivals: list[Arrival] = field(default_factory=list)
     groups: deque[int] = field(default_factory=deque)  # the next sizes
     faults: int = 0  # that the first arrival may have caused
@@ -30,10 +31,16 @@ class Backlog:
     def begin_round(self, by_gateway: bool) -> None:
         """Sorting by gateway keeps the order of each gateway's messages."""
         assert self.arrivals and not self.groups
-        self.groups.append(len(self.arrivals))
         self._is_sorted = by_gateway
         if by_gateway:
             self.arrivals.sort(key=lambda each: each.message.gateway)
+        size = GROUP_BYTES
+        for arrival in self.arrivals:
+            if size >= GROUP_BYTES:
+                self.groups.append(0)
+                size = 0
+            self.groups[-1] += 1
+            size += size_of(arrival.message)
 
     def remove(self, count: int) -> None:
         """Removes committed arrivals from the start of the next group."""

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from .. import logs
 from ..counters import Counters
 from ..db.database import Unavailable
-from ..model import Arrival, Error, Publish, RetryLater, printable
+from ..model import NO_MEMORY, Arrival, Error, Publish, RetryLater, printable
 from ..store.pauses import PAUSE_FACTOR, SLOW_S
 from ..watchdog import Overdue
 from . import application, crashes
@@ -144,6 +144,10 @@ class Intake:
             error = RetryLater("the handler has exceeded --handler-timeout",
                                OVERDUE_ATTEMPTS)
         index = _culprit(backlog.group, written)
+        if isinstance(error, MemoryError) and not written.calling:
+            message = backlog.arrivals[0].message
+            error = Error(f"cannot store {len(message.payload)} bytes on"
+                          f" {message.topic!r:.200}: {NO_MEMORY}")
         if index is None:  # as for a deferred constraint
             if written.lost_s >= SLOW_S:  # halving would repeat the delay
                 backlog.separate()

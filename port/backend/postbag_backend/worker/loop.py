@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from ..db.database import Database, Unavailable
-from ..model import Arrival, Error, Publish
+from ..model import GROUP_BYTES, NO_MEMORY, Arrival, Error, Publish, size_of
 from ..mqtt import broker
 from ..mqtt.endpoint import Endpoint
 from ..protocol import topics, wire
@@ -25,9 +25,8 @@ from .intake import Intake
 from .refusals import Refusals
 from .writer import Writer
 
-# A group is committed at the first of these limits.
+# A group is committed at the first of these limits, or at GROUP_BYTES.
 GROUP_MESSAGES = 500
-GROUP_BYTES = 4 * 1024 * 1024
 GROUP_S = 0.5
 GROUP_PAUSE_S = 0.01
 
@@ -267,9 +266,7 @@ class Worker:
             arrivals = []
             self._note_old_filter(publish.topic)
         for arrival in arrivals:
-            message = arrival.message
-            self._backlog_bytes += len(message.payload) + sum(
-                map(len, message.attributes.values()))
+            self._backlog_bytes += size_of(arrival.message)
         self._backlog.arrivals += arrivals
         self._arrived += len(arrivals)
         if broker.CAN_DELAY_ACKS:
@@ -299,7 +296,7 @@ class Worker:
             self._refusals.note_outcome(publish.topic)
             worker = answer.get("by")
             self.heartbeat.note_answer(
-                worker if isinstance(worker, str) else None,
+                worker[:64] if isinstance(worker, str) else None,
                 self.writer.topics.split(publish.topic)[0])
 
     @contextlib.contextmanager
@@ -387,10 +384,13 @@ class Worker:
 
     def _retry(self, fetch: Callable[[Database, str], list[Arrival]]) -> None:
         end = time.monotonic() + GROUP_S
-        with self._busy():
-            while time.monotonic() < end and self._intake.retry(
-                    fetch(self.db, self.writer.consumer), end):
-                pass
+        try:
+            with self._busy():
+                while time.monotonic() < end and self._intake.retry(
+                        fetch(self.db, self.writer.consumer), end):
+                    pass
+        except MemoryError:
+            self._warn(f"cannot load a message for its retry: {NO_MEMORY}")
 
     def _prune(self) -> None:
         if (count := prune.step(self.db, self.keep_days)) and (

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
 """Removes a message that paho cannot parse from the head of the session.
 
-paho refuses some valid properties, such as a text with U+FEFF, and the broker
-would redeliver that message forever. MQTT 3.1.1 delivers it without them.
+This is the fallback for properties that mqtt/texts.py does not make readable.
+The broker would redeliver their message forever, but MQTT 3.1.1 delivers it
+without them.
 """
 import contextlib
 import time
