@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The server side of Postbag. Only the names exported here are public."""
+"""The server side of Postbag. Only the names that this module and `testing`
+export are public."""
 from .model import Handler, Message, RetryLater
 from .order import in_order
 

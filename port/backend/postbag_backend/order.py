@@ -1,30 +1,18 @@
 # SPDX-License-Identifier: MIT
 """The version guard for handlers."""
-import zlib
 from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
-from .db.database import Database
 from .model import Error, Handler, Message
-
-# Shared workers take their gateways in one order, but not the keys of a
-# gateway. So they first lock the gateway.
-ADVANCE = """
-INSERT INTO postbag_key AS k(consumer, gateway, key, version)
-SELECT ?, ?, ?, ? WHERE CASE WHEN ? THEN {locked} ELSE true END
-ON CONFLICT (gateway, consumer, key) DO UPDATE
-SET previous = k.version, version = excluded.version
-WHERE excluded.version > k.version RETURNING previous"""
 
 
 @dataclass
 class Context:
     """What the guard and the worker exchange during a handler's call."""
-    db: Database
-    consumer: str
-    shared: bool
+    # Takes a gateway, a key and a version, as in store/keys.py.
+    advance: Callable[[str, str, int], tuple[bool, int | None]]
     has_ignored: bool = False
 
 
@@ -55,14 +43,11 @@ def in_order(
         if not isinstance(key, str) or not isinstance(version, int):
             raise Error("in_order needs a text key and an integer version")
         if (context := current.get(None)) is None:
-            raise Error("in_order works only in the worker's thread")
-        tables, gateway = context.db, context.db.storable(message.gateway)
-        tables.restore_settings()
-        lock = zlib.crc32(f"postbag {context.consumer} {gateway}".encode())
-        rows = tables.run(ADVANCE, context.consumer, gateway,
-                          tables.storable(key), version, context.shared, lock)
-        if not rows:
+            raise Error("in_order works only in the worker's thread; in a"
+                        " test, use postbag_backend.testing.deliver")
+        is_newer, last = context.advance(message.gateway, key, version)
+        if not is_newer:
             context.has_ignored = True
             return None
-        return handler(db, message, rows[0][0])
+        return handler(db, message, last)
     return guarded

@@ -6,12 +6,14 @@ import asyncio
 import contextlib
 import json
 import logging
+import os
 import random
 import sqlite3
 import sys
 import tempfile
 import threading
 import time
+import types
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
@@ -27,6 +29,7 @@ from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
 from postbag_backend.store import commands, consumers, dead, postponed, schema
 from postbag_backend.store.retention import Retention
+from postbag_backend.testing import deliver
 from postbag_backend.web import metrics
 from postbag_backend.worker import prune, writer
 from postbag_backend.worker.heartbeat import Heartbeat
@@ -538,6 +541,24 @@ class Rules(Tables):
         self.assertEqual(self.receive(question([1, 9]), **a), [[[1, 2]]])
         self.assertEqual(consumers.problems(self.db), [])
 
+    def test_unit_test_of_a_handler_sees_the_same_calls_as_a_worker(self):
+        chance, calls = random.Random(rig.SEED), []
+        handler = in_order(lambda _, given, last: calls.append((given, last)))
+        publishes = [message(seq, gateway=chance.choice("ab"),
+                             partitionkey=chance.choice("kl"),
+                             keyversion=str(chance.randrange(seq)))
+                     for seq in range(1, 60)]
+        messages = [wire.decode(Topics(), each)[0].message
+                    for each in publishes]
+        self.receive(*publishes, handler=handler)
+        in_worker = calls.copy()
+        calls.clear()
+        deliver(handler, None, *messages)
+        self.assertCountEqual(calls, in_worker)
+        self.assertLess(len(calls), len(messages))
+        with self.assertRaisesRegex(Error, "testing.deliver"):
+            handler(None, messages[0])
+
     def test_in_order_decorator_passes_only_newer_versions_to_a_handler(self):
         seen = []
 
@@ -820,6 +841,30 @@ class Postgresql(Rules, unittest.TestCase):
                                keyversion=str(n)) for n in (1, 3, 2)),
                      handler=example["handle"])
         self.assertEqual(self.sql("SELECT value FROM setting"), [b"3"])
+
+    def test_handler_test_in_the_readme_passes_only_with_the_guard(self):
+        server = backend.postgresql()
+        server.sql("CREATE DATABASE test")
+        server.sql("CREATE TABLE setting(gateway text, key text, value bytea,"
+                   " time timestamptz, PRIMARY KEY (gateway, key))", "test")
+        self.enterContext(mock.patch.dict(
+            os.environ, PGHOST=str(server.log.parent), PGPORT="5432",
+            PGUSER="app"))
+        handler, test = (
+            pages.only_block("port/backend/README.md", heading, "py")
+            for heading in ("### Order", "### Testing a handler"))
+        self.assertLessEqual(len(test.splitlines()), 10)
+
+        def run(source):
+            app, names = types.ModuleType("app"), {}
+            exec(source, vars(app))
+            with mock.patch.dict(sys.modules, app=app):
+                exec(test, names)
+            names["test_a_late_message_does_not_replace_a_newer_value"]()
+        run(handler)
+        run(handler)  # the first run has left nothing behind
+        with self.assertRaises(AssertionError):
+            run(handler.replace("@in_order", "").replace(", last", ""))
 
     def test_worker_leaves_no_state_in_its_postgresql_session(self):
         state = ("SELECT name FROM pg_settings WHERE source = 'session'"

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Writes a group of arrivals, inside a transaction."""
+import functools
 import json
 import time
 from collections.abc import Iterator
@@ -12,7 +13,7 @@ from ..model import (DEFAULT_CONSUMER, Arrival, Error, Handler, Message,
                      Publish, Question)
 from ..protocol import wire
 from ..protocol.topics import Topics
-from ..store import (commands, consumers, dead, floors, gateways, ids,
+from ..store import (commands, consumers, dead, floors, gateways, ids, keys,
                      postponed, receipts, settings_events)
 from ..store.pauses import SLOW_S, Pauses
 from ..watchdog import Overdue, Watchdog
@@ -229,7 +230,8 @@ class Writer:
 
     def _call(self, handler: Handler, arrivals: list[Arrival],
               written: Written) -> int:
-        context = order.Context(self.db, self.consumer, self.shared)
+        context = order.Context(functools.partial(
+            keys.advance, self.db, self.consumer, self.shared))
         watchdog, given = self.watchdog, written.for_handler
         before = len(written.applied) + len(written.ignored)
 
