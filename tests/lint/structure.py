@@ -5,8 +5,10 @@
     structure.py [ROOT]
 
 A module is a .c file together with the header of the same name.  It uses
-another module if it includes its header or names one of its functions.
+another module if it includes its header or names one of its functions.  In
+the back end, a module is a Python file, and uses those that it imports.
 """
+import ast
 import graphlib
 import posixpath
 import re
@@ -35,6 +37,25 @@ USES = {
     "bridge": ["engine"],
     "cli": [],
 }
+# The same for the folders of the back end.  Its module `report` is a layer,
+# and its other modules outside the folders are the layer "".
+BACKEND = "port/backend/postbag_backend"
+BACKEND_USES = {
+    "": [],
+    "db": [""],
+    "protocol": [""],
+    "mqtt": [""],
+    "store": ["db", "protocol"],
+    "report": ["store"],
+    "settings": ["store"],
+    "push": ["report", "mqtt"],
+    "worker": ["push", "settings"],
+    "web": ["push"],
+    "cli": ["worker", "web"],
+    "__main__": ["cli"],
+}
+# The only folder of the back end that may import each of these libraries.
+BACKEND_LIBRARIES = {"paho": "mqtt", "psycopg": "db", "sqlite3": "db"}
 CORE = r"src/(?!cli/)"
 FEATURE = re.compile(r"src/((sender|inbox)/\w+|disk)/")
 # Each entry has a pattern for the paths that it applies to, a pattern that
@@ -130,8 +151,9 @@ def bypassed_features(sources):
                         for name in used)
 
 
-def may_use(folder, other):
-    return folder == other or any(may_use(f, other) for f in USES[folder])
+def may_use(folder, other, uses=USES):
+    return folder == other or any(may_use(f, other, uses)
+                                  for f in uses[folder])
 
 
 def wrong_dependencies(graph):
@@ -142,6 +164,10 @@ def wrong_dependencies(graph):
         elif top == "src":
             yield from (f"{module}: {folder}/ may not use {other}" for other
                         in used if not may_use(folder, other.split("/")[1]))
+    yield from cycles(graph)
+
+
+def cycles(graph):
     while True:
         try:
             return graphlib.TopologicalSorter(graph).prepare()
@@ -151,7 +177,49 @@ def wrong_dependencies(graph):
             graph[cycle[0]].remove(cycle[1])
 
 
+def imported_names(module, text):
+    """Yields the parts of each name that a module of the back end imports.
+    Those of the package's own names begin with its folder."""
+    for node in ast.walk(ast.parse(text)):
+        if isinstance(node, ast.Import):
+            yield from (alias.name.split(".") for alias in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            base = [Path(BACKEND).name, *module.split("/")][:-node.level]
+            base += node.module.split(".") if node.module else []
+            yield from ([*base, alias.name] for alias in node.names)
+
+
+def layer(module):
+    first, slash, _ = module.partition("/")
+    return first if slash or first in BACKEND_USES else ""
+
+
+def wrong_imports(package):
+    texts = {str(path.relative_to(package))[:-3]: path.read_text("utf-8")
+             for path in package.rglob("*.py")}
+    graph = {module: set() for module in texts}
+    for module, text in texts.items():
+        where, own = f"{BACKEND}/{module}.py", layer(module)
+        if own not in BACKEND_USES:
+            yield f"{where}: not in a known folder of the back end"
+            continue
+        for first, *rest in imported_names(module, text):
+            if first == package.name:
+                # The name is a module, or something that a module defines.
+                graph[module].update([
+                    name for parts in (rest, [*rest, "__init__"], rest[:-1],
+                                       [*rest[:-1], "__init__"])
+                    if (name := "/".join(parts)) in texts][:1])
+            elif BACKEND_LIBRARIES.get(first, own) != own:
+                yield f"{where}: only {BACKEND_LIBRARIES[first]}/ uses {first}"
+        yield from (f"{where}: {own}/ may not use {other}"
+                    for other in graph[module]
+                    if not may_use(own, layer(other), BACKEND_USES))
+    yield from cycles(graph)
+
+
 def violations(root):
+    yield from wrong_imports(root / BACKEND)
     sources = [Source(str(path.relative_to(root)), path.read_text("utf-8"))
                for folder in ("src", "include", "port", "boards")
                for path in sorted((root / folder).rglob("*.[ch]"))]

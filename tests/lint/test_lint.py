@@ -52,6 +52,25 @@ class Checks(unittest.TestCase):
             with self.subTest(finding):
                 self.assert_finds(finding, files, HERE / "structure.py", ".")
 
+    def test_structure_check_reports_each_forbidden_import(self):
+        for finding, files in {
+            "store/ may not use worker/b": {
+                "store/a.py": "from ..worker import b", "worker/b.py": ""},
+            "db/ may not use report": {
+                "db/a.py": "def f(): import postbag_backend.report",
+                "report.py": ""},
+            "may not use db/b": {"a.py": "from .db.b import c", "db/b.py": ""},
+            "only db/ uses psycopg": {"store/a.py": "from psycopg import sql"},
+            "known folder": {"other/a.py": ""},
+            "cycle": {"db/a.py": "from . import b",
+                      "db/b.py": "from .a import c"},
+        }.items():
+            with self.subTest(finding):
+                self.assert_finds(finding, {
+                    f"port/backend/postbag_backend/{name}": text
+                    for name, text in files.items()},
+                    HERE / "structure.py", ".")
+
     def test_sql_check_reports_each_broken_statement(self):
         for finding, arguments in {
             "no such column: b": '"SELECT b" " FROM t"',
