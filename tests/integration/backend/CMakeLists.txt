@@ -11,6 +11,12 @@ endforeach()
 postbag_add_process_test(backend_command ${test}_command.py Short)
 postbag_add_process_test(backend_command_long ${test}_command.py Long)
 postbag_add_process_test(backend_worker ${test}_worker.py Short)
+postbag_add_process_test(backend_worker_long ${test}_worker.py Long)
+postbag_label(prove backend_worker_long)
+foreach(name command worker)
+  postbag_add_process_test(backend_${name}_paho2
+    ${CMAKE_CURRENT_SOURCE_DIR}/with_paho2.py ${test}_${name}.py Short)
+endforeach()
 postbag_add_process_test(backend_limits ${test}_limits.py
   Decoding Sqlite Postgresql Short)
 postbag_add_process_test(backend_limits_long ${test}_limits.py Long)
