@@ -23,7 +23,8 @@ from postbag_backend.mqtt.broker import CAN_DELAY_ACKS
 
 STORE = "--handler=app:store"
 RECEIPTS = "receipt_topic = gw/a/receipts\nreceipt_s = 1"
-RELEASES = {"0.4.0": "8f005116", "0.5.0": "ef543d8e"}  # git commits
+RELEASES = {"0.4.0": "8f005116", "0.5.0": "ef543d8e",
+            "0.6.0": "e9b54177"}  # git commits
 
 
 class Short(workers.Case):
@@ -314,6 +315,25 @@ class Long(workers.Case):
             " attributes, payload, error, malformed, attempts, due_ms)"
             " VALUES ('default', 'a', 't', '{}', 'x', 'e', false, 0, 0)")
         self.wait_count("effect", 601)
+
+    def test_workers_of_0_6_0_and_of_this_version_share_a_database(self):
+        def start_next():
+            if len(running) == 1:
+                running.append(self.worker(STORE))
+            else:
+                self.released_workers("0.6.0", 1)
+
+        running = self.released_workers("0.6.0", 1)
+        self.replace_during_traffic(running, start_next)
+
+    def test_worker_of_0_6_0_can_retry_a_dead_letter_of_the_size_limit(self):
+        worker = self.worker(STORE)
+        self.feed("x" * (2**24 + 1))
+        self.wait_count("postbag_dead", 1)
+        self.assertEqual(worker.end(), 0)
+        self.released_workers("0.6.0", 1)
+        self.call("dead", "retry", "--all", "--db", self.url)
+        self.wait_count("effect", 1)
 
     def released_workers(self, version, count):
         archive = subprocess.run(
