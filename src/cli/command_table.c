@@ -95,18 +95,25 @@ const struct command command_table[] = {
         " config uri check once options single-process sector-padding ", "345",
         "postbag relay --config gw.ini",
         "Send queued messages until SIGTERM or SIGINT.\n"
-        "With [consumer NAME] sections it also receives commands.\n"
-        "Give --config FILE, or DB and --uri URI to use the default options.\n"
-        "It waits for a locked database, and stands by behind another relay.\n"
-        "If option db contains a *, the relay serves every matching database;\n"
-        "in other options, %n is the text that the * matched.\n"
+        "With [consumer NAME] sections it also receives commands. Give "
+        "--config FILE, or\n"
+        "DB and --uri URI to use the default options. It waits for a locked "
+        "database,\n"
+        "and stands by behind another relay. If option db contains a *, the "
+        "relay serves\n"
+        "every matching database; in other options, %n is the text that the * "
+        "matched.\n"
         "SIGUSR1 means the network is up: connect now. SIGUSR2 means it is "
-        "down:\n"
-        "wait for SIGUSR1, but at most reconnect_cap_ms.\n"
-        "SIGHUP reloads the configuration, certificates and passwords. If the "
-        "new\n"
-        "configuration is invalid, the old one stays in use.\n"
-        "--once exits with 5 if a connection or a message is refused.",
+        "down: wait\n"
+        "for SIGUSR1, but at most reconnect_cap_ms. SIGHUP reloads the "
+        "configuration,\n"
+        "certificates and passwords. An invalid configuration leaves the old "
+        "one in use.\n"
+        "--once exits with 5 if a connection or a message is refused. From "
+        "cron, start\n"
+        "it like this, so that jobs do not pile up during an outage:\n"
+        "PATH=$PATH:/usr/local/bin flock -n FILE postbag relay --config FILE "
+        "--once",
         cli_relay},
     {"pause", "DB", 1, 1, " dest" OPEN, "347", "postbag pause gw.db",
         "Stop sending until resume, even across restarts.\n"

@@ -37,7 +37,11 @@ const state = `INSERT INTO reading(sensor, celsius) VALUES (?1, ?2)`
 
 // Returns the "name" or the "db" of the relay's file, or ends the program.
 func setting(config, what string) string {
-	command := exec.Command("postbag", "config", what, "--config="+config)
+	program, err := exec.LookPath("postbag")
+	if err != nil {
+		program = "/usr/local/bin/postbag" // not in cron's PATH
+	}
+	command := exec.Command(program, "config", what, "--config="+config)
 	command.Stderr = os.Stderr
 	line, err := command.Output()
 	if err != nil {

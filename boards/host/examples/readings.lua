@@ -25,7 +25,8 @@ end
 -- own errors.  io.popen uses a shell, so the path is quoted.
 local function setting(config, what)
   local quoted = "'" .. config:gsub("'", [['\'']]) .. "'"
-  local pipe = assert(io.popen("postbag config " .. what .. " -c " .. quoted))
+  local pipe = assert(io.popen("PATH=$PATH:/usr/local/bin" -- cron's PATH lacks it
+    .. " postbag config " .. what .. " -c " .. quoted))
   local value = pipe:read("l")
   if not pipe:close() then error("postbag config has failed", 0) end
   return value

@@ -50,7 +50,9 @@ fn fail(code: i32, text: &str) -> ! {
 
 /// Returns the "name" or the "db" of the relay's file, or ends the program.
 fn setting(config: &str, what: &str) -> String {
+    let path = env::var("PATH").unwrap_or_else(|_| "/usr/bin".into());
     let done = Command::new("postbag")
+        .env("PATH", path + ":/usr/local/bin") // not in cron's PATH
         .args(["config", what, "--config", config])
         .output()
         .unwrap_or_else(|error| fail(1, &format!("refused: postbag config: {error}")));

@@ -8,6 +8,7 @@
 # CONFIG is the relay's file, which names the device and its database.
 # Exit code 1: refused; 2: wrong arguments; 75: try again later.
 set -eu
+PATH=$PATH:/usr/local/bin # cron's PATH lacks the folder of postbag
 
 # A word as an SQL text, whatever is in it.
 text() {

@@ -7,6 +7,7 @@
 # It plays the application and the cloud, beside a broker on this machine and a
 # firmware that answers gw/NAME/cmd/valve.  Prints the traceparent of each step.
 set -eu
+PATH=$PATH:/usr/local/bin # cron's PATH lacks the folder of postbag
 name=$(postbag config name -c "$1")
 broker="-V 5 -q 1 -h 127.0.0.1 -p ${2:-1883} -W 30 -F %P"
 hex() { od -An -N"$1" -tx1 /dev/urandom | tr -d ' \n'; }
