@@ -25,6 +25,7 @@ const MAX_STORED_REPLY = 65536;
 const MAX_REPLY_FIELDS = 32768; // the relay adds headers, and allows 65535
 const MAX_REASON_BYTES = 200;
 const CONFIG_TIMEOUT_MS = 30000;
+const INSTALL_DIR = "/usr/local/bin"; // is not in cron's PATH
 const POLL_MS = 100;
 const LOCK_RETRY_MS = 0.5;
 // SQLite's busy handler tries only every 100 ms.  So once transactions slower
@@ -175,6 +176,13 @@ class Reject extends Error {
 /** The client rejects the command, so the sender gets no reason. */
 class OwnReject extends Reject {}
 
+/**
+ * The errors of replies that cannot be encoded.  The handler has done its work
+ * by then, so it must not run again.
+ * @type {WeakSet<object>}
+ */
+const replyErrors = new WeakSet();
+
 /** A handler's result, if it needs more than a payload. */
 class Reply {
   /**
@@ -182,10 +190,16 @@ class Reply {
    * @param {{contentType?: string, headers?: Headers}} [options]
    */
   constructor(payload, options = {}) {
-    const { contentType, headers, ...rest } = object("options", options);
-    refuseUnknown(rest);
-    /** @readonly */
-    this.columns = content(payload, contentType, headers);
+    try {
+      const { contentType, headers, ...rest } = object("options", options);
+      refuseUnknown(rest);
+      /** @readonly */
+      this.columns = content(payload, contentType, headers);
+    } catch (thrown) {
+      const error = Object(thrown); // toJSON may throw any value
+      replyErrors.add(error);
+      throw error;
+    }
   }
 }
 
@@ -431,12 +445,14 @@ function readConfig(path) {
   const words = ["config", "-o", "json"];
   if (path !== undefined)
     words.push(`--config=${text("path", path)}`);
+  const PATH = `${process.env.PATH ?? "/usr/bin:/bin"}:${INSTALL_DIR}`;
   const { error, status, signal, stdout, stderr } = spawnSync("postbag", words,
     { stdio: ["ignore", "pipe", "pipe"], encoding: "utf8",
+      env: { ...process.env, PATH },
       timeout: CONFIG_TIMEOUT_MS, killSignal: "SIGKILL" });
   if (error)
     throw new PostbagError("code" in error && error.code === "ENOENT"
-      ? "the `postbag` command is not in PATH"
+      ? `the \`postbag\` command is not in PATH, nor in ${INSTALL_DIR}`
       : `cannot run \`postbag config\`: ${error.message}`, { cause: error });
   if (status !== 0)
     throw new PostbagError(stderr.includes('unknown command "config"')
@@ -662,8 +678,9 @@ function put(db, topic, payload, options = {}) {
     retain: BigInt(retain),
   };
   if (!inTransaction(db))
-    throw new PostbagError(
-      "put needs a transaction: use postbag.transaction(db, () => ...)");
+    throw new PostbagError("put needs a transaction: use"
+      + " postbag.transaction(db, () => ...), and a new one in each callback"
+      + " or after each await");
   const isSaved = saveRowid(db);
   try {
     query(db, PUT, { ...row, ...bootColumns() });
@@ -1040,7 +1057,9 @@ class Inbox {
         if (ageMs !== undefined)
           this.#handle(attempt, row);
       });
-    } catch (/** @type {any} */ error) {
+    } catch (/** @type {any} */ cause) {
+      const error = !replyErrors.has(cause) ? cause : new OwnReject(
+        `the reply cannot be encoded: ${cause.message ?? cause}`);
       attempt.error = String(error?.message || error);
       // A handler that uses a second connection waits for its own lock.
       const isStuck = attempt.wasLocked

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import contextvars
 import dataclasses
+import errno
 import functools
 import inspect
 import json
@@ -17,29 +18,28 @@ import os
 import random
 import re
 import sqlite3
+import struct
 import subprocess
 import sys
 import threading
 import time
 import uuid
 from pathlib import Path
-from typing import Any, Callable, Iterator, Mapping, NamedTuple, TypeVar
+from types import FrameType
+from typing import Any, Callable, Iterator, Mapping, NamedTuple, TypeVar, cast
 
 __all__ = ["Command", "Config", "Error", "Inbox", "OutboxFull", "Reject",
            "Reply", "connect", "put", "read_config", "transaction"]
 
 _log = logging.getLogger("postbag")
 _Function = TypeVar("_Function", bound=Callable[..., Any])
-# The ids of the connections on which a task is inside transaction(): any task,
-# and this task or one that started it.
-_held: set[int] = set()
-_held_here = contextvars.ContextVar("postbag", default=frozenset[int]())
 
 _SCHEMA = 2
 _MAX_STORED_REPLY = 65536
 _MAX_REPLY_FIELDS = 32768  # the relay adds headers, and allows 65535 bytes
 _MAX_REASON_BYTES = 200
 _CONFIG_TIMEOUT_S = 30
+_INSTALL_DIR = "/usr/local/bin"  # is not in cron's PATH
 _POLL_S = 0.1
 _LOCK_RETRY_S = 0.0005
 # SQLite's busy handler tries only every 100 ms.  So once transactions slower
@@ -50,6 +50,15 @@ _REPACK_BYTES = 512
 _CRASHED = "the process ended while the handler ran"
 _EXPIRED = "expired: it was valid for a shorter time than it waited"
 _FULL = "postbag: outbox is full"
+_FORKED = ("the database was open during a fork: close all connections before"
+           " you fork, and connect in each process afterwards")
+_OTHER_TASK = ("another async task has a transaction on this connection: do"
+               " not await inside a transaction")
+_OTHER_THREAD = ("another thread has a transaction on this connection: give"
+                 " each thread its own connection")
+# The bytes that SQLite locks in the database and in the -shm file.
+_SHARED_FIRST, _SHARED_BYTES, _SHM_WRITER, _SHM_IN_USE = (
+    0x40000002, 510, 120, 128)
 # Python 3.10 gives no error codes.
 _STORAGE = re.compile(
     "database is locked|database or disk is full|disk I/O error"
@@ -166,6 +175,10 @@ class Error(Exception):
 
 class OutboxFull(Error):
     """There is no room for the message now."""
+
+
+class _Locked(Error, sqlite3.OperationalError):
+    """Another thread has kept the connection for the whole busy timeout."""
 
 
 class Reject(Exception):
@@ -315,7 +328,7 @@ def _boot_columns() -> tuple[bytearray | None, int | None]:
 
 def _unwrap(db: Any) -> Any:
     """Return the driver's connection behind one of Django or SQLAlchemy."""
-    if type(db) in (sqlite3.Connection, _Padded) or (
+    if type(db) in (sqlite3.Connection, _Connection, _Padded) or (
             inspect.iscoroutinefunction(getattr(db, "commit", None))):
         return db
     if hasattr(db, "in_atomic_block"):  # Django
@@ -334,9 +347,11 @@ def _unwrap(db: Any) -> Any:
 
 
 def _is_in_task() -> bool:
-    with contextlib.suppress(KeyError, AttributeError, RuntimeError):
-        return sys.modules["asyncio"].current_task() is not None
-    return False
+    try:
+        return ("asyncio" in sys.modules
+                and sys.modules["asyncio"].current_task() is not None)
+    except (AttributeError, RuntimeError):
+        return False
 
 
 def _check_connection(db: Any) -> None:
@@ -350,9 +365,8 @@ def _check_connection(db: Any) -> None:
             raise TypeError(
                 f"db must be an sqlite3 connection, not {kind}; with Django or"
                 " SQLAlchemy, call only put, in their own transaction")
-    if id(db) in _held and id(db) not in _held_here.get() and _is_in_task():
-        raise Error("another async task has a transaction on this connection:"
-                    " do not await inside a transaction")
+    elif isinstance(db, _Connection) and db.process != os.getpid():
+        raise Error(_FORKED)
 
 
 def _check_can_begin(db: sqlite3.Connection) -> None:
@@ -447,26 +461,38 @@ def _check_database(db: sqlite3.Connection) -> None:
         raise Error("the database is not in WAL mode: run `postbag init`")
 
 
-def _busy_timeout_ms(db: sqlite3.Connection) -> int:
-    """Return 0 also if the application forbids the pragma."""
+def _pragma(db: sqlite3.Connection, name: str) -> list[Any]:
+    """Works with any driver.  No rows if the application forbids it."""
     try:
         cursor = db.cursor()
-        cursor.row_factory = None
-        return int(cursor.execute("PRAGMA busy_timeout").fetchall()[0][0])
+        if hasattr(cursor, "row_factory"):
+            cursor.row_factory = None
+        return list(cursor.execute(f"PRAGMA {name}"))
     except Exception:  # each driver has its own classes
-        return 0
+        return []
+
+
+# The busy timeouts that _take_lock has switched off, by the connection's id.
+# A signal handler may begin a transaction meanwhile.
+_suspended_ms: dict[int, int] = {}
+
+
+def _busy_timeout_ms(db: sqlite3.Connection) -> int:
+    for ms, in _pragma(db, "busy_timeout"):
+        return int(ms) or _suspended_ms.get(id(db), 0)
+    return 0
 
 
 def _take_lock(db: sqlite3.Connection, execute: Callable[[str], object],
-               sql: str) -> None:
+               sql: str, timeout_ms: int) -> None:
     """Run a statement that takes the write lock, within the busy timeout.
     SQLite's busy handler would miss the gaps between another's commits."""
-    timeout_ms = _busy_timeout_ms(db)
     if not timeout_ms:
         execute(sql)
         return
     deadline = time.monotonic() + timeout_ms / 1000
     try:
+        _suspended_ms[id(db)] = timeout_ms
         db.execute("PRAGMA busy_timeout = 0")
         while True:
             try:
@@ -481,10 +507,117 @@ def _take_lock(db: sqlite3.Connection, execute: Callable[[str], object],
                     raise
             time.sleep(_LOCK_RETRY_S)
     finally:
+        _suspended_ms.pop(id(db), None)
         db.execute(f"PRAGMA busy_timeout = {timeout_ms}")
 
 
-class _Padded(sqlite3.Connection):
+def _descriptors() -> dict[str, list[int]]:
+    """Return this process's descriptors by path, or none without /proc."""
+    found: dict[str, list[int]] = {}
+    with contextlib.suppress(OSError):
+        for name in os.listdir("/proc/self/fd"):
+            with contextlib.suppress(OSError):  # it was closed meanwhile
+                found.setdefault(os.readlink(f"/proc/self/fd/{name}"),
+                                 []).append(int(name))
+    return found
+
+
+def _is_mapped(path: str) -> bool:
+    with contextlib.suppress(OSError):
+        maps = Path("/proc/self/maps").read_bytes()
+        return any(os.fsencode(f" {path}{end}\n") in maps
+                   for end in ("", " (deleted)"))
+    return False
+
+
+def _has_lost_shm(path: str) -> bool:
+    """Was the -shm file that SQLite uses deleted, or its descriptor closed?"""
+    shm = path + "-shm"
+    # Look twice, because another thread may be closing its connection.
+    return _is_mapped(shm) and shm not in _descriptors() and _is_mapped(shm)
+
+
+@functools.lru_cache  # once in each process, unless it raises
+def _check_inherited_files(path: str, process: int) -> None:
+    """A new connection would share the -shm file of an inherited one."""
+    if _has_lost_shm(path):
+        raise Error(_FORKED)
+
+
+def _lock_shared(descriptors: list[int], start: int, size: int) -> bool:
+    """False if another process is deleting the file, or has deleted it."""
+    for fd in descriptors:
+        try:
+            import fcntl
+            fcntl.lockf(fd, fcntl.LOCK_SH | fcntl.LOCK_NB, size, start)
+            return os.fstat(fd).st_nlink > 0
+        except ImportError:  # a minimal Python
+            break
+        except OSError as error:  # otherwise it is not SQLite's descriptor
+            if error.errno in (errno.EAGAIN, errno.EACCES):
+                return False
+    return True
+
+
+def _has_write_lock(shm: int) -> bool:
+    """True also if the kernel cannot say."""
+    flock = struct.Struct("hhqqi4x")
+    try:
+        import fcntl
+        kind, *_, process = flock.unpack(fcntl.fcntl(
+            shm, fcntl.F_OFD_GETLK,
+            flock.pack(fcntl.F_RDLCK, os.SEEK_SET, _SHM_WRITER, 1, 0)))
+    except (ImportError, OSError, AttributeError):
+        return True
+    return bool(kind == fcntl.F_WRLCK and process == os.getpid())
+
+
+# For each connection's id, the process in which it has passed _guard.
+_guarded: dict[int, int] = {}
+
+
+def _guard(db: sqlite3.Connection, is_writing: bool) -> None:
+    """Make this process's commits safe from a fork, or raise Error.
+
+    A child has none of its parent's file locks.  If it has inherited an open
+    connection, SQLite believes that it has, even for new connections.  Another
+    process then seems to be the last user, and deletes the WAL.  So take the
+    locks that mark the database as in use, as port/linux/guard.c does.
+
+    `db` must have read the database, so that its descriptors stay open.
+    """
+    if _guarded.get(id(db)) == os.getpid():
+        return
+    paths = [os.fsdecode(os.path.realpath(bytes(_bytes(path))))
+             for _, _, path in _pragma(db, "database_list") if path]
+    found = _descriptors()
+    for path in paths:
+        shm = found.get(path + "-shm")
+        if shm is None:  # as with locking_mode = EXCLUSIVE
+            is_safe = not _has_lost_shm(path)
+        else:
+            is_safe = (
+                _lock_shared(found.get(path, []), _SHARED_FIRST, _SHARED_BYTES)
+                and _lock_shared(shm, _SHM_IN_USE, 1)
+                # A transaction that was open at the fork lacks this lock.
+                and (not is_writing or len(paths) > 1
+                     or _has_write_lock(shm[0])))
+        if not is_safe:
+            raise Error(_FORKED)
+    if len(_guarded) > 256:
+        _guarded.clear()
+    _guarded[id(db)] = os.getpid()
+
+
+class _Connection(sqlite3.Connection):
+    """connect() has opened this connection in `process`."""
+
+    def __init__(self, uri: str, timeout: float) -> None:
+        super().__init__(uri, timeout=timeout, uri=True, isolation_level=None)
+        self.process = os.getpid()
+
+
+class _Padded(_Connection):
     """SQLite pads the commits of this connection."""
 
 
@@ -493,7 +626,7 @@ def _pad(db: sqlite3.Connection) -> None:
     whatever happens here."""
     with contextlib.suppress(Exception):  # each driver has its own classes
         if not isinstance(db, _Padded) and _meta(db, "sector_padding"):
-            _take_lock(db, db.executescript, _PAD)
+            _take_lock(db, db.executescript, _PAD, _busy_timeout_ms(db))
 
 
 def _checkpoint_pages(db: sqlite3.Connection, path: Path) -> int:
@@ -512,11 +645,14 @@ def read_config(path: str | os.PathLike[str] | None = None) -> Config:
     words = ["postbag", "config", "-o", "json"]
     if path is not None:
         words.append(f"--config={os.fsdecode(path)}")
+    folders = os.pathsep.join([*os.get_exec_path(), _INSTALL_DIR])
     try:
         done = subprocess.run(words, stdin=subprocess.DEVNULL, check=False,
+                              env={**os.environ, "PATH": folders},
                               capture_output=True, timeout=_CONFIG_TIMEOUT_S)
     except FileNotFoundError as error:
-        raise Error("the `postbag` command is not in PATH") from error
+        raise Error("the `postbag` command is not in PATH, nor in"
+                    f" {_INSTALL_DIR}") from error
     except (OSError, subprocess.TimeoutExpired) as error:
         raise Error(f"cannot run `postbag config`: {error}") from error
     if done.returncode != 0:
@@ -537,85 +673,199 @@ def connect(path: str | os.PathLike[str], *,
     """Open an existing database.  Wait `timeout` seconds for other writers."""
     if not os.path.exists(path):
         raise Error(f"{path} does not exist: run `postbag init`")
+    _check_inherited_files(os.path.realpath(path), os.getpid())
     uri = Path(path).absolute().as_uri() + "?mode=rw"
-    db = sqlite3.connect(uri, timeout=timeout, uri=True, isolation_level=None)
+    db = _Connection(uri, timeout)
     try:
         _check_database(db)
         if _meta(db, "sector_padding"):
             db.close()
-            db = _Padded(uri + "&psow=0", timeout=timeout, uri=True,
-                         isolation_level=None)
+            db = _Padded(uri + "&psow=0", timeout)
         db.execute("PRAGMA synchronous = FULL")
         pages = _checkpoint_pages(db, Path(path))
         db.execute(f"PRAGMA wal_autocheckpoint = {pages}")
         _save_rowid(db)
+        _meta(db, "schema_version")  # opens the WAL
+        _guarded.pop(id(db), None)  # a closed connection may have had this id
+        _guard(db, is_writing=False)
     except BaseException:
         db.close()
         raise
     return db
 
 
-@contextlib.contextmanager
-def _hold(db: sqlite3.Connection) -> Iterator[None]:
-    """Keep other async tasks from joining the transaction by accident."""
-    if id(db) in _held or not _is_in_task():
-        yield
-        return
-    _held.add(id(db))
-    _held_here.set(_held_here.get() | {id(db)})
-    try:
-        yield
-    finally:
-        _held.discard(id(db))
-        _held_here.set(_held_here.get() - {id(db)})
+class _Turn:
+    """One thread's or task's use of a connection, for a `with` block.
+
+    The threads that share a connection get their turns in order.  A block
+    inside another, also in a task that it has started, has an inner turn.
+    """
+
+    changed = threading.Condition()
+    queue: list[_Turn] = []  # of all connections, open or waiting
+    entered = contextvars.ContextVar[tuple["_Turn", ...]](
+        "postbag", default=())
+
+    def __init__(self, db: sqlite3.Connection,
+                 frame: FrameType | None) -> None:
+        self.db = db
+        self.frame = frame  # runs the block
+        self.process, self.thread = os.getpid(), threading.get_ident()
+        self.is_task = _is_in_task()
+        self.is_open = False
+        self.timeout_ms: int | None = None  # for the threads that wait
+
+    @classmethod
+    def after_fork(cls) -> None:
+        cls.changed = threading.Condition()
+
+    @classmethod
+    def open_turns(cls, db: sqlite3.Connection) -> list[_Turn]:
+        turns = [turn for turn in cls.queue[:]
+                 if turn.db is db and turn.is_open]
+        if turns and turns[0].process != os.getpid():
+            raise Error(_FORKED)
+        return turns
+
+    @classmethod
+    def check_put(cls, db: sqlite3.Connection) -> None:
+        """A suspended generator hands its transaction to whichever thread
+        goes on with the work, as FastAPI's dependencies do."""
+        for turn in cls.open_turns(db)[-1:]:
+            if not turn.has_caller() and (turn.is_task or turn.is_running()):
+                raise Error(_OTHER_THREAD + ", or its own transaction()")
+
+    def is_running(self) -> bool:
+        frame = sys._current_frames().get(self.thread)
+        while frame is not None and frame is not self.frame:
+            frame = frame.f_back
+        return frame is not None
+
+    def has_caller(self) -> bool:
+        """Is the caller inside this block?  Raises if it cannot wait."""
+        if self in self.entered.get():
+            return True
+        if self.thread != threading.get_ident():
+            return False
+        if self.is_running():
+            return True
+        if self.is_task:
+            raise Error(_OTHER_TASK)
+        return False
+
+    def _wait(self) -> None:
+        """Leaves the connection alone, because another thread is using it."""
+        begun = time.monotonic()
+        while True:
+            turns = self.open_turns(self.db)
+            # Compare threads, because a signal handler may interrupt a wait.
+            if turns[-1].has_caller() if turns else self.thread == next(
+                    turn.thread for turn in self.queue
+                    if turn.db is self.db and turn.process == self.process):
+                return
+            limit_ms = turns[0].timeout_ms if turns else None
+            if limit_ms is not None and (
+                    time.monotonic() - begun >= limit_ms / 1000):
+                raise _Locked(f"database is locked: {_OTHER_THREAD}")
+            self.changed.wait(_POLL_S)
+
+    def __enter__(self) -> _Turn:
+        try:
+            with self.changed:
+                self.queue.append(self)
+                if len(self.queue) > 1:
+                    self._wait()
+                self.is_open = True
+            self.entered.set((*self.entered.get(), self))
+            self.timeout_ms = _busy_timeout_ms(self.db)
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        if self.process != os.getpid():
+            return  # the connection stays refused in the child
+        with self.changed:
+            self.is_open, self.frame = False, None
+            if self in self.queue:
+                self.queue.remove(self)
+            if self.queue:
+                self.changed.notify_all()
+        self.entered.set(
+            tuple([turn for turn in self.entered.get() if turn.is_open]))
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_Turn.after_fork)
 
 
 @contextlib.contextmanager
-def _transaction(db: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
+def _transaction(db: sqlite3.Connection,
+                 frame: FrameType | None) -> Iterator[sqlite3.Connection]:
     _check_can_begin(db)
-    nested = db.in_transaction
-    # The savepoint is missing from a transaction that the driver began later.
-    has_savepoint = nested or _begins_implicitly(db)
-    if not nested:
-        _take_lock(db, db.execute, "BEGIN IMMEDIATE")
-    if has_savepoint:
-        db.execute("SAVEPOINT postbag")
-    try:
-        with _hold(db):
-            yield db
-        if not db.in_transaction or (has_savepoint and not _succeeds(
-                db, "RELEASE postbag", "no such savepoint")):
-            raise Error("the transaction ended inside its block, for example"
-                        " by commit() or executescript()")
+    with _Turn(db, frame) as turn:
+        nested = db.in_transaction
+        # The savepoint is missing from a transaction that the driver began
+        # later.
+        has_savepoint = nested or _begins_implicitly(db)
         if not nested:
-            db.execute("COMMIT")
-            _pad(db)
-    except BaseException:
-        if nested and _succeeds(db, "ROLLBACK TO postbag",
-                                "no such savepoint"):
-            db.execute("RELEASE postbag")
-        elif db.in_transaction:  # a storage error may have ended it
-            db.execute("ROLLBACK")
-        raise
+            _take_lock(db, db.execute, "BEGIN IMMEDIATE", turn.timeout_ms or 0)
+        if has_savepoint:
+            db.execute("SAVEPOINT postbag")
+        try:
+            if not nested:
+                _guard(db, is_writing=True)
+            yield db
+            if _Turn.open_turns(db)[-1:] != [turn]:
+                raise Error(_OTHER_TASK)
+            if not db.in_transaction or (has_savepoint and not _succeeds(
+                    db, "RELEASE postbag", "no such savepoint")):
+                raise Error("the transaction ended inside its block, for"
+                            " example by commit() or executescript()")
+            if not nested:
+                db.execute("COMMIT")
+                _pad(db)
+        except BaseException:
+            if turn.process != os.getpid():
+                raise  # the transaction is the parent's
+            # An inner block that is still open has the newest savepoint.
+            if nested and _Turn.open_turns(db)[-1:] == [turn] and _succeeds(
+                    db, "ROLLBACK TO postbag", "no such savepoint"):
+                db.execute("RELEASE postbag")
+            elif db.in_transaction:  # a storage error may have ended it
+                db.execute("ROLLBACK")
+            raise
 
 
 class _Transaction:
     def __init__(self, db: sqlite3.Connection) -> None:
-        self._block = _transaction(db)
+        self._db = db
+        self._block: Any = None
 
     def __enter__(self) -> sqlite3.Connection:
-        return self._block.__enter__()
+        if self._block is not None:
+            raise Error("call transaction() again for each `with`")
+        self._block = _transaction(self._db, sys._getframe(1))
+        self._block.__enter__()
+        return self._db
 
     def __exit__(self, *error: Any) -> None:
         self._block.__exit__(*error)
 
     def __call__(self, body: _Function) -> _Function:
         _check_function("the transaction's body", body)
-        return self._block(body)
+
+        @functools.wraps(body)
+        def in_transaction(*values: object, **named: object) -> object:
+            with _Transaction(self._db):
+                return body(*values, **named)
+        return cast(_Function, in_transaction)
 
 
 def transaction(db: sqlite3.Connection) -> _Transaction:
-    """Commit the block, or roll it back if it raises.  Blocks may nest."""
+    """Commit the block, or roll it back if it raises.  Blocks may nest.
+    Threads that share `db` wait for each other, up to its busy timeout."""
     return _Transaction(db)
 
 
@@ -735,6 +985,8 @@ def put(db: Any, topic: str, payload: object, *,
         row["priority"] = priority
     db = _unwrap(db)
     _check_connection(db)
+    if _Turn.queue:
+        _Turn.check_put(db)
     if not db.in_transaction and not _begins_implicitly(db):
         raise Error("put needs a transaction: use your framework's, or without"
                     " one `with postbag.transaction(db):`")
@@ -750,6 +1002,7 @@ def put(db: Any, topic: str, payload: object, *,
         raise
     if is_saved:
         db.execute(_RESTORE_ROWID)
+    _guard(db, is_writing=True)
     return _id_text(message_id)
 
 
@@ -797,6 +1050,25 @@ def _call(db: sqlite3.Connection, handler: Callable[[Command], object],
         # Its later writes have committed, so a retry would repeat them.
         raise _OwnReject("the transaction ended while the handler ran")
     return result
+
+
+def _encode_reply(result: object) -> tuple[str | bytes, dict[str, Any]]:
+    """Return the payload and the other columns.  The handler has succeeded,
+    so an error here must not make it run again."""
+    if inspect.isawaitable(result):
+        raise _OwnReject("the handler returned a coroutine; it must not be"
+                         " async")
+    reply = result if isinstance(result, Reply) else Reply(result)
+    try:
+        fields = _content(reply.payload, reply.content_type, reply.headers)
+        answer = fields.pop("payload")
+        if isinstance(answer, str):
+            encoded = answer.encode()  # refuses a lone surrogate
+            if "\0" in answer:
+                answer = encoded  # the relay refuses NUL in text
+    except Exception as error:
+        raise _OwnReject(f"the reply cannot be encoded: {error}") from error
+    return answer, fields
 
 
 def _dead_reply(reason: str) -> str:
@@ -855,9 +1127,10 @@ class Inbox:
 
     def __init__(self, db: sqlite3.Connection) -> None:
         _check_can_begin(db)
-        _check_database(db)
-        if _rows(db, "PRAGMA synchronous")[0][0] < 2 and _has_file(db):
-            raise Error("commands need PRAGMA synchronous = FULL")
+        with _Turn(db, sys._getframe()):
+            _check_database(db)
+            if _rows(db, "PRAGMA synchronous")[0][0] < 2 and _has_file(db):
+                raise Error("commands need PRAGMA synchronous = FULL")
         self._db = db
         self._boot = _boot_id()
         self._consumers: dict[str, _Consumer] = {}
@@ -917,10 +1190,13 @@ class Inbox:
         return list(self._consumers.values())
 
     def _step(self, consumer: _Consumer) -> bool:
-        if self._db.in_transaction:
-            raise Error("commands cannot be handled in an open transaction")
-        self._record_failure()
-        return self._take(consumer)
+        _check_connection(self._db)
+        with _Turn(self._db, sys._getframe()):
+            if self._db.in_transaction:
+                raise Error(
+                    "commands cannot be handled in an open transaction")
+            self._record_failure()
+            return self._take(consumer)
 
     def _sql(self, sql: str, **values: object) -> list[sqlite3.Row]:
         return _rows(
@@ -1048,13 +1324,7 @@ class Inbox:
             row["previous_version"], row["response_topic"], attempt.count))
         answer = reply = None
         if result is not None:
-            if not isinstance(result, Reply):
-                result = Reply(result)
-            fields = _content(result.payload, result.content_type,
-                              result.headers)
-            answer = fields.pop("payload")
-            if isinstance(answer, str) and "\0" in answer:
-                answer = answer.encode()  # the relay refuses NUL in text
+            answer, fields = _encode_reply(result)
             if row["response_topic"] is not None:
                 reply = self._keep_reply(attempt, answer, fields)
         self._sql(_DONE, arrival=attempt.arrival, attempts=attempt.count,

@@ -6,6 +6,7 @@ app.js is the same program for Node.
 """
 import contextlib
 import dataclasses
+import functools
 import json
 import os
 import signal
@@ -57,6 +58,10 @@ ACTIONS = {
     "headers": lambda c: postbag.Reply("no", "text/plain", {"status": 404}),
     "bad header": lambda c: postbag.Reply("no", headers={"id": "mine"}),
     "bad reply": lambda c: {"value": float("nan")},
+    "bad text": lambda c: "\udc80",
+    "deep reply": lambda c: functools.reduce(
+        lambda inner, _: [inner], range(200000), []),
+    "no payload": lambda c: postbag.Reply(None),
     "large": lambda c: "x" * 70000,
     "nul": lambda c: "a\0b",
     "long header": lambda c: postbag.Reply("", headers={"a": "x" * 70000}),

@@ -181,6 +181,17 @@ test("promises and async drivers are refused", () => {
   }
 });
 
+test("a callback that outlives its transaction cannot put", async () => {
+  const own = inMemory();
+  const late = postbag.transaction(own, () => [1, 2].map(async () => {
+    await null;
+    postbag.put(own, "t", "x");
+  }));
+  for (const put of late)
+    await assert.rejects(put, /after each await/);
+  assert.deepEqual(rows("SELECT seq FROM outbox", own), []);
+});
+
 test("put works after its connection is reopened", { skip: !isBuiltIn }, () => {
   db.close();
   db.open();

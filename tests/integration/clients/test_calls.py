@@ -233,6 +233,13 @@ class Node(languages.Node, languages.Case):
         tests = self.start(HERE / "test_calls.js")
         self.assertEqual(tests.popen.wait(rig.WAIT_S), 0, tests.out())
 
+    def test_worker_threads_and_cluster_workers_outlast_the_first_user(self):
+        self.db.connection.close()  # it would keep the WAL
+        app = self.start(HERE / "workers.js", self.db_path)
+        self.assertEqual(app.popen.wait(rig.WAIT_S), 0, app.err())
+        self.db = self.database()
+        self.assertEqual(self.count("outbox"), 40)
+
 
 if __name__ == "__main__":
     rig.main()

@@ -101,8 +101,12 @@ class Handlers:
             "throw": (3, "failed", "it is jammed"),
             "commit": (3, "failed", "commit"),
             "script": (3, "failed", "commit"),
-            "bad reply": (3, "failed", "cannot be sent as JSON"),
-            "bad header": (3, "failed", "must not have the name id"),
+            "bad reply": (1, "rejected", "cannot be sent as JSON"),
+            "bad header": (1, "rejected", "must not have the name id"),
+            "bad text": (1, "rejected", "surrogate"),
+            "deep reply": (1, "rejected", "the reply cannot be encoded"),
+            "no payload": (1, "rejected", "payload must not be"),
+            "async": (1, "rejected", "must not be async"),
             "reject": (1, "rejected", "no such valve"),
             "large": (1, "rejected", "max_payload is 65536"),
             "long header": (1, "rejected", "32768"),
@@ -129,7 +133,7 @@ class Handlers:
 
     def test_reply_has_a_reason_only_if_the_handler_rejects_with_one(self):
         others = ("reject silently", "throw", "commit", "bad reply", "large",
-                  "long header", "odd type", "rollback", "async")
+                  "long header", "odd type", "rollback", "async", "bad header")
         for payload in "reject", "{no json", *others:
             self.store(payload)
         self.store("reject", id="late", expires_ms=1, boot=OTHER_BOOT)

@@ -3,11 +3,16 @@
 must either be atomic with the application's writes, or raise an exception."""
 import asyncio
 import contextlib
+import contextvars
 import errno
 import os
+import signal
 import sqlite3
 import subprocess
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import TimeoutError as FutureTimeout
 
 import aiosqlite
 import sqlalchemy
@@ -223,6 +228,161 @@ class Async(Case):
             await write()
         asyncio.run(main())
         self.assert_both(2)
+
+    def test_task_of_an_ended_transaction_cannot_join_a_later_one(self):
+        db = self.connect()
+
+        async def late():
+            put(db)
+
+        async def other():
+            with postbag.transaction(db):
+                await asyncio.sleep(0)
+
+        async def main():
+            first = asyncio.create_task(other())
+            with postbag.transaction(db):
+                second = asyncio.create_task(late())
+            with self.assertRaisesRegex(postbag.Error, "another async task"):
+                await asyncio.gather(first, second)
+        asyncio.run(main())
+        self.assert_both(0)
+
+    def test_callback_cannot_join_the_transaction_of_a_waiting_task(self):
+        db, errors = self.connect(), []
+
+        async def main():
+            loop = asyncio.get_running_loop()
+            loop.set_exception_handler(
+                lambda _, facts: errors.append(facts["exception"]))
+            loop.call_soon(put, db)
+            with postbag.transaction(db):
+                await asyncio.sleep(0)
+        asyncio.run(main())
+        self.assertRegex(str(errors), "another async task")
+        self.assert_both(0)
+
+    def test_blocks_of_tasks_inside_a_transaction_cannot_overlap(self):
+        db = self.connect(isolation_level=None)
+
+        async def write():
+            with postbag.transaction(db):
+                db.execute(INSERT)
+                await asyncio.sleep(0)
+                put(db)
+
+        async def siblings():
+            with postbag.transaction(db):
+                await asyncio.gather(write(), write())
+
+        async def unfinished():
+            with postbag.transaction(db):
+                asyncio.create_task(write())
+                await asyncio.sleep(0)
+
+        for main in siblings, unfinished:
+            with self.assertRaisesRegex(postbag.Error, "another async task"):
+                asyncio.run(main())
+            self.assert_both(0)
+        asyncio.run(write())
+        self.assert_both(1)
+
+
+class Threads(Case):
+    def shared(self, **mode):
+        return self.connect(check_same_thread=False, **mode)
+
+    def in_thread(self, function, *values):
+        with ThreadPoolExecutor() as pool:
+            return pool.submit(function, *values).result()
+
+    def test_threads_that_share_a_connection_take_turns(self):
+        def write(db, thread):
+            for n in range(25):
+                with contextlib.suppress(KeyError), postbag.transaction(db):
+                    db.execute(INSERT)
+                    with postbag.transaction(db):
+                        put(db)
+                    if thread % 2:
+                        raise KeyError
+
+        for done, mode in enumerate(IMPLICIT + EXPLICIT, 1):
+            db = self.shared(timeout=rig.WAIT_S, **mode)
+            db.execute("PRAGMA synchronous = OFF")
+            with ThreadPoolExecutor(8) as pool:
+                list(pool.map(write, [db] * 8, range(8)))
+            self.assert_both(100 * done)
+
+    def test_second_thread_waits_no_longer_than_the_busy_timeout(self):
+        db = self.shared(timeout=0.05)
+        with postbag.transaction(db):
+            db.execute(INSERT)
+            with self.assertRaisesRegex(sqlite3.OperationalError,
+                                        "is locked.*its own connection"):
+                self.in_thread(postbag.transaction(db)(put), db)
+            put(db)
+        self.in_thread(postbag.transaction(db)(lambda: None))
+        self.assert_both(1)
+
+    def test_put_does_not_join_the_transaction_of_another_thread(self):
+        for mode in IMPLICIT + EXPLICIT:
+            with postbag.transaction(self.shared(**mode)) as db:
+                self.assertRaisesRegex(postbag.Error, "another thread",
+                                       self.in_thread, put, db)
+        self.assert_both(0)
+
+    def test_signal_handler_waits_for_the_lock_like_the_code_it_stops(self):
+        db, other = self.connect(), self.shared()
+        write = postbag.transaction(db)(lambda: put(db) or db.execute(INSERT))
+        self.addCleanup(signal.signal, signal.SIGALRM,
+                        signal.signal(signal.SIGALRM, lambda *_: write()))
+        other.execute("BEGIN IMMEDIATE")
+        signal.setitimer(signal.ITIMER_REAL, 0.05)
+        release = threading.Timer(0.2, other.rollback)
+        release.start()
+        self.addCleanup(release.join)
+        write()
+        self.assert_both(2)
+
+    def test_transaction_can_be_handed_to_another_thread(self):
+        db = self.shared()
+
+        def dependency():  # as in FastAPI, where any thread runs each part
+            with postbag.transaction(db):
+                yield db.execute(INSERT)
+
+        parts = dependency()
+        self.in_thread(next, parts)
+        put(db)
+        self.in_thread(list, parts)
+        with postbag.transaction(db):
+            db.execute(INSERT)
+            self.in_thread(contextvars.copy_context().run, put, db)
+
+        async def main():
+            with postbag.transaction(db):
+                db.execute(INSERT)
+                await asyncio.to_thread(postbag.transaction(db)(put), db)
+        asyncio.run(main())
+        self.assert_both(3)
+
+    def test_inbox_takes_turns_with_other_threads(self):
+        db, stop = self.shared(timeout=rig.WAIT_S), threading.Event()
+        inbox = postbag.Inbox(db).on("a", lambda _: put(db))
+        with ThreadPoolExecutor() as pool:
+            try:
+                with postbag.transaction(db):
+                    running = pool.submit(inbox.run, stop)
+                    db.execute(INSERT)
+                    db.execute(
+                        "INSERT INTO inbox(consumer, id, received_ms,"
+                        " content_hash) VALUES ('a', 'c1', 0, zeroblob(32))")
+                    self.assertRaises(FutureTimeout, running.result, 0.2)
+                self.wait_done(1)
+            finally:
+                stop.set()
+            running.result()
+        self.assert_both(1)
 
 
 class SqlAlchemy(Case):
