@@ -183,11 +183,16 @@ class Case(released.Case):
             {name: "done" if turn <= self.turn else "due"
              for name, turn in self.commands.items()})
 
+    def application_argument(self):
+        return self.db_path
+
     def finish_work(self, build):
         source = released.source(self.version)
         application = self.keep(rig.Process(self.folder, "application", [
             sys.executable, "-B", source / "boards/host/examples/commands.py",
-            self.db_path], {"PYTHONPATH": str(source / "port/python")}))
+            self.application_argument()], {
+                "PYTHONPATH": str(source / "port/python"),
+                "PATH": str(Path(build).parent)}))
         self.wait_finished(self.effects, self.commands)
         self.wait_inbox(build)
         application.kill()
@@ -452,6 +457,10 @@ class From050(From040):
 
 class From060(From050):
     version = rollback_to = "0.6.0"
+
+    def application_argument(self):
+        """Since 0.6.0, the example reads the relay's configuration."""
+        return self.ini
 
 
 class KilledFrom010(From010):
