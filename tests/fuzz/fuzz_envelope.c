@@ -51,29 +51,72 @@ static void check_texts(const struct postbag_frame *f)
 
 /* ---- checks of the message that was built ------------------------------ */
 
-static int is_same(sqlite3_stmt *s, const void *bytes, size_t len)
+static int is_same(sqlite3_stmt *s, int column, const struct row *r)
 {
-    return (size_t)sqlite3_column_bytes(s, 0) == len &&
-           (len == 0 || memcmp(sqlite3_column_blob(s, 0), bytes, len) == 0);
+    const void *bytes = sqlite3_column_blob(s, column);
+
+    return (size_t)sqlite3_column_bytes(s, column) == r->payload_len &&
+           memcmp(bytes, r->payload, r->payload_len) == 0;
 }
 
-/* Checks that the payload is a CloudEvents JSON document with the row's id. */
+/* Decodes `text` without the product's help, and compares it with the payload. */
+static void check_base64(const char *text, const struct row *r)
+{
+    static const char digits[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    const uint8_t *payload = r->payload;
+    size_t len = 0;
+    unsigned bits = 0;
+    unsigned count = 0;
+
+    MUST(strlen(text) == (r->payload_len + 2) / 3 * 4);
+    for (; *text != '\0' && *text != '='; text++) {
+        const char *digit = strchr(digits, *text);
+
+        MUST(digit != NULL);
+        bits = (bits & 0xff) << 6 | (unsigned)(digit - digits);
+        count += 6;
+        if (count < 8)
+            continue;
+        count -= 8;
+        MUST(len < r->payload_len && payload[len] == (uint8_t)(bits >> count));
+        len++;
+    }
+    MUST(len == r->payload_len);
+}
+
+/* Checks that the payload is a CloudEvents JSON document with the row's id and
+ * payload. As for a receiver, `datacontenttype` says whether `data` is JSON. */
 static void check_json(const struct postbag_frame *f, const struct row *r)
 {
+    enum { ID, MEMBERS, BASE64, IS_JSON, IS_SAME_JSON, TEXT };
     static sqlite3_stmt *s;
     const char *id = "5a5a5a5a-5a5a-5a5a-5a5a-5a5a5a5a5a5a";
 
     if (s == NULL)
         MUST(sqlite3_prepare_v2(fuzz_db()->handle,
-                 "SELECT ?1 ->> '$.data', ?1 ->> '$.id',"
-                 " json_type(?1, '$.data') = 'text'",
+                 "SELECT ?1 ->> '$.id', (?1 -> '$.data' NOT NULL)"
+                 " + (?1 -> '$.data_base64' NOT NULL), ?1 ->> '$.data_base64',"
+                 " lower(rtrim(substr(type, 1, instr(type, ';') - 1)))"
+                 "  GLOB '*[/+]json',"
+                 " iif(json_valid(?2), ?1 -> '$.data' = json(?2), 0),"
+                 " iif(json_type(?1, '$.data') = 'text', ?1 ->> '$.data', '')"
+                 " FROM (SELECT ifnull(?1 ->> '$.datacontenttype',"
+                 "  'application/json') || ';' AS type)",
                  -1, &s, NULL) == SQLITE_OK);
     MUST(sqlite3_bind_text(s, 1, f->payload, (int)f->payload_len,
              SQLITE_STATIC) == SQLITE_OK);
+    MUST(sqlite3_bind_text(s, 2, r->payload, (int)r->payload_len,
+             SQLITE_STATIC) == SQLITE_OK);
     MUST(sqlite3_step(s) == SQLITE_ROW);
-    MUST(strcmp((const char *)sqlite3_column_text(s, 1), id) == 0);
-    if (r->is_text && r->content_type == NULL && sqlite3_column_int(s, 2))
-        MUST(is_same(s, r->payload, r->payload_len) || r->payload_len > 0);
+    MUST(strcmp((const char *)sqlite3_column_text(s, ID), id) == 0);
+    MUST(sqlite3_column_int(s, MEMBERS) == (r->payload_len > 0));
+    if (sqlite3_column_type(s, BASE64) != SQLITE_NULL)
+        check_base64((const char *)sqlite3_column_text(s, BASE64), r);
+    else if (r->payload_len > 0)
+        MUST(sqlite3_column_int(s, IS_JSON)
+                 ? sqlite3_column_int(s, IS_SAME_JSON)
+                 : is_same(s, TEXT, r));
     (void)sqlite3_reset(s);
 }
 

@@ -100,13 +100,17 @@ class CrashBeforeMark(Promises):
         arrivals.controls(self, "T4_real", committed, sub.messages())
         proof.say("T4_real", self.TRIALS, (rig.SEED, rig.SEED))
 
+    @staticmethod
+    def changed(sent):
+        """Returns the payloads that were sent in more than one form."""
+        return [payload for payload, forms in sent.items() if len(forms) != 1]
+
     def assert_same_bytes(self, proxy, committed):
         """Topic, properties and payload, at each attempt."""
         self.assertEqual(set(proxy.sent), {p.encode() for p in committed})
-        self.assertEqual([payload for payload, forms in proxy.sent.items()
-                          if len(forms) != 1], [])
+        self.assertEqual(self.changed(proxy.sent), [])
         forms = {**proxy.sent, b"0": {*proxy.sent[b"0"], (b"p/t", b"")}}
-        noticed = [p for p, all_ in forms.items() if len(all_) != 1]
+        noticed = self.changed(forms)
         self.assertEqual(noticed, [b"0"])
         proof.control("T4_real", "another_form", len(noticed), 1)
 

@@ -45,7 +45,7 @@ PLAIN_CASE(test_check_detects_two_messages_of_a_key_in_the_wrong_order)
                          .tune = tune_swap,
                          .first_seed = 200000,
                          .episodes = 2},
-        "swapped_messages");
+        "swapped_messages", "S7_first_deliveries_ascend");
 }
 
 /* ---- a power cut undoes a message that the broker has received ---- */
@@ -66,7 +66,7 @@ PLAIN_CASE(
                          .tune = tune_no_barrier,
                          .first_seed = 210000,
                          .episodes = 6},
-        "normal_writer_no_barrier");
+        "normal_writer_no_barrier", "S2_durability");
 }
 
 /* ---- a disk that ignores syncs ---- */
@@ -85,7 +85,7 @@ PLAIN_CASE(test_disk_that_ignores_syncs_loses_commits)
                          .tune = tune_liar,
                          .first_seed = 220000,
                          .episodes = 3},
-        "disk_that_lies");
+        "disk_that_lies", "S2_durability");
 }
 
 /* ---- a command takes effect twice ---- */
@@ -111,7 +111,7 @@ PLAIN_CASE(test_check_detects_a_command_that_takes_effect_twice)
                          .tune = tune_double,
                          .first_seed = 230000,
                          .episodes = 1},
-        "second_effect");
+        "second_effect", "S11_one_effect");
 }
 
 int main(int argc, char **argv)

@@ -6,6 +6,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "proof.h"
 #include "seed.h"
@@ -73,7 +74,8 @@ struct tally trials_run(const struct trials *t)
     return all;
 }
 
-void trials_must_fail(const struct trials *t, const char *control)
+void trials_must_fail(
+    const struct trials *t, const char *control, const char *rule)
 {
     uint64_t count = t->episodes * times_of_control();
     uint64_t hits = 0;
@@ -82,10 +84,11 @@ void trials_must_fail(const struct trials *t, const char *control)
         struct tally one = {0};
 
         episode_run(t->first_seed + i, t->tune, &one);
-        hits += one.violation[0] != '\0';
+        hits += strstr(one.violation, rule) != NULL;
     }
     proof_control(t->row, control, hits, count);
-    assert_int_not_equal(hits, 0);
+    if (hits == 0)
+        fail_msg("%s did not violate %s", control, rule);
 }
 
 void trials_filter(int argc, char **argv)

@@ -24,8 +24,10 @@ struct trials {
 /* Runs the episodes. To check that they are reproducible, every eighth episode runs
  * twice and must give the same trace both times. */
 struct tally trials_run(const struct trials *t);
-/* Runs a negative control: at least one episode must violate an invariant. */
-void trials_must_fail(const struct trials *t, const char *control);
+/* Runs a negative control: at least one episode must violate the invariant that
+ * is named `rule`. */
+void trials_must_fail(
+    const struct trials *t, const char *control, const char *rule);
 /* If argv[1] names a test, makes cmocka run only that test. The command that
  * replays an episode relies on this. */
 void trials_filter(int argc, char **argv);
