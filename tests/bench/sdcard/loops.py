@@ -303,7 +303,7 @@ def operate(gateway, done, *words):
 
 def on_dead_letters(*words):
     def scenario(gateway):
-        settle(gateway, 500, "max_packet_size 200")
+        settle(gateway, 333, "max_packet_size 200")
         yield from operate(gateway, lambda: -gateway.count(
             "outbox_held WHERE state = 'dead'"), "dead", *words)
     return scenario
@@ -323,7 +323,7 @@ def purge_by_hand(gateway):
 
 
 def replay(gateway):
-    rows = settle(gateway, 1000)
+    rows = settle(gateway, 10000 / gateway.seconds)  # the most for one replay
     yield from operate(gateway, lambda: gateway.count("outbox_held") +
                        gateway.count("outbox"), "replay", "--from", "1",
                        "--limit", str(rows))
