@@ -30,6 +30,8 @@ function(postbag_add_process_test name script)
     ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support;PYTHONDONTWRITEBYTECODE=1;POSTBAG_BUILD=${CMAKE_CURRENT_BINARY_DIR};POSTBAG_SANITIZE=${POSTBAG_SANITIZE};LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/contract/transport/paho_leaks.supp:print_suppressions=0;POSTBAG_GATEWAY=$<TARGET_FILE:test_gateway>;POSTBAG_PUTTER=$<TARGET_FILE:test_putter>;POSTBAG_IDS=$<TARGET_FILE:test_ids>;POSTBAG_KILLPOINT=$<$<TARGET_EXISTS:test_killpoint>:$<TARGET_FILE:test_killpoint>>;POSTBAG_COMMAND=$<$<TARGET_EXISTS:postbag_cli>:$<TARGET_FILE:postbag_cli>>")
 endfunction()
 
+add_subdirectory(card)
+
 # Every test_NAME.py here is the test integration_NAME; these need more, below.
 file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 list(TRANSFORM tests REPLACE "^test_(.*)\\.py$" "\\1")
