@@ -28,9 +28,7 @@ const CONFIG_TIMEOUT_MS = 30000;
 const INSTALL_DIR = "/usr/local/bin"; // is not in cron's PATH
 const POLL_MS = 100;
 const LOCK_RETRY_MS = 0.5;
-// SQLite's busy handler tries only every 100 ms.  So once transactions slower
-// than FAST_MS add up to MAX_HELD_MS, a loop leaves the lock free for FREE_MS.
-const FAST_MS = 5, MAX_HELD_MS = 1000, FREE_MS = 110;
+const FREE_MS = 110; // SQLite's busy handler tries only every 100 ms
 const BOOKMARK_MS = 60000;
 const REPACK_BYTES = 512;
 const INT64 = 2n ** 63n;
@@ -814,6 +812,36 @@ function backoffMs({ retryBaseMs, retryCapMs }, attempts) {
   return randomInt(most >> 1, most + 1);
 }
 
+/**
+ * The rule of src/db/rest.h: a loop that has spent 150 ms of one second in slow
+ * transactions begins none at the start of the next.  The seconds are those
+ * since boot, so all loops leave the write lock free together.
+ */
+class Rest {
+  #slowMs = 0;
+  #fromMs = 0;
+  #untilMs = 0;
+
+  /** @param {number} tookMs */
+  note(tookMs) {
+    if (tookMs <= 5)
+      return;
+    const nowMs = monoMs();
+    const fromMs = Math.floor((nowMs - tookMs) / 1000) * 1000 + 1000;
+    this.#slowMs = tookMs + (fromMs === this.#fromMs ? this.#slowMs : 0);
+    this.#fromMs = fromMs;
+    if (this.#slowMs >= 150) { // other loops may have to finish first
+      const othersMs = Math.min(3 * tookMs, 200);
+      this.#untilMs = Math.max(fromMs + othersMs, nowMs) + FREE_MS;
+    }
+  }
+
+  leftMs() {
+    const nowMs = this.#slowMs < 150 ? 0 : monoMs();
+    return nowMs >= this.#fromMs ? Math.max(this.#untilMs - nowMs, 0) : 0;
+  }
+}
+
 /** Runs handlers for the commands that the relay has stored. */
 class Inbox {
   #db;
@@ -882,23 +910,23 @@ class Inbox {
   async run(signal) {
     if (signal !== undefined && !(signal instanceof AbortSignal))
       throw new TypeError("signal must be an AbortSignal");
-    let trouble = "", heldMs = 0;
+    const rest = new Rest();
+    let trouble = "";
     while (!signal?.aborted) {
       let pause;
       try {
         let busyMs = 0;
         for (const consumer of this.#handled()) {
+          const leftMs = rest.leftMs();
+          if (leftMs > 0)
+            await sleep(leftMs);
+          if (signal?.aborted) // the application may have closed db
+            return;
           const begun = performance.now();
           if (this.#step(consumer)) {
             const tookMs = performance.now() - begun;
             busyMs += tookMs;
-            heldMs += tookMs > FAST_MS ? tookMs : 0;
-          }
-          if (heldMs > MAX_HELD_MS) {
-            await sleep(FREE_MS);
-            heldMs = 0;
-            if (signal?.aborted) // the application may have closed db
-              return;
+            rest.note(tookMs);
           }
         }
         // Leave the write lock to the relay for as long again.

@@ -42,9 +42,7 @@ _CONFIG_TIMEOUT_S = 30
 _INSTALL_DIR = "/usr/local/bin"  # is not in cron's PATH
 _POLL_S = 0.1
 _LOCK_RETRY_S = 0.0005
-# SQLite's busy handler tries only every 100 ms.  So once transactions slower
-# than _FAST_S add up to _MAX_HELD_S, a loop leaves the lock free for _FREE_S.
-_FAST_S, _MAX_HELD_S, _FREE_S = 0.005, 1, 0.11
+_FREE_MS = 110  # SQLite's busy handler tries only every 100 ms
 _BOOKMARK_MS = 60000
 _REPACK_BYTES = 512
 _CRASHED = "the process ended while the handler ran"
@@ -610,7 +608,7 @@ def _guard(db: sqlite3.Connection, is_writing: bool) -> None:
 
 
 class _Connection(sqlite3.Connection):
-    """connect() has opened this connection in `process`."""
+    """connect() has opened and guarded this connection in `process`."""
 
     def __init__(self, uri: str, timeout: float) -> None:
         super().__init__(uri, timeout=timeout, uri=True, isolation_level=None)
@@ -983,8 +981,10 @@ def put(db: Any, topic: str, payload: object, *,
     row["topic"] = _text("topic", topic)
     if _integer("priority", priority, 0, 3):
         row["priority"] = priority
-    db = _unwrap(db)
-    _check_connection(db)
+    is_checked = isinstance(db, _Connection) and db.process == os.getpid()
+    if not is_checked:
+        db = _unwrap(db)
+        _check_connection(db)
     if _Turn.queue:
         _Turn.check_put(db)
     if not db.in_transaction and not _begins_implicitly(db):
@@ -1002,7 +1002,8 @@ def put(db: Any, topic: str, payload: object, *,
         raise
     if is_saved:
         db.execute(_RESTORE_ROWID)
-    _guard(db, is_writing=True)
+    if not is_checked:
+        _guard(db, is_writing=True)
     return _id_text(message_id)
 
 
@@ -1122,6 +1123,33 @@ class _Attempt:
     was_locked: bool = False  # the previous attempt met a lock
 
 
+@dataclasses.dataclass
+class _Rest:
+    """The rule of src/db/rest.h: a loop that has spent 150 ms of one second in
+    slow transactions begins none at the start of the next.  The seconds are
+    those since boot, so all loops leave the write lock free together."""
+
+    slow_ms: float = 0
+    from_ms: float = 0
+    until_ms: float = 0
+
+    def note(self, took_ms: float) -> None:
+        if took_ms <= 5:
+            return
+        now_ms = _mono_ms()
+        from_ms = (now_ms - took_ms) // 1000 * 1000 + 1000
+        if from_ms != self.from_ms:
+            self.from_ms, self.slow_ms = from_ms, 0
+        self.slow_ms += took_ms
+        if self.slow_ms >= 150:  # other loops may have to finish first
+            others_ms = min(3 * took_ms, 200)
+            self.until_ms = max(from_ms + others_ms, now_ms) + _FREE_MS
+
+    def left_ms(self) -> float:
+        now_ms = _mono_ms()
+        return max(self.until_ms - now_ms, 0) if now_ms >= self.from_ms else 0
+
+
 class Inbox:
     """Runs handlers for the commands that the relay has stored."""
 
@@ -1160,19 +1188,18 @@ class Inbox:
 
     def run(self, stop: threading.Event | None = None) -> None:
         """Handle commands until `stop` is set.  Outlasts storage errors."""
-        trouble, held_s = "", 0.0
+        trouble, rest = "", _Rest()
         while not (stop and stop.is_set()):
             try:
                 busy_s = 0.0
                 for consumer in self._handled():
+                    if left_ms := rest.left_ms():
+                        time.sleep(left_ms / 1000)
                     begun = time.monotonic()
                     if self._step(consumer):
                         took_s = time.monotonic() - begun
                         busy_s += took_s
-                        held_s += took_s if took_s > _FAST_S else 0
-                    if held_s > _MAX_HELD_S:
-                        time.sleep(_FREE_S)
-                        held_s = 0
+                        rest.note(took_s * 1000)
                 # Leave the write lock to the relay for as long again.
                 pause = min(busy_s or _POLL_S, _POLL_S)
                 trouble = ""
@@ -1258,7 +1285,7 @@ class Inbox:
             # The process that counted this attempt may be alive, if its commit
             # stalled until the retry was due.  Let it take the lock first.
             consumer.awaited = found
-            time.sleep(_FREE_S)
+            time.sleep(_FREE_MS / 1000)
             return self._take(consumer)
         if attempt.error:
             self._failed = attempt

@@ -44,7 +44,7 @@ class SlowCard:
 
     def test_transaction_gets_the_lock_between_another_writers_commits(self):
         self.db.run("BEGIN IMMEDIATE")
-        app = self.writer(10, 2000)
+        app = self.writer(10, 4000)
         while app.is_running():  # the lock is free for 2 ms in 150
             time.sleep(0.15)
             self.db.run("COMMIT")
@@ -52,7 +52,7 @@ class SlowCard:
             self.db.run("BEGIN IMMEDIATE")
         self.db.run("COMMIT")
         self.assertEqual((app.out(), self.count("outbox")),
-                         ("ready\n2000\n", 10))
+                         ("ready\n4000\n", 10))
 
     def test_transaction_waits_for_the_users_timeout_and_keeps_it(self):
         self.db.run("BEGIN IMMEDIATE")
@@ -82,11 +82,15 @@ class SlowCard:
         self.db.run("UPDATE inbox SET attempts = 1, error = ?", CRASHED)
         self.app(maxAttempts=1, sayReady=True).wait_out("ready")
         time.sleep(0.2)
+        freed = time.monotonic()
         self.db.run("COMMIT")
         time.sleep(0.02)
         self.db.run("BEGIN IMMEDIATE")
+        was_quick = time.monotonic() - freed < 0.11
         states = self.db.rows("SELECT state FROM inbox")
         self.db.run("COMMIT")
+        if not was_quick:
+            self.skipTest("the machine is too busy")
         self.assertEqual(states, [("due",)])
 
     def assert_plain_writer_gets_in(self, app, commits):
@@ -104,6 +108,24 @@ class SlowCard:
         for profile in card.STEADY, card.ORDINARY:
             self.card.use(profile)
             self.assert_plain_writer_gets_in(app, 10)
+
+    def test_two_loops_leave_the_lock_free_at_the_same_time(self):
+        self.store(1000)
+        for name in "one", "two":
+            self.app(name).wait_out("\n")
+        self.db.run("PRAGMA busy_timeout = 0")
+        free_since, gaps = None, 0
+        end = time.monotonic() + 15
+        while gaps < 2:  # over 100 ms each, so a plain writer cannot miss them
+            self.assertLess(time.monotonic(), end)
+            try:
+                self.db.run("BEGIN IMMEDIATE")
+                self.db.run("ROLLBACK")
+                free_since = free_since or time.monotonic()
+            except sqlite3.OperationalError:
+                gaps += time.monotonic() - (free_since or end) > 0.1
+                free_since = None
+            time.sleep(0.002)
 
     def test_run_lets_a_plain_writer_in_between_consumers(self):
         self.card.use(card.Profile(0.25))
