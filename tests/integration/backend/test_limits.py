@@ -18,6 +18,7 @@ from unittest import mock
 
 import backend  # noqa: F401
 import pages
+import psycopg
 import rig
 import test_tables
 import workers
@@ -122,6 +123,15 @@ class Stored(test_tables.Tables):
                         bare(bytes(LARGEST + 1))):
             self.assert_is_dead(publish, "payload has more than 16777216")
         self.assertEqual(self.receive(question([1, 9])), [[[1, 2]]])
+
+    def test_retry_does_not_load_a_payload_that_was_refused_for_its_size(self):
+        self.receive(message(1, bytes(LARGEST + 1)))
+        self.receive(message(2), handler=lambda *_: 1 / 0)
+        self.sql("UPDATE postbag_dead SET retry = true")
+        self.assertLess(peak_mib(dead.to_retry, self.db), 1)
+        self.intake().commit(dead.to_retry(self.db))
+        self.assertEqual(self.sql("SELECT id FROM postbag_message"), ["id2"])
+        self.assertEqual(self.count("dead WHERE NOT retry"), 1)
 
     def test_message_with_too_many_attributes_is_a_dead_letter(self):
         # As from a gateway, the headers come before `specversion`.
@@ -236,6 +246,14 @@ class Sqlite(Stored, unittest.TestCase):
 
 class Postgresql(Stored, unittest.TestCase):
     new_database = test_tables.Postgresql.new_database
+
+    def test_lack_of_memory_in_libpq_names_the_remedy(self):
+        """The first text is from a worker with too little memory."""
+        for error in (
+                psycopg.DatabaseError("out of memory for query result"),
+                psycopg.OperationalError(
+                    "cannot allocate memory for output buffer")):
+            self.assertIn("max_packet_size", str(self.db.translate(error)))
 
 
 class Short(workers.Case):

@@ -13,7 +13,7 @@ from psycopg.conninfo import conninfo_to_dict
 from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
 
-from ..model import Error, Handler, Message, RetryLater
+from ..model import NO_MEMORY, Error, Handler, Message, RetryLater
 from .database import Database, Row, Unavailable, causes, insert_sql
 
 MACROS = {
@@ -36,6 +36,7 @@ SUSPECT = ("08", "25P03", "25P04", "40", "53200", "53400", "57", "72", "XX001",
 TEMPORARY = (*SUSPECT, "25006", "53", "55006", "55P03", "58", "F0", "26000",
              "42P05")
 ROW_ADDRESS = re.compile(r"\(\d+,\d+\)")  # in the context of a lock timeout
+LIBPQ_MEMORY = re.compile("out of memory|cannot allocate memory")
 # Both ends notice a vanished peer within about a minute.
 DEFAULTS = {"connect_timeout": 10, "keepalives_idle": 30,
             "keepalives_interval": 10, "tcp_user_timeout": 60000,
@@ -84,6 +85,13 @@ def _codec(encoding: str) -> str:
         return "ascii"
 
 
+def _text(error: psycopg.Error) -> str:
+    """libpq reports its own lack of memory without an SQLSTATE."""
+    if not error.sqlstate and LIBPQ_MEMORY.search(str(error)):
+        return f"PostgreSQL: {error}; {NO_MEMORY}"
+    return f"PostgreSQL: {error}"
+
+
 def _fault(error: BaseException) -> Unavailable | None:
     """None unless the database or its connection has caused the error."""
     for cause in causes(error):
@@ -92,7 +100,7 @@ def _fault(error: BaseException) -> Unavailable | None:
         state = cause.sqlstate or (
             "08" if isinstance(cause, psycopg.OperationalError) else "")
         if state.startswith(TEMPORARY):
-            fault = Unavailable(f"PostgreSQL: {cause}")
+            fault = Unavailable(_text(cause))
             fault.is_suspect = state.startswith(SUSPECT) or bool(
                 ROW_ADDRESS.search(cause.diag.context or ""))
             return fault
@@ -150,7 +158,7 @@ class Postgresql(Database):
         if fault := _fault(error):
             return fault
         if isinstance(error, psycopg.Error):
-            return Error(f"PostgreSQL: {error}")
+            return Error(_text(error))
         return error
 
     def encoding(self) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from ..db.database import Database, Row, json_array
 from ..model import (DEFAULT_CONSUMER, GROUP_BYTES, Arrival, Error, Message,
                      printable)
+from ..protocol.limits import MAX_PAYLOAD
 
 RETRY_STEP = 200
 # As `row` writes them, and as `message` reads them.
@@ -59,21 +60,36 @@ def add(db: Database, consumer: str, arrivals: Iterable[Arrival]) -> None:
               [(*owner, *row(db, arrival)) for arrival in arrivals])
 
 
-def read_step(db: Database, columns: str, table: str, condition: str,
-              order: str, *values: object) -> list[Row]:
-    """The first rows of a table of messages: these columns, and then MESSAGE.
-    They are no more than one transaction would take."""
-    numbers, total = [], 0
+def _next_step(db: Database, table: str, condition: str, order: str,
+               *values: object) -> dict[int, int]:
+    """The sizes of the first rows, by number. They are no more than one
+    transaction would take."""
+    step, total = {}, 0
     with db.transaction(write=False):
         for number, size in db.run(
                 f"SELECT number, {SIZE} FROM {table} WHERE {condition}"
                 f" ORDER BY {order} LIMIT {RETRY_STEP}", *values):
             if total < GROUP_BYTES:
-                numbers.append(number)
+                step[number] = size
             total += size
-        return numbers and db.run(
-            f"SELECT {columns}, {MESSAGE} FROM {table} WHERE {NUMBERS}"
-            f" ORDER BY {order}", number_rows(numbers))
+    return step
+
+
+def _load(db: Database, columns: str, table: str, order: str,
+          step: dict[int, int]) -> list[Row]:
+    if not step:
+        return []
+    with db.transaction(write=False):
+        return db.run(f"SELECT {columns}, {MESSAGE} FROM {table}"
+                      f" WHERE {NUMBERS} ORDER BY {order}", number_rows(step))
+
+
+def read_step(db: Database, columns: str, table: str, condition: str,
+              order: str, *values: object) -> list[Row]:
+    """The first rows of a table of messages, in a bounded amount of memory.
+    Each has these columns, and then MESSAGE."""
+    return _load(db, columns, table, order,
+                 _next_step(db, table, condition, order, *values))
 
 
 def read(db: Database, consumer: str, numbers: list[int],
@@ -98,8 +114,15 @@ def read(db: Database, consumer: str, numbers: list[int],
 def to_retry(db: Database, consumer: str = DEFAULT_CONSUMER) -> list[Arrival]:
     """The next dead letters for which a retry is requested."""
     table, own, values = place(consumer)
-    rows = read_step(db, "number, malformed", table, f"retry AND {own}",
-                     "number", *values)
+    step = _next_step(db, table, f"retry AND {own}", "number", *values)
+    for number in [each for each in step if step[each] > MAX_PAYLOAD]:
+        # It would be refused again, and loading it may exhaust the memory.
+        with db.transaction():
+            if db.run(f"UPDATE {table} SET retry = false WHERE number = ?"
+                      " AND malformed AND error LIKE ? RETURNING 1",
+                      number, "malformed:%"):
+                del step[number]
+    rows = _load(db, "number, malformed", table, "number", step)
     return [Arrival(message(*parts), live=False, dead_number=number,
                     malformed=bool(malformed))
             for number, malformed, *parts in rows]
