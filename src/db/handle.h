@@ -13,6 +13,7 @@ struct sqlite3_file;
 struct sqlite3_stmt;
 struct postbag_guard;
 struct postbag_port;
+struct shared;
 
 /* How durable a commit is: SQLite's `synchronous` in WAL mode. */
 enum db_sync {
@@ -46,9 +47,9 @@ struct db_guard {
 /* When a connection must leave the write lock to other programs.  See rest.h. */
 struct db_rest {
     int64_t locked_us; /* when the open transaction got the lock, or 0 */
-    /* The total time of the slow transactions in the second before from_us. */
-    int64_t slow_us;
-    int64_t from_us, until_us; /* the rest that those transactions earn */
+    /* The total time of the slow transactions in that second since boot. */
+    int64_t slow_us, second;
+    int64_t from_us, until_us; /* the last rest that was earned */
     int must_not_sleep;
 };
 
@@ -94,6 +95,7 @@ struct db {
     int64_t last_rowid;
     struct db_guard guard;
     struct db_rest rest;
+    struct shared *shared;      /* of the engine in this process, or NULL */
     struct postbag_fault fault; /* the last error */
 };
 

@@ -38,19 +38,24 @@ void postbag__rest_note_unlock(struct db *db)
     r->locked_us = 0;
     if (held_us <= SLOW_US)
         return;
-    int64_t from_us = locked_us - locked_us % SECOND_US + SECOND_US;
-    r->slow_us = held_us + (from_us == r->from_us ? r->slow_us : 0);
-    r->from_us = from_us;
-    if (r->slow_us < MUCH_US)
-        return;
-    int64_t others_us = lesser(OTHER_TRANSACTIONS * held_us, OTHERS_MAX_US);
-    r->until_us = greater(from_us + others_us, locked_us + held_us) + FREE_US;
+    int64_t second = locked_us / SECOND_US;
+    r->slow_us = held_us + (second == r->second ? r->slow_us : 0);
+    r->second = second;
+    if (r->slow_us >= MUCH_US && locked_us >= r->until_us) {
+        r->from_us = (second + 1) * SECOND_US;
+        r->until_us = r->from_us + FREE_US +
+                      lesser(OTHER_TRANSACTIONS * held_us, OTHERS_MAX_US);
+    }
+    /* This transaction may reach into the rest.  It may even have begun in it, if the
+     * connection was already waiting for the lock.  The gap must follow it. */
+    if (r->from_us != 0 && locked_us < r->from_us + OTHERS_MAX_US)
+        r->until_us = greater(r->until_us, locked_us + held_us + FREE_US);
 }
 
 int postbag__rest(struct db *db)
 {
     const struct db_rest *r = &db->rest;
-    int64_t at_us = r->slow_us < MUCH_US ? 0 : now_us(db);
+    int64_t at_us = r->until_us == 0 ? 0 : now_us(db);
 
     if (at_us < r->from_us || at_us >= r->until_us)
         return POSTBAG_OK;

@@ -103,6 +103,16 @@ CASE(test_loops_that_share_no_state_rest_together)
     assert_in_range(f->worst_ms, 1, 1300);
 }
 
+CASE(test_connection_that_gets_the_lock_just_after_the_second_still_rests)
+{
+    assert_true(commit_in(f, f->dbs, 990));
+    sim_pass_ms(&f->sim, 11);
+    assert_ok(postbag__begin_now(f->dbs));
+    sim_pass_ms(&f->sim, 35);
+    assert_ok(postbag__commit(f->dbs));
+    assert_false(commit_in(f, f->dbs, 35));
+}
+
 CASE(test_fast_loop_never_rests)
 {
     run(f, 1, 5);
