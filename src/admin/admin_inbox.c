@@ -58,12 +58,18 @@ int postbag_admin_inbox_discard(struct postbag_admin *a,
 {
     struct postbag_inbox_choice w;
     struct moment now;
-    int64_t count = 0;
-    int err = begin(a, which, &w);
+    int64_t total = 0;
+    int64_t count = INBOX_DISCARD_ROWS;
+    int err = POSTBAG_OK;
 
-    if (err != POSTBAG_OK)
-        return err;
-    now = postbag__moment_now(a->port, a->boot);
-    err = postbag__inbox_discard(&a->db, &w, &now, &count);
-    return end(a, &w, err, count, count_out);
+    while (err == POSTBAG_OK && count == INBOX_DISCARD_ROWS) {
+        err = begin(a, which, &w);
+        if (err != POSTBAG_OK)
+            return err;
+        now = postbag__moment_now(a->port, a->boot);
+        err = postbag__inbox_discard(&a->db, &w, &now, &count);
+        total += count;
+        err = end(a, &w, err, total, count_out);
+    }
+    return err;
 }

@@ -94,9 +94,11 @@ int postbag__inbox_discard(struct db *db,
     int err = SQL_RUN(db,
         "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK POSTBAG__INBOX_SHRINK
         ", error = '" INBOX_DISCARDED "', processed_ms = ?5, boot = ?6,"
-        " mono_ms = ?7" CHOSEN("state IN ('due', 'deferred')"),
+        " mono_ms = ?7 WHERE arrival IN (SELECT arrival FROM main.inbox" CHOSEN(
+            "state IN ('due', 'deferred')") " LIMIT ?8)",
         CHOICE_ARGS(which), SQL_INT(now->wall_ms),
-        SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms));
+        SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms),
+        SQL_INT(INBOX_DISCARD_ROWS));
 
     return count_changes(db, err, count_out);
 }

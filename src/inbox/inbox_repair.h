@@ -16,6 +16,8 @@
 
 POSTBAG_CHECK int postbag__inbox_requeue(struct db *db,
     const struct postbag_inbox_choice *which, int64_t *count_out);
+/* Discards up to INBOX_DISCARD_ROWS commands, so that the transaction stays short. */
+enum { INBOX_DISCARD_ROWS = 256 };
 POSTBAG_CHECK int postbag__inbox_discard(struct db *db,
     const struct postbag_inbox_choice *which, const struct moment *now,
     int64_t *count_out);

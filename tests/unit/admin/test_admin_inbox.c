@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests requeuing and discarding dead commands through the public API. */
+#include "admin/admin.h"
 #include "postbag/admin.h"
 #include "sim_port.h"
 #include "tempdb.h"
@@ -81,6 +82,22 @@ CASE(test_discard_marks_one_or_all_dead_commands_as_done)
     assert_int_equal(in_state(w, "done"), 2);
     assert_ok(postbag_admin_inbox_discard(w->a, NULL, NULL));
     assert_int_equal(in_state(w, "done"), 3);
+}
+
+/* A single long transaction would lock other programs out of a slow card. */
+CASE(test_many_dead_commands_are_discarded_in_several_commits)
+{
+    int64_t n = 0;
+
+    sql_run(w->t.app,
+        "INSERT INTO inbox(consumer, id, state, payload, received_ms, attempts)"
+        " WITH RECURSIVE n(i) AS (VALUES(1) UNION ALL SELECT i + 1 FROM n"
+        " WHERE i < 1022) SELECT 'd', 'id' || i, 'dead', '', 1, 5 FROM n");
+    uint32_t commits = w->a->db.commits;
+    assert_ok(postbag_admin_inbox_discard(w->a, NULL, &n));
+    assert_int_equal(n, 1024);
+    assert_int_equal(in_state(w, "dead"), 0);
+    assert_true(w->a->db.commits - commits >= 4);
 }
 
 CASE(test_command_that_is_not_dead_cannot_be_requeued_or_discarded)
