@@ -40,6 +40,13 @@ void postbag__note_full(struct shared *s)
         s->port->wake(s->port->ctx, s->wake);
 }
 
+void postbag__note_wal_gap(struct shared *s)
+{
+    atomic_store(&s->has_wal_gap, 1);
+    if (s->wake != NULL)
+        s->port->wake(s->port->ctx, s->wake);
+}
+
 unsigned postbag__shared_traits(const struct shared *s)
 {
     return s == NULL ? 0 : s->traits;

@@ -29,6 +29,7 @@ struct shared {
     atomic_uint durable;
     atomic_uint
         is_full; /* a write found no space; the engine must checkpoint */
+    atomic_uint has_wal_gap; /* a sync has failed; see db/failed_sync.h */
     /* The number of other databases that this relay serves on the same disk.  They
      * share its free space. */
     atomic_uint neighbors;
@@ -53,6 +54,8 @@ int postbag__is_durable(struct shared *s, int64_t seq);
  * checkpoint, so that the WAL's space can be used again.  Any thread may call this,
  * and `s` may be NULL. */
 void postbag__note_full(struct shared *s);
+/* Reports a failed sync, in the same way.  `s` must not be NULL. */
+void postbag__note_wal_gap(struct shared *s);
 
 /* Returns s->traits, or 0 if `s` is NULL because there is no engine. */
 unsigned postbag__shared_traits(const struct shared *s);

@@ -16,4 +16,9 @@
  * that writes something, so they increment this counter.  See db/wal.c. */
 #define META_WAL_CUTS "wal_cuts"
 
+/* The smallest write that always changes a page. */
+#define DB_TOUCH_SQL \
+    "INSERT INTO main.outbox_meta(key, value) VALUES ('" META_WAL_CUTS "', 1)" \
+    " ON CONFLICT(key) DO UPDATE SET value = value + 1"
+
 #endif

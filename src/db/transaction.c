@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "db/failed_commit.h"
+#include "db/failed_sync.h"
 #include "db/fault.h"
 #include "db/guard.h"
 #include "db/query.h"
@@ -77,6 +78,8 @@ int postbag__commit(struct db *db)
     if (err != POSTBAG_OK)
         postbag__rollback(db);
     postbag__rest_note_unlock(db);
+    if (err == POSTBAG_EIO)
+        postbag__note_failed_sync(db);
     return err;
 }
 

@@ -10,6 +10,7 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "db/db_meta_keys.h"
+#include "db/failed_sync.h"
 #include "db/fault.h"
 #include "db/query.h"
 #include "db/transaction.h"
@@ -56,7 +57,11 @@ int postbag__sync_wal(struct db *db)
      * seen no commit then, so there is nothing to sync. */
     if (wal == NULL)
         return POSTBAG_OK;
-    return postbag__db_fault(db, wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL));
+    int err =
+        postbag__db_fault(db, wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL));
+    if (err == POSTBAG_EIO)
+        postbag__note_failed_sync(db);
+    return err;
 }
 
 int postbag__checkpoint(struct db *db, int *frames_out, int *done_out)
@@ -88,10 +93,7 @@ static int limit_wal(struct db *db, int64_t bytes)
  * counter, because SQLite would skip a write that leaves the page unchanged. */
 int postbag__db_touch(struct db *db)
 {
-    return postbag__exec(db,
-        "INSERT INTO main.outbox_meta(key, value)"
-        " VALUES ('" META_WAL_CUTS "', 1)"
-        " ON CONFLICT(key) DO UPDATE SET value = value + 1");
+    return postbag__exec(db, DB_TOUCH_SQL);
 }
 
 /* SQLite truncates the WAL to journal_size_limit, but only in a commit that

@@ -23,6 +23,7 @@ static int take(
             &db->fault, err, "timed out waiting for another writer");
     }
     db->has_turn = 1;
+    db->shared = shared;
     db->own_busy_ms = db->busy_ms;
     if (lock_ms != 0)
         db->busy_ms = lock_ms;

@@ -3,6 +3,7 @@
 #include "maintenance/checkpointer.h"
 
 #include "base/error.h"
+#include "db/wal.h"
 #include "db/write_turn.h"
 
 enum {
@@ -64,6 +65,11 @@ int postbag__checkpointer_count(struct checkpointer *c)
 void postbag__checkpointer_request(struct checkpointer *c)
 {
     c->is_requested = 1;
+}
+
+void postbag__checkpointer_note_gap(struct checkpointer *c)
+{
+    c->is_requested = c->has_gap = 1;
 }
 
 int postbag__checkpointer_grow_file(struct checkpointer *c, int64_t file_bytes)
@@ -172,6 +178,18 @@ static int precopy(struct checkpointer *c)
     return copy(c, &left);
 }
 
+/* Only a transaction that begins after the checkpoint can restart the WAL. */
+static int close_gap(struct checkpointer *c)
+{
+    postbag__rollback(c->db);
+    int err = postbag__begin(c->db, DB_FULL);
+
+    if (err == POSTBAG_OK)
+        err = postbag__db_end(c->db, postbag__db_touch(c->db));
+    c->has_gap = err != POSTBAG_OK;
+    return err;
+}
+
 int postbag__checkpointer_step(
     struct checkpointer *c, const struct checkpoint_plan *plan)
 {
@@ -190,7 +208,11 @@ int postbag__checkpointer_step(
     result = postbag__checkpointer_count(c);
     if (result == POSTBAG_OK && is_due(c, plan))
         result = checkpoint(c, plan->file_bytes);
+    if (result == 1 && c->has_gap)
+        result = close_gap(c);
     postbag__turn_release(c->db, c->shared);
+    if (result == POSTBAG_EIO)
+        postbag__checkpointer_note_gap(c);
     if (result < 0)
         return result;
     c->is_requested = 0;

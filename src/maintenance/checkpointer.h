@@ -46,6 +46,8 @@ struct checkpointer {
     /* Set if a checkpoint was requested.  The checkpoint is then due even if the
      * WAL has few frames. */
     int is_requested;
+    /* Set from a failed sync until the WAL has restarted (db/failed_sync.h). */
+    int has_gap;
     /* Runs the checkpoints, because `db` cannot do so while it holds the write
        lock. */
     struct db copier;
@@ -72,6 +74,8 @@ void postbag__checkpointer_close(struct checkpointer *c);
 POSTBAG_CHECK int postbag__checkpointer_count(struct checkpointer *c);
 /* Makes a checkpoint due, so that the WAL's space can be used again. */
 void postbag__checkpointer_request(struct checkpointer *c);
+/* Call after a failed sync.  Makes a checkpoint due, and a restart of the WAL. */
+void postbag__checkpointer_note_gap(struct checkpointer *c);
 /* Returns 1 after a checkpoint, 0 if none was due, or an error. */
 POSTBAG_CHECK int postbag__checkpointer_step(
     struct checkpointer *c, const struct checkpoint_plan *plan);

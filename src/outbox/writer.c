@@ -61,6 +61,7 @@ int postbag__writer_open(struct postbag_writer **out, struct sqlite3 *handle,
     w->shared = shared;
     w->begin_timeout_ms = BEGIN_TIMEOUT_MS;
     err = postbag__db_borrow(&w->db, handle);
+    w->db.shared = shared;
     if (err == POSTBAG_OK && shared != NULL && postbag__db_file(&w->db) == NULL)
         err = postbag__fail(&w->db.fault, POSTBAG_ESTORAGE,
             "an engine cannot read a database in memory");

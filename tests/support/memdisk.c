@@ -221,6 +221,11 @@ void memdisk_room(struct memdisk *d, size_t bytes)
     d->room = bytes;
 }
 
+void memdisk_forget(struct memdisk *d)
+{
+    d->forgets = 1;
+}
+
 void memdisk_lie(struct memdisk *d, int lies)
 {
     d->lies = lies;

@@ -15,6 +15,8 @@
  *   at the first sync of a new journal or WAL, and when SQLite passes the sync flag
  *   to xDelete.
  * - Preallocation (SQLITE_FCNTL_SIZE_HINT) counts as a change of the file's size.
+ * - After memdisk_forget, a page whose sync has failed keeps its old content, until
+ *   it is written and synced again.
  * - The -shm file is lost. It is only memory that a database's connections share,
  *   so it also disappears when the last connection closes.
  *
@@ -135,6 +137,9 @@ uint64_t memdisk_calls(const struct memdisk *d, enum memdisk_call call);
  * writes the part that fits and returns SQLITE_FULL. 0 means no limit.
  */
 void memdisk_room(struct memdisk *d, size_t bytes);
+/* Makes failed syncs behave as on Linux.  It marks the pages as clean, so reads still
+ * see their new content, but a later sync does not store it. */
+void memdisk_forget(struct memdisk *d);
 /* If `lies` is 1, syncs report success but do nothing, as on some real disks. */
 void memdisk_lie(struct memdisk *d, int lies);
 /*

@@ -99,6 +99,8 @@ void memdisk_free_files(struct memdisk *d)
         d->files = f->next;
         free(f->now.at);
         free(f->kept.at);
+        free(f->is_stale.at);
+        free(f->stale.at);
         free(f->changes);
         free(f);
     }
@@ -159,10 +161,38 @@ void file_delete(struct file *f)
     f->now.len = 0;
 }
 
-void file_sync(struct file *f)
+enum { PAGE_BYTES = 4096 };
+
+/* Clears the list of changes, and marks the pages that they wrote. */
+static void end_changes(struct file *f, unsigned char is_stale)
 {
+    for (size_t n = 0; n < f->count && f->is_stale.len > 0; n++) {
+        const struct change *c = &f->changes[n];
+        size_t end = c->kind == WRITTEN ? c->at + c->len : SIZE_MAX;
+
+        for (size_t page = c->at / PAGE_BYTES;
+             page < f->is_stale.len && page * PAGE_BYTES < end; page++)
+            f->is_stale.at[page] = c->kind == WRITTEN && is_stale;
+    }
     f->count = 0;
     f->kept.len = 0;
+}
+
+void file_sync(struct file *f)
+{
+    end_changes(f, 0);
+}
+
+void file_forget(struct file *f)
+{
+    struct file on_disk = {0};
+
+    file_cut(&on_disk, f, MEMDISK_NOTHING, 0, PAGE_BYTES, 0);
+    free(f->stale.at);
+    f->stale = on_disk.now;
+    bytes_resize(&f->is_stale, f->now.len / PAGE_BYTES + 1);
+    bytes_resize(&f->stale, f->is_stale.len * PAGE_BYTES);
+    end_changes(f, 1);
 }
 
 void file_sync_name(struct file *f)
@@ -180,6 +210,8 @@ void file_copy(struct file *to, const struct file *from)
     to->is_there = from->is_there;
     bytes_copy(&to->now, &from->now);
     bytes_copy(&to->kept, &from->kept);
+    bytes_copy(&to->is_stale, &from->is_stale);
+    bytes_copy(&to->stale, &from->stale);
     to->changes =
         at_least(to->changes, &to->room, from->count, sizeof(*to->changes));
     if (from->count > 0)
@@ -293,6 +325,11 @@ void file_cut(struct file *to, const struct file *from, enum memdisk_left left,
     if (to != from)
         bytes_copy(&to->now, &from->now);
     leave_some(&i, left, is_last);
+    size_t marked = left == MEMDISK_ALL ? 0 : from->is_stale.len * PAGE_BYTES;
+    for (size_t at = 0; at < to->now.len && at < marked; at++)
+        if (from->is_stale.at[at / PAGE_BYTES])
+            to->now.at[at] = from->stale.at[at];
+    to->is_stale.len = 0;
     to->is_there = i.is_there;
     if (!to->is_there)
         to->now.len = 0;

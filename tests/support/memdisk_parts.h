@@ -54,6 +54,9 @@ struct file {
     struct change *changes;
     size_t count, room;
     struct bytes kept;
+    /* is_stale has a byte for each page, which is set if the page's write has failed.
+     * `stale` then has what the disk really holds. */
+    struct bytes is_stale, stale;
     struct shm shm;
 };
 
@@ -100,7 +103,7 @@ struct memdisk {
     uint64_t calls[MEMDISK_CALLS];
     uint64_t changes;
     size_t room, sector;
-    int lies;
+    int lies, forgets;
     /* The failure that memdisk_fail has scheduled. */
     struct trap fail;
     int fail_rc, fail_is_for_good, fail_is_half;
@@ -131,6 +134,8 @@ void file_write(struct file *f, size_t at, const void *data, size_t len);
 void file_resize(struct file *f, size_t size);
 void file_delete(struct file *f);
 void file_sync(struct file *f);
+/* Clears the list too, but the written pages never reach the disk. */
+void file_forget(struct file *f);
 /* Makes a deletion of the file durable, as a sync of its folder does. */
 void file_sync_name(struct file *f);
 void bytes_resize(struct bytes *b, size_t len);

@@ -147,6 +147,8 @@ static int sync_file(sqlite3_file *f, int flags)
     int rc = handle_call(h, MEMDISK_SYNC);
 
     (void)flags;
+    if (rc != SQLITE_OK && h->disk->forgets && !h->is_dead)
+        file_forget(h->file);
     if (rc != SQLITE_OK)
         return rc;
     memdisk_changing(h->disk, MEMDISK_SYNC);

@@ -13,7 +13,7 @@ if(NOT POSTBAG_SANITIZE STREQUAL "thread")
     ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests/support)
   target_link_libraries(postbag_power_cut PRIVATE
     postbag_unit_support postbag_linux postbag postbag_build)
-  foreach(name batches inbox outbox keep rebuild receipts recovery salvage schema)
+  foreach(name batches failed_sync inbox outbox keep rebuild receipts recovery salvage schema)
     postbag_add_test(crash_power_cut_${name} test_power_cut_${name}.c
       postbag_power_cut postbag_unit_support)
     target_include_directories(crash_power_cut_${name} PRIVATE
