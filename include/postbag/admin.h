@@ -629,14 +629,18 @@ struct postbag_replay {
  * messages are skipped.
  *
  * Each message is copied to outbox_held, with an fsync, and counted as
- * replayed.  The copy is an ordinary held message, but it is never coalesced.
- * Whatever happens to the copy, the original stays delivered.
+ * replayed.  The copy is a held message without RETAIN.  It is never coalesced, and
+ * does not count against the limits for held messages.  Whatever happens to the
+ * copy, the original stays delivered.
+ *
+ * The waiting copies may take a quarter of the free space; the call stops there.  It
+ * commits in batches, and sets both outputs after each, so also before an error.
  * @param count_out  optional; number queued
  * @param next_out   optional; the from_seq for the next call, or 0 if no
  *                   messages are left.  Preferably make that call after these
  *                   messages are sent.
- * @return POSTBAG_OK, ENOTFOUND (unknown destination), ESTATE (read-only),
- *         EINVAL, EVERSION
+ * @return POSTBAG_OK, EAGAIN (there is no room for even one copy), ENOTFOUND
+ *         (unknown destination), ESTATE (read-only), EINVAL, EVERSION
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_replay(struct postbag_admin *a,
     const struct postbag_replay *which, int64_t *count_out, int64_t *next_out);
@@ -800,6 +804,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_requeue(
  *
  * If you discard a command that the `version_*` options refused or deferred, its
  * version does not count as missing.  So the key's later commands see no gap there.
+ *
+ * Many commands are discarded in batches, so after an error some may be gone.
  * @param which      NULL: all dead commands
  * @param count_out  optional; number discarded
  * @return POSTBAG_OK, ENOTFOUND (the command selected by arrival or ID is

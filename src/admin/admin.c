@@ -423,9 +423,7 @@ int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
     return err == POSTBAG_OK ? put_through(a, a->writer, m, id_out) : err;
 }
 
-/* Pauses, so that other writers can take the write lock.  Then checkpoints the WAL
- * if it has grown too large. */
-static int end_batch(struct postbag_admin *a)
+int postbag__admin_end_batch(struct postbag_admin *a)
 {
     enum { PAUSE_US = 10 * 1000 };
     const struct postbag_port *port = a->port;
@@ -471,7 +469,7 @@ int postbag_admin_requeue(struct postbag_admin *a, const char *dest,
             *count_out = count;
         if (more != 1)
             break;
-        err = end_batch(a);
+        err = postbag__admin_end_batch(a);
     }
     return err;
 }

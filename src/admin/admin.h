@@ -41,5 +41,8 @@ const char *postbag__admin_dest(const char *dest);
 /* Checks that the handle may write.  Returns ESTATE if it was opened
  * read-only. */
 POSTBAG_CHECK int postbag__admin_writable(struct postbag_admin *a);
+/* Call this between two batches of a long job.  It pauses, so that other writers can
+ * take the write lock.  Then it checkpoints the WAL if that has grown too large. */
+POSTBAG_CHECK int postbag__admin_end_batch(struct postbag_admin *a);
 
 #endif

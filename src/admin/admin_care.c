@@ -9,7 +9,9 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "disk/disk.h"
+#include "outbox/held_store.h"
 #include "postbag/admin.h"
+#include "query/finding_store.h"
 #include "query/status_store.h"
 #include "recovery/vacuum.h"
 #include "recovery/verify.h"
@@ -113,29 +115,75 @@ static int adopt_replay(struct postbag_admin *a, struct postbag_replay *to,
     return POSTBAG_OK;
 }
 
+/* Sets *out to the bytes that further copies may take.  All waiting copies together
+ * get a quarter of the space that would be free without them, so that they crowd out
+ * no other message. */
+static int find_room(struct postbag_admin *a, const char *dest, int64_t *out)
+{
+    const struct dest d = {.db = &a->db, .name = dest};
+    struct postbag_database disk = {0};
+    struct held_copies copies = {0};
+    int err = postbag__disk_read(&a->db, a->port, &disk);
+
+    if (err == POSTBAG_OK)
+        err = postbag__held_count_copies(&d, &copies);
+    int64_t taken = copies.bytes + copies.rows * HELD_ROW_BYTES;
+    *out = disk.room_bytes < 0
+               ? INT64_MAX
+               : (disk.room_bytes - disk.min_free_bytes + taken) / 4 - taken;
+    return err;
+}
+
+static int replay_batch(struct postbag_admin *a, const struct postbag_replay *w,
+    int64_t *room, int64_t *count, int64_t *next)
+{
+    int err = postbag__begin(&a->db, DB_FULL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__schema_find_dest(&a->db, w->dest);
+    if (err == POSTBAG_OK)
+        err = postbag__replay(
+            &a->db, w, a->port->wall_ms(a->port->ctx), room, count, next);
+    return postbag__db_end(&a->db, err);
+}
+
 int postbag_admin_replay(struct postbag_admin *a,
     const struct postbag_replay *which, int64_t *count_out, int64_t *next_out)
 {
     struct postbag_replay w;
+    int64_t room = 0;
+    int64_t total = 0;
     int64_t count = 0;
-    int64_t next = 0;
     int err = postbag__admin_writable(a);
 
     if (err == POSTBAG_OK)
         err = adopt_replay(a, &w, which);
     if (err == POSTBAG_OK)
-        err = postbag__begin(&a->db, DB_FULL);
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__schema_find_dest(&a->db, w.dest);
-    if (err == POSTBAG_OK)
-        err = postbag__replay(
-            &a->db, &w, a->port->wall_ms(a->port->ctx), &count, &next);
-    err = postbag__db_end(&a->db, err);
-    if (err == POSTBAG_OK && count_out != NULL)
-        *count_out = count;
-    if (err == POSTBAG_OK && next_out != NULL)
-        *next_out = next;
+        err = find_room(a, w.dest, &room);
+    while (err == POSTBAG_OK) {
+        int64_t next = 0;
+
+        err = replay_batch(a, &w, &room, &count, &next);
+        if (err != POSTBAG_OK)
+            break;
+        total += count;
+        if (count_out != NULL)
+            *count_out = total;
+        if (next_out != NULL)
+            *next_out = next;
+        if (total == 0 && next != 0)
+            return postbag__fail(&a->db.fault, POSTBAG_EAGAIN,
+                "no room for more copies: go on from %lld when the relay has "
+                "sent"
+                " those that wait, or when more disk space is free",
+                (long long)next);
+        w.from_seq = next;
+        w.max_rows -= count;
+        if (next == 0 || count == 0 || w.max_rows == 0)
+            break;
+        err = postbag__admin_end_batch(a);
+    }
     return err;
 }
 

@@ -4,13 +4,13 @@
 
 #include "base/error.h"
 #include "db/db.h"
+#include "outbox/held_state.h"
 #include "outbox/held_store.h"
 #include "outbox/row.h"
 #include "schema/schema.h"
 
-/* One transaction requeues about STEP_BYTES.  ROW_BYTES is the estimated size of a
- * held row without its payload. */
-enum { STEP_BYTES = 128 * 1024, ROW_BYTES = 256 };
+/* One transaction requeues or replays about this many bytes. */
+enum { STEP_BYTES = 128 * 1024, REPLAY_STEP_BYTES = 1024 * 1024 };
 
 /* SQL condition that selects a held row by the id ?3, or by the seq ?2 if ?3 is
  * NULL.  The seq is tested with BETWEEN, so that SQLite can find it without a
@@ -57,7 +57,7 @@ int postbag__requeue_dead(
 
     for (int64_t n = 0; more == 1 && n < STEP_BYTES; more = postbag__row(&s)) {
         *after = postbag__col_i64(&s, 0);
-        n += postbag__col_i64(&s, 1) + ROW_BYTES;
+        n += postbag__col_i64(&s, 1) + HELD_ROW_BYTES;
     }
     postbag__finish(&s);
     int err = more < 0 ? more
@@ -136,24 +136,36 @@ int postbag__discard(struct db *db, const char *dest, int64_t seq,
         SQL_INT((w)->from_ms), SQL_INT((w)->to_ms)
 
 /*
- * A replay queues at most which->max_rows rows per call.  This sets *last to the
+ * A replay queues a limited number of rows and bytes per call.  This sets *last to the
  * seq of the last row for this call, and *next to the seq of the first row for the
  * next call.  Each is 0 if there is no such row.
  */
 static int find_end(struct db *db, const struct postbag_replay *which,
-    int64_t *last, int64_t *next)
+    int64_t *room, int64_t *last, int64_t *next)
 {
+    int64_t taken = 0;
     struct stmt s;
     int err = SQL_SELECT(db, &s,
-        "SELECT o.seq FROM outbox o WHERE" IS_WANTED " ORDER BY o.seq LIMIT ?6",
+        "SELECT o.seq, length(topic) + length(CAST(payload AS BLOB))"
+        " FROM outbox o WHERE" IS_WANTED " ORDER BY o.seq LIMIT ?6",
         WANTED(which), SQL_INT(which->max_rows + 1));
 
     *last = 0;
     *next = 0;
-    for (int64_t i = 0; err == 1; i++, err = postbag__row(&s))
-        *(i < which->max_rows ? last : next) = postbag__col_i64(&s, 0);
+    for (int64_t i = 0; err == 1; i++, err = postbag__row(&s)) {
+        int64_t bytes = postbag__col_i64(&s, 1) + HELD_ROW_BYTES;
+
+        if (i == which->max_rows || taken >= REPLAY_STEP_BYTES ||
+            taken + bytes > *room) {
+            *next = postbag__col_i64(&s, 0);
+            break;
+        }
+        *last = postbag__col_i64(&s, 0);
+        taken += bytes;
+    }
     postbag__finish(&s);
-    return err;
+    *room -= taken;
+    return err < 0 ? err : POSTBAG_OK;
 }
 
 /* Copies settled rows to outbox_held, marked as replays.  The rules for held rows
@@ -161,10 +173,10 @@ static int find_end(struct db *db, const struct postbag_replay *which,
  * already counted each row as delivered, and will count its copy too.  So each copy
  * is also added to the counter `replayed`, which keeps the ledger balanced. */
 int postbag__replay(struct db *db, const struct postbag_replay *which,
-    int64_t wall_ms, int64_t *count_out, int64_t *next_out)
+    int64_t wall_ms, int64_t *room, int64_t *count_out, int64_t *next_out)
 {
     struct postbag_replay part = *which;
-    int err = find_end(db, which, &part.to_seq, next_out);
+    int err = find_end(db, which, room, &part.to_seq, next_out);
 
     *count_out = 0;
     if (err != POSTBAG_OK || part.to_seq == 0)
@@ -183,5 +195,10 @@ int postbag__replay(struct db *db, const struct postbag_replay *which,
     if (err != POSTBAG_OK)
         return err;
     *count_out = postbag__changes(db);
-    return POSTBAG_OK;
+    /* The broker may have a newer retained value by now. */
+    return SQL_RUN(db,
+        "UPDATE outbox_held SET retain = 0 WHERE dest = ?1 AND seq BETWEEN ?2 "
+        "AND ?3"
+        " AND retain AND " HELD_IS_REPLAY_COPY,
+        SQL_TEXT(part.dest), SQL_INT(part.from_seq), SQL_INT(part.to_seq));
 }

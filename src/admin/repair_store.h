@@ -30,9 +30,12 @@ POSTBAG_CHECK int postbag__discard(struct db *db, const char *dest, int64_t seq,
  * which->dest is required.  A seq or time limit of 0 in `which` means no limit.
  * *count_out gets the number of rows queued.  *next_out gets the seq of the
  * first row that is left for a later call, or 0.
+ *
+ * One call copies about a MiB at most.  It also stops before the copies would take
+ * more than *room bytes, and subtracts their size from *room.
  */
 POSTBAG_CHECK int postbag__replay(struct db *db,
-    const struct postbag_replay *which, int64_t wall_ms, int64_t *count_out,
-    int64_t *next_out);
+    const struct postbag_replay *which, int64_t wall_ms, int64_t *room,
+    int64_t *count_out, int64_t *next_out);
 
 #endif

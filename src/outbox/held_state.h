@@ -44,6 +44,9 @@
     " FROM outbox_held WHERE dest = ?1 AND state = 'retry' AND priority = ?2" \
     " AND " HELD_IS_PARKED " AND due_ms = 0"
 
+/* SQL condition: the row is a waiting copy that an operator's replay has queued. */
+#define HELD_IS_REPLAY_COPY "replay AND revived ISNULL AND state <> 'dead'"
+
 /* ---- refusals ---- */
 
 #define HELD_REFUSED "refused: "

@@ -35,10 +35,19 @@ int postbag__held_stats(const struct dest *d, struct held_stats *out)
         return found;
     return SQL_GET(d->db,
         "SELECT (SELECT max(seq) FROM outbox_held WHERE dest = ?1),"
-        " sum(held_rows), sum(held_bytes), sum(dead_rows), sum(dead_bytes)"
-        " FROM outbox_cursor WHERE dest = ?1",
+        " sum(held_rows), sum(held_bytes), sum(dead_rows), sum(dead_bytes),"
+        " sum(replayed) FROM outbox_cursor WHERE dest = ?1",
         SQL_TEXT(d->name), SQL_TO(&out->newest), SQL_TO(&out->live),
-        SQL_TO(&out->live_bytes), SQL_TO(&out->dead), SQL_TO(&out->dead_bytes));
+        SQL_TO(&out->live_bytes), SQL_TO(&out->dead), SQL_TO(&out->dead_bytes),
+        SQL_TO(&out->replayed));
+}
+
+int postbag__held_count_copies(const struct dest *d, struct held_copies *out)
+{
+    return SQL_GET(d->db,
+        "SELECT count(*), total(length(topic) + length(CAST(payload AS BLOB)))"
+        " FROM outbox_held WHERE dest = ?1 AND " HELD_IS_REPLAY_COPY,
+        SQL_TEXT(d->name), SQL_TO(&out->rows), SQL_TO(&out->bytes));
 }
 
 int postbag__held_exists(const struct dest *d, int64_t seq)

@@ -31,10 +31,20 @@ struct held_stats {
     int64_t live_bytes;
     int64_t dead;
     int64_t dead_bytes;
+    int64_t replayed; /* the ledger's count, which rises with each replay */
 };
 
 POSTBAG_CHECK int postbag__held_stats(
     const struct dest *d, struct held_stats *out);
+/* The estimated size of a held row without its topic and payload. */
+enum { HELD_ROW_BYTES = 256 };
+/* The live rows that an operator's replay has queued. */
+struct held_copies {
+    int64_t rows, bytes;
+};
+/* This scans the destination's held rows. */
+POSTBAG_CHECK int postbag__held_count_copies(
+    const struct dest *d, struct held_copies *out);
 /* Is the row `seq` in outbox_held?  Returns 1, 0 or an error. */
 POSTBAG_CHECK int postbag__held_exists(const struct dest *d, int64_t seq);
 /* The facts about a held row that decide how it is retried. */

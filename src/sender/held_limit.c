@@ -13,8 +13,8 @@ enum level { HALF_FULL = 4, BULK_RESUMES = 6, BULK_STOPS = 7, FULL = 8 };
 static int is_at(
     const struct held_limit *l, int64_t rows, int64_t bytes, enum level level)
 {
-    return rows * FULL >= (int64_t)l->max_rows * level ||
-           bytes * FULL >= (int64_t)l->max_bytes * level;
+    return (rows - l->copies.rows) * FULL >= (int64_t)l->max_rows * level ||
+           (bytes - l->copies.bytes) * FULL >= (int64_t)l->max_bytes * level;
 }
 
 int postbag__held_limit_allows(
@@ -127,7 +127,8 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
     share.disk_bytes = greater(available / 4 * 3,
         lesser(room->disk_size_bytes / 8, HELD_DEFAULT_BYTES));
     /* The rows that can still be delivered take their part of the share first. */
-    live_excess = take(&share, held->live, held->live_bytes);
+    live_excess = take(&share, held->live - l->copies.rows,
+        held->live_bytes - l->copies.bytes);
     dead_excess = take(&share, held->dead, held->dead_bytes);
 
     /* If the free space is unknown, no share of the disk can be computed, so the
@@ -155,6 +156,26 @@ static int fits_any_disk(int64_t rows, int64_t bytes)
     return rows <= HELD_FEW && bytes < FEW_BYTES;
 }
 
+/* Updates l->copies.  Counting scans the queue, so it is repeated only after a replay,
+ * or when the queue has changed by an eighth.  In between, the count may include
+ * copies that have left, which only makes the limits more lenient. */
+static int count_copies(struct held_limit *l, struct sender_context *ctx,
+    const struct held_stats *held)
+{
+    int64_t change = greater(held->live, l->counted_live) -
+                     lesser(held->live, l->counted_live);
+
+    if (held->replayed == l->counted_replayed &&
+        (l->copies.rows == 0 || change <= l->counted_live / 8))
+        return POSTBAG_OK;
+    int err = postbag__held_count_copies(&ctx->dest, &l->copies);
+    if (err == POSTBAG_OK) {
+        l->counted_replayed = held->replayed;
+        l->counted_live = held->live;
+    }
+    return err == POSTBAG_ECORRUPT ? POSTBAG_OK : err;
+}
+
 int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
     const struct held_stats *held, int drops_excess)
 {
@@ -168,8 +189,10 @@ int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
                                         held->live_bytes + held->dead_bytes);
     int64_t trimmed; /* dead letters that are about to be dropped */
     int uses_defaults;
-    int err = POSTBAG_OK;
+    int err = count_copies(l, ctx, held);
 
+    if (err != POSTBAG_OK)
+        return err;
     /* The free disk space is irrelevant if the user has set a limit, or if the
      * held queue is very small.  In other cases, measure it if the queue has
      * grown, or if the last measurement found little room. */

@@ -23,10 +23,14 @@
  * If the queue exceeds its share even without the dead letters, refused messages are
  * dropped (retry/pass.c).  If dropping is not allowed, see
  * postbag__held_limit_update.
+ *
+ * The copies that a replay has queued count against none of these limits, so that a
+ * replay costs no other message.  The replay itself limits their size.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_LIMIT_H
 #define POSTBAG_SRC_SENDER_HELD_LIMIT_H
 
+#include "outbox/held_store.h"
 #include "sender/context.h"
 
 /* A held queue of up to this many rows counts as small.  Its rows are added and
@@ -64,6 +68,9 @@ struct held_limit {
     int64_t dead_excess;
     /* The number of held and dead rows at the last update, to detect growth. */
     int64_t measured_rows;
+    struct held_copies copies;
+    /* held_stats.replayed and held_stats.live when `copies` was counted. */
+    int64_t counted_replayed, counted_live;
 };
 
 /* Recomputes the limits.

@@ -218,10 +218,10 @@ int cli_replay(const struct args *args)
     progress_end();
     if (err == POSTBAG_OK && next == 0)
         (void)printf("%jd queued once more\n", count);
-    else if (err == POSTBAG_OK)
+    else if (err == POSTBAG_OK || count > 0)
         (void)printf(
             "%jd queued once more; there are more: --from %jd\n", count, next);
-    return cli_finish(a, err, "nothing replayed",
+    return cli_finish(a, err, count > 0 ? "stopped" : "nothing replayed",
         "check the replayed count in postbag status");
 }
 

@@ -70,7 +70,8 @@ static int64_t replay(struct table *w, const struct postbag_replay *which)
     if (complete.max_rows == 0)
         complete.max_rows = 100;
     assert_ok(postbag__begin(&w->db, DB_FULL));
-    assert_ok(postbag__replay(&w->db, &complete, 77, &count, &w->next));
+    assert_ok(postbag__replay(
+        &w->db, &complete, 77, &(int64_t){INT64_MAX}, &count, &w->next));
     assert_ok(postbag__commit(&w->db));
     assert_ok(postbag__verify(&w->db, &v));
     return count;
@@ -208,7 +209,8 @@ static int64_t replay_all(struct bench *b)
 
     assert_ok(postbag__db_open(&db, b->w.t.path, DB_WRITE, DB_FULL, 1000));
     assert_ok(postbag__begin(&db, DB_FULL));
-    assert_ok(postbag__replay(&db, &all, 1, &count, &next));
+    assert_ok(
+        postbag__replay(&db, &all, 1, &(int64_t){INT64_MAX}, &count, &next));
     assert_ok(postbag__commit(&db));
     postbag__db_close(&db);
     return count;
