@@ -711,6 +711,7 @@ class _Turn:
         self.process, self.thread = os.getpid(), threading.get_ident()
         self.is_task = _is_in_task()
         self.is_open = False
+        self.older_threads: list[threading.Thread] = []
         self.timeout_ms: int | None = None  # for the threads that wait
 
     @classmethod
@@ -730,8 +731,13 @@ class _Turn:
         """A suspended generator hands its transaction to whichever thread
         goes on with the work, as FastAPI's dependencies do."""
         for turn in cls.open_turns(db)[-1:]:
-            if not turn.has_caller() and (turn.is_task or turn.is_running()):
+            if (not turn.has_caller() and not turn.has_started_caller()
+                    and (turn.is_task or turn.is_running())):
                 raise Error(_OTHER_THREAD + ", or its own transaction()")
+
+    def has_started_caller(self) -> bool:
+        """A thread that began during the block is taken to work for it."""
+        return threading.current_thread() not in self.older_threads
 
     def is_running(self) -> bool:
         frame = sys._current_frames().get(self.thread)
@@ -773,6 +779,7 @@ class _Turn:
                 self.queue.append(self)
                 if len(self.queue) > 1:
                     self._wait()
+                self.older_threads = threading.enumerate()
                 self.is_open = True
             self.entered.set((*self.entered.get(), self))
             self.timeout_ms = _busy_timeout_ms(self.db)

@@ -325,11 +325,20 @@ class Threads(Case):
         self.assert_both(1)
 
     def test_put_does_not_join_the_transaction_of_another_thread(self):
+        pool = ThreadPoolExecutor(1)
+        self.addCleanup(pool.shutdown)
+        pool.submit(int).result()
         for mode in IMPLICIT + EXPLICIT:
             with postbag.transaction(self.shared(**mode)) as db:
                 self.assertRaisesRegex(postbag.Error, "another thread",
-                                       self.in_thread, put, db)
+                                       pool.submit(put, db).result)
         self.assert_both(0)
+
+    def test_thread_that_is_started_in_a_block_may_put_in_it(self):
+        with postbag.transaction(self.shared()) as db:
+            db.execute(INSERT)
+            self.in_thread(put, db)
+        self.assert_both(1)
 
     def test_signal_handler_waits_for_the_lock_like_the_code_it_stops(self):
         db, other = self.connect(), self.shared()
