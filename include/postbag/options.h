@@ -90,7 +90,7 @@
         "is set") \
     X(U32, dead_requeue_s, 0, 0, 31536000, "s", \
         "requeue a message once, this long after it died of " \
-        "refusals that may be temporary; 0: never") \
+        "disconnects, or of refusals that may be temporary; 0: never") \
     X(U32, lease_ms, 30000, 1000, 3600000, "ms", \
         "another relay may take over the destination after its owner has " \
         "been silent for this long") \

@@ -159,6 +159,7 @@ void postbag__sender_close(struct sender *s)
     postbag__receipts_close(&s->receipts);
     postbag__window_free(&s->flow.window);
     postbag__arena_free(&s->ctx.arena);
+    postbag__retry_close(&s->retry);
     postbag__batch_close(&s->batch);
     postbag__envelope_close(&s->envelope);
 }

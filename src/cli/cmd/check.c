@@ -56,7 +56,7 @@ struct finding {
     enum grade grade;
     /* `dest` is NULL for a finding about the whole database. */
     const char *check, *dest;
-    char text[320];
+    char text[320 + REPORT_BLOCKER_BYTES];
 };
 
 struct check {
@@ -117,6 +117,7 @@ static void check_messages(struct check *c, const struct report *r)
      * the broker's ACL or the device's name. */
     const char *advice = last == NULL ? NULL : strstr(last, "; check the ");
     const struct refused_topics *t = &r->refused;
+    char blocker[REPORT_BLOCKER_BYTES];
 
     GRADE(c, age, age_ms / 1000, "the oldest message has waited for %s",
         AS_SPAN(age_ms));
@@ -125,10 +126,12 @@ static void check_messages(struct check *c, const struct report *r)
         GRADE(c, paused, 1, "paused");
     if (t->count > 0)
         GRADE(c, refused, 1,
-            "refused messages that wait for a retry: %s%jd, %s %.128s: %s%s",
+            "refused messages that wait for a retry: %s%jd, %s %.128s: "
+            "%s%s%s%s",
             t->is_partial ? "at least " : "", t->waiting,
             t->count > 1 ? "most on" : "on", t->largest->name,
-            t->largest->reason, advice == NULL ? "" : advice);
+            t->largest->reason, advice == NULL ? "" : advice,
+            t->blocker == 0 ? "" : "; ", report_blocker(r, blocker));
     else if (report_has_refused(r))
         GRADE(c, refused, 1, "refused messages wait%s%s",
             last == NULL ? "" : ", the last on ", last == NULL ? "" : last);

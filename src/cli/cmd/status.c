@@ -179,6 +179,7 @@ static void refused_plain(const struct report *r)
     const struct refused_topics *t = &r->refused;
     const char *least = t->is_partial ? "at least " : "";
     int64_t probe_ms = greater(r->live.probe_ms - when_boot_ms(), 0);
+    char blocker[REPORT_BLOCKER_BYTES];
 
     for (int i = 0; i < lesser(t->count, REFUSED_NAMED); i++)
         line(i == 0 ? "REFUSED" : "", "%s%jd waiting on %s: %s", least,
@@ -186,6 +187,8 @@ static void refused_plain(const struct report *r)
     if (t->count > REFUSED_NAMED)
         line("", "%s%jd waiting on %s%d topics in all", least, t->waiting,
             least, t->count);
+    if (t->blocker != 0)
+        line("", "%s", report_blocker(r, blocker));
     if (report_link_is_known(r) && r->live.probe_ms > 0)
         line("probe", "next in %s", AS_SPAN(probe_ms));
 }

@@ -82,6 +82,21 @@ static int is_all_reserved(const struct report *r)
     return r->status.sending == r->status.pending;
 }
 
+const char *report_blocker(
+    const struct report *r, char out[REPORT_BLOCKER_BYTES])
+{
+    int is_main = strcmp(r->dest, "main") == 0;
+
+    out[0] = '\0';
+    if (r->refused.blocker != 0)
+        (void)snprintf(out, REPORT_BLOCKER_BYTES,
+            "message %jd blocks its key: if its topic is allowed, drop it with"
+            " postbag dead discard DB --seq %jd%s%s",
+            r->refused.blocker, r->refused.blocker, is_main ? "" : " --dest ",
+            is_main ? "" : r->dest);
+    return out;
+}
+
 int report_has_refused(const struct report *r)
 {
     return r->status.held_refused != 0 ||

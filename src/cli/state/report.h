@@ -123,6 +123,11 @@ int report_bulk_waits(const struct report *r);
 /* Return the topic and reason of the latest message that the broker refused, or
  * NULL if none is known. */
 const char *report_refusal(const struct report *r);
+/* Fill `out` with a remark that names the refused message that blocks its key, and
+ * says how to drop it.  The remark is "" if there is no such message. */
+enum { REPORT_BLOCKER_BYTES = 220 };
+const char *report_blocker(
+    const struct report *r, char out[REPORT_BLOCKER_BYTES]);
 /* Whether any message that the broker has refused is still held or pending. */
 int report_has_refused(const struct report *r);
 /* What the pending messages wait for, such as "receipts"; NULL if unknown. */

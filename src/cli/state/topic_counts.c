@@ -56,6 +56,8 @@ static int add_row(void *ctx, const struct postbag_row *row)
     if (t->parent != NULL && !topic_is_within(row->topic, t->parent))
         return 0;
     t->waiting += !is_dead;
+    if (is_refused && row->key != NULL && t->blocker == 0)
+        t->blocker = row->seq;
     topic = find(t, row->topic, is_dead || is_refused);
     if (topic == NULL)
         return 0;
@@ -146,6 +148,7 @@ int refused_topics_read(struct refused_topics *out, struct postbag_admin *a,
     }
     out->waiting = greater(out->waiting, s->held_refused);
     out->count = t.count;
+    out->blocker = t.blocker;
     out->is_partial = t.has_more || greater(s->pending, s->held) > most;
     topic_counts_free(&t);
     return err;

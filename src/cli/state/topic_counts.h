@@ -22,6 +22,7 @@ struct topic_counts {
      * message. */
     int has_more;
     int64_t waiting; /* waiting messages of all selected topics */
+    int64_t blocker; /* the oldest refused message that has a key, or 0 */
 };
 
 /* Whether `topic` equals the topic `parent` or is below it.  `parent` may end
@@ -40,7 +41,8 @@ enum { REFUSED_NAMED = 3 };
 /* The held and pending messages of the topics that the broker refuses. */
 struct refused_topics {
     int64_t waiting;
-    int count;      /* the number of topics */
+    int64_t blocker; /* as in struct topic_counts */
+    int count;       /* the number of topics */
     int is_partial; /* not everything was counted, so each number is a minimum */
     /* The topics with the most messages, largest first.  Long texts are cut. */
     struct refused_topic {

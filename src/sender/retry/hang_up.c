@@ -8,7 +8,8 @@
  * topic may be at fault, so the suspect waits for a probe.  Other messages of the
  * topic then decide the matter:
  * - If the broker hangs up on one of them too, the topic is blocked.
- * - If the broker accepts a later one, the suspect stops waiting.
+ * - If the broker accepts a later one, or a known-good one (known_good.c), the
+ *   suspect stops waiting.
  *
  * The topic is not blamed in this way for a message that may be too large.  The
  * size is then the likely cause, and the message would be costly to send as a
@@ -148,12 +149,13 @@ static int park_suspect(struct retry *r)
     int err;
 
     if (r->poison.suspicion.lost != 1 || !points_to_topic(r, slot) ||
-        topic.accepted > slot->seq)
+        topic.accepted >= slot->seq)
         return 0;
     err = postbag__held_info(&r->ctx->dest, slot->seq, &row);
     if (err < 0 || !row.is_suspect)
         return err < 0 ? err : 0;
-    if (r->poison.suspicion.was_acked && !is_second && !topic.is_blocked) {
+    if (r->poison.suspicion.was_acked && !is_second && !topic.is_blocked &&
+        !topic.is_forbidden) {
         int64_t has_witness = 0;
         int64_t keeps_order = 0;
 
@@ -165,14 +167,16 @@ static int park_suspect(struct retry *r)
             return 0;
         }
     }
-    postbag__probe_note_hang_up(r, slot, 0, is_second);
     err = is_second && topic.may_return
               ? postbag__held_queue_revive(r->held, topic.given_up)
               : POSTBAG_OK;
     if (err == POSTBAG_OK && !row.is_parked)
         err = postbag__held_queue_reschedule(
             r->held, slot->seq, &postbag__parked, NULL, ATTEMPTS_KEEP);
-    return err == POSTBAG_OK ? 1 : err;
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__probe_note_hang_up(r, slot, 0, is_second);
+    return 1;
 }
 
 int postbag__hang_up_follows_denial(const struct retry *r)

@@ -154,6 +154,8 @@ int postbag__retry_admit_held(
         postbag__flow_admit(r->flow, t, postbag__row_bytes(row), *is_alone);
     if (result == ATTEMPT_PROCEED && (!*is_alone || against.is_parked))
         result = check_topic(r, t->lane, row);
+    if (result == ATTEMPT_PROCEED)
+        result = postbag__known_good_send(r, t, row, &against);
     if (result != ATTEMPT_PROCEED)
         return result;
     return postbag__poison_mark(r, MARK_HELD, row->seq, &against);
@@ -195,6 +197,8 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
         postbag__probe_note_puback(r, slot);
         postbag__pass_note_puback(r, slot);
     }
+    if (is_answer(result))
+        postbag__known_good_note_answer(r, slot, result->err == POSTBAG_OK);
     if (is_turned)
         postbag__flow_note_turned_down(r->flow, result->reason, now_us);
 }

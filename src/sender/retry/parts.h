@@ -15,7 +15,8 @@ struct topic {
     /* The highest seq that the broker has accepted on this topic.  It is 0 if there
      * was none since the topic was last blocked.  An accepted message shows that
      * the topic is allowed.  So if a message with a lower seq is refused, that
-     * message itself is probably at fault. */
+     * message itself is probably at fault.  An accepted known-good message counts
+     * with the seq of the message that it was sent for. */
     int64_t accepted;
     /* The seq of the topic's last refused message.  It keeps a repeated refusal of
      * that message from being counted again. */
@@ -43,6 +44,9 @@ struct topic {
      * every IDLE_ROUNDS rounds.  If it finds the flag set, it unblocks the
      * topic. */
     uint8_t is_idle;
+    /* Set if the broker has refused a known-good message of this topic, and has
+     * accepted no message of the topic since. */
+    uint8_t is_forbidden;
 };
 
 struct probe_round {
@@ -180,6 +184,16 @@ struct poison {
     int has_deferred; /* a suspect is due, but may not be sent yet */
 };
 
+struct known_good {
+    struct row row; /* a copy of the message; there is none if its seq is 0 */
+    struct arena arena;
+    /* While the copy is in flight, the seq of the refused message that it was sent
+     * for.  Otherwise 0. */
+    int64_t for_seq;
+    uint32_t topic; /* the hash of the copy's topic */
+    uint32_t sends;
+};
+
 struct retry {
     struct sender_context *ctx;
     struct flow *flow;
@@ -191,6 +205,7 @@ struct retry {
     struct probe probe;
     struct passing passing;
     struct poison poison;
+    struct known_good known_good;
     /* Counts how often one held row was refused with a reason code such as "quota
      * exceeded".  Such a code is about the send rate or the connection.  But if the
      * same row keeps getting it, the row itself is the real cause (message.c). */
@@ -231,6 +246,10 @@ void postbag__probe_note_suspect(struct retry *r, const struct slot *slot);
  * blocked as soon as a connection ended with the topic's next message in flight. */
 void postbag__probe_note_given_up(
     struct retry *r, const struct slot *slot, int may_return);
+/* Records the broker's answer to a known-good message of this topic.  for_seq is
+ * the refused message that it was sent for, or 0 if the broker refused it too. */
+void postbag__probe_note_known_good(
+    struct retry *r, uint32_t hash, int64_t for_seq);
 void postbag__probe_link_up(struct retry *r);
 void postbag__probe_note_puback(struct retry *r, const struct slot *slot);
 /* Call when a row of the lane waits for a probe.  Schedules the lane's next
@@ -283,6 +302,17 @@ int postbag__hang_up_follows_denial(const struct retry *r);
  * caused the hang-up then waits for a probe.  Otherwise returns 0 or an error. */
 POSTBAG_CHECK int postbag__hang_up_is_refusal(
     struct retry *r, enum suspicion_end end);
+
+/* ---- known_good.c ---- */
+
+/* Call when the held row `row` is about to be sent.  Returns ATTEMPT_SENT if a
+ * known-good message was sent in its place, ATTEMPT_PROCEED if not, or an error. */
+POSTBAG_CHECK int postbag__known_good_send(struct retry *r,
+    const struct turn *t, const struct row *row, const struct held_info *held);
+/* Call for each answer of the broker, after probe.c has recorded it. */
+void postbag__known_good_note_answer(
+    struct retry *r, const struct slot *slot, int is_accepted);
+void postbag__known_good_link_ended(struct retry *r, enum suspicion_end end);
 
 /* ---- poison.c ---- */
 

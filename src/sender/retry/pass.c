@@ -24,8 +24,6 @@
 
 enum {
     GROUP_BYTES = 128 * 1024,
-    /* Estimated size of a held row without its topic and payload. */
-    ROW_BYTES = 256,
     SEARCH_ROWS = 1024,
     FILLING_PER_MILLE = 500,
     RETRY_US = 200 * 1000
@@ -34,7 +32,13 @@ enum {
 int postbag__retry_load(struct retry *r)
 {
     r->passing = (struct passing){.due_us = INT64_MAX};
+    r->known_good.row.seq = r->known_good.for_seq = 0;
     return postbag__probe_load(r);
+}
+
+void postbag__retry_close(struct retry *r)
+{
+    postbag__arena_free(&r->known_good.arena);
 }
 
 int postbag__pass_wait(struct retry *r, int lane, const struct entry *e)
@@ -122,7 +126,7 @@ static int copy_group(struct retry *r, int lane, uint32_t count)
         struct entry *e = postbag__lane_at(l, k);
         int is_copied;
 
-        if (bytes + (int64_t)rows * ROW_BYTES >= GROUP_BYTES ||
+        if (bytes + (int64_t)rows * HELD_ROW_BYTES >= GROUP_BYTES ||
             !postbag__held_limit_allows(&r->held->limit, held->live + rows,
                 held->live_bytes + bytes, lane == 0))
             break;

@@ -160,6 +160,7 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
         .transfer = r->flow->transfer.state,
         .is_slow = r->flow->transfer.packet > r->flow->bulk.bytes,
         .blocks_others = blocks_others(r, &r->poison.oldest)};
+    int err;
 
     if (found < 0)
         return found;
@@ -167,12 +168,14 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
     case SUSPICION_NONE:
         return POSTBAG_OK;
     case SUSPICION_SET_ASIDE:
-        if (end == SUSPICION_HANG_UP && !d.is_outage)
+        err = postbag__poison_set_aside(r, r->poison.oldest.lane, seq,
+            d.now_us < s->unreliable_until_us ? HELD_OUTAGE_SUSPECT
+                                              : errors[end].suspect);
+        /* If the write has failed, the same verdict comes again.  The message must
+         * not count as its topic's second suspect then. */
+        if (err == POSTBAG_OK && end == SUSPICION_HANG_UP && !d.is_outage)
             note_suspect(r);
-        return ease_link(
-            r, postbag__poison_set_aside(r, r->poison.oldest.lane, seq,
-                   d.now_us < s->unreliable_until_us ? HELD_OUTAGE_SUSPECT
-                                                     : errors[end].suspect));
+        return ease_link(r, err);
     case SUSPICION_RETRY:
         return postbag__held_queue_reschedule(
             r->held, seq, NULL, NULL, ATTEMPTS_KEEP);
@@ -193,8 +196,10 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
     case SUSPICION_DEAD:
         break;
     }
-    return ease_link(
-        r, postbag__held_queue_dead_letter(r->held, seq, errors[end].dead, 0));
+    /* Unless the broker has blamed the message, a hidden outage may be the cause.  So
+     * the option dead_requeue_s applies. */
+    return ease_link(r, postbag__held_queue_dead_letter(r->held, seq,
+                            errors[end].dead, end != SUSPICION_BLAME));
 }
 
 /*
@@ -248,6 +253,7 @@ int postbag__retry_link_ended(struct retry *r, enum suspicion_end end)
     int err;
 
     postbag__marks_note_disconnect(&r->cursor->marks);
+    postbag__known_good_link_ended(r, end);
     refused = postbag__hang_up_is_refusal(r, end);
     err = apply_verdict(r, refused || p->lost_other ? SUSPICION_NO_ROWS : end);
     if (refused == 1 || may_be_message)

@@ -217,7 +217,7 @@ static int is_topics_fault(
         block(r, topic);
     /* A blocked topic is always at fault.  Any other topic is at fault only if
      * is_denial is set.  Even then, the message is blamed instead in two cases:
-     * - The broker has accepted a newer message of the topic.
+     * - The broker has accepted a newer message of the topic, or a known-good one.
      * - The broker has accepted an older message of the topic, and has refused this
      *   message for the first time (is_new). */
     return topic->is_blocked ||
@@ -281,6 +281,15 @@ void postbag__probe_note_given_up(
     topic->suspects = 0;
     topic->given_up = slot->seq;
     topic->may_return = (uint8_t)may_return;
+}
+
+void postbag__probe_note_known_good(
+    struct retry *r, uint32_t hash, int64_t for_seq)
+{
+    struct topic *topic = find_or_add(&r->probe, hash);
+
+    topic->accepted = greater(topic->accepted, for_seq);
+    topic->is_forbidden = for_seq == 0;
 }
 
 void postbag__probe_note_hang_up(
@@ -387,6 +396,7 @@ void postbag__probe_note_puback(struct retry *r, const struct slot *slot)
     topic->refusals = 0;
     topic->suspects = 0;
     topic->given_up = 0;
+    topic->is_forbidden = 0;
     topic->accepted = greater(topic->accepted, slot->seq);
     p->accepts = 1;
     p->is_refusing &= !slot->is_held;

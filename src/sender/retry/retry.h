@@ -7,6 +7,7 @@
  *   probe.c      keeps a refused topic's messages back, and probes the topic
  *   pass.c       lets messages overtake rows that must wait in the log
  *   hang_up.c    a broker that refuses a topic by ending the connection
+ *   known_good.c repeats a delivered message, to test a refused message's topic
  *   poison.c     a message that ends the connection or the process
  *   suspicion.c  decides whether a message or a bad link causes the disconnects
  *
@@ -75,6 +76,7 @@ int64_t postbag__retry_deadline(
  * messages were refused, and whether probes are needed.  Call it after
  * postbag__held_queue_refresh. */
 POSTBAG_CHECK int postbag__retry_load(struct retry *r);
+void postbag__retry_close(struct retry *r);
 void postbag__retry_link_up(struct retry *r);
 /* Call this when the connection has ended, after the results of all its sends have
  * been reported. */

@@ -24,6 +24,19 @@ static int64_t deaths(struct bench *b)
            b->r.e.shared.meter.dead_refused;
 }
 
+/* An outage behind a proxy looks like a message that ends the connection. */
+CASE(test_dead_requeue_s_requeues_a_message_that_died_of_disconnects)
+{
+    b->r.options.dead_requeue_s = 300;
+    broker.poison = 2;
+    put(b, 10, "'ok', NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 120);
+    assert_int_equal(total(b, "dead_rows"), 1);
+    broker.poison = 0;
+    assert_all_arrive(b);
+}
+
 /* ---- one topic in ten is forbidden ---- */
 
 static void forbid_one_in_ten(struct bench *b, enum manner manner, int most)
