@@ -11,6 +11,8 @@ postbag_add_process_test(checker_commands ${CMAKE_CURRENT_SOURCE_DIR}/run
   --suite commands)
 postbag_add_process_test(checker_suite_models
   ${CMAKE_CURRENT_SOURCE_DIR}/test_suite_models.py)
+postbag_add_process_test(checker_progress_model
+  ${CMAKE_CURRENT_SOURCE_DIR}/test_progress_model.py)
 # Each runs many seeds at once, with dozens of processes. They run alone, because
 # a test beside them gets too little CPU time to meet its deadlines.
 set_tests_properties(checker_seeds checker_forward checker_commands

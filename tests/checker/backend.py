@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Runs the example back end, consumer_sqlite.py, which the checker calls the
-consumer.  Also has minimal MQTT clients that publish and subscribe."""
+"""Runs the back end, which the checker calls the consumer.  That is the
+example consumer_sqlite.py, or a worker of postbag-backend.  Also has minimal
+MQTT clients that publish and subscribe."""
 import contextlib
 import os
 import socket
@@ -14,6 +15,8 @@ from mqttwire import (CONNECT, DISCONNECT, PUBLISH, SUBSCRIBE, packet, packets,
                       text, varint)
 
 CLIENT_ID = "consumer"
+PACKAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)),
+                       "../../port/backend")
 # This SQL lets the checker find the source and id of each payload that the
 # back end has stored. consumer_sqlite.py stores payloads in the table
 # `reading`, which has no id column. So a trigger records each source and id in
@@ -67,28 +70,29 @@ def publish(port, publications, response_topic=None):
     exchange(port, "publisher", requests)
 
 
-class Consumer:
-    """The back end: a process of consumer_sqlite.py that subscribes to every
-    topic."""
+class Backend:
+    """A process with a persistent session, which stores messages in SQLite.
 
-    def __init__(self, folder, python, code_folder, port):
+    A subclass sets `topics`, its filter, and `stored`, a query for the number,
+    source, id and payload of each message above a given number."""
+    topics = stored = None
+
+    def __init__(self, folder, port, command, env=None):
         self.folder, self.port = folder, port
-        path = os.path.join(folder, "backend.db")
-        self.command = [
-            python, "-B", os.path.join(code_folder, "consumer_sqlite.py"),
-            "127.0.0.1", str(port), CLIENT_ID, "#", path]
-        self.process = None
-        self._commits = {}
+        self.command, self.env = command, env
+        self.process = self.db = None
+        self._commits, self._newest = {}, 0
         self.create_session()
         self.start()
+
+    def _open(self, path, table):
         rig.wait_for(lambda: os.path.exists(path + "-wal"), "the consumer",
                      interval=.05)
         self.db = sqlite3.connect(path, timeout=rig.WAIT_S,
                                   isolation_level=None)
         rig.wait_for(lambda: self.db.execute(
-            "SELECT 1 FROM sqlite_master WHERE name = 'reading'").fetchall(),
+            "SELECT 1 FROM sqlite_master WHERE name = ?", (table,)).fetchall(),
             "the consumer's tables")
-        self.db.executescript(JOURNAL)
 
     def create_session(self):
         """Subscribes with the consumer's client id, so that the broker queues
@@ -98,7 +102,7 @@ class Consumer:
         for _ in range(5):
             with contextlib.suppress(ConnectionError):
                 return exchange(self.port, CLIENT_ID, [packet(
-                    SUBSCRIBE, 2, b"\0\1\0" + text("#") + b"\1")])
+                    SUBSCRIBE, 2, b"\0\1\0" + text(self.topics) + b"\1")])
         raise AssertionError("no session for the consumer")
 
     def is_running(self):
@@ -106,7 +110,8 @@ class Consumer:
 
     def start(self):
         if not self.is_running():
-            self.process = rig.Process(self.folder, "consumer", self.command)
+            self.process = rig.Process(self.folder, "consumer", self.command,
+                                       self.env)
 
     def kill(self):
         self.process.kill()
@@ -115,8 +120,40 @@ class Consumer:
         """Maps (source, id) to a Commit, for each message that the consumer
         has stored so far."""
         for number, source, id_, payload in self.db.execute(
-                "SELECT j.rowid, source, id, payload FROM journal j"
-                " JOIN reading r ON r.rowid = j.rowid WHERE j.rowid > ?",
-                (len(self._commits),)).fetchall():
+                self.stored, (self._newest,)).fetchall():
+            assert (source, id_) not in self._commits, \
+                f"the consumer has stored {id_} of {source!r} twice"
             self._commits[source, id_] = Commit(number, payload)
+            self._newest = number
         return self._commits
+
+
+class Consumer(Backend):
+    """consumer_sqlite.py, subscribed to every topic."""
+    topics = "#"
+    stored = """SELECT j.rowid, source, id, payload FROM journal j
+        JOIN reading r ON r.rowid = j.rowid WHERE j.rowid > ? ORDER BY 1"""
+
+    def __init__(self, folder, python, code_folder, port):
+        path = os.path.join(folder, "backend.db")
+        super().__init__(folder, port, [
+            python, "-B", os.path.join(code_folder, "consumer_sqlite.py"),
+            "127.0.0.1", str(port), CLIENT_ID, self.topics, path])
+        self._open(path, "reading")
+        self.db.executescript(JOURNAL)
+
+
+class Worker(Backend):
+    """`postbag-backend run`.  It takes a topic's first level as the gateway's
+    name, which is "gw" in all that the relays send."""
+    topics = "+/#"
+    stored = """SELECT number, source, id, payload FROM postbag_message
+        WHERE number > ? AND id IS NOT NULL ORDER BY 1"""
+
+    def __init__(self, folder, python, port):
+        path = os.path.join(folder, "backend.db")
+        super().__init__(folder, port, [
+            python, "-B", "-m", "postbag_backend", "run",
+            f"mqtt://127.0.0.1:{port}", "--name", CLIENT_ID, "--db", path,
+            "--topics", "{gateway}/#"], {"PYTHONPATH": PACKAGE})
+        self._open(path, "postbag_message")

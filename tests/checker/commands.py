@@ -23,6 +23,7 @@ from commands_model import Command, Consumer
 from episode import PATIENCE_S, lasting
 from messages import Publication
 from suite import SuiteEpisode, SuitePlan, SuiteWorld
+from world import BURST
 
 HANDLERS = Path(__file__).resolve().parent / "handlers"
 CLIENT = HANDLERS.parents[2] / "port/python"
@@ -117,7 +118,9 @@ class CommandWorld(SuiteWorld):
         self.pullers[runner] = rig.Process(
             self.folder, runner,
             [*command[runner], self.devices[0].path, self.runs_path],
-            env={"PYTHONPATH": str(CLIENT)}, start_new_session=True)
+            env={"PYTHONPATH": str(CLIENT),
+                 **(self.progress.card.env if self.progress else {})},
+            start_new_session=True)
 
     def _end_puller(self, runner):
         process = self.pullers.pop(runner)
@@ -172,6 +175,17 @@ class CommandWorld(SuiteWorld):
             self._end_puller(runner)
             self.kills_of[runner].append(time.time())
             self._start_puller(runner)
+
+    # The traffic of progress.py
+
+    def ask(self, number):
+        """Each type of handler gets its turn."""
+        by_runner = list({one.runner: one for one in self.consumers}.values())
+        self._send([(by_runner[number % len(by_runner)], "ok")])
+        return model.REPLY_TOPIC.format(id=self.sent[-1].id)
+
+    def burst(self):
+        self._send([(self.consumers[0], "ok")] * BURST)
 
     # What the checker observes, as input for the rules
 

@@ -81,6 +81,8 @@ class Device:
         self.by_name = {}
         self.relays = []
         self.backup = None
+        # When the checker itself has had the write lock, as (began, ended).
+        self.locked = []
         os.mkdir(self.disk)
         os.mkdir(self.run_dir)
 
@@ -172,6 +174,7 @@ class Device:
         """
         accepted, refusal = {}, None
         with transaction(self.db, "IMMEDIATE"):
+            began = time.time()
             self.scan()
             limits, before = self.limits(), self.backlog()
             for m in messages:
@@ -187,6 +190,7 @@ class Device:
                         raise
                     refusal = refusal or (m, self.backlog())
             after = self.backlog()
+        self.locked.append((began, time.time()))
         for seq, message in accepted.items():
             self._add(message, seq)
         self.note_overflow()

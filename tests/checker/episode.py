@@ -5,6 +5,7 @@ its end."""
 import time
 
 import model
+import progress_model
 from history import Message, Violation
 from plan import Plan
 from world import World
@@ -61,6 +62,8 @@ class Episode:
         # broker refused only other messages. It is None if no such message was
         # seen.
         self.longest_wait = None
+        # On a card, the longest unexcused wait of each kind, in seconds.
+        self.card_waits = {}
 
     def run(self):
         try:
@@ -70,10 +73,14 @@ class Episode:
             self._note("the faults end")
             self.world.heal()
             if self._completes() and self._accepts_puts() \
-                    and self._completes():
+                    and self._completes() and self._keeps_pace():
                 self._judge_end()
         finally:
             self.world.close()
+        if progress := self.world.progress:
+            waits, excuses = progress.waits, progress.excuses()
+            self.card_waits = progress_model.longest(waits, excuses)
+            self._record(progress_model.too_slow(waits, excuses, self.began))
 
     def _note(self, text):
         self.log.append(f"{time.time() - self.began:5.1f} s  {text}")
@@ -222,6 +229,27 @@ class Episode:
 
         return all([self._record(lasting(lambda: refused(relay), STALL_S))
                     for relay in self.world.relays])
+
+    def _keeps_pace(self):
+        """On a card, times commands and alarms.  Returns whether the work
+        that this causes completes."""
+        world, since = self.world, time.time()
+        if not world.progress:
+            return True
+        self._note("commands and alarms are timed")
+        world.progress.time_commands()
+        world.progress.time_alarms()
+        # A small inbox fills up.  The relay then reconnects on purpose, to
+        # fetch what it has left at the broker.
+        if "inbox_max_rows" in self.plan.options:
+            return self._completes()
+        world.burst()
+        is_complete = self._completes()
+        for relay in world.relays:
+            relay.observe()
+        self._record(progress_model.reconnected(
+            [relay.trail for relay in world.relays], since))
+        return is_complete
 
     def _judge_end(self):
         world = self.world

@@ -144,6 +144,15 @@ class ForwardWorld(SuiteWorld):
         self.local_proxy.is_up = True
         super().heal()
 
+    def next_offer(self, number):
+        _, sections = self.history.configs[-1]
+        topics = [topic for topic in rules.TOPICS[LOCAL]
+                  if rules.crossings(sections, LOCAL, topic)]
+        topics = topics or rules.TOPICS[LOCAL]
+        one, = self._note_published(
+            LOCAL, [(topics[number % len(topics)], False)])
+        return one.topic, one.payload
+
     # Each public method below carries out the plan's event of the same name.
 
     def publish(self, _, side, count, retained, seed):
@@ -154,6 +163,11 @@ class ForwardWorld(SuiteWorld):
 
     def publish_to(self, side, pairs):
         """Publishes a new message for each (topic, retain) in `pairs`."""
+        backend.publish(self.brokers[side].port, [
+            Publication(one.topic, one.payload, {}, one.retain)
+            for one in self._note_published(side, pairs)])
+
+    def _note_published(self, side, pairs):
         history = self.history
         filters = frozenset(self.proxies[side].filters)
         new = [model.Published(side, topic, b"p%d" % number, retain,
@@ -161,9 +175,7 @@ class ForwardWorld(SuiteWorld):
                for number, (topic, retain)
                in enumerate(pairs, len(history.published))]
         history.published += new
-        backend.publish(self.brokers[side].port, [
-            Publication(one.topic, one.payload, {}, one.retain)
-            for one in new])
+        return new
 
     @contextlib.contextmanager
     def _local_fault(self):

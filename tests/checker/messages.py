@@ -10,9 +10,10 @@ from history import Message
 
 TRAITS = ("keys", "lanes", "ttl", "coalesce", "retain", "content_types",
           "odd_payloads", "large_payloads")
-# Topics under act/ may be sent without an envelope, and so without an id.
-# Their messages get unique payloads, by which the checker identifies them.
-TOPICS = ("gw/event", "gw/value", "gw/alarm", "act/relay")
+# This topic may be sent without an envelope, and so without an id.  Its
+# messages get unique payloads, by which the checker identifies them.
+RAW_TOPIC = "gw/act/relay"
+TOPICS = ("gw/event", "gw/value", "gw/alarm", RAW_TOPIC)
 CONTENT_TYPES = (None, "application/json", "application/senml+json",
                  "text/plain", "application/octet-stream")
 JSON_VALUES = ('1', '-0.50', '1e3', 'true', 'null', '"a b"', '"\\u00e9 \\""',
@@ -77,7 +78,7 @@ class Style:
             topic=next(self.topic), payload=self.unique_payload(largest),
             lane=rng.choice(self.lanes), dest=rng.choice(self.dests),
             id=str(uuid.UUID(int=rng.getrandbits(128), version=4)))
-        if self.has("odd_payloads") and message.topic.startswith("gw/"):
+        if self.has("odd_payloads") and message.topic != RAW_TOPIC:
             message.payload = odd_payload(rng)
         message.is_text = rng.random() < .5 and is_utf8(message.payload)
         if self.has("coalesce"):

@@ -15,7 +15,7 @@ OPTIONS = (
            needs="receipt_topic"),
     Option("receipt_window", .5, (16, 64, 200), needs="receipt_topic"),
     Option("receipt_inherit", .15, (1,)),
-    Option("raw_topics", .4, ("act/#",)),
+    Option("raw_topics", .4, ("gw/act/#",)),
     Option("batch_max", .35, (2, 10, 100)),
     Option("compress", .4, ("deflate",), needs="batch_max"),
     Option("batch_wait_ms", .5, (30, 300), needs="batch_max"),

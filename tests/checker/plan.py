@@ -46,6 +46,8 @@ COUNTS = ((1, 3, 8, 30), (1, 8, 30, 100, 300), (1, 30, 100, 300, 900),
           (8, 300, 900))
 MAX_MESSAGES = 4000
 MAX_WAIT_S = 12
+# The weights of the profiles in card.py.  None stands for a fast disk.
+CARDS = {None: 4, "ordinary": 1, "poor": 1}
 
 
 class Event(namedtuple("Event", "name relay values")):
@@ -105,6 +107,15 @@ class Plan:
         self._counts = rng.choice(COUNTS)
         self._prepare()
         self._generate()
+        # These choices have their own random streams, so that they do not
+        # change the seed's events.  A small disk has no card, because the
+        # application that commits there would be refused.
+        self.card, = random.Random(f"{seed}/storage").choices(
+            list(CARDS), CARDS.values())
+        if self.disk_bytes:
+            self.card = None
+        self.has_worker = ("receipt_topic" in self.options
+                           and random.Random(f"{seed}/server").random() < .5)
 
     def _draw_acl(self, rng):
         """Decides whether the run imitates a wrong ACL, and in which way.  It

@@ -16,11 +16,16 @@ import messages
 import mounts
 import options
 import rig
+from progress import Progress
 from proxy import Trouble
 from relay import Relay
 
 Backup = collections.namedtuple("Backup", "path messages states witness")
 REPLY_TOPIC = "gw/reply"
+BURST = 40
+# `put --lines` syncs each line.  On a card it gets at most this many, and SQL
+# puts the others.
+CARD_LINES = 120
 
 
 class World:
@@ -39,13 +44,18 @@ class World:
         self.excused = set()
         self.has_small_disk = bool(plan.disk_bytes and tools.can_mount)
         self.happened = set()  # the names of the events so far
+        self.progress = Progress(self) if plan.card else None
 
     def open(self):
         plan, tools = self.plan, self.tools
         self.broker = self._add_broker()
-        self.consumer = backend.Consumer(
-            self.folder, tools.python, tools.consumer_for(plan),
-            self.broker.port)
+        if plan.has_worker:
+            self.consumer = backend.Worker(self.folder, tools.python,
+                                           self.broker.port)
+        else:
+            self.consumer = backend.Consumer(
+                self.folder, tools.python, tools.consumer_for(plan),
+                self.broker.port)
         gateway = self._add_device("gw")
         if self.has_small_disk:
             mounts.small_disk(gateway.disk, plan.disk_bytes)
@@ -61,6 +71,8 @@ class World:
             relay.start()
         if self.local_broker:
             self.local_broker.wait_err("Sending SUBACK")
+        if self.progress:
+            self.progress.start_application()
 
     def _add_broker(self):
         limit = self.plan.packet_limit
@@ -70,6 +82,8 @@ class World:
     def _add_device(self, name):
         self.devices.append(
             device.Device(self.folder, name, self.tools.command))
+        if self.progress:
+            self.devices[-1].command[:0] = self.progress.card.prefix
         return self.devices[-1]
 
     def _add_relay(self, gateway, dest):
@@ -104,6 +118,8 @@ class World:
             disk = self.devices[0].disk
             shutil.copytree(disk, disk + ".copy")
             mounts.unmount(disk)
+        if self.progress:
+            self.progress.stop_application()
 
     def relay_of(self, event):
         return self.relays[event.relay % len(self.relays)]
@@ -128,9 +144,33 @@ class World:
             relay.start()
             self.resume(relay)
 
+    # The traffic of progress.py, after the faults have ended
+
+    def ask(self, number):
+        """Publishes one command.  Returns the topic of its reply, or None if
+        the gateway takes no commands."""
+        before = len(self.commanded)
+        if "commands" in self.plan.features:
+            self.commands(None, 1)
+        return REPLY_TOPIC if self.commanded[before:] else None
+
+    def next_offer(self, number):
+        """Records a message that the caller publishes at the local broker, and
+        returns its topic and payload."""
+        self.forwarded.append(b"offer %d" % number)
+        return "local/plain", self.forwarded[-1]
+
+    def burst(self):
+        """Publishes many commands at once, if the gateway takes any."""
+        if "commands" in self.plan.features:
+            self.commands(None, BURST)
+
     # Events caused by the firmware and other programs of the gateway
 
     def put(self, relay, count, by, style, seed, oversized=False):
+        if by == "cli" and self.progress and count > CARD_LINES:
+            self.put(relay, count - CARD_LINES, "sql", style, seed + 1)
+            count = CARD_LINES
         burst = messages.burst(self.plan.style(style), seed, count,
                                alike=by == "cli")
         if oversized:
@@ -377,6 +417,8 @@ class World:
         if backup is None:
             return
         self.free_disk()
+        if self.progress:
+            self.progress.stop_application()
         for each in gateway.relays:
             # A small disk may lack the room for `.restore`. There, the code
             # below always replaces the database file, so the relays must
@@ -394,6 +436,8 @@ class World:
         gateway.messages.update(backup.messages)
         self._rewind(gateway, backup)
         self.excused.update(self.forwarded, self.commanded)
+        if self.progress:
+            self.progress.start_application()
         if gateway is not relay.device:
             self.start(gateway.relays[0])
 
