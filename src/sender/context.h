@@ -25,7 +25,7 @@ struct sender_context {
     /* Says why the device's name may be wrong; normally empty or NULL.  When the
      * broker refuses a message, the log line normally advises checking the broker's
      * ACL.  If this text is set, the advice is to check the device's name
-     * instead. */
+     * too. */
     const char *name_mismatch;
     const struct postbag_config *config;
     const struct postbag_profile *profile;

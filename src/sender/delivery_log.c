@@ -129,8 +129,9 @@ void postbag__delivery_log_refusal(
     struct sender_context *ctx = d->ctx;
     int is_name_suspect =
         ctx->name_mismatch != NULL && ctx->name_mismatch[0] != '\0';
-    const char *advice = is_name_suspect ? "; check the device's name"
-                                         : "; check the broker's ACL";
+    const char *advice = is_name_suspect
+                             ? "; check the device's name and the broker's ACL"
+                             : "; check the broker's ACL";
     char topic[100];
     int err;
 

@@ -19,7 +19,7 @@ struct delivery_log {
     struct log_limit dead_limit, expired_limit, refusal_limit, topic_limit;
     char last_dead[160]; /* error of the latest dead message */
     /* Topic and reason of the latest refusal; "" if there was none. */
-    char refusal[180];
+    char refusal[200];
 };
 
 /* Counts and logs the result of a send.  Call it before the row is moved or

@@ -212,7 +212,6 @@ class WrongName(NameCase):
         self.assertIn(words, self.findings()["name"])
         self.assertIn(words, self.ok("status", "-c", self.ini))
         self.assertEqual(self.running.log_text().count(words), 1)
-        self.assertNotIn("ACL", self.running.log_text() + str(self.findings()))
 
     def test_a_name_that_differs_from_the_certificate_is_reported(self):
         words = 'name "0a1b" differs from its certificate\'s name "SN-0003"'
@@ -268,6 +267,15 @@ class WrongName(NameCase):
         wait_for(lambda: self.status()["unconfirmed"] == 1, "the delivery")
         self.assertNotIn("name", self.findings())
         self.assertNotIn("differs", self.running.log_text())
+
+    def test_acl_is_also_blamed_for_a_refusal_if_the_name_has_changed(self):
+        self.ran_offline_as("bench")
+        self.without_certificate()
+        self.put("other/topic", "x")
+        self.start("gw1")
+        wait_for(lambda: "device's name" in self.findings().get("refused", ""),
+                 "check points to the name")
+        self.assertIn("the broker's ACL", self.findings()["refused"])
 
     def test_acl_is_blamed_for_a_refusal_if_the_device_name_is_right(self):
         self.put("other/topic", "x")
