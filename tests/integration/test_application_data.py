@@ -249,6 +249,40 @@ class Damage(Case):
         self.postbag("vacuum DB")
         self.assert_same(before, "rebuild")
 
+    def start_named_relay(self, is_damaged):
+        """Runs the first relay with a client id on a database with free pages.
+        Returns the application's rows from before."""
+        self.start()
+        self.add("no key")
+        self.put(40)
+        self.sql("CREATE TABLE x AS SELECT zeroblob(20000); DROP TABLE x;"
+                 "PRAGMA wal_checkpoint(TRUNCATE)")
+        before = self.snapshot()["rows", "t"]
+        if is_damaged:
+            trunk = int.from_bytes(
+                pathlib.Path(self.db_path).read_bytes()[32:36], "big")
+            self.write((trunk - 1) * 4096 + 8,
+                       self.leaf("t").to_bytes(4, "big"))
+            self.erase(self.leaf("outbox"))
+        config = pathlib.Path(self.folder, "gw.ini")
+        config.write_text(f"[postbag]\ndb = {self.db_path}\n[mqtt]\n"
+                          f"uri = {self.broker().uri()}\nclient_id = gw1\n")
+        relay = self.keep(rig.Process(self.folder, "relay", [
+            rig.COMMAND, "relay", "--config", config]))
+        rig.wait_for(lambda: self.value(
+            "SELECT max(acked) >= 40 FROM outbox_cursor"), "the delivery",
+            interval=0.2)
+        self.assertEqual(relay.end(), 0)
+        return before
+
+    def test_first_start_takes_no_page_from_a_damaged_freelist(self):
+        before = self.start_named_relay(is_damaged=True)
+        self.assertEqual(self.snapshot()["rows", "t"], before)
+
+    def test_first_start_stores_the_name_if_the_freelist_is_sound(self):
+        self.start_named_relay(is_damaged=False)
+        self.assertEqual(self.value("SELECT name FROM outbox_name"), "gw1")
+
 
 class Refusals(Case):
     def assert_refused(self, cause, codes=(1, 3, 5)):
