@@ -248,8 +248,10 @@ void postbag__connection_subscribe(struct connection *c, int64_t now_us)
         return;
     if (l->generation != c->link.generation)
         request(c, now_us);
-    else if (l->is_pending && l->request.reason >= FIRST_ERROR)
+    else if (l->is_pending && l->request.reason >= FIRST_ERROR) {
         log_refusal(c, postbag_reason_text(l->request.reason, 0));
+        postbag__link_note_suback(&c->link, l->request.reason, now_us);
+    }
     if (postbag__link_may_send(&c->link)) {
         l->is_pending = 0;
         l->unanswered = 0;

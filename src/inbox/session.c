@@ -200,9 +200,14 @@ static void count_problems(struct session *s, int64_t now_us)
     const struct link_options *o = &s->link->options;
     unsigned qos0 = 0;
 
-    for (size_t i = 0; i < s->filters.count; i++)
-        qos0 += s->filters.list[i].reason == 0 &&
-                !filter_is_refused(&s->filters.list[i]);
+    for (size_t i = 0; i < s->filters.count; i++) {
+        const struct session_filter *f = &s->filters.list[i];
+
+        if (filter_is_refused(f))
+            postbag__link_note_suback(s->link, f->reason, now_us);
+        else
+            qos0 += f->reason == 0;
+    }
     s->meter->filters_qos0.count = qos0;
     s->meter->filters_refused.count = postbag__filters_plan_retry(
         &s->filters, now_us, o->reconnect_base_ms, o->reconnect_cap_ms);

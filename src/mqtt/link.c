@@ -669,6 +669,13 @@ void postbag__link_note_denial(struct link *l, int64_t now_us)
     begin_to_leave(l, now_us);
 }
 
+void postbag__link_note_suback(struct link *l, int reason, int64_t now_us)
+{
+    /* MQTT 3.1.1 has only the code 0x80 for a refusal. */
+    if (reason == 0x80 || postbag__is_denial(reason))
+        postbag__link_note_denial(l, now_us);
+}
+
 void postbag__link_leave(struct link *l, int64_t now_us)
 {
     disconnect(l, l->owes_will);

@@ -197,6 +197,8 @@ void postbag__link_ease(
  * Some brokers read a client's rights only at login, so this starts a planned
  * reconnect if the connection is at least an hour old. */
 void postbag__link_note_denial(struct link *l, int64_t now_us);
+/* Does the same if a SUBACK's `reason` may mean that the filter is forbidden. */
+void postbag__link_note_suback(struct link *l, int reason, int64_t now_us);
 /* Completes a planned disconnect (l->is_leaving), which does not count as a
  * failure.  The caller must first wait until no PUBACK is outstanding, or until
  * l->next_us has passed.  When this function returns, the transport has reported a

@@ -209,6 +209,26 @@ CASE(test_filter_granted_at_qos_0_is_reported_until_qos_1_is_granted)
     assert_int_equal(stats(d).filters_qos0.count, 0);
 }
 
+/* Some brokers read a client's rights only at login. */
+CASE(test_relay_logs_in_again_once_an_hour_while_a_filter_is_forbidden)
+{
+    struct engine_fixture *d = attach_broker(state);
+
+    d->c.reconnect_cap_ms = 120000;
+    broker.granted = 0x87;
+    open_with_consumer(d, "cmd/#", NULL);
+    step_ms(d, 50 * 60000);
+    assert_int_equal(d->out->connects, 1);
+    step_ms(d, 20 * 60000);
+    assert_int_equal(d->out->connects, 2);
+    broker.granted = 0x80; /* the only refusal of MQTT 3.1.1 */
+    step_ms(d, 60 * 60000);
+    assert_int_equal(d->out->connects, 3);
+    broker.granted = 0x8f; /* no right would make this filter valid */
+    step_ms(d, 120 * 60000);
+    assert_int_equal(d->out->connects, 3);
+}
+
 CASE(test_session_expiry_that_the_broker_shortens_is_logged_once_per_value)
 {
     struct engine_fixture *d = attach_broker(state);

@@ -610,6 +610,17 @@ CASE(test_a_refused_subscription_is_requested_again)
     assert_int_equal(r->out->connects, connects);
 }
 
+CASE(test_relay_logs_in_again_after_an_hour_if_the_subscription_is_forbidden)
+{
+    struct relay *r = reconnect_with_suback(state, 0x87);
+    unsigned connects = r->out->connects;
+
+    relay_idle_ms(r, 50 * 60000);
+    assert_int_equal(r->out->connects, connects);
+    relay_idle_ms(r, 60 * 60000);
+    assert_int_equal(r->out->connects, connects + 1);
+}
+
 CASE(test_messages_are_sent_even_if_subscribing_causes_a_disconnect)
 {
     struct relay *r = reconnect_with_suback(state, POSTBAG_UNANSWERED);
