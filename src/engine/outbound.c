@@ -69,6 +69,7 @@ static enum suspicion_end classify_disconnect(enum link_verdict verdict)
         return SUSPICION_BLAME;
     case LINK_QUOTA:
         return SUSPICION_QUOTA;
+    case LINK_SERVER_BUSY:
     case LINK_SLOW:
     case LINK_OTHER_SERVER:
     case LINK_TAKEN_OVER:

@@ -85,6 +85,9 @@ enum link_verdict postbag__disconnect_verdict(int reason)
     case 0xa1:
     case 0xa2:
         return LINK_SLOW;
+    case 0x89: /* Server busy */
+    case 0x8b: /* Server shutting down */
+        return LINK_SERVER_BUSY;
     case 0x8e: /* Session taken over */
         return LINK_TAKEN_OVER;
     case 0x96: /* Message rate too high */

@@ -19,6 +19,7 @@ enum verdict {
 
 enum link_verdict {
     LINK_AGAIN,        /* reconnect after the usual backoff */
+    LINK_SERVER_BUSY,  /* like LINK_AGAIN, but no message is the cause */
     LINK_SLOW,         /* back off longer: quick retries only do harm */
     LINK_OTHER_SERVER, /* try the next server at once */
     LINK_TAKEN_OVER,   /* another client uses our client id */

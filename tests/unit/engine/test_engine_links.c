@@ -111,6 +111,24 @@ CASE(test_engine_logs_that_a_message_may_have_caused_the_disconnect)
     assert_null(strstr(r->log, "in flight"));
 }
 
+/* 0x89 is "server busy", and 0x8b is "server shutting down". */
+CASE(test_no_message_is_blamed_if_the_broker_disconnects_for_its_own_state)
+{
+    struct relay *r = bench_up(b);
+
+    relay_put(r, "t", 1);
+    for (int i = 0; i < 20; i++) {
+        for (int s = 0; s < 600 && r->out->in_flight == 0; s++)
+            relay_run_ms(r, 1000);
+        assert_int_equal(r->out->in_flight, 1);
+        fake_lose(r->out, POSTBAG_EREFUSED, i < 10 ? 0x89 : 0x8b);
+        relay_run_ms(r, 1);
+        assert_int_equal(
+            sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
+    }
+    assert_null(strstr(r->log, "ACL"));
+}
+
 static const char *live_state(const struct relay *r)
 {
     static char text[2000];

@@ -12,6 +12,7 @@
  *
  * For CONNACK and DISCONNECT:
  *   a  connect again
+ *   n  connect again, and blame no message
  *   s  use a slow backoff
  *   o  try another server
  *   t  the session was taken over
@@ -48,9 +49,9 @@ static const struct {
     {0x86, "bad user name or password", 'r', 's', 's'},
     {0x87, "not authorized", 'r', 's', 'b'},
     {0x88, "server unavailable", 'r', 'a', 'a'},
-    {0x89, "server busy", 'r', 'a', 'a'},
+    {0x89, "server busy", 'r', 'a', 'n'},
     {0x8a, "banned", 'r', 's', 's'},
-    {0x8b, "server shutting down", 'r', 'a', 'a'},
+    {0x8b, "server shutting down", 'r', 'a', 'n'},
     {0x8c, "bad authentication method", 'r', 's', 's'},
     {0x8d, "keep alive timeout", 'r', 'a', 'a'},
     {0x8e, "session taken over", 'r', 'a', 't'},
@@ -116,6 +117,7 @@ PLAIN_CASE(test_every_puback_reason_gets_the_expected_verdict)
 
 static const char link_letters[] = {
     [LINK_AGAIN] = 'a',
+    [LINK_SERVER_BUSY] = 'n',
     [LINK_SLOW] = 's',
     [LINK_OTHER_SERVER] = 'o',
     [LINK_TAKEN_OVER] = 't',
