@@ -61,6 +61,20 @@ target_compile_options(postbag_build INTERFACE
   -Wdouble-promotion -Wnull-dereference -Wimplicit-fallthrough
   $<$<C_COMPILER_ID:GNU>:-Wlogical-op;-Wduplicated-cond;-Wduplicated-branches>
   $<$<BOOL:${POSTBAG_WERROR}>:-Werror>)
+# A parent project's macro, such as THREADS, can have the name of one of our private
+# constants.  So undefine each inherited macro whose name is one word in capitals.
+# Of such names, only NDEBUG means something to us or to the headers that we use.
+string(TOUPPER "${CMAKE_BUILD_TYPE}" build_type)
+get_directory_property(definitions COMPILE_DEFINITIONS)
+get_directory_property(options COMPILE_OPTIONS)
+list(TRANSFORM definitions PREPEND -D)
+string(JOIN " " flags ${definitions} ${options} ${CMAKE_C_FLAGS}
+  ${CMAKE_C_FLAGS_${build_type}})
+string(REGEX MATCHALL "[ :]-D[A-Za-z0-9_]+" macros " ${flags}")
+list(TRANSFORM macros REPLACE "^.-D" -U)
+list(FILTER macros INCLUDE REGEX "^-U[A-Z][A-Z0-9]*$")
+list(REMOVE_ITEM macros -UNDEBUG)
+target_compile_options(postbag_build INTERFACE ${macros})
 if(POSTBAG_SANITIZE)
   target_compile_options(postbag_build INTERFACE
     -fsanitize=${POSTBAG_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)

@@ -3,6 +3,11 @@
 # installed package.
 cmake_minimum_required(VERSION 3.16...3.25)
 project(consumer LANGUAGES C)
+# A parent's own macros must break neither Postbag's sources nor its headers.
+add_definitions(-DTHREADS -DDEBUG -DPROFILE=1 "-DPREFIX=\"/usr\"" -DVERSION=2)
+add_compile_definitions(NAME=gw STATE=1 TRACE SERIAL=7 STATS TEXT=1)
+add_compile_options(-DLOCAL -DREMOTE=1 -DWARNING=4)
+string(APPEND CMAKE_C_FLAGS " -DPATH=1 -DSESSION -DWINDOW=8")
 if(POSTBAG_SOURCE)
   add_subdirectory(${POSTBAG_SOURCE} postbag)
 elseif(POSTBAG_URL)
