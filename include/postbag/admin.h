@@ -491,7 +491,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_list(struct postbag_admin *a,
  * Call back with one message, including its payload.
  * @param id  NULL: select by seq.  IDs have no index, so an ID is found by
  *            scanning the log, newest first.
- * @return POSTBAG_OK, ENOTFOUND (unknown destination or message)
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination or message).  If the callback
+ *         returns 1, the result is POSTBAG_OK.  Any other value is returned to you.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_show(struct postbag_admin *a,
     const char *dest, int64_t seq, const struct postbag_id *id,

@@ -28,7 +28,6 @@ MEANINGS = {
     "inbound": "It is not subscribed, so no commands arrive.",
     "inbox": "The gateway has given up on some commands.",
     "lease": "Its relay has crashed, hung or lost power.",
-    "name": "Its name differs from its certificate's, or has changed.",
     "paused": "An operator has paused its sending.",
     "pressure": "Its outbox or disk is nearly full.",
     "ram": "Its database is in RAM, so a power cut loses its messages.",
