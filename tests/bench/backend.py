@@ -4,7 +4,8 @@
 example of release 0.3.0, which is read from the git history. Then compare
 a worker with a handler with that of release 0.5.0, and measure how fast it
 sets messages aside when the handler always fails, and retries them. Last,
-compare `push` with the worker that feeds it.
+compare `push` with the worker that feeds it and with that of release 0.6.0,
+and run it beside a refused gateway and behind nginx with a rate limit.
 
 Run this with a Python that has paho-mqtt 2, psycopg and psycopg2. Each
 subscriber drains the same synthetic backlog from a real mosquitto. The figures
@@ -14,9 +15,11 @@ Exit code 1: a subscriber fails, or does not store its whole backlog.
 """
 import argparse
 import contextlib
+import itertools
 import json
 import os
 import random
+import shutil
 import socket
 import sqlite3
 import statistics
@@ -35,11 +38,13 @@ ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = "boards/host/examples/backend"
 sys.path += [str(ROOT / "tests/support"), str(ROOT / EXAMPLES)]
 import rig  # noqa: E402
+import servers  # noqa: E402
 import services  # noqa: E402
 from mqttwire import packet, text, varint  # noqa: E402
 
-RELEASE, RELEASE_050 = "507d227c", "ef543d8e"
+RELEASE, RELEASE_050, RELEASE_060 = "507d227c", "ef543d8e", "e9b54177"
 SOURCES = 50_000
+DATABASES = "SQLite", "PostgreSQL"
 BARE = """
 import sys
 import paho.mqtt.client as mqtt
@@ -62,7 +67,26 @@ FILL = """
 WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d)
 INSERT INTO postbag_message(gateway, topic, source, unprotected, attributes,
   payload)
-SELECT 'a', 'gw/a/data/level', '', true, '%s', '%s' FROM n"""
+SELECT %s, 'gw/a/data/level', '', true, '%s', '%s' FROM n"""
+NGINX = """
+daemon off;
+master_process off;
+user root;  # ignored without a master process, but the default may not exist
+pid {folder}/nginx.pid;
+events {{}}
+http {{
+    access_log off;
+    {temporary}
+    limit_req_zone $server_port zone=all:1m rate=2r/s;
+    server {{
+        listen 127.0.0.1:{port};
+        location / {{
+            limit_req zone=all {burst};
+            proxy_pass {upstream};
+        }}
+    }}
+}}
+"""
 
 
 def peak_mib(pid):
@@ -80,6 +104,13 @@ def cpu_s(pid):
                               capture_output=True).stdout.split()
     return (sum(map(int, fields.split()[11:15])) / os.sysconf("SC_CLK_TCK")
             + sum(map(cpu_s, children)))
+
+
+def extract(release, folder):
+    """Puts a release's package into the folder, from the git history."""
+    archive = subprocess.check_output(
+        ["git", "archive", f"{release}:port/backend"], cwd=ROOT)
+    subprocess.run(["tar", "-xC", folder], check=True, input=archive)
 
 
 class Traffic:
@@ -268,10 +299,7 @@ class Handled(Package):
 
 class Handled050(Handled):
     def prepare(self):
-        subprocess.run(["tar", "-xC", self.folder], check=True,
-                       input=subprocess.check_output(
-                           ["git", "archive", f"{RELEASE_050}:port/backend"],
-                           cwd=ROOT))
+        extract(RELEASE_050, self.folder)
         return super().prepare()
 
 
@@ -291,25 +319,89 @@ class Counting(BaseHTTPRequestHandler):
         self.wfile.write(b"HTTP/1.1 204 No Content\r\n\r\n")
 
 
+class Judging(BaseHTTPRequestHandler):
+    """A mock HTTP endpoint that notes when it has accepted each event. If a
+    payload is "bad", it answers with `server.status`, or with nothing."""
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        server = self.server
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        if b'"data":"bad"' not in body:
+            status = 204
+            server.times += [time.monotonic()] * body.count(b'"specversion"')
+        elif not (status := server.status):
+            self.rfile.read()  # until the pusher gives up
+            return
+        self.wfile.write(b"HTTP/1.1 %d \r\nContent-Length: 0\r\n\r\n" % status)
+
+
+class RateLimit(servers.Server):
+    """A real nginx that passes on two requests a second."""
+
+    def __init__(self, folder, upstream, burst):
+        self.port = port = rig.free_port()
+        temporary = "".join(
+            f"{kind}_temp_path {folder};" for kind in
+            ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+        super().__init__(folder, ["nginx", "-e", "stderr", "-c"],
+                         NGINX.format(**locals()))
+
+
+class Queue:
+    """An empty database in SQLite or PostgreSQL, which is filled with SQL."""
+
+    def __init__(self, stack, name):
+        self.is_sqlite = name == "SQLite"
+        if self.is_sqlite:
+            self.place = f"{services.temporary_folder(stack)}/backend.db"
+            self.pids = []
+            self.db = sqlite3.connect(self.place, timeout=60,
+                                      isolation_level=None)
+        else:
+            server = services.Postgresql(stack, "--autovacuum=off")
+            self.place, self.pids = server.url(), [server.process.pid]
+            self.db = psycopg.connect(self.place, autocommit=True)
+        stack.callback(self.db.close)
+        self.attributes = json.dumps(Traffic().make(1)[0][1])
+
+    def fill(self, count, gateway="'gw' || i", payload="x" * 256):
+        """`gateway` is an SQL expression of the message's number `i`."""
+        self.db.execute(FILL % (count, gateway, self.attributes, payload))
+
+
+def serve(stack, handler, **attributes):
+    """Starts a mock endpoint, and returns its URL."""
+    server = stack.enter_context(
+        ThreadingHTTPServer(("127.0.0.1", 0), handler))
+    vars(server).update(attributes)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    stack.callback(server.shutdown)
+    return f"http://127.0.0.1:{server.server_port}"
+
+
+def start_pusher(stack, url, place, *words, release=None):
+    folder = services.temporary_folder(stack)
+    if release:
+        extract(release, folder)
+    process = rig.Process(
+        folder, "pusher", [sys.executable, "-B", "-m", "postbag_backend",
+                           "push", url, "--db", place, *words],
+        env={"PYTHONPATH": str(folder if release else ROOT / "port/backend")})
+    stack.callback(process.clean_up)
+    process.wait_err("is active")
+    return process
+
+
 class Pusher:
     """A `postbag-backend push` process, and the mock endpoint that it posts
     to."""
 
-    def __init__(self, stack, place, batch=500):
+    def __init__(self, stack, place, batch=500, release=None):
         self.is_open, self.is_done = threading.Event(), threading.Event()
-        server = stack.enter_context(
-            ThreadingHTTPServer(("127.0.0.1", 0), Counting))
-        server.pusher = self
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        stack.callback(server.shutdown)
-        self.process = rig.Process(
-            services.temporary_folder(stack), "pusher",
-            [sys.executable, "-B", "-m", "postbag_backend", "push",
-             f"http://127.0.0.1:{server.server_port}", "--db", place,
-             f"--batch={batch}", "--timeout=1h"],
-            env={"PYTHONPATH": str(ROOT / "port/backend")})
-        stack.callback(self.process.clean_up)
-        self.process.wait_err("is active")
+        self.process = start_pusher(
+            stack, serve(stack, Counting, pusher=self), place,
+            f"--batch={batch}", "--timeout=1h", release=release)
 
     def allow(self, count):
         self.wanted = count
@@ -425,27 +517,102 @@ def measure_push(stack, rounds, size):
             ("waiting when the worker has finished", left, 2000)]
 
 
-def cost_with_queue(is_sqlite, rows, size):
+def measure_old_pusher(rounds, size):
+    """As `measure`, against the pusher of 0.6.0. The CPU time includes that of
+    PostgreSQL."""
+    print(f"{'CPU microseconds per good message':36}       this      0.6.0")
+    targets = []
+    for name, batch in itertools.product(DATABASES, (1, 500)):
+        count, costs = size if batch > 1 else size // 20, []
+        with contextlib.ExitStack() as stack:
+            queues = Queue(stack, name), Queue(stack, name)
+            pushers = [Pusher(stack, queue.place, batch, release) for
+                       queue, release in zip(queues, (None, RELEASE_060))]
+            for _ in range(rounds):
+                costs.append([])
+                for queue, pusher in zip(queues, pushers):
+                    queue.fill(count)
+                    *cpu, _ = pusher.drain(count, *queue.pids)
+                    costs[-1].append(sum(cpu))
+        show(f"{name}, --batch {batch}", *costs)
+        targets.append((f"{name}, --batch {batch} / 0.6.0", statistics.median(
+            ours / theirs for ours, theirs in costs), 1.1))
+    return targets
+
+
+def longest_delay(name, refused, status, seconds, *words):
+    """One gateway has so many messages that get this status, or no answer.
+    Another stores one each second. Returns their longest delay in seconds."""
+    with contextlib.ExitStack() as stack:
+        queue, accepted, stored = Queue(stack, name), [], []
+        url = serve(stack, Judging, status=status, times=accepted)
+        start_pusher(stack, url, queue.place, *words)
+        queue.fill(refused, "'broken'", "bad")
+        for _ in range(seconds):
+            queue.fill(1, "'healthy'")
+            stored.append(time.monotonic())
+            queue.fill(1, "'broken'", "bad")
+            time.sleep(1)
+        rig.wait_for(lambda: len(accepted) >= seconds, "all pass", 90)
+    return max(end - start for start, end in zip(stored, accepted))
+
+
+def measure_refused(seconds):
+    """As `measure`, for the delay that a refused gateway causes another."""
+    print(f"{'Longest delay in ms, --batch 1 or 500':36}     422, 1   422, 500"
+          "   503, 500")
+    targets = []
+    for name, refused in itertools.product(DATABASES, (3000, 100_000)):
+        delays = [longest_delay(name, refused, status, seconds,
+                                f"--batch={batch}")
+                  for status, batch in ((422, 1), (422, 500), (503, 500))]
+        show(f"{refused:,} refused in {name}", [1000 * s for s in delays])
+        targets.append((f"{name}, seconds behind {refused:,} refused",
+                        max(delays), 5))
+    delay = longest_delay("SQLite", 3000, None, 70, "--batch=500")
+    return targets + [("seconds behind timeouts of 30 s", delay, 35)]
+
+
+def measure_rate_limit(seconds):
+    """As `measure`, for 500 messages a second behind nginx."""
+    if not shutil.which("nginx"):
+        print("the rate limit is left out: nginx is not installed")
+        return []
+    targets = []
+    for name, burst in itertools.product(DATABASES, ("", "burst=5 nodelay")):
+        with contextlib.ExitStack() as stack:
+            queue, accepted, stored = Queue(stack, name), [], []
+            nginx = RateLimit(services.temporary_folder(stack),
+                              serve(stack, Judging, times=accepted), burst)
+            stack.callback(nginx.clean_up)
+            start_pusher(stack, f"http://127.0.0.1:{nginx.port}", queue.place,
+                         "--batch=500")
+            began = time.monotonic()
+            for step in range(10 * seconds):
+                time.sleep(max(began + step / 10 - time.monotonic(), 0))
+                queue.fill(50)
+                stored += [time.monotonic()] * 50
+            rig.wait_for(lambda: len(accepted) >= len(stored), "all pass", 90)
+        targets.append((
+            f"{name}, seconds behind nginx with {burst or 'no burst'}",
+            max(end - start for start, end in zip(stored, accepted)), 5))
+    return targets
+
+
+def cost_with_queue(name, rows, size):
     """Measures a pusher whose queue holds `rows` rows. Returns:
     - the CPU microseconds per message, for the pusher plus the database
     - the pusher's peak memory in MiB
     - the CPU milliseconds that the `status` command takes"""
     with contextlib.ExitStack() as stack:
-        if is_sqlite:
-            place, pids = f"{services.temporary_folder(stack)}/backend.db", []
-            db = sqlite3.connect(place, timeout=60, isolation_level=None)
-        else:
-            server = services.Postgresql(stack, "--autovacuum=off")
-            place, pids = server.url(), [server.process.pid]
-            db = psycopg.connect(place, autocommit=True)
-        stack.callback(db.close)
+        queue = Queue(stack, name)
+        db, place, pids = queue.db, queue.place, queue.pids
         pusher = Pusher(stack, place)
-        (_, attributes, payload), = Traffic().make(1)
         for _ in range(rows // size):
-            db.execute(FILL % (size, json.dumps(attributes), payload))
-            db.execute("DELETE FROM postbag_message" if is_sqlite
+            queue.fill(size, "'a'")
+            db.execute("DELETE FROM postbag_message" if queue.is_sqlite
                        else "TRUNCATE postbag_message")
-        if not is_sqlite:
+        if not queue.is_sqlite:
             db.execute("CHECKPOINT")
         before = sum(map(cpu_s, pids)) + sum(os.times()[2:4])
         status = subprocess.check_output(
@@ -461,10 +628,10 @@ def measure_long_queue(size):
     """As `measure`, for a pusher with a million rows waiting."""
     print(f"{'Rows waiting':36}  µs/message   peak MiB  status ms")
     targets = []
-    for name in "SQLite", "PostgreSQL":
+    for name in DATABASES:
         costs = []
         for rows in size, 1_000_000 // size * size:
-            costs.append(cost_with_queue(name == "SQLite", rows, size))
+            costs.append(cost_with_queue(name, rows, size))
             show(f"{rows:,} in {name}", costs[-1])
         targets += [(f"{name}, long / short queue, {what}", long / short, 1.3)
                     for what, short, long
@@ -484,9 +651,16 @@ def main():
     parser.add_argument("--only-long-queue", action="store_true",
                         help="measure a pusher with a million rows waiting,"
                         " which needs 2 GB of disk and is otherwise left out")
+    parser.add_argument("--only-faults", action="store_true",
+                        help="measure a pusher beside a refused gateway and"
+                        " behind nginx, which takes six minutes and is"
+                        " otherwise left out")
     args = parser.parse_args()
     targets = measure_long_queue(args.messages) if args.only_long_queue else []
-    is_all = not (args.only_handler or args.only_push or args.only_long_queue)
+    if args.only_faults:
+        targets += measure_refused(10) + measure_rate_limit(30)
+    is_all = not (args.only_handler or args.only_push or args.only_long_queue
+                  or args.only_faults)
     for is_chosen, function, rounds, size in (
             (False, measure, args.rounds, args.messages),
             (args.only_handler, measure_handler, args.rounds,
@@ -496,6 +670,8 @@ def main():
         if is_all or is_chosen:
             with contextlib.ExitStack() as stack:
                 targets += function(stack, rounds, size)
+    if is_all or args.only_push:
+        targets += measure_old_pusher(args.rounds, args.messages)
     for name, value, most in targets:
         print(f"{name}: {value:.3g}, at most {most:.3g}:",
               "met" if value <= most else "MISSED")

@@ -349,7 +349,7 @@ class Long(Case):
                 ("one line", *login, "lines"), ("one line", *login, "empty"),
                 ("UTF-16", *login, "wide"), ("65535 bytes", *login, "long"),
                 ("backend.db does not exist", "status"),
-                ("need --handler", "run", url, "--consumer=a"),
+                ("need --handler", "run", url, "--consumer=a", "--observe"),
                 ("not a database", "run", url, "--db=app.py"),
                 ("need a URL with mqtts", "run", url, "--ca-file=ca.pem"),
                 ("one level {gateway}", "run", url, "--topics=gw/#"),

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Tests the parts of `postbag-backend push`: how it encodes events, how it
-makes HTTP requests, and when it retries a message or gives up."""
+"""Tests the parts of `postbag-backend push`: how it encodes events, and how
+it makes HTTP requests."""
 import json
-import logging
 import random
+import socket
 import tempfile
 import time
+import tracemalloc
 import unittest
 from datetime import UTC, datetime
 from email.utils import formatdate
@@ -16,14 +17,21 @@ import backend  # noqa: F401
 import events
 import rig
 from postbag_backend import Message
-from postbag_backend.db import sqlite
 from postbag_backend.model import Error
-from postbag_backend.push import event, headers, lease, queue, sender
-from postbag_backend.push.client import Client, Failure
+from postbag_backend.push import event, headers
+from postbag_backend.push.client import Client
 from receiver import Receiver
 
-REFUSED = Failure("HTTP 400")
-BUSY = Failure("HTTP 503", is_outage=True)
+MIB = 1024 * 1024
+
+
+def peak_bytes(work):
+    tracemalloc.start()
+    try:
+        work()
+        return tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
 
 
 class Events(unittest.TestCase):
@@ -48,6 +56,39 @@ class Events(unittest.TestCase):
             self.assertEqual({name: got.get(name) for name in expected},
                              expected)
             self.assertEqual(got["receivedtime"], "1970-01-01T00:00:00.001Z")
+
+    def test_memory_for_an_event_is_a_small_multiple_of_its_size(self):
+        for payload, attributes in (
+                (b"[%s0]" % (b"[[]]," * (MIB // 5)), {}),
+                (b'["\xf0\x9f\x98\x80"%s]' % (b',"ab"' * (MIB // 5)), {}),
+                (b"1", {"source": "a" * MIB, "dataschema": "a:" + "b" * MIB})):
+            with self.subTest(payload[:9]):
+                self.assertLess(peak_bytes(
+                    lambda: self.encode(payload, attributes)), 10 * MIB)
+
+    def test_many_names_that_collide_do_not_make_a_huge_event(self):
+        names = {chr(0x4e00 + each): "v" for each in range(3000)}
+        encoded = self.encode(b"1", names)
+        self.assertEqual(list(json.loads(encoded).values()).count("v"), 3000)
+        self.assertLess(len(encoded), 20 * 3000)
+
+    def test_json_is_recognized_wherever_it_is_cut_into_pieces(self):
+        chance = random.Random(rig.SEED)
+        sample = rb'{"a,":[1,[],{"b":"\\\",[","c":"\\"},[[2,3],4]],"":{},"":5}'
+        for _ in range(3000):
+            text = bytearray(sample)
+            for _ in range(chance.randrange(3)):
+                at = chance.randrange(len(text))
+                text[at:at + chance.randrange(3)] = chance.choice(
+                    [b"", *(bytes([each]) for each in rb'[]{},:"\0')])
+            try:
+                expected = json.loads(text)
+            except ValueError:
+                expected = text.decode()
+            with mock.patch("postbag_backend.push.syntax.PIECE_BYTES",
+                            chance.randrange(1, 30)):
+                self.assertEqual(
+                    json.loads(self.encode(bytes(text), {}))["data"], expected)
 
     def test_handler_gets_the_time_in_utc_or_none(self):
         def message(**attributes):
@@ -117,6 +158,35 @@ class Requests(unittest.TestCase):
         self.assertIn("--timeout",
                       self.post(b"HTTP/1.1 200 \r\nA: ", b"x").reason)
 
+    def test_any_5xx_or_missing_answer_is_no_verdict_on_the_message(self):
+        for status in 307, 400, 404, 422, 429, 500, 501, 503, 507:
+            self.receiver.answer = lambda _: status
+            self.assertEqual(self.post().is_verdict, status < 429)
+        self.assertFalse(self.post(b"").is_verdict)
+
+    def test_answer_with_huge_headers_or_chunks_costs_little(self):
+        self.assertIn("not valid HTTP", self.post(
+            b"HTTP/1.1 500 \r\n%s\r\n" % (b"A: %s\r\n" % (b"x" * 60000) * 90)
+        ).reason)
+        raw = (b"HTTP/1.1 200 \r\nTransfer-Encoding: chunked\r\n\r\n-1\r\n"
+               + bytes(20 * MIB))
+        self.assertLess(peak_bytes(lambda: self.assertIsNone(self.post(raw))),
+                        2 * MIB)
+
+    def test_second_address_gets_its_turn_and_is_then_tried_first(self):
+        """A listener with a full backlog drops packets. The name lookup is a
+        mock."""
+        silent = self.enterContext(
+            socket.create_server(("127.0.0.1", 0), backlog=0))
+        self.enterContext(socket.create_connection(silent.getsockname()))
+        self.enterContext(mock.patch("socket.getaddrinfo", return_value=[
+            (socket.AF_INET, socket.SOCK_STREAM, 0, "", address) for address
+            in (silent.getsockname(), self.receiver.server_address)]))
+        self.client = self.new_client(3)
+        self.assertIsNone(self.post(b"HTTP/1.0 204 \r\n\r\n"))
+        silent.accept()[0].close()  # it would now connect, and never answer
+        self.assertIsNone(self.post())
+
     def test_retry_after_header_gives_a_delay_of_at_most_an_hour(self):
         for text, seconds in (
                 ("70", 70), (formatdate(time.time() + 600, usegmt=True), 600),
@@ -161,195 +231,6 @@ class Requests(unittest.TestCase):
             with self.assertRaises(Error) as raised:
                 Client(url, None, None, 1)
             self.assertNotIn("secret", str(raised.exception))
-
-
-class Decisions(unittest.TestCase):
-    """Tests a Sender on SQLite, with a mock process and a simulated clock.
-    Each payload is a number. `judge` plays the endpoint: it gets the numbers
-    of one request, and returns a Failure to refuse them."""
-
-    def setUp(self):
-        self.db, self.now = sqlite.Sqlite(":memory:"), 0.0
-        self.addCleanup(self.db.close)
-        self.enterContext(mock.patch.object(
-            sender, "time", mock.Mock(monotonic=lambda: self.now)))
-        self.enterContext(mock.patch.object(sender, "random",
-                                            random.Random(rig.SEED)))
-        self.enterContext(mock.patch.dict(sqlite.MACROS, now="0"))
-        logging.disable(logging.WARNING)
-        self.addCleanup(logging.disable, logging.NOTSET)
-        lease.turn_on(self.db)
-        self.sender = sender.Sender(self, 1)
-        self.accepted, self.calls, self.ids = [], [], {}
-        self.judge = lambda numbers: None
-
-    def post(self, entries):
-        numbers = [int(each.message.payload) for each in entries]
-        for number, each in zip(numbers, entries):
-            self.ids.setdefault(number, set()).add(each.message.id)
-        self.calls.append(self.now)
-        self.wait(0.001)
-        if not (failure := self.judge(numbers)):
-            self.accepted += numbers
-            queue.remove(self.db, entries)
-        return failure
-
-    def transact(self, _write, work, *args):
-        return work(self.db, *args)
-
-    def wait(self, seconds, reason=None):
-        self.now += seconds
-
-    def store(self, numbers):
-        self.db.insert(
-            "postbag_message",
-            "gateway, topic, source, unprotected, attributes, payload",
-            [("a", "t", "", True, "{}", b"%d" % each) for each in numbers])
-
-    def run_for(self, seconds):
-        end = self.now + seconds
-        while self.now < end:
-            sqlite.MACROS["now"] = str(int(self.now * 1000))
-            self.sender.step()
-
-    def refuse(self, bad, failure=REFUSED):
-        self.judge = lambda numbers: set(numbers) & set(bad) and failure
-
-    def dead(self):
-        return sorted(int(payload) for payload, in self.db.run(
-            "SELECT payload FROM postbag_consumer_dead"))
-
-    def test_outage_loses_nothing_and_keeps_the_order(self):
-        for failure in REFUSED, BUSY:
-            for batch in 1, 20:
-                self.sender = sender.Sender(self, batch)
-                self.accepted, self.calls = [], []
-                self.store(range(100))
-                self.refuse(range(100), failure)
-                self.run_for(3600)
-                self.assertLess(len(self.calls), 800)
-                self.refuse([])
-                self.run_for(1)
-                self.assertEqual(self.accepted, list(range(100)))
-        self.assertEqual(self.dead(), [])
-
-    def test_refused_messages_become_dead_and_keep_their_ids_on_retry(self):
-        for batch in 1, 50:
-            bad = range(batch * 1000, batch * 1000 + 300, 20)
-            self.sender, self.accepted = sender.Sender(self, batch), []
-            self.store(every := range(bad.start, bad.stop))
-            self.refuse(bad)
-            self.run_for(6)
-            self.assertEqual(self.accepted,
-                             [each for each in every if each not in bad])
-            self.run_for(12)
-            self.assertEqual(self.dead(), list(bad))
-            self.refuse([])
-            self.db.run("UPDATE postbag_consumer_dead SET retry = true")
-            self.run_for(2)
-            self.assertCountEqual(self.accepted, every)
-            self.assertEqual(self.dead(), [])
-        self.assertEqual({len(each) for each in self.ids.values()}, {1})
-        self.assertEqual(len(set.union(*self.ids.values())), len(self.ids))
-
-    def test_long_run_of_bad_messages_does_not_stop_the_rest(self):
-        self.store(range(600))
-        self.refuse(range(500))
-        self.run_for(60)
-        self.assertCountEqual(self.accepted, range(500, 600))
-        self.assertEqual(self.dead(), list(range(500)))
-
-    def test_one_accepted_message_causes_at_most_32_dead_letters(self):
-        self.store(range(61))
-        self.refuse(range(60))
-        self.run_for(60)
-        self.assertEqual((self.accepted, self.dead()), ([60], list(range(32))))
-        self.store([61])
-        self.run_for(60)
-        self.assertEqual((self.accepted, self.dead()),
-                         ([60, 61], list(range(60))))
-
-    def test_lone_bad_message_waits_until_a_later_one_is_accepted(self):
-        self.store([0])
-        self.refuse([0])
-        self.run_for(3600)
-        self.assertEqual(self.dead(), [])
-        self.store([1])
-        self.run_for(15)
-        self.assertEqual((self.accepted, self.dead()), ([1], [0]))
-
-    def test_message_that_looks_like_an_outage_does_not_stop_the_rest(self):
-        self.store(range(5))
-        self.refuse([0], BUSY)
-        self.run_for(50)
-        self.assertEqual((self.accepted, self.dead()), ([1, 2, 3, 4], []))
-        self.run_for(600)
-        self.assertEqual(self.dead(), [0])
-
-    def test_one_success_during_an_outage_causes_no_dead_letter(self):
-        self.store(range(50))
-        self.judge = lambda numbers: (
-            BUSY if numbers == [0] or self.accepted else None)
-        self.run_for(3600)
-        self.assertEqual((len(self.accepted), self.dead()), (1, []))
-
-    def test_one_broken_replica_of_two_causes_no_dead_letter(self):
-        chance = random.Random(1)
-        self.judge = lambda _: chance.random() < 0.5 and BUSY
-        self.store(range(3000))
-        self.run_for(20000)
-        self.assertCountEqual(self.accepted, range(3000))
-
-    def test_outage_does_not_count_against_a_postponed_message(self):
-        self.store(range(3))
-        self.refuse([0])
-        while len(self.accepted) < 2:
-            self.run_for(0.001)
-        self.refuse([0], BUSY)
-        self.run_for(200)
-        self.refuse([])
-        self.run_for(32)
-        self.assertEqual((self.accepted, self.dead()), ([1, 2, 0], []))
-
-    def test_flaky_endpoint_causes_no_dead_letter(self):
-        chance = random.Random(1)
-        self.judge = lambda _: chance.random() < 0.3 and REFUSED
-        self.store(range(500))
-        self.run_for(200)
-        self.assertCountEqual(self.accepted, range(500))
-
-    def test_next_request_waits_as_long_as_the_retry_after_header_says(self):
-        self.store(range(50))
-        self.refuse(range(50), Failure("HTTP 429", True, 100))
-        self.run_for(3000)
-        self.assertGreaterEqual(min(
-            b - a for a, b in zip(self.calls, self.calls[1:])), 100)
-
-    def test_batch_that_the_endpoint_finds_too_large_is_split(self):
-        self.sender = sender.Sender(self, 100)
-        self.judge = lambda numbers: len(numbers) > 10 and Failure("HTTP 413")
-        self.store(range(300))
-        self.run_for(1)
-        self.assertEqual(self.accepted, list(range(300)))
-
-    def test_row_that_an_application_has_written_is_pushed(self):
-        self.db.insert("postbag_push", queue.COPIED, [
-            (0, "a", "t", attributes, "1")
-            for attributes in ('{"id": 7, "a": null, "b": [1]}', "[]", "x")])
-        self.assertEqual(
-            [each.message.attributes for each in queue.oldest(self.db, 0, 9)],
-            [{"id": "7", "b": "[1]"}, {"id": "0-2"}, {"id": "0-3"}])
-
-    def test_request_has_about_a_mebibyte_of_payloads(self):
-        self.db.insert("postbag_push", queue.COPIED,
-                       [(0, "a", "t", "{}", bytes(400_000))] * 5)
-        self.assertEqual(len(queue.oldest(self.db, 0, 100)), 3)
-
-    def test_backlog_is_counted_beyond_the_rows_that_are_read(self):
-        self.store(range(30))
-        sqlite.MACROS["now"] = "7000"
-        with mock.patch.object(queue, "COUNTED", 10):
-            self.assertEqual(queue.backlog(self.db), (30, 7))
 
 
 if __name__ == "__main__":

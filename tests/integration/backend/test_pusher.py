@@ -25,9 +25,10 @@ import workers
 from receiver import Receiver
 from test_command import PROGRAM
 
-RELEASE_050 = "ef543d8e"
+RELEASE_050, RELEASE_060 = "ef543d8e", "e9b54177"
+MIB = 1024 * 1024
 INSERT = ("INSERT INTO postbag_message(gateway, topic, source, unprotected,"
-          " attributes, payload) VALUES ('a', 'gw/a/t', '', true, {0}, {0})")
+          " attributes, payload) VALUES ({0}, 'gw/a/t', '', true, {0}, {0})")
 READ_EVENTS = """
 const { HTTP } = require("cloudevents");
 const requests = JSON.parse(require("fs").readFileSync(0));
@@ -60,18 +61,30 @@ class Case(workers.Case):
                      "the events arrive")
         self.assertEqual(self.receiver.data(), list(data))
 
-    def old_worker(self, url):
-        """Starts a worker of release 0.5.0, from the git history."""
-        archive = subprocess.run(
-            ["git", "archive", "--prefix=old/", f"{RELEASE_050}:port/backend"],
-            cwd=backend.ROOT, capture_output=True)
-        if archive.returncode:
-            self.skipTest("no git history")
-        subprocess.run(["tar", "-x"], input=archive.stdout, check=True)
-        worker = self.keep(rig.Process(self.folder, "old", [
-            *PROGRAM, "run", self.mosquitto.uri(), "--db", url], cwd="old"))
-        worker.wait_err("subscribed")
-        return worker
+    def old(self, release, *words, until):
+        """Starts a process of a release, from the git history."""
+        if not os.path.exists("old"):
+            archive = subprocess.run(
+                ["git", "archive", "--prefix=old/", f"{release}:port/backend"],
+                cwd=backend.ROOT, capture_output=True)
+            if archive.returncode:
+                self.skipTest("no git history")
+            subprocess.run(["tar", "-x"], input=archive.stdout, check=True)
+        process = self.keep(rig.Process(self.folder, f"old-{words[0]}",
+                                        [*PROGRAM, *words], cwd="old"))
+        process.wait_err(until)
+        return process
+
+    def old_worker(self, url, release=RELEASE_050):
+        return self.old(release, "run", self.mosquitto.uri(), "--db", url,
+                        until="subscribed")
+
+    def refuse(self, status):
+        self.receiver.answer = lambda request: (
+            status if b'"bad' in request.body else 200)
+
+    def wait_status(self, text):
+        rig.wait_for(lambda: text in self.command("status"), text)
 
 
 class Both:
@@ -106,12 +119,11 @@ class Both:
         self.wait_data(1, 2, 0)
 
     def test_dead_retry_subcommand_pushes_a_refused_message_again(self):
-        self.receiver.answer = lambda request: (
-            500 if b'"bad"' in request.body else 200)
+        self.refuse(422)
         pusher = self.pusher("--batch=10")
         self.store((b"1", {}), (b"bad", {}), (b"2", {}))
         pusher.wait_err("dead letter")
-        self.assertIn("HTTP 500", self.command("dead", "list",
+        self.assertIn("HTTP 422", self.command("dead", "list",
                                                "--consumer=push"))
         self.assertNotIn("secret", self.command(
             "dead", "show", "--all", "--consumer=push"))
@@ -157,11 +169,109 @@ class Both:
             self.assertIn("yes", self.call("status", "--db", url))
         self.assertNotIn("trying again", worker.err())
 
-    def store(self, *messages):
+    def test_refused_gateway_is_named_and_does_not_hold_up_another(self):
+        self.refuse(503)
+        pusher = self.pusher("--batch=500")
+        self.store(*((b"bad%d" % each, {}) for each in range(3000)),
+                   gateway="it's\x1b")
+        for count in range(1, 4):
+            self.store((b"%d" % count, {}))
+            self.wait_data(*range(1, count + 1))
+        named = """gateway "it's\\x1b" (HTTP 503"""
+        self.wait_status(named)
+        pusher.wait_err(named)
+        self.assertNotIn("stalled", self.command("status"))
+        self.receiver.answer = lambda _: 200
+        self.wait_data(1, 2, 3, *(f"bad{each}" for each in range(3000)))
+        rig.wait_for(lambda: "refuses" not in self.command("status"),
+                     "the warning ends")
+
+    def test_processes_of_0_6_0_run_beside_these_and_take_over(self):
+        self.refuse(500)
+        pusher, worker = self.pusher(), self.old_worker(self.url, RELEASE_060)
+        self.old(RELEASE_060, "push", self.receiver.url, "--db", self.url,
+                 until="standing by")
+        self.store((b"bad1", {}), (b"bad2", {}), gateway="b")
+        self.feed("1")
+        self.wait_data(1)
+        self.wait_status("gateway 'b'")
+        with contextlib.chdir("old"):
+            self.assertIn("push: 2 waiting", self.command("status"))
+        self.assertEqual((pusher.end(), worker.end()), (0, 0))
+        self.receiver.answer = lambda _: 200
+        self.wait_data(1, "bad1", "bad2")
+        self.worker()
+        self.feed("2")
+        self.wait_data(1, "bad1", "bad2", 2)
+        self.assertNotIn("refuses", self.command("status"))
+
+    def test_advice_for_a_handler_works_and_stores_each_message_once(self):
+        """The first message comes again, as if it had got no receipt."""
+        Path("app.py").write_text("def ignore(db, message): pass")
+        storing = self.worker()
+        self.feed("1")
+        self.wait_count("postbag_message", 1)
+        self.assertEqual(storing.end(), 0)
+        handling = self.worker("--handler=app:ignore")
+        self.pusher()
+        advice = re.search("NOT pushed.*`(--consumer .*)`",
+                           self.command("status"))[1]
+        self.worker(*advice.split())
+        self.assertNotIn("NOT pushed", self.command("status"))
+        self.seq = 0
+        self.feed("1", "2")
+        self.wait_data(2)
+        self.wait_count("postbag_id", 4)
+        self.assertEqual(handling.end(), 0)
+        for name in "default", "third":
+            self.assertRegex(self.command(
+                "run", self.mosquitto.uri(), "--consumer", name, code=1),
+                "consumer store already stores")
+        self.assertEqual(self.count("postbag_message"), 2)
+        self.assertEqual(self.count("postbag_consumer"), 2)
+        self.old_worker(self.url, RELEASE_060)
+        self.assertIn("is stored twice", self.command("status"))
+
+    def test_no_second_consumer_stores_beside_the_default_one(self):
+        for start in (lambda: self.old_worker(self.url)), self.worker:
+            worker = start()
+            self.assertIn("consumer default", self.command(
+                "run", self.mosquitto.uri(), "--consumer=store", code=1))
+            self.assertEqual(worker.end(), 0)
+
+    def test_missing_trigger_is_reported_and_a_restart_restores_it(self):
+        pusher = self.pusher()
+        self.sql("ALTER TABLE postbag_message RENAME TO earlier")
+        self.sql("CREATE TABLE postbag_message AS SELECT * FROM earlier")
+        self.sql("ALTER TABLE postbag_message DROP COLUMN received_ms")
+        self.sql("ALTER TABLE postbag_message ADD received_ms int DEFAULT 1")
+        self.assertIn("lacks the trigger", self.command("status"))
+        pusher.wait_err("lacks the trigger")
+        self.assertEqual(pusher.end(), 0)
+        self.pusher()
+        self.store((b"1", {}))
+        self.wait_data(1)
+        self.assertNotIn("trigger", self.command("status"))
+
+    def test_message_beyond_a_limit_is_a_dead_letter_with_its_payload(self):
+        self.pusher("--batch=10")
+        largest = {f"h{each}": "x" * 65535 for each in range(64)}
+        self.store((bytes(16 * MIB + 1), {}),
+                   (b"1", dict.fromkeys(range(100_001), "")),
+                   (b"22", {"a": "x" * 32 * MIB}), (b"x" * 16 * MIB, largest))
+        self.wait_count("postbag_consumer_dead", 3)
+        self.wait_data("x" * 16 * MIB)
+        for size, cause in ((16 * MIB + 1, "payload"), (1, "100,000"),
+                            (2, "attributes exceed")):
+            self.assertIn(cause, self.value(
+                "SELECT error FROM postbag_consumer_dead"
+                f" WHERE length(payload) = {size}"))
+
+    def store(self, *messages, gateway="a"):
         with contextlib.closing(self.connect()) as db:
             for payload, attributes in messages:
                 db.execute(INSERT.format(self.MARK),
-                           (json.dumps(attributes), payload))
+                           (gateway, json.dumps(attributes), payload))
             db.commit()
 
     def sql(self, text):
@@ -305,10 +415,15 @@ class Postgresql(Both, Case):
     def test_row_that_commits_after_a_later_one_is_pushed(self):
         self.pusher("--batch=10")
         with self.connect() as slow:
-            slow.execute(INSERT.format("%s"), ("{}", b"1"))
+            slow.execute(INSERT.format("%s"), ("a", "{}", b"1"))
             self.store((b"2", {}))
             self.wait_data(2)
         self.wait_data(2, 1)
+
+    def test_disabled_trigger_is_reported(self):
+        self.pusher()
+        self.sql("ALTER TABLE postbag_message DISABLE TRIGGER USER")
+        self.assertIn("lacks the trigger", self.command("status"))
 
     def test_database_crash_during_an_http_request_repeats_nothing(self):
         self.pusher()

@@ -20,6 +20,7 @@ SCRIPTS = ("test_wire.py", "test_tables.py", "test_command.py",
            "test_worker.py", "test_frameworks.py", "test_fleet.py",
            "test_operation.py", "test_mistakes.py", "test_settings.py",
            "test_isolation.py Postgresql", "test_push.py",
+           "test_push_order.py",
            "test_limits.py Short",
            *["../../bench/backend.py"] * rig.PROVE)
 

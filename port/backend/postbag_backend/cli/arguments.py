@@ -158,7 +158,7 @@ def _run(parser: ArgumentParser) -> None:
     add("--handler", metavar="MODULE:FUNCTION",
         help="call FUNCTION(db, message) instead of storing the message")
     add("--consumer", type=consumer, default=DEFAULT_CONSUMER, metavar="NAME",
-        help="give the handler its own subscription, ids and dead letters")
+        help="give the worker its own subscription, ids and dead letters")
     add("--transaction", metavar="MODULE:FUNCTION",
         help="run the handler on the application's own connection")
     add("--handler-timeout", type=duration, default="30s", metavar="TIME",

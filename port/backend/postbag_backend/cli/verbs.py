@@ -154,8 +154,9 @@ def _run(db: Database, args: Namespace) -> int:
     if args.name is not None and not re.fullmatch("[^/+#]+", args.name):
         raise Error("--name must not be empty, or contain /, + or #")
     ending = "" if args.consumer == DEFAULT_CONSUMER else f".{args.consumer}"
-    if (ending or args.transaction) and args.handler is None:
-        raise Error("--consumer and --transaction need --handler")
+    if (ending and args.observe or args.transaction) and args.handler is None:
+        raise Error("--transaction, and --consumer with --observe, need"
+                    " --handler")
     if args.max_packet and args.mqtt_version != "5":
         raise Error("--max-packet needs MQTT 5")
     topics = Topics(args.topics, args.commands, args.replies, args.health)

@@ -3,6 +3,7 @@
 leaves this module, because each can contain a secret."""
 import contextlib
 import http.client
+import io
 import re
 import socket
 import ssl
@@ -12,6 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC
 from email.utils import parsedate_to_datetime
+from typing import Any
 from urllib.parse import urlsplit
 
 from .. import __version__
@@ -23,8 +25,10 @@ TICK_S = 0.1
 IDLE_S = 4  # after this, a server or a firewall may have closed the connection
 # The body of a 2xx is read only so that the connection can be used again.
 BODY_BYTES, BODY_S = 65536, 0.5
+HEAD_BYTES = 65536  # of an answer
 LONGEST_RETRY_AFTER_S = 3600
 BUSY = (401, 408, 429, 502, 503, 504)  # these rarely concern one message
+TIMEOUTS = (408, 504)
 
 
 @dataclass
@@ -33,6 +37,14 @@ class Failure:
     reason: str
     is_outage: bool = False  # the request's content is an unlikely cause
     retry_after_s: float = 0
+    is_verdict: bool = False  # its status puts the cause on the request
+    is_timeout: bool = False
+    is_unsent: bool = False  # so its content cannot be the cause
+
+    @property
+    def means_later(self) -> bool:
+        """Whether a rate limit may have answered."""
+        return self.is_outage and not self.is_timeout
 
 
 class Client:
@@ -63,6 +75,7 @@ class Client:
             parts.query and f"?{parts.query}")
         self._headers_file, self._ca_file = headers_file, ca_file
         self._timeout_s = timeout_s
+        self._last_address: list[object] = []
         self._link = self._new_link()
         self._succeeded_at: float | None = time.monotonic()
 
@@ -73,7 +86,7 @@ class Client:
             try:
                 self._link = self._new_link()
             except Error as error:
-                return Failure(str(error), is_outage=True)
+                return Failure(str(error), is_outage=True, is_unsent=True)
         elif time.monotonic() > self._succeeded_at + IDLE_S:
             self._link.close()
         is_reused = self._link.sock is not None
@@ -88,17 +101,76 @@ class Client:
             return self.post(content_type, body, tick)
         return call.failure
 
-    def _new_link(self) -> http.client.HTTPConnection:
+    def _new_link(self) -> "_Link":
         self._headers = ({} if self._headers_file is None
                          else headers.read(self._headers_file))
-        # This only ends an abandoned call.
-        timeout_s = min(self._timeout_s + 1, 10**6)
-        if self._has_tls:
-            return http.client.HTTPSConnection(
-                self._host, self._port or 443, timeout=timeout_s,
-                context=tls_context(self._ca_file))
-        return http.client.HTTPConnection(self._host, self._port or 80,
-                                          timeout_s)
+        return _Link(self._host, self._port,
+                     tls_context(self._ca_file) if self._has_tls else None,
+                     min(self._timeout_s, 10**6), self._last_address)
+
+
+class _Lines(io.BufferedReader):
+    """Limits an answer's lines together. http.client would admit 6 MiB of
+    headers, and parses some of them in quadratic time."""
+    _left = HEAD_BYTES
+
+    def readline(self, size: int | None = -1) -> bytes:
+        """Raises HTTPException beyond the limit."""
+        line = super().readline(size)
+        self._left -= len(line)
+        if self._left < 0:
+            raise http.client.HTTPException
+        return line
+
+
+class _Answer(http.client.HTTPResponse):
+    """An answer whose head is limited."""
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self.fp = _Lines(self.fp.detach())
+
+
+class _Link(http.client.HTTPConnection):
+    """A connection that gives each address of the host a share of the time.
+    It tries `last_address` first, and stores the one that works there."""
+    response_class = _Answer
+
+    def __init__(self, host: str, port: int | None,
+                 context: ssl.SSLContext | None, timeout_s: float,
+                 last_address: list[object]) -> None:
+        self.default_port = 443 if context else 80
+        super().__init__(host, port or self.default_port)
+        self._tls, self._timeout_s = context, timeout_s
+        self._last_address = last_address
+
+    def connect(self) -> None:
+        """Raises the error of the last address."""
+        found = socket.getaddrinfo(self.host, self.port,
+                                   type=socket.SOCK_STREAM)
+        found.sort(key=lambda each: each[4] not in self._last_address)
+        for count, (family, *_, address) in enumerate(found, 1):
+            is_last = count == len(found)
+            try:
+                self._open(family, address, self._timeout_s / (
+                    1 if is_last else len(found) + 1))
+            except OSError as error:
+                self.close()
+                if is_last or isinstance(error, ssl.SSLCertVerificationError):
+                    raise
+            else:
+                self._last_address[:] = [address]
+                return
+
+    def _open(self, family: int, address: Any, timeout_s: float) -> None:
+        self.sock = socket.socket(family)
+        self.sock.settimeout(timeout_s)
+        self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.sock.connect(address)
+        if self._tls:
+            self.sock = self._tls.wrap_socket(self.sock,
+                                              server_hostname=self.host)
+        self.sock.settimeout(self._timeout_s + 1)  # ends an abandoned call
 
 
 class _Call(threading.Thread):
@@ -112,8 +184,8 @@ class _Call(threading.Thread):
         self._socket: socket.socket | None = None
         self._end = 0.0
         self._is_abandoned = False
-        self.failure: Failure | None = Failure("no answer within --timeout",
-                                               is_outage=True)
+        self.failure: Failure | None = Failure(
+            "no answer within --timeout", is_outage=True, is_timeout=True)
         self.is_complete = False  # a 2xx with its whole body
         self.was_closed = False  # without an answer
 
@@ -128,6 +200,8 @@ class _Call(threading.Thread):
                 self.join(TICK_S)
         finally:
             self._is_abandoned = True
+            if self.failure and not self._socket:
+                self.failure.is_outage = self.failure.is_unsent = True
             if self.is_alive() and not self.is_complete and self._socket:
                 with contextlib.suppress(OSError):
                     self._socket.shutdown(socket.SHUT_RDWR)
@@ -138,7 +212,7 @@ class _Call(threading.Thread):
         except (OSError, ValueError, http.client.HTTPException) as error:
             if self.failure and not self._is_abandoned:
                 self.was_closed = isinstance(error, OSError)
-                self.failure = Failure(_describe(error), not self._socket)
+                self.failure = Failure(_describe(error))
         if not self.is_complete:
             self._link.close()
 
@@ -155,7 +229,9 @@ class _Call(threading.Thread):
             self.failure = _judge(answer)
             if not self.failure:
                 self._end = time.monotonic() + BODY_S
-                answer.read(BODY_BYTES)
+                # `read` has no limit if a chunk claims a negative length.
+                answer.readinto(bytearray(
+                    min(BODY_BYTES, answer.length or BODY_BYTES)))
                 self.is_complete = answer.isclosed() and not self._is_abandoned
 
 
@@ -167,7 +243,9 @@ def _judge(answer: http.client.HTTPResponse) -> Failure | None:
     if 300 <= status < 400:
         reason += ", and push follows no redirect"
     wait_s = _retry_after_s(answer.getheader("Retry-After", "").strip())
-    return Failure(reason, status in BUSY or wait_s > 0, wait_s)
+    is_outage = status in BUSY or wait_s > 0
+    return Failure(reason, is_outage, wait_s, is_timeout=status in TIMEOUTS,
+                   is_verdict=status < 500 and not is_outage)
 
 
 def _retry_after_s(text: str) -> float:

@@ -1,33 +1,44 @@
 # SPDX-License-Identifier: MIT
 """Writes any stored message as a valid CloudEvent in JSON."""
 import base64
+import codecs
 import json
 import re
+from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from urllib.parse import quote
 
 from ..model import Message
 from ..protocol.structured import JSON_TYPE
+from . import syntax
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+TEXT_BYTES = 65536
 TEXT_TYPE = re.compile(r"text/.*|[^;]*[/+]xml\s*(;.*)?", re.IGNORECASE)
 MEDIA_TYPE = re.compile(r"[\w.+-]+/[\w.+-]+ *(;[ -~]*)?", re.ASCII)
-URI_PART = r"(?:[\w.~!$&'()*+,;=:@/?-]|%[0-9A-Fa-f]{2})*"
+# A repeated group would take memory for each character.
+URI_PART = r"[\w.~!$&'()*+,;=:@/?%-]*"
+VALID_ESCAPES = r"(?!.*%(?![0-9A-Fa-f]{2}))"
 SCHEME = r"[A-Za-z][A-Za-z0-9+.-]*:"
-URI = re.compile(rf"{SCHEME}(?=[\w/]){URI_PART}(#{URI_PART})?", re.ASCII)
+URI = re.compile(
+    rf"{VALID_ESCAPES}{SCHEME}(?=[\w/]){URI_PART}(#{URI_PART})?", re.ASCII)
 URI_REFERENCE = re.compile(
-    rf"({SCHEME}|(?![^/?#]*:)){URI_PART}(#{URI_PART})?", re.ASCII)
+    rf"{VALID_ESCAPES}({SCHEME}|(?![^/?#]*:)){URI_PART}(#{URI_PART})?",
+    re.ASCII)
 NAME = re.compile("[a-z0-9]+")
+NOT_IN_NAME = bytes(each for each in range(128)
+                    if not NAME.fullmatch(chr(each)))
+MAX_PREFIX = 100  # then a number takes the place of further letters
+QUOTED_BYTES = [quote(bytes([each])) for each in range(256)]
 # CloudEvents forbids control characters, surrogates and noncharacters.
-FORBIDDEN = re.compile("[\0-\x1f\x7f-\x9f\ud800-\udfff\ufdd0-\ufdef%s]" % (
-    "".join(chr(plane << 16 | low) for plane in range(17)
-            for low in (0xfffe, 0xffff))))
-BINARY = re.compile("[\0-\x08\x0e-\x1f]")
+ESCAPES = {code: quote(chr(code), errors="surrogatepass") for code in (
+    *range(0x20), *range(0x7f, 0xa0), *range(0xd800, 0xe000),
+    *range(0xfdd0, 0xfdf0),
+    *(plane << 16 | low for plane in range(17) for low in (0xfffe, 0xffff)))}
+BINARY = re.compile(b"[\0-\x08\x0e-\x1f]")
 # A header cannot take these names. The JavaScript SDK refuses the last three.
 RESERVED = {"data", "datacontenttype", "dataschema", "subject", "time",
             "datacontentencoding", "schemaurl", "validate"}
-# It only checks the syntax: `len` takes any number, and `int` refuses NaN.
-CHECKER = json.JSONDecoder(parse_int=len, parse_float=len, parse_constant=int)
 
 
 def encode(message: Message, received_ms: int) -> bytes:
@@ -52,57 +63,67 @@ def encode(message: Message, received_ms: int) -> bytes:
     declared = None
     if MEDIA_TYPE.fullmatch(given.get("datacontenttype", "")):
         declared = event["datacontenttype"] = given.pop("datacontenttype")
-    data = ""
+    data: list[bytes] = []
     if message.payload:
         guessed, data = _data(message.payload, declared)
         event.setdefault("datacontenttype", guessed)
     _add_extensions(event, given)
     head = json.dumps(
-        {name: value if value.isprintable() else FORBIDDEN.sub(_escape, value)
+        {name: value if value.isprintable() else value.translate(ESCAPES)
          for name, value in event.items()}, separators=(",", ":"))
-    return f"{head[:-1]}{data}}}".encode()
-
-
-def _escape(found: re.Match[str]) -> str:
-    return quote(found[0], errors="surrogatepass")
+    return b"".join((head[:-1].encode(), *data, b"}"))
 
 
 def _source(source: str, gateway: str) -> str:
     if not source:
-        return "/gateways/" + quote(gateway, errors="surrogatepass")
-    return (source if URI_REFERENCE.fullmatch(source)
-            else quote(source, errors="surrogatepass"))
+        return "/gateways/" + _quote(gateway)
+    return source if URI_REFERENCE.fullmatch(source) else _quote(source)
+
+
+def _quote(text: str) -> str:
+    """As `quote`, which would make a list of all characters."""
+    return (text.encode(errors="surrogatepass").decode("latin-1")
+            .translate(QUOTED_BYTES))
 
 
 def _add_extensions(event: dict[str, str], given: dict[str, str]) -> None:
     """Renames as a gateway does on MQTT 3.1.1. Valid names have priority."""
+    taken: dict[str, int] = {}  # how many prefixes, for each stem
     for name in sorted(given, key=lambda name: not NAME.fullmatch(name)):
-        valid = "".join(NAME.findall(name.lower())) or "x"
+        valid = stem = name.lower().encode("ascii", "ignore").translate(
+            None, NOT_IN_NAME).decode() or "x"
         while valid in event or valid in RESERVED:
-            valid = "x" + valid
+            count = taken[stem] = taken.get(stem, 0) + 1
+            prefix = "x" * count if count <= MAX_PREFIX else f"x{count}"
+            valid = prefix + stem
         event[valid] = given[name]
 
 
-def _data(payload: bytes, declared: str | None) -> tuple[str, str]:
-    """Returns a content type that fits, and the event's last member. JSON is
-    copied as it is, because encoding it again would change numbers."""
+def _data(payload: bytes, declared: str | None) -> tuple[str, list[bytes]]:
+    """Returns a content type that fits, and the parts of the event's last
+    member. JSON is copied, because encoding it again would change numbers."""
+    if _is_utf_8(payload):
+        may_be_json = not declared or JSON_TYPE.fullmatch(declared)
+        if may_be_json and syntax.is_json(payload):
+            return "application/json", [b',"data":', payload]
+        if (TEXT_TYPE.fullmatch(declared) and not may_be_json
+                if declared else not BINARY.search(payload)):
+            return "text/plain", [b',"data":"', *(
+                json.dumps(text)[1:-1].encode() for text in _texts(payload)),
+                b'"']
+    return "application/octet-stream", [
+        b',"data_base64":"', base64.b64encode(payload), b'"']
+
+
+def _is_utf_8(payload: bytes) -> bool:
     try:
-        text = payload.decode()
+        return payload.isascii() or all(_texts(payload))
     except UnicodeDecodeError:
-        pass
-    else:
-        if (not declared or JSON_TYPE.fullmatch(declared)) and _is_json(text):
-            return "application/json", f',"data":{text}'
-        if (TEXT_TYPE.fullmatch(declared) and not JSON_TYPE.fullmatch(declared)
-                if declared else not BINARY.search(text)):
-            return "text/plain", f',"data":{json.dumps(text)}'
-    return ("application/octet-stream",
-            f',"data_base64":"{base64.b64encode(payload).decode()}"')
-
-
-def _is_json(text: str) -> bool:
-    try:
-        CHECKER.decode(text)
-    except (ValueError, RecursionError):
         return False
-    return True
+
+
+def _texts(payload: bytes) -> Iterator[str]:
+    """Decodes in pieces, because a string can take four bytes for each."""
+    return codecs.iterdecode(
+        (payload[start:start + TEXT_BYTES]
+         for start in range(0, len(payload), TEXT_BYTES)), "utf-8")

@@ -4,6 +4,7 @@ import logging
 import secrets
 import socket
 import time
+from collections.abc import Callable
 
 from .. import __version__
 from ..db.database import Database, Unavailable
@@ -14,6 +15,8 @@ from . import queue
 RENEW_S = 2
 # A lock of the session would not work behind a pooler.
 IS_HELD = "coalesce(heartbeat_ms > {now} - 10000, false)"
+# Since when the pusher is stalled, on the monotonic clock, and its problem.
+Report = tuple[float | None, str | None]
 log = logging.getLogger(__name__)
 
 
@@ -85,12 +88,13 @@ class Lease:
         self._is_held: bool | None = None
         self._due = 0.0
 
-    def hold(self, stalled: tuple[float, str] | None) -> bool:
+    def hold(self, report: Callable[[], Report]) -> bool:
         """Takes or renews the lease if that is due, and returns whether this
-        pusher has it. `stalled` is since when it waits, and why."""
+        pusher has it."""
         db, now = self._db, time.monotonic()
         if now < self._due:
             return bool(self._is_held)
+        stalled_at, reason = report()
         with db.transaction():
             is_held = bool(db.run(
                 "UPDATE postbag_pusher SET started_ms = CASE WHEN id = ?"
@@ -99,8 +103,8 @@ class Lease:
                 f" stalled_reason = ? WHERE id = ? OR NOT {IS_HELD}"
                 " RETURNING 1", self._id, self._id,
                 db.storable(socket.gethostname()), __version__,
-                stalled and int((now - stalled[0]) * 1000),
-                stalled and db.storable(stalled[1]), self._id))
+                stalled_at and int((now - stalled_at) * 1000),
+                reason and db.storable(reason), self._id))
             if not is_held and not is_on(db):
                 raise Retired("pushing has been retired")
         if is_held != self._is_held:

@@ -15,8 +15,9 @@ from ..model import Error, printable
 from ..protocol import batches, wire
 from ..watchdog import STOP_S
 from . import event, lease, queue, state
+from .channel import P, T
 from .client import TICK_S, Client, Failure
-from .sender import P, T, Sender
+from .sender import Sender
 
 FINISH_S = 5  # for the last request, after SIGTERM
 RETRY_S = 1
@@ -39,7 +40,9 @@ class Pusher:
         self._stopped_at = math.inf
         self._stalled: tuple[float, str] | None = None
         self._check_at = 0.0
-        self._is_bypassed = False
+        self._sender = Sender(self, batch)
+        self._gaps: list[str] = []
+        self._name_refusals_at = 0.0
         self._logged = "", 0.0
 
     def run(self) -> None:
@@ -50,11 +53,11 @@ class Pusher:
             self._persist(lambda: lease.turn_on(self._db))
             log.info("pushing from %s to %s", self._db.name, self._client.name)
         while self._stopped_at == math.inf:
-            sender, self._stalled = Sender(self, self._batch), None
+            self._sender, self._stalled = Sender(self, self._batch), None
             with contextlib.suppress(Interrupted):
                 while True:
                     self._go_on()
-                    sender.step()
+                    self._sender.step()
             time.sleep(TICK_S)
         with contextlib.suppress(Error):
             self._lease.release()
@@ -101,20 +104,39 @@ class Pusher:
     def _go_on(self) -> None:
         """Raises Interrupted unless this pusher may begin a request."""
         if self._stopped_at < math.inf or not self._persist(
-                lambda: self._lease.hold(self._stalled)):
+                lambda: self._lease.hold(self._report)):
             raise Interrupted
         if time.monotonic() > self._check_at:
             self._check_at = time.monotonic() + CHECK_S
-            is_bypassed = self._persist(lambda: state.is_bypassed(self._db))
-            if is_bypassed and not self._is_bypassed:
-                log.warning(state.NOTHING_STORED)
-            self._is_bypassed = is_bypassed
+            self._check()
+
+    def _check(self) -> None:
+        """Logs why messages do not reach the queue, or do not leave it."""
+        gaps = self._persist(lambda: state.gaps(self._db))
+        for gap in gaps:
+            if gap not in self._gaps:
+                log.warning("%s", gap)
+        self._gaps = gaps
+        if time.monotonic() > self._name_refusals_at and (
+                refusals := self._refusals()):
+            self._name_refusals_at = time.monotonic() + LOG_AGAIN_S
+            log.warning("%s", refusals)
+
+    def _refusals(self) -> str | None:
+        names = self._sender.refusals()
+        return names and printable(
+            f"{self._client.name} refuses the messages of {names}")
+
+    def _report(self) -> lease.Report:
+        stalled_at, reason = self._stalled or (None, None)
+        return stalled_at, "; ".join(
+            filter(None, (reason, self._refusals()))) or None
 
     def _during_call(self) -> None:
         if time.monotonic() > self._stopped_at + FINISH_S:
             raise Interrupted
         with contextlib.suppress(Unavailable):
-            self._lease.hold(self._stalled)
+            self._lease.hold(self._report)
 
     def _persist(self, attempt: Callable[[], T]) -> T:
         while True:

@@ -1,172 +1,203 @@
 # SPDX-License-Identifier: MIT
-"""Decides what to post next, and distinguishes a bad message from an outage.
+"""Decides what to post next: the fleet's oldest messages, the messages of a
+held gateway, or postponed ones.
 
-No status code proves that a message is bad: a wrong deployment answers 400 to
-everything. So the pusher waits at the oldest message, and after some failures
-it *probes* with later ones. Only if the endpoint accepts one of those, and
-then refuses the oldest as before, is that message postponed. It is a dead
-letter if its next attempts fail too.
+If a request of the fleet fails, the sender narrows it down to one gateway and
+holds that. If the failures go on, there is an outage or there are many bad
+gateways. The sender then slows down, and after each failure it *tests* the
+endpoint with the gateway that is most likely to pass.
 """
-import logging
-import random
+import contextlib
+import math
 import time
-from collections.abc import Callable
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
+from collections import Counter
 
-from ..db.database import Database
 from . import queue
+from .channel import (FREE_FAILURES, PAUSE_FACTOR, REPEATS, Channel, NotSent,
+                      Process, Streak, backoff_s)
 from .client import Failure
+from .holds import Holds
+from .postponed import Postponed
 from .queue import Entry
+from .size import Size
 
 POLL_S = 0.2
 RESCAN_S = 1
-FIRST_WAIT_S, LONGEST_WAIT_S = 0.25, 30
-# Probing begins after this many failures in a row, or sooner for a while after
-# a bad message. For an outage, there is only one probe per so many failures.
-PROBE_AFTER, PROBE_SOON_AFTER, SOON_S = 5, 2, 60
-OUTAGE_PROBE_EVERY = 8
-PROBES = 4  # in a row, each up to REACH_FACTOR times farther than the last
-REACH_FACTOR = 4
-POSTPONED_PER_PROBE = 32  # limits the harm if the endpoint fails right then
-# A postponed message is dead after this many failures, with waits of 1, 2, 4 s
-# and so on. It gets more if its failure looks like an outage.
-FAILURES, OUTAGE_FAILURES = 4, 10
-P = ParamSpec("P")
-T = TypeVar("T")
-log = logging.getLogger(__name__)
-
-
-class Process(Protocol):
-    """What a Sender needs from its process."""
-
-    def post(self, entries: list[Entry]) -> Failure | None:
-        """Makes one request, and removes the entries after a 2xx."""
-
-    def transact(self, write: bool,
-                 work: Callable[Concatenate[Database, P], T],
-                 *args: P.args, **kwargs: P.kwargs) -> T:
-        """Calls `work` in a transaction, once the database is available."""
-
-    def wait(self, seconds: float, reason: str | None = None) -> None:
-        """Waits. A reason marks the pusher as stalled until the next 2xx."""
+RESCAN_SHARE = 0.1  # of the time, at most
+MISLED_S = 60
+LONGEST_GAP_S = 3  # between the fleet's requests, so that good ones go on
 
 
 class Sender:
     """Its state is only a guide. After a restart, it is found again."""
 
     def __init__(self, process: Process, batch: int) -> None:
-        self._process, self._batch = process, batch
-        self._size = batch  # of the next request
-        # The search starts here, to skip the deleted rows in PostgreSQL's
-        # index. It returns to 0 often, since a lower number can commit later.
+        self._process = process
+        self._channel = channel = Channel(process)
+        self._holds = Holds(channel, batch)
+        self._postponed = Postponed(channel)
+        self._size = Size(batch, batch)
+        # The search starts here, to skip the rows of held gateways and the
+        # deleted rows in PostgreSQL's index. It returns to 0 often, since a
+        # lower number can commit later.
         self._start = 0
-        self._rescan_at = self._soon_until = 0.0
-        self._failures = 0  # of the oldest message, in a row
-        self._reach = 1  # of the next probe
-        # The last accepted probe, the oldest message's failure before it, and
-        # how many more messages may be postponed because of it.
-        self._probe, self._refusal, self._credit = 0, "", 0
-        self._was_accepted = False  # the last request
+        self._rescan_at = 0.0
+        self._turn_at = 0.0  # of a held gateway, while the fleet has messages
+        self._streak = Streak(channel)
+        self._repeats = 0  # answers that mean "later" to the same request
+        # If such answers may concern single messages, so many of them count as
+        # a refusal. One is enough unless a rate limit has recently misled.
+        self._doubt_after: int | None = None
+        self._misled_until = 0.0
+        self._alone_until = 0  # the last number of an array that has timed out
+        self._passed: dict[str, int] = {}  # Channel.accepted, by gateway
+        self._tested: set[str] = set()  # in vain, although they are not held
 
     def step(self) -> None:
-        """Posts the oldest messages, and deals with the outcome."""
-        process = self._process
-        if time.monotonic() >= self._rescan_at:
-            self._retry_failed()
-            self._start, self._rescan_at = 0, time.monotonic() + RESCAN_S
-        entries = process.transact(False, queue.oldest, self._start,
-                                   self._size)
-        if not entries:
-            self._start = self._failures = 0
-            process.wait(POLL_S)
-            return
-        self._start = entries[0].number
-        if not (failure := self._post(entries)):
-            self._size = min(2 * self._size, self._batch)
-            self._failures, self._reach, self._credit = 0, 1, 0
-            return
-        self._size = max(len(entries) // 2, 1)
-        if len(entries) == 1:
-            self._handle(entries[0], failure)
-        elif failure.is_outage:
-            self._failures += 1
-            self._back_off(failure)
+        """Makes a few requests, or waits."""
+        with contextlib.suppress(NotSent):
+            self._postponed.step()
+            has_posted = self._take_turn()
+            if not self._post_oldest():
+                self._turn_at = 0
+                if not has_posted:
+                    self._process.wait(POLL_S, self._channel.trouble
+                                       if self._holds.gateways else None)
+
+    def refusals(self) -> str | None:
+        """Names the gateways whose messages keep failing, with the reasons."""
+        return self._holds.describe()
+
+    def _take_turn(self) -> bool:
+        """Held gateways get at most half of the time, unless the others have
+        nothing to post."""
+        began = time.monotonic()
+        if began < self._turn_at or not (hold := self._holds.next_due()):
+            return False
+        ended, was_outage = self._holds.take_turn(hold, self._start)
+        self._start = min([self._start, *(each.start for each in ended)])
+        if was_outage:
+            self._size.reset()
+            if self._doubt_after:
+                self._misled_until = began + MISLED_S
+            self._doubt_after, self._alone_until = None, 0
+        self._turn_at = 2 * time.monotonic() - began
+        return True
+
+    def _post_oldest(self) -> bool:
+        """Returns False if only held gateways have messages."""
+        if not (entries := self._oldest()):
+            return False
+        if failure := self._post(entries):
+            self._repeats = self._repeats + 1 if failure.means_later else 0
+            if self._streak.add() > FREE_FAILURES and failure.means_later:
+                self._doubt_after = REPEATS
+            if 0 < self._repeats < (self._doubt_after or math.inf):
+                self._handle_later(entries, failure)
+            else:
+                self._handle_refusal(entries, failure)
+        else:
+            self._size.note_accepted(len(entries))
+            self._tested.clear()
+            if not self._holds.gateways and self._size.is_full:
+                self._doubt_after = None
+        return True
+
+    def _oldest(self) -> list[Entry]:
+        transact, began = self._process.transact, time.monotonic()
+        if is_rescan := began >= self._rescan_at:
+            if numbers := transact(False, queue.retries):
+                transact(True, queue.requeue, numbers)
+            self._start = 0
+        entries, self._start = transact(
+            False, queue.oldest, self._start,
+            1 if self._alone_until else self._size.count,
+            list(self._holds.gateways))
+        if not entries or entries[0].number >= self._alone_until:
+            self._alone_until = 0
+        if is_rescan:
+            self._rescan_at = began + max(
+                RESCAN_S, (time.monotonic() - began) / RESCAN_SHARE)
+        return entries
 
     def _post(self, entries: list[Entry]) -> Failure | None:
-        failure = self._process.post(entries)
-        self._was_accepted = not failure
-        if failure and failure.retry_after_s:
-            self._process.wait(failure.retry_after_s,
-                               f"{failure.reason}, with Retry-After")
+        if not (failure := self._channel.post(entries)):
+            self._repeats = 0
+            for each in entries:
+                self._passed[each.message.gateway] = self._channel.accepted
         return failure
 
-    def _handle(self, head: Entry, failure: Failure) -> None:
-        """The oldest message has failed alone."""
-        if (self._credit and head.number < self._probe
-                and failure.reason == self._refusal):
-            self._credit -= 1
-            self._soon_until = time.monotonic() + SOON_S
-            head.failures, head.error = 1, failure.reason
-            self._process.transact(True, queue.postpone, head, 1)
-            return
-        self._failures += 1
-        is_soon = time.monotonic() < self._soon_until and not failure.is_outage
-        if failure.is_outage:
-            probes = int(self._failures % OUTAGE_PROBE_EVERY == 0)
+    def _handle_refusal(self, entries: list[Entry], failure: Failure) -> None:
+        """The cause may be a message or the array's size."""
+        if len(entries) == 1:
+            self._holds.add(entries, failure)
+            self._size.forget_limit()
         else:
-            probes = PROBES * (self._failures >= (
-                PROBE_SOON_AFTER if is_soon else PROBE_AFTER))
-        if accepted := self._try_later(head, probes):
-            self._probe, self._refusal = accepted, failure.reason
-            self._failures, self._credit = 0, POSTPONED_PER_PROBE
-        elif probes or not is_soon:
-            self._back_off(failure)
+            self._size.note_refused(len(entries))
+            if failure.is_timeout and _has_one_gateway(entries):
+                self._holds.add(entries, failure)
+            elif failure.is_timeout:  # halving would repeat the timeout
+                self._alone_until = entries[-1].number
+        excess = self._streak.count - FREE_FAILURES
+        if excess <= 0:
+            self._repeats = 0
+        elif failure.means_later:
+            self._size.forget_limit()
+        if excess > 0 or self._channel.pause_s and self._streak.count > 1:
+            if not self._test(failure):
+                self._process.wait(backoff_s(excess, LONGEST_GAP_S),
+                                   failure.reason)
 
-    def _try_later(self, head: Entry, probes: int) -> int | None:
-        """Returns the number of an accepted message. The probes directly
-        follow a failure of the oldest message. So an endpoint that returns
-        almost always does so during a wait, and gets the oldest first."""
-        transact = self._process.transact
-        for _ in range(probes):
-            distance = random.randint(self._reach // REACH_FACTOR + 1,
-                                      self._reach)
-            later = transact(False, queue.oldest, head.number + distance, 1)
-            is_last = not later
-            later = later or transact(False, queue.newest, head.number)
-            failure = self._post(later) if later else None
-            if later and not failure:
-                return later[0].number
-            self._reach = 1 if is_last else self._reach * REACH_FACTOR
-            if is_last or failure and failure.is_outage:
-                break
-        return None
-
-    def _back_off(self, failure: Failure) -> None:
-        seconds = random.uniform(0.75, 1) * min(
-            FIRST_WAIT_S * 2**min(self._failures - 1, 20), LONGEST_WAIT_S)
-        if seconds > failure.retry_after_s:
-            self._process.wait(seconds - failure.retry_after_s, failure.reason)
-
-    def _retry_failed(self) -> None:
-        """Requeues dead letters on request, and posts postponed messages."""
-        transact, end = self._process.transact, time.monotonic() + RESCAN_S
-        if numbers := transact(False, queue.retries):
-            transact(True, queue.requeue, numbers)
-        while time.monotonic() < end and (due := transact(False, queue.due)):
-            entry, was_working = due[0], self._was_accepted
-            if not (failure := self._post(due)):
-                continue
-            is_outage = (failure.reason != entry.error and not was_working
-                         or failure.is_outage and self._failures > 0)
-            if is_outage:
-                transact(True, queue.postpone, entry, LONGEST_WAIT_S)
+    def _handle_later(self, entries: list[Entry], failure: Failure) -> None:
+        """The cause is probably a rate limit or an outage, so the array keeps
+        its size. Either would also refuse a test that follows directly."""
+        self._alone_until = 0
+        if self._repeats >= REPEATS:
+            if (_has_one_gateway(entries)
+                    or entries[0].message.gateway in self._tested):
+                self._holds.add(entries, failure)
+            if self._test(failure):
                 return
-            entry.failures += 1
-            if entry.failures < (OUTAGE_FAILURES if failure.is_outage
-                                 else FAILURES):
-                transact(True, queue.postpone, entry, 2**(entry.failures - 1))
-            else:
-                transact(True, queue.dead_letter, entry, failure.reason)
-                log.warning("dead letter on %.200r: %s; see `dead list"
-                            " --consumer push`", entry.message.topic,
-                            failure.reason)
+        self._process.wait(max(backoff_s(self._repeats, LONGEST_GAP_S)
+                               - failure.retry_after_s, 0), failure.reason)
+
+    def _test(self, cause: Failure) -> bool:
+        """Returns whether the endpoint accepts a message. After a slow
+        failure, it goes on for about as long while they are accepted."""
+        end = time.monotonic() + self._channel.pause_s / PAUSE_FACTOR
+        has_passed = False
+        while entries := self._most_promising():
+            if failure := self._post(entries):
+                gateway = entries[0].message.gateway
+                self._passed.pop(gateway, None)
+                if failure.means_later:
+                    self._tested.add(gateway)
+                else:
+                    self._holds.add(entries, failure)
+                break
+            has_passed = True
+            if time.monotonic() >= end:
+                break
+        if has_passed and cause.means_later:
+            is_misled = time.monotonic() < self._misled_until
+            self._doubt_after = REPEATS if is_misled else 1
+        return has_passed
+
+    def _most_promising(self) -> list[Entry]:
+        """The oldest message of a gateway that has just sent one. It prefers
+        the last to have passed, and then the one with the least backlog."""
+        transact = self._process.transact
+        skipped = self._tested.union(self._holds.gateways)
+        counts = Counter(each for each in transact(False, queue.last_gateways)
+                         if each not in skipped)
+        if not counts:
+            return transact(False, queue.oldest, self._start, 1,
+                            list(skipped))[0]
+        best = max(counts, key=lambda each: (self._passed.get(each, 0),
+                                             -counts[each]))
+        return transact(False, queue.oldest_of, best, self._start, queue.END,
+                        1)
+
+
+def _has_one_gateway(entries: list[Entry]) -> bool:
+    return len({each.message.gateway for each in entries}) == 1

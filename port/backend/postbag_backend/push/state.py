@@ -9,7 +9,10 @@ from . import lease, queue
 
 NOTHING_STORED = ("a worker with --handler stores nothing in postbag_message,"
                   " so its messages are NOT pushed; keep it, and add a"
-                  " worker with a new --consumer and no --handler")
+                  " worker with `--consumer store` and no --handler")
+NO_TRIGGER = ("postbag_message lacks the trigger postbag_push_copy, or it is"
+              " disabled, so its messages are NOT pushed; enable it, or"
+              " restart the pusher to create it")
 
 
 def read(db: Database) -> Record | None:
@@ -47,26 +50,31 @@ def problems(db: Database, record: Record | None) -> list[str]:
     elif record["state"] != "running":
         found.append("no pusher is running, so its queue grows; start one, or"
                      " run `postbag-backend retire push`")
-    return found + [NOTHING_STORED] * is_bypassed(db)
+    elif record["reason"]:
+        found.append(record["reason"])
+    return found + gaps(db)
 
 
-def check_name(db: Database, consumer: str) -> None:
-    """Refuses a consumer that would take the pusher's dead letters."""
+def gaps(db: Database) -> list[str]:
+    """Why messages do not reach the queue, as sentences."""
     with db.transaction(write=False):
-        if consumer == queue.NAME and lease.is_on(db):
+        is_detached = lease.is_on(db) and not queue.is_attached(db)
+    return [NO_TRIGGER] * is_detached + [NOTHING_STORED] * is_bypassed(db)
+
+
+def check_name(db: Database, consumer: str, has_handler: bool) -> None:
+    """Refuses a consumer that would take the pusher's dead letters. One
+    without a handler is probably meant for a later `push`."""
+    with db.transaction(write=False):
+        if consumer == queue.NAME and (lease.is_on(db) or not has_handler):
             raise Error(f"`push` uses the name {consumer} on this database;"
                         " choose another --consumer")
 
 
 def is_bypassed(db: Database) -> bool:
-    """Whether pushing is on, and a handler takes the place of storing. Only
-    the default consumer can be without a handler."""
+    """Whether pushing is on, and a handler takes the place of storing."""
     with db.transaction(write=False):
         if not lease.is_on(db):
             return False
-        (workers, default, handling), = db.run("""
-            SELECT count(*), count(*) FILTER (WHERE consumer = 'default'),
-              count(worker) FILTER (WHERE consumer = 'default')
-            FROM postbag_worker_state LEFT JOIN postbag_handler ON worker = id
-            WHERE state <> 'dead'""")
-    return bool(handling or workers and not default)
+        shares = consumers.storing_shares(db)
+    return bool(shares) and max(shares.values()) < 1

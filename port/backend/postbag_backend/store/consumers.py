@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: MIT
 """Adds, lists and retires consumers, and names the back end's own problems."""
 import logging
+import time
 from typing import Any
 
 from ..db.database import Database
-from ..model import Error
+from ..model import DEFAULT_CONSUMER, Error
+from . import ids
 
 WORKERS = ("consumer", "state", "id", "host", "version", "started_ms",
            "heartbeat_ms", "stalled_ms", "reason")
@@ -58,13 +60,51 @@ def last_filter(db: Database, name: str) -> str | None:
 
 def note_setup(db: Database, name: str, handler: str,
                topic_filter: str) -> None:
-    """Stores what a later start is compared with."""
+    """Stores what a later start is compared with. Refuses a second consumer
+    without a handler."""
+    if not handler and name != DEFAULT_CONSUMER:
+        with db.transaction():
+            _check_storing(db, name)
+            is_new = not exists(db, name)
+        if is_new:
+            ids.adopt_stored(db, name)
     with db.transaction():
+        if not handler:
+            _check_storing(db, name)
+            register(db, name)
         db.run("INSERT INTO postbag_setup VALUES (?, ?, ?)"
                " ON CONFLICT (consumer) DO UPDATE SET"
                " handler = excluded.handler,"
                " topic_filter = excluded.topic_filter",
                name, db.storable(handler), db.storable(topic_filter))
+
+
+def _check_storing(db: Database, name: str) -> None:
+    """Each consumer has its own ids, so two would store each message twice."""
+    while not db.try_lock("storing"):
+        time.sleep(0.05)
+    shares = storing_shares(db)
+    for other, handler in db.run(
+            "SELECT name, handler FROM postbag_consumer"
+            " LEFT JOIN postbag_setup ON consumer = name WHERE name <> ?",
+            name):
+        if handler is None and other == DEFAULT_CONSUMER:
+            raise Error(f"consumer {other} may already store each message; if"
+                        " it has a handler, first run it with this release")
+        if handler == "" or shares.get(other):
+            raise Error(f"consumer {other} already stores each message; give"
+                        f" this worker a --handler, or --consumer {other}")
+
+
+def storing_shares(db: Database) -> dict[str, float]:
+    """The share of each consumer's live workers that have no handler. Release
+    0.5.0 does not mark its handlers, but a named consumer there has one."""
+    return {name: storing / workers for name, storing, workers in db.run("""
+        SELECT w.consumer, count(*) FILTER (WHERE worker IS NULL
+          AND (w.consumer = ? OR handler = '')), count(*)
+        FROM postbag_worker_state AS w LEFT JOIN postbag_handler ON worker = id
+        LEFT JOIN postbag_setup AS s ON s.consumer = w.consumer
+        WHERE state <> 'dead' GROUP BY w.consumer""", DEFAULT_CONSUMER)}
 
 
 def _check_retirement(db: Database, name: str) -> None:
@@ -135,6 +175,10 @@ def problems(db: Database) -> list[str]:
         if records and has_rival(db):
             found.append("another back end, or a worker of release 0.4.0,"
                          " answers receipt questions")
+        shares = storing_shares(db) if db.has_table("postbag_handler") else {}
+    if len(storing := sorted(filter(shares.get, shares))) > 1:
+        found.append(" and ".join(storing) + " have no handler, so each"
+                     " message is stored twice; stop and retire one of them")
     return found
 
 

@@ -7,6 +7,12 @@ from ..db.database import Database
 from ..model import DEFAULT_CONSUMER, Arrival, Message
 from .gateways import Known
 
+ADOPTED_AT_ONCE = 2000
+CLAIM = ("INSERT INTO postbag_id(digest, gateway, day)"
+         " SELECT (value->>0){as_digest}, CAST(value->1 AS integer),"
+         " CAST(value->2 AS integer) FROM {rows} WHERE true"
+         " ON CONFLICT DO NOTHING")
+
 
 def scope(consumer: str) -> str:
     """Ends a hashed name. The default consumer has the keys of 0.4.0."""
@@ -29,6 +35,28 @@ def release(db: Database, arrivals: list[Arrival], consumer: str) -> None:
            json.dumps([[key] for key in keys if key]))
 
 
+def adopt_stored(db: Database, consumer: str) -> None:
+    """Gives a new consumer the ids of the rows in postbag_message, so that it
+    does not store again what another has stored and a gateway resends."""
+    last, ending = 0, scope(consumer)
+    while True:
+        with db.transaction(write=False):
+            rows = db.run(
+                "SELECT m.number, gateway, source, id, g.number, day"
+                " FROM postbag_message AS m JOIN postbag_gateway AS g"
+                " ON name = gateway WHERE m.number > ? AND id <> ''"
+                " ORDER BY m.number LIMIT ?", last, ADOPTED_AT_ONCE)
+        if not rows:
+            return
+        last = rows[-1][0]
+        keyed = json.dumps([
+            (digest(Message(gateway, "", {"source": source, "id": id_}, b""),
+                    ending), *known)
+            for _, gateway, source, id_, *known in rows])
+        with db.transaction():
+            db.run(CLAIM, keyed)
+
+
 def claim(db: Database, known: Known, arrivals: list[Arrival],
           consumer: str) -> list[Arrival]:
     """Stores the ids, and returns the arrivals that are not duplicates.
@@ -42,11 +70,7 @@ def claim(db: Database, known: Known, arrivals: list[Arrival],
     rows = sorted((key, *known[arrival.message.gateway])
                   for key, arrival in keyed if key)
     claimed = {key.replace("-", "") for key, in db.run(
-        "INSERT INTO postbag_id(digest, gateway, day)"
-        " SELECT (value->>0){as_digest}, CAST(value->1 AS integer),"
-        " CAST(value->2 AS integer) FROM {rows} WHERE true"
-        " ON CONFLICT DO NOTHING RETURNING CAST(digest AS text)",
-        json.dumps(rows))}
+        f"{CLAIM} RETURNING CAST(digest AS text)", json.dumps(rows))}
     new = []
     for key, arrival in keyed:
         if key is None or key in claimed:

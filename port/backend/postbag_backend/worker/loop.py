@@ -126,11 +126,12 @@ class Worker:
                 schema.create(self.db)
                 self.subscription.name = (self.subscription.name
                                           or schema.default_name(self.db))
+                state.check_name(self.db, self.writer.consumer,
+                                 self.writer.handler is not None)
                 if self.writer.observe:
                     observer.check(self.db)
                 else:
                     self._register()
-                state.check_name(self.db, self.writer.consumer)
                 self.heartbeat.beat(self.db)
                 if self.writer.handler and state.is_bypassed(self.db):
                     log.warning(state.NOTHING_STORED)

@@ -1,0 +1,284 @@
+# SPDX-License-Identifier: MIT
+"""Gives each gateway whose messages fail a backoff of its own.
+
+Such a gateway is *held*. The fleet's requests skip its messages, and it gets
+*turns* with only its own, until it has caught up. Each turn begins with its
+oldest message, the *head*.
+
+No status code proves that the head is bad: a wrong deployment answers 400 to
+everything. So its failures count towards a dead letter only if the endpoint
+accepts other messages. After some failures, a turn also *probes* with later
+messages of the gateway. If one is accepted, the head is postponed, so that the
+gateway can go on.
+"""
+import heapq
+import math
+import random
+import time
+from dataclasses import dataclass
+
+from . import queue
+from .channel import (FIRST_WAIT_S, FREE_FAILURES, REPEATS, Channel, Streak,
+                      backoff_s)
+from .client import Failure
+from .postponed import next_wait_s
+from .queue import Entry
+from .size import Size
+
+LONGEST_GAP_S = 8  # between two turns, while nothing is accepted
+# The head is suspected after this many failures in a row. Probing begins
+# sooner for a while after a bad message, and is rare if it looks like an
+# outage.
+SUSPECT_AFTER, PROBE_SOON_AFTER, SOON_S = 5, 2, 60
+OUTAGE_PROBE_EVERY = 8
+PROBES = 4  # in a row, each up to REACH_FACTOR times farther than the last
+REACH_FACTOR = 4
+POSTPONED_PER_PROBE = 32  # limits the harm if the endpoint fails right then
+NAMED = 5  # gateways in a warning
+
+
+@dataclass
+class Head:
+    """The failures of a gateway's oldest message."""
+    number: int
+    reason: str
+    accepted: int  # Channel.accepted at its first or last counted failure
+    counted: int = 0
+    count_at: float = 0  # an earlier failure does not count
+
+
+@dataclass
+class Hold:
+    """The state of a held gateway."""
+    gateway: str
+    head: Head
+    start: int  # none of its messages waits before this number
+    last: int  # it stays held until the messages up to this one are gone
+    size: Size
+    # Holds that began between the same two accepted requests may stem from
+    # one outage. It is None once an outage cannot explain the failures.
+    streak: int | None
+    failures: int = 1  # in a row
+    due: float = 0
+    is_slow: bool = False  # its last failure
+    probes: int = 0  # to make before the head is posted again
+    reach: int = 1  # of the next probe
+    credit: int = 0  # heads that may be postponed for the last accepted probe
+
+    def was_overtaken(self, entry: Entry) -> bool:
+        """Whether an accepted probe allows this entry to be postponed."""
+        return self.credit > 0 and entry.number < self.last
+
+
+class Holds:
+    """The held gateways."""
+
+    def __init__(self, channel: Channel, batch: int) -> None:
+        self._channel, self._batch = channel, batch
+        self.gateways: dict[str, Hold] = {}
+        self._due = math.inf  # no hold is due before
+        self._streak = Streak(channel)  # of turns
+        self._gap = 0.0, 0.0  # when it began, and its length
+        self._turns = 0
+        self._soon_until = 0.0
+
+    def add(self, entries: list[Entry], failure: Failure) -> None:
+        """Holds the gateway of the first entry of a failed request."""
+        first, accepted = entries[0], self._channel.accepted
+        gateway = first.message.gateway
+        last = max(each.number for each in entries
+                   if each.message.gateway == gateway)
+        hold = self.gateways[gateway] = Hold(
+            gateway, Head(first.number, failure.reason, accepted),
+            first.number, last, Size(self._batch, len(entries)), accepted)
+        if failure.is_timeout and len(entries) > 1:
+            hold.size.note_refused(len(entries))
+        self._wait(hold, 0 if self._is_soon(failure) else backoff_s(1))
+
+    def describe(self) -> str | None:
+        """Names the gateways that keep failing, the worst first."""
+        failing = [each for each in self.gateways.values()
+                   if each.failures >= REPEATS or each.is_slow]
+        names = ", ".join(
+            f"gateway {each.gateway[:100]!r} ({each.head.reason})" for each
+            in heapq.nlargest(NAMED, failing, lambda each: each.failures))
+        if len(failing) > NAMED:
+            names += f" and {len(failing) - NAMED:,} more"
+        return names or None
+
+    def next_due(self) -> Hold | None:
+        """The gateway whose turn it is. The turns alternate between the one
+        that is most likely to pass, and the one that is closest to a probe."""
+        now, (began, gap_s) = time.monotonic(), self._gap
+        if not self._streak.count:
+            gap_s = min(gap_s, FIRST_WAIT_S)
+        if now < max(self._due, began + gap_s):
+            return None
+        times = [(max(each.due, each.is_slow * self._channel.slow_until), each)
+                 for each in self.gateways.values()]
+        self._due = min((due for due, _ in times), default=math.inf)
+        if now < self._due:
+            return None
+        self._turns += 1
+        sign = 1 if self._turns % 2 else -1
+        return min((each for due, each in times if due <= now),
+                   key=lambda each: (sign * each.failures, each.due))
+
+    def take_turn(self, hold: Hold, end: int) -> tuple[list[Hold], bool]:
+        """Posts the gateway's oldest messages before the number `end`. Returns
+        the holds that have ended, and whether an outage had caused them."""
+        if hold.probes:
+            self._note_failed_turn(self._probe(hold))
+            return [], False
+        entries = self._channel.process.transact(
+            False, queue.oldest_of, hold.gateway, hold.start,
+            max(end, hold.last + 1), hold.size.count)
+        if not entries:
+            return [self.gateways.pop(hold.gateway)], False
+        hold.start = entries[0].number
+        is_retry = hold.failures > 0 or hold.was_overtaken(entries[0])
+        if failure := self._channel.post(entries, is_retry):
+            self._note_failed_turn(self._handle(hold, entries, failure))
+        elif hold.streak is not None and entries[-1].number >= hold.last:
+            return self._end_outage(hold), True
+        else:
+            hold.size.note_accepted(len(entries))
+            self._note_progress(hold)
+            hold.reach, hold.credit = 1, 0
+        return [], False
+
+    def _end_outage(self, hold: Hold) -> list[Hold]:
+        """The request for which this gateway was held has passed. The others
+        of its streak get a turn, since one may be bad. If they are too many
+        for that, their holds end too."""
+        ended = [each for each in self.gateways.values()
+                 if each.streak == hold.streak]
+        if len(ended) <= FREE_FAILURES:
+            for each in ended:
+                each.due = self._due = 0
+            ended = [hold]
+        for each in ended:
+            del self.gateways[each.gateway]
+        return ended
+
+    def _handle(self, hold: Hold, entries: list[Entry],
+                failure: Failure) -> Failure | None:
+        """Follows up a failure. Returns the turn's last one, or None if the
+        gateway has made progress."""
+        hold.failures += 1
+        first, count = entries[0], len(entries)
+        if count > 1:
+            if not failure.means_later:
+                hold.size.note_refused(count)
+                self._wait(hold, 0)
+                return failure
+            if hold.failures < REPEATS:
+                self._wait(hold, backoff_s(hold.failures))
+                return failure
+            # A rate limit or an outage would refuse this request too.
+            if not (alone := self._channel.post([first], is_retry=True)):
+                hold.size.note_refused(count)
+                self._note_progress(hold)
+                return None
+            failure = alone
+        hold.size.forget_limit()
+        hold.last = max(hold.last, first.number)
+        if hold.was_overtaken(first) and failure.reason == hold.head.reason:
+            self._postpone(hold, first, failure)
+            return None
+        return self._handle_head(hold, first, failure)
+
+    def _handle_head(self, hold: Hold, entry: Entry,
+                     failure: Failure) -> Failure | None:
+        is_soon = self._is_soon(failure)
+        wait_s = min(self._count(hold, entry, failure),
+                     backoff_s(hold.failures))
+        if failure.is_outage:
+            hold.probes = int(hold.failures % OUTAGE_PROBE_EVERY == 0)
+        else:
+            hold.probes = PROBES * (hold.failures >= (
+                PROBE_SOON_AFTER if is_soon else SUSPECT_AFTER))
+        self._wait(hold, 0 if is_soon and not hold.probes else wait_s)
+        # The probes directly follow a quick failure of the head. So an
+        # endpoint that returns almost always does so during a wait, and gets
+        # the oldest message first.
+        if hold.probes and not hold.is_slow:
+            return self._probe(hold, failure)
+        return failure
+
+    def _count(self, hold: Hold, entry: Entry, failure: Failure) -> float:
+        """Counts the head's failure if it is suspected, and gives up after
+        the last. Returns the time until a further failure counts."""
+        channel, head, now = self._channel, hold.head, time.monotonic()
+        if (entry.number, failure.reason) != (head.number, head.reason):
+            hold.head = Head(entry.number, failure.reason, channel.accepted)
+            return math.inf
+        others_pass = channel.accepted > head.accepted and not channel.trouble
+        if hold.failures < SUSPECT_AFTER or now < head.count_at or not (
+                others_pass or head.counted and failure.is_verdict):
+            return math.inf
+        head.counted, head.accepted = head.counted + 1, channel.accepted
+        if wait_s := next_wait_s(head.counted, failure):
+            head.count_at = now + wait_s
+            return wait_s if failure.is_verdict else math.inf
+        channel.dead_letter(entry, failure.reason)
+        hold.streak = None
+        return math.inf
+
+    def _probe(self, hold: Hold,
+               failure: Failure | None = None) -> Failure | None:
+        """Returns None if a probe is accepted, or else the last failure."""
+        channel, transact = self._channel, self._channel.process.transact
+        probes, hold.probes = hold.probes, 0
+        for _ in range(probes):
+            distance = random.randint(hold.reach // REACH_FACTOR + 1,
+                                      hold.reach)
+            later = transact(False, queue.oldest_of, hold.gateway,
+                             hold.start + distance, queue.END, 1)
+            is_last = not later
+            later = later or transact(False, queue.newest_of, hold.gateway,
+                                      hold.start)
+            if not later:
+                hold.reach = 1
+                break
+            if not (failure := channel.post(later, is_retry=True)):
+                self._note_progress(hold)
+                hold.last = max(hold.last, later[0].number)
+                hold.credit = POSTPONED_PER_PROBE
+                return None
+            hold.reach = 1 if is_last else REACH_FACTOR * max(
+                hold.reach, later[0].number - hold.start)
+            if channel.pause_s:
+                self._wait(hold, backoff_s(hold.failures))
+            if is_last or failure.is_outage or channel.pause_s:
+                break
+        return failure
+
+    def _postpone(self, hold: Hold, entry: Entry, failure: Failure) -> None:
+        entry.failures, entry.error = 1, failure.reason
+        self._channel.process.transact(True, queue.postpone, entry, 1)
+        hold.credit -= 1
+        hold.size.count = 1
+        self._soon_until = time.monotonic() + SOON_S
+        self._note_progress(hold)
+
+    def _is_soon(self, failure: Failure) -> bool:
+        return time.monotonic() < self._soon_until and not failure.is_outage
+
+    def _note_progress(self, hold: Hold) -> None:
+        hold.failures, hold.streak = 0, None
+        self._wait(hold, 0)
+
+    def _wait(self, hold: Hold, seconds: float) -> None:
+        """Sets the next turn. Call this right after the gateway's request."""
+        pause_s = self._channel.pause_s
+        hold.is_slow = pause_s > 0
+        hold.due = time.monotonic() + max(seconds, pause_s)
+        self._due = min(self._due, hold.due)
+
+    def _note_failed_turn(self, failure: Failure | None) -> None:
+        """Paces the turns of all gateways together."""
+        if failure:
+            free = 0 if failure.means_later else FREE_FAILURES
+            self._gap = time.monotonic(), backoff_s(self._streak.add() - free,
+                                                    LONGEST_GAP_S)

@@ -1,0 +1,448 @@
+# SPDX-License-Identifier: MIT
+"""Tests what `postbag-backend push` posts next, and when it gives up."""
+import logging
+import random
+import unittest
+from unittest import mock
+
+import backend  # noqa: F401
+import rig
+from postbag_backend.db import sqlite
+from postbag_backend.push import lease, queue, sender
+from postbag_backend.push.client import Failure
+
+REFUSED = Failure("HTTP 400", is_verdict=True)
+BROKEN = Failure("HTTP 500")
+BUSY = Failure("HTTP 503", is_outage=True)
+TIMEOUT = Failure("no answer", is_outage=True, is_timeout=True)
+DOWN = Failure("Connection refused", is_outage=True, is_unsent=True)
+TIMEOUT_S = 30
+GOOD = 1_000_000  # the first number of the gateway "good"
+
+
+def among(count):
+    """Gives the numbers in turn to so many gateways."""
+    return lambda number: f"gw{number % count}"
+
+
+class Case(unittest.TestCase):
+    """Runs a Sender on SQLite, with a mock process and a simulated clock.
+    Each payload is a number. `judge` plays the endpoint: it gets the numbers
+    of one request, and returns a Failure to refuse them."""
+
+    def setUp(self):
+        self.db, self.now = sqlite.Sqlite(":memory:"), 0.0
+        self.addCleanup(self.db.close)
+        self.enterContext(mock.patch("time.monotonic", lambda: self.now))
+        random.seed(rig.SEED)
+        self.enterContext(mock.patch.dict(sqlite.MACROS, now="0"))
+        logging.disable(logging.WARNING)
+        self.addCleanup(logging.disable, logging.NOTSET)
+        lease.turn_on(self.db)
+        self.sender = sender.Sender(self, 1)
+        self.accepted, self.calls, self.ids = [], [], {}
+        self.stored_at, self.delays = {}, {}
+        self.judge = lambda numbers: None
+
+    def post(self, entries):
+        numbers = [int(each.message.payload) for each in entries]
+        for number, each in zip(numbers, entries):
+            self.ids.setdefault(number, set()).add(each.message.id)
+        self.calls.append(self.now)
+        self.wait(0.001)
+        if not (failure := self.judge(numbers)):
+            self.accepted += numbers
+            self.delays.update((each, self.now - self.stored_at[each])
+                               for each in numbers)
+            queue.remove(self.db, entries)
+        elif failure is TIMEOUT:
+            self.wait(TIMEOUT_S)
+        return failure
+
+    def transact(self, _write, work, *args):
+        return work(self.db, *args)
+
+    def wait(self, seconds, reason=None):
+        self.now += seconds
+
+    def store(self, numbers, gateway=lambda number: "a"):
+        self.stored_at.update(dict.fromkeys(numbers, self.now))
+        self.db.insert(
+            "postbag_message",
+            "gateway, topic, source, unprotected, attributes, payload",
+            [(gateway(each), "t", "", True, "{}", b"%d" % each)
+             for each in numbers])
+
+    def run_for(self, seconds, poll_s=sender.POLL_S):
+        end = self.now + seconds
+        with mock.patch.object(sender, "POLL_S", poll_s):
+            while self.now < end:
+                sqlite.MACROS["now"] = str(int(self.now * 1000))
+                self.sender.step()
+
+    def refuse(self, bad, failure=REFUSED):
+        self.judge = lambda numbers: (
+            failure if any(each in bad for each in numbers) else None)
+
+    def dead(self):
+        return sorted(int(payload) for payload, in self.db.run(
+            "SELECT payload FROM postbag_consumer_dead"))
+
+    def restart(self, batch):
+        """Begins again with an empty queue."""
+        self.db.run("DELETE FROM postbag_push")
+        self.db.run("DELETE FROM postbag_consumer_dead")
+        self.sender = sender.Sender(self, batch)
+        self.accepted, self.calls, self.delays = [], [], {}
+
+    def cases(self, *failures, batches=(1, 500)):
+        for failure in failures:
+            for batch in batches:
+                self.restart(batch)
+                yield failure, self.subTest(failure.reason, batch=batch)
+
+    def good_delay(self, seconds):
+        """Stores a message of the gateway "good" each second, and returns the
+        longest delay."""
+        numbers, began = range(GOOD, GOOD + seconds), self.now
+        for second, number in enumerate(numbers):
+            self.store([number], lambda _: "good")
+            self.stored_at[number] = began + second
+            self.run_for(began + second + 1 - self.now)
+        self.run_for(5)
+        self.assertEqual([each for each in self.accepted if each >= GOOD],
+                         list(numbers))
+        return max(self.delays[each] for each in numbers)
+
+    def limit_rate(self, period_s, failure=BUSY):
+        """Like nginx without `burst`, admits one request in each period."""
+        judge, opens = self.judge, 0
+
+        def limited(numbers):
+            nonlocal opens
+            if self.now < opens:
+                return failure
+            opens = self.now + period_s
+            return judge(numbers)
+        self.judge = limited
+
+
+class OneGateway(Case):
+    def test_outage_loses_nothing_and_keeps_the_order(self):
+        for failure in REFUSED, BUSY:
+            for batch in 1, 20:
+                self.sender = sender.Sender(self, batch)
+                self.accepted, self.calls = [], []
+                self.store(range(100))
+                self.refuse(range(100), failure)
+                self.run_for(3600, poll_s=5)
+                self.assertLess(len(self.calls), 800)
+                self.refuse([])
+                self.run_for(31)
+                self.assertEqual(self.accepted, list(range(100)))
+        self.assertEqual(self.dead(), [])
+
+    def test_refused_messages_become_dead_and_keep_their_ids_on_retry(self):
+        for batch in 1, 50:
+            bad = range(batch * 1000, batch * 1000 + 300, 20)
+            self.sender, self.accepted = sender.Sender(self, batch), []
+            self.store(every := range(bad.start, bad.stop))
+            self.refuse(bad)
+            self.run_for(6)
+            self.assertEqual(self.accepted,
+                             [each for each in every if each not in bad])
+            self.run_for(12)
+            self.assertEqual(self.dead(), list(bad))
+            self.refuse([])
+            self.db.run("UPDATE postbag_consumer_dead SET retry = true")
+            self.run_for(2)
+            self.assertCountEqual(self.accepted, every)
+            self.assertEqual(self.dead(), [])
+        self.assertEqual({len(each) for each in self.ids.values()}, {1})
+        self.assertEqual(len(set.union(*self.ids.values())), len(self.ids))
+
+    def test_long_run_of_bad_messages_does_not_stop_the_rest(self):
+        self.store(range(600))
+        self.refuse(range(500))
+        self.run_for(60)
+        self.assertCountEqual(self.accepted, range(500, 600))
+        self.assertEqual(self.dead(), list(range(500)))
+
+    def test_one_accepted_message_causes_at_most_32_dead_letters(self):
+        self.store(range(61))
+        self.refuse(range(60))
+        self.run_for(60)
+        self.assertEqual((self.accepted, self.dead()), ([60], list(range(32))))
+        self.store([61])
+        self.run_for(60)
+        self.assertEqual((self.accepted, self.dead()),
+                         ([60, 61], list(range(60))))
+
+    def test_lone_bad_message_waits_until_a_later_one_is_accepted(self):
+        self.store([0])
+        self.refuse([0])
+        self.run_for(3600, poll_s=5)
+        self.assertEqual(self.dead(), [])
+        self.store([1])
+        self.run_for(45)
+        self.assertEqual((self.accepted, self.dead()), ([1], [0]))
+
+    def test_message_that_looks_like_an_outage_does_not_stop_the_rest(self):
+        self.store(range(5))
+        self.refuse([0], BUSY)
+        self.run_for(50)
+        self.assertEqual((self.accepted, self.dead()), ([1, 2, 3, 4], []))
+        self.run_for(600)
+        self.assertEqual(self.dead(), [0])
+
+    def test_one_success_during_an_outage_causes_no_dead_letter(self):
+        self.store(range(50))
+        self.judge = lambda numbers: (
+            BUSY if numbers == [0] or self.accepted else None)
+        self.run_for(3600, poll_s=5)
+        self.assertEqual((len(self.accepted), self.dead()), (1, []))
+
+    def test_one_broken_replica_of_two_causes_no_dead_letter(self):
+        chance = random.Random(1)
+        self.judge = lambda _: chance.random() < 0.5 and BUSY
+        self.store(range(3000))
+        while len(self.accepted) < 3000 and self.now < 20000:
+            self.run_for(100)
+        self.assertCountEqual(self.accepted, range(3000))
+
+    def test_outage_does_not_count_against_a_postponed_message(self):
+        self.store(range(3))
+        self.refuse([0])
+        while len(self.accepted) < 2:
+            self.run_for(0.001)
+        self.refuse([0], BUSY)
+        self.run_for(200)
+        self.refuse([])
+        self.run_for(32)
+        self.assertEqual((self.accepted, self.dead()), ([1, 2, 0], []))
+
+    def test_flaky_endpoint_causes_no_dead_letter(self):
+        chance = random.Random(1)
+        self.judge = lambda _: chance.random() < 0.3 and REFUSED
+        self.store(range(500))
+        self.run_for(200)
+        self.assertCountEqual(self.accepted, range(500))
+
+    def test_next_request_waits_as_long_as_the_retry_after_header_says(self):
+        self.store(range(50))
+        self.refuse(range(50), Failure("HTTP 429", True, 100))
+        self.run_for(3000)
+        self.assertGreaterEqual(min(
+            b - a for a, b in zip(self.calls, self.calls[1:])), 100)
+
+    def test_batch_that_the_endpoint_finds_too_large_is_split(self):
+        self.sender = sender.Sender(self, 100)
+        self.judge = lambda numbers: len(numbers) > 10 and Failure("HTTP 413")
+        self.store(range(300))
+        self.run_for(1)
+        self.assertEqual(self.accepted, list(range(300)))
+
+    def test_any_5xx_gets_the_long_series_of_attempts(self):
+        self.store(range(120))
+        self.refuse(set(range(120)) - set(range(3, 120, 4)), BROKEN)
+        for step in range(40):
+            self.assertTrue(self.now > 500 or not self.dead())
+            self.store([120 + step])
+            self.run_for(20)
+        self.assertGreater(len(self.dead()), 60)
+
+
+class Fleet(Case):
+    def test_refused_backlog_of_one_gateway_does_not_delay_another(self):
+        for failure, case in self.cases(REFUSED, BROKEN, BUSY):
+            with case:
+                self.store(range(3000))
+                self.refuse(range(GOOD), failure)
+                self.assertLess(self.good_delay(60), 2)
+                self.assertLess(len(self.calls), 200)
+
+    def test_backlog_that_is_partly_refused_does_not_delay_another(self):
+        for failure, case in self.cases(REFUSED, BUSY):
+            with case:
+                self.store(range(600))
+                self.refuse(range(0, 600, 2), failure)
+                self.assertLess(self.good_delay(60), 2)
+
+    def test_many_refused_gateways_do_not_delay_another(self):
+        for failure, case in self.cases(REFUSED, BUSY):
+            with case:
+                self.store(range(1500), among(300))
+                self.refuse(range(GOOD), failure)
+                self.assertLess(self.good_delay(40), 5)
+
+    def test_message_between_two_refused_backlogs_is_found(self):
+        for failure, case in self.cases(REFUSED, BUSY):
+            with case:
+                self.store(range(1200), among(3))
+                self.store([GOOD], lambda _: "good")
+                self.store(range(1200, 2400), among(3))
+                self.refuse(range(GOOD), failure)
+                self.run_for(10)
+                self.assertEqual(self.accepted, [GOOD])
+
+    def test_timeouts_delay_the_others_once_for_each_backoff(self):
+        for failure, case in self.cases(TIMEOUT):
+            with case:
+                self.store(range(600))
+                self.refuse(range(GOOD), failure)
+                self.assertLess(self.good_delay(600), TIMEOUT_S + 1)
+                self.assertGreater(
+                    sum(each < 1 for each in self.delays.values()), 200)
+
+    def test_timeout_of_an_array_needs_one_more_to_find_its_gateway(self):
+        self.restart(500)
+        self.store(range(500), among(500))
+        self.refuse([300], TIMEOUT)
+        self.run_for(2 * TIMEOUT_S + 2)
+        self.assertEqual(len(self.accepted), 499)
+
+    def test_gateway_that_is_refused_for_a_while_keeps_its_order(self):
+        for failure, case in self.cases(BROKEN, BUSY):
+            with case:
+                self.store(range(200))
+                self.refuse(range(GOOD), failure)
+                self.good_delay(120)
+                self.refuse([])
+                self.run_for(32)
+                self.assertEqual(self.accepted[120:], list(range(200)))
+                self.assertEqual(self.sender.refusals(), None)
+
+    def test_only_message_of_a_gateway_dies_while_others_are_accepted(self):
+        for failure, least_s, most_s in (REFUSED, 5, 15), (BROKEN, 500, 150):
+            self.restart(1)
+            self.store([0])
+            self.refuse([0], failure)
+            self.good_delay(least_s - 4)
+            self.assertEqual(self.dead(), [])
+            self.assertIn(f"'a' ({failure.reason})", self.sender.refusals())
+            self.run_for(most_s)
+            self.assertEqual(self.dead(), [0])
+
+    def test_outage_causes_few_requests_and_no_dead_letter(self):
+        for failure, case in self.cases(REFUSED, BUSY, TIMEOUT, DOWN):
+            with case:
+                self.store(range(600), among(300))
+                self.refuse(range(GOOD), failure)
+                self.run_for(200)
+                self.assertLess(len(self.calls), 250)
+                self.refuse([])
+                self.run_for(40)
+                self.assertCountEqual(self.accepted, range(600))
+
+    def test_arrays_are_full_again_after_an_outage(self):
+        for failure, case in self.cases(REFUSED, BUSY, batches=[500]):
+            with case:
+                self.store(range(5000), among(1000))
+                self.refuse(range(GOOD), failure)
+                self.run_for(100)
+                self.refuse([])
+                self.limit_rate(0.5)
+                self.run_for(30)
+                self.assertCountEqual(self.accepted, range(5000))
+
+    def test_one_success_during_an_outage_causes_no_dead_letter(self):
+        self.store(range(50), among(10))
+        self.refuse(range(GOOD), BROKEN)
+        self.run_for(100)
+        self.good_delay(1)
+        self.run_for(3600, poll_s=5)
+        self.assertEqual(self.dead(), [])
+
+    def test_fleet_goes_on_if_each_gateway_begins_with_a_bad_message(self):
+        self.store(range(400), among(200))
+        self.refuse(range(200))
+        self.run_for(600)
+        self.assertCountEqual(self.accepted, range(200, 400))
+
+    def test_flaky_endpoint_causes_no_dead_letter(self):
+        chance = random.Random(1)
+        for failure, case in self.cases(BROKEN, BUSY):
+            with case:
+                self.judge = lambda _: chance.random() < 0.3 and failure
+                self.store(range(1000), among(100))
+                self.run_for(300)
+                self.assertCountEqual(self.accepted, range(1000))
+
+    def test_retry_after_pauses_every_gateway(self):
+        self.store(range(50), among(10))
+        self.refuse(range(0, 50, 10), Failure("HTTP 429", True, 100))
+        self.run_for(1)
+        self.assertEqual((len(self.calls), self.now // 100), (1, 1))
+        self.run_for(300)
+        self.assertEqual(len(self.accepted), 45)
+
+
+class Limits(Case):
+    def test_rate_limit_does_not_shrink_the_arrays(self):
+        for gateways in 1, 3, 1000:
+            for period_s, failure in (0.5, BUSY), (2, BUSY), (
+                    1, Failure("HTTP 429", True, 1)):
+                with self.subTest(gateways=gateways, period_s=period_s):
+                    self.restart(100)
+                    self.refuse([])
+                    self.limit_rate(period_s, failure)
+                    self.store(range(2000), among(gateways))
+                    self.run_for(20 * 2 * period_s)
+                    self.assertCountEqual(self.accepted, range(2000))
+
+    def test_refused_gateway_is_found_behind_a_rate_limit(self):
+        for failure, case in self.cases(REFUSED, BUSY, batches=[500]):
+            with case:
+                self.store(range(2500), among(250))
+                self.refuse(range(77, 2500, 250), failure)
+                self.limit_rate(0.5)
+                self.run_for(30 if failure is REFUSED else 90)
+                self.assertEqual(len(self.accepted), 2490)
+
+    def test_size_limit_is_rarely_hit_and_is_forgotten_once_it_is_lifted(self):
+        for failure, case in self.cases(REFUSED, BROKEN, TIMEOUT,
+                                        batches=[40]):
+            with case:
+                hits = []
+                self.judge = lambda numbers: len(numbers) > 15 and (
+                    hits.append(1) or failure)
+                self.store(range(3000), among(7))
+                self.run_for(400)
+                self.assertCountEqual(self.accepted, range(3000))
+                self.assertLess(len(hits), 10)
+                self.refuse([])
+                self.calls = []
+                self.store(range(4000), among(7))
+                self.run_for(1)
+                self.assertLess(len(self.calls), 170)
+
+
+class Queue(Case):
+    def test_row_that_an_application_has_written_is_pushed(self):
+        self.db.insert("postbag_push", queue.COPIED, [
+            (0, "a", "t", attributes, "1")
+            for attributes in ('{"id": 7, "a": null, "b": [1]}', "[]", "x")])
+        self.assertEqual(
+            [each.message.attributes for each in
+             queue.oldest(self.db, 0, 9)[0]],
+            [{"id": "7", "b": "[1]"}, {"id": "0-2"}, {"id": "0-3"}])
+
+    def test_request_has_about_a_mebibyte_of_payloads(self):
+        self.db.insert("postbag_push", queue.COPIED,
+                       [(0, "a", "t", "{}", bytes(400_000))] * 5)
+        self.assertEqual(len(queue.oldest(self.db, 0, 100)[0]), 3)
+
+    def test_attributes_count_towards_the_size_of_a_request(self):
+        self.db.insert("postbag_push", queue.COPIED, 50 * [
+            (0, "a", "t", '{"a": "%s"}' % ("x" * 60_000), "")])
+        self.assertEqual(len(queue.oldest(self.db, 0, 100)[0]), 18)
+
+    def test_backlog_is_counted_beyond_the_rows_that_are_read(self):
+        self.store(range(30))
+        sqlite.MACROS["now"] = "7000"
+        with mock.patch.object(queue, "COUNTED", 10):
+            self.assertEqual(queue.backlog(self.db), (30, 7))
+
+
+if __name__ == "__main__":
+    rig.main()
