@@ -17,9 +17,8 @@ foreach(name command worker)
   postbag_add_process_test(backend_${name}_paho2
     ${CMAKE_CURRENT_SOURCE_DIR}/with_paho2.py ${test}_${name}.py Short)
 endforeach()
-postbag_add_process_test(backend_limits ${test}_limits.py
-  Decoding Sqlite Postgresql Short)
-postbag_add_process_test(backend_limits_long ${test}_limits.py Long)
+postbag_add_process_test(backend_limits ${test}_limits.py Decoding Sqlite Short)
+postbag_add_process_test(backend_limits_long ${test}_limits.py Postgresql Long)
 postbag_label(prove backend_limits_long)
 postbag_add_process_test(backend_page ${test}_page.py Sqlite Postgresql)
 postbag_add_process_test(backend_page_large ${test}_page.py

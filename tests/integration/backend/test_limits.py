@@ -79,10 +79,10 @@ class Decoding(unittest.TestCase):
         self.assertEqual(len(arrival.message.attributes), 5005)
 
     def test_json_in_a_large_event_is_not_turned_into_objects(self):
-        data = "[" + '[],{},' * 200_000 + '"]\\"' + " " * MIB + '"]'
+        data = "[" + '[],{},' * 100_000 + '"]\\"' + " " * MIB + '"]'
         for last in f'"data":{data},"z":1', f'"a":{data},"z":1':
             publish = bare(event(1, last))
-            self.assertLess(peak_mib(decode, publish), 15)
+            self.assertLess(peak_mib(decode, publish), 10)
             found = decode(publish)[0].message
             self.assertTrue(data == found.attributes.get(
                 "a", found.payload.decode()))
