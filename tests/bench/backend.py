@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: MIT
 """Compare postbag-backend with a bare subscriber and with the PostgreSQL
 example of release 0.3.0, which is read from the git history. Then compare
-a worker with a handler with that of release 0.5.0, and measure how fast it
-sets messages aside when the handler always fails, and retries them. Last,
+the worker with those of releases 0.6.0 and 0.5.0, and measure how fast it
+sets messages aside when its handler always fails, and retries them. Last,
 compare `push` with the worker that feeds it and with that of release 0.6.0,
 and run it beside a refused gateway and behind nginx with a rate limit.
 
@@ -297,10 +297,25 @@ class Handled(Package):
         return [100 * rate / normal for rate in rates]
 
 
-class Handled050(Handled):
+class Released:
+    """Makes a worker run the package of an earlier release."""
+    release = RELEASE_060
+
     def prepare(self):
-        extract(RELEASE_050, self.folder)
+        extract(self.release, self.folder)
         return super().prepare()
+
+
+class Handled050(Released, Handled):
+    release = RELEASE_050
+
+
+class Handled060(Released, Handled):
+    pass
+
+
+class Package060(Released, Package):
+    pass
 
 
 class Counting(BaseHTTPRequestHandler):
@@ -480,6 +495,25 @@ def measure_handler(stack, rounds, size):
               zip(*shares)))]
 
 
+def measure_release(stack, rounds, size):
+    """As `measure`, for the CPU time of a worker and its PostgreSQL, as a
+    multiple of that with release 0.6.0."""
+    traffic, targets = Traffic(), []
+    for name, kinds in (("storing", (Package, Package060)),
+                        ("with a handler", (Handled, Handled060))):
+        workers, costs = [kind(stack) for kind in kinds], []
+        for _ in range(rounds):
+            messages = traffic.make(size)
+            costs.append([each.drain(messages) for each in workers])
+        for row, column in zip((name, "the same in 0.6.0"), zip(*costs)):
+            show(row, *column)
+        targets.append((f"{name} / the same in 0.6.0", statistics.median(
+            sum(ours[:2]) / sum(theirs[:2]) for ours, theirs in costs), 1.1))
+        for each in workers:
+            each.process.end()
+    return targets
+
+
 def measure_push(stack, rounds, size):
     """As `measure`, for a pusher. In each round, the worker stores a backlog
     and the pusher then sends it. At the end, both run at the same time."""
@@ -644,6 +678,8 @@ def main():
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--messages", type=int, default=10_000,
                         help="per round; a fifth of it with a handler")
+    parser.add_argument("--only-release", action="store_true",
+                        help="only compare the worker with release 0.6.0")
     parser.add_argument("--only-handler", action="store_true",
                         help="measure only the worker with a handler")
     parser.add_argument("--only-push", action="store_true",
@@ -660,9 +696,11 @@ def main():
     if args.only_faults:
         targets += measure_refused(10) + measure_rate_limit(30)
     is_all = not (args.only_handler or args.only_push or args.only_long_queue
-                  or args.only_faults)
+                  or args.only_faults or args.only_release)
     for is_chosen, function, rounds, size in (
             (False, measure, args.rounds, args.messages),
+            (args.only_release, measure_release, args.rounds,
+             args.messages // 2),
             (args.only_handler, measure_handler, args.rounds,
              args.messages // 5),
             (args.only_push, measure_push, min(args.rounds, 3),
