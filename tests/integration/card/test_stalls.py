@@ -19,14 +19,14 @@ topic = local/# out {} "" gw/gw1/
 
 
 class Stalls(CardCase):
-    def stall(self, cause=lambda: None):
+    def stall(self, cause=lambda: None, seconds=STALL_S):
         """Stalls the next sync, calls `cause`, and waits until the stall has
         begun.  Returns the result of `cause`."""
         before = self.card.state.stalls
-        self.card.stall(STALL_S)
+        self.card.stall(seconds)
         result = cause()
         rig.wait_for(lambda: self.card.state.stalls > before, "the stall")
-        self.stall_ends = time.time() + STALL_S
+        self.stall_ends = time.time() + seconds
         return result
 
     def assert_resumes(self, *payloads):
@@ -39,8 +39,8 @@ class Stalls(CardCase):
         self.assert_resumes(self.command(), self.alarm())
         self.assert_no_harm()
 
-    def stall_another_process(self):
-        put = self.stall(lambda: self.put("stalled"))
+    def stall_another_process(self, seconds=STALL_S):
+        put = self.stall(lambda: self.put("stalled"), seconds)
         self.assertTrue(put.is_running())
         return put
 
@@ -92,9 +92,10 @@ class Stalls(CardCase):
         self.assert_no_harm()
 
     def stall_before_a_stop(self):
-        """A stop waits longer if it has a cursor to save, so it has none."""
+        """A stop waits longer if it has a cursor to save, so it has none.
+        The stall is longer, since a busy machine stretches a counted wait."""
         self.db.wait_settled()
-        self.stall_another_process()
+        self.stall_another_process(STALL_S + 1)
 
     def assert_stop_was_clean(self, process):
         """The stop has released the lease and saved the cursor, so the next
