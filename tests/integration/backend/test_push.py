@@ -66,6 +66,12 @@ class Events(unittest.TestCase):
                 self.assertLess(peak_bytes(
                     lambda: self.encode(payload, attributes)), 10 * MIB)
 
+    def test_long_text_is_unchanged_wherever_it_is_cut_into_pieces(self):
+        text = 'a€"\n' * 50000
+        self.assertEqual(json.loads(self.encode(text.encode(), {}))["data"],
+                         text)
+        self.assertIn(b"data_base64", self.encode(text.encode()[:-3], {}))
+
     def test_many_names_that_collide_do_not_make_a_huge_event(self):
         names = {chr(0x4e00 + each): "v" for each in range(3000)}
         encoded = self.encode(b"1", names)

@@ -4,7 +4,7 @@ import base64
 import codecs
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from urllib.parse import quote
 
@@ -18,13 +18,11 @@ TEXT_TYPE = re.compile(r"text/.*|[^;]*[/+]xml\s*(;.*)?", re.IGNORECASE)
 MEDIA_TYPE = re.compile(r"[\w.+-]+/[\w.+-]+ *(;[ -~]*)?", re.ASCII)
 # A repeated group would take memory for each character.
 URI_PART = r"[\w.~!$&'()*+,;=:@/?%-]*"
-VALID_ESCAPES = r"(?!.*%(?![0-9A-Fa-f]{2}))"
+BAD_ESCAPE = re.compile("%(?![0-9A-Fa-f]{2})")
 SCHEME = r"[A-Za-z][A-Za-z0-9+.-]*:"
-URI = re.compile(
-    rf"{VALID_ESCAPES}{SCHEME}(?=[\w/]){URI_PART}(#{URI_PART})?", re.ASCII)
+URI = re.compile(rf"{SCHEME}(?=[\w/]){URI_PART}(#{URI_PART})?", re.ASCII)
 URI_REFERENCE = re.compile(
-    rf"{VALID_ESCAPES}({SCHEME}|(?![^/?#]*:)){URI_PART}(#{URI_PART})?",
-    re.ASCII)
+    rf"({SCHEME}|(?![^/?#]*:)){URI_PART}(#{URI_PART})?", re.ASCII)
 NAME = re.compile("[a-z0-9]+")
 NOT_IN_NAME = bytes(each for each in range(128)
                     if not NAME.fullmatch(chr(each)))
@@ -58,7 +56,7 @@ def encode(message: Message, received_ms: int) -> bytes:
         event["time"] = given.pop("time").upper()
     if given.get("subject"):
         event["subject"] = given.pop("subject")
-    if URI.fullmatch(given.get("dataschema", "")):
+    if _is_valid(URI, given.get("dataschema", "")):
         event["dataschema"] = given.pop("dataschema")
     declared = None
     if MEDIA_TYPE.fullmatch(given.get("datacontenttype", "")):
@@ -74,10 +72,14 @@ def encode(message: Message, received_ms: int) -> bytes:
     return b"".join((head[:-1].encode(), *data, b"}"))
 
 
+def _is_valid(form: re.Pattern[str], uri: str) -> bool:
+    return bool(form.fullmatch(uri) and not BAD_ESCAPE.search(uri))
+
+
 def _source(source: str, gateway: str) -> str:
     if not source:
         return "/gateways/" + _quote(gateway)
-    return source if URI_REFERENCE.fullmatch(source) else _quote(source)
+    return source if _is_valid(URI_REFERENCE, source) else _quote(source)
 
 
 def _quote(text: str) -> str:
@@ -89,14 +91,19 @@ def _quote(text: str) -> str:
 def _add_extensions(event: dict[str, str], given: dict[str, str]) -> None:
     """Renames as a gateway does on MQTT 3.1.1. Valid names have priority."""
     taken: dict[str, int] = {}  # how many prefixes, for each stem
-    for name in sorted(given, key=lambda name: not NAME.fullmatch(name)):
-        valid = stem = name.lower().encode("ascii", "ignore").translate(
-            None, NOT_IN_NAME).decode() or "x"
+    invalid = {name for name in given if not NAME.fullmatch(name)}
+    for name in sorted(given, key=invalid.__contains__) if invalid else given:
+        valid = stem = _stem(name) if name in invalid else name
         while valid in event or valid in RESERVED:
             count = taken[stem] = taken.get(stem, 0) + 1
             prefix = "x" * count if count <= MAX_PREFIX else f"x{count}"
             valid = prefix + stem
         event[valid] = given[name]
+
+
+def _stem(name: str) -> str:
+    return name.lower().encode("ascii", "ignore").translate(
+        None, NOT_IN_NAME).decode() or "x"
 
 
 def _data(payload: bytes, declared: str | None) -> tuple[str, list[bytes]]:
@@ -108,8 +115,8 @@ def _data(payload: bytes, declared: str | None) -> tuple[str, list[bytes]]:
             return "application/json", [b',"data":', payload]
         if (TEXT_TYPE.fullmatch(declared) and not may_be_json
                 if declared else not BINARY.search(payload)):
-            return "text/plain", [b',"data":"', *(
-                json.dumps(text)[1:-1].encode() for text in _texts(payload)),
+            return "text/plain", [b',"data":"', *[
+                json.dumps(text)[1:-1].encode() for text in _texts(payload)],
                 b'"']
     return "application/octet-stream", [
         b',"data_base64":"', base64.b64encode(payload), b'"']
@@ -122,8 +129,10 @@ def _is_utf_8(payload: bytes) -> bool:
         return False
 
 
-def _texts(payload: bytes) -> Iterator[str]:
+def _texts(payload: bytes) -> Iterable[str]:
     """Decodes in pieces, because a string can take four bytes for each."""
+    if len(payload) <= TEXT_BYTES:
+        return [payload.decode()]
     return codecs.iterdecode(
         (payload[start:start + TEXT_BYTES]
          for start in range(0, len(payload), TEXT_BYTES)), "utf-8")
