@@ -250,8 +250,13 @@ int postbag__reply_release(struct postbag_writer *w, const struct reply_row *r)
     struct putting how = {.is_allowed = r->is_allowed,
         .waited_ms = postbag__moment_age_ms(&r->kept, &now),
         .status = r->status};
+    struct postbag_id id;
+    int err = put(w, &r->command, &r->message, how, &id);
 
-    return put(w, &r->command, &r->message, how, NULL);
+    return err != POSTBAG_OK || r->status == NULL
+               ? err
+               : postbag__reply_store_dead(&w->db, r->command.arrival,
+                     r->status, r->message.headers, &id);
 }
 
 /* ---- a handler's reply ------------------------------------------------- */
@@ -408,6 +413,9 @@ int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
         cmd.consumer = postbag__col_text(&row, 4);
         m.headers = postbag__col_text(&row, 5);
         err = put_or_keep(w, &cmd, &m, &id);
+        if (err == POSTBAG_OK)
+            err = postbag__reply_store_dead(
+                &w->db, arrival, status, m.headers, &id);
     }
     postbag__finish(&row);
     return err;

@@ -71,6 +71,31 @@ int postbag__reply_store(struct db *db, int64_t arrival,
         REPLY_ARGS(m, id_text), SQL_INT(fits));
 }
 
+/* A row counts only while its command is dead, and has not died again since.  The
+ * oldest dead commands leave first, so their rows are deleted from the front. */
+int postbag__reply_store_dead(struct db *db, int64_t arrival,
+    const char *status, const char *headers, const struct postbag_id *id)
+{
+    int err = postbag__exec(db,
+        "CREATE TABLE IF NOT EXISTS main.inbox_dead_reply(arrival INTEGER "
+        "PRIMARY KEY,"
+        " dead_ms INTEGER NOT NULL, reply_id BLOB NOT NULL,"
+        " status TEXT NOT NULL, reason TEXT) STRICT;"
+        "DELETE FROM main.inbox_dead_reply WHERE arrival <"
+        " (SELECT min(arrival) FROM main.inbox WHERE state = 'dead')");
+
+    if (err != POSTBAG_OK)
+        return err;
+    return SQL_RUN(db,
+        "REPLACE INTO main.inbox_dead_reply SELECT arrival, processed_ms, ?4, "
+        "?2,"
+        " iif(json_valid(?3), json_extract(?3, '$.reason'), NULL) FROM "
+        "main.inbox"
+        " WHERE arrival = ?1 AND state = 'dead' AND processed_ms NOT NULL",
+        SQL_INT(arrival), SQL_TEXT(status), SQL_TEXT(headers),
+        SQL_BLOB(id->b, sizeof(id->b)));
+}
+
 int postbag__kept_add(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m)
 {
@@ -164,6 +189,29 @@ static void read_message(struct reply_row *r)
     m->retain = (unsigned)postbag__col_i64(s, 11);
 }
 
+static int find_dead(
+    struct db *db, const struct inbox_arrival *a, struct reply_row *out)
+{
+    postbag__finish(&out->row);
+    if (!postbag__has_column(db, "inbox_dead_reply", "status"))
+        return 0;
+    int found = SQL_SELECT(db, &out->row,
+        "SELECT json_patch('{}', json_object('status', r.status, 'reason', "
+        "r.reason)),"
+        " reply_id FROM main.inbox JOIN main.inbox_dead_reply r USING (arrival)"
+        " WHERE consumer = ?1 AND source = ?2 AND id = ?3 AND state = 'dead'"
+        " AND processed_ms = r.dead_ms",
+        POSTBAG__INBOX_NAME(a));
+    out->message.struct_size = sizeof(out->message);
+    if (found != 1)
+        return found;
+    size_t len;
+    const struct postbag_id *id = postbag__col_bytes(&out->row, 1, &len);
+    out->message.id = len == sizeof(*id) ? id : NULL;
+    out->message.headers = postbag__col_text(&out->row, 0);
+    return 1;
+}
+
 int postbag__reply_find(
     struct db *db, const struct inbox_arrival *a, struct reply_row *out)
 {
@@ -181,7 +229,7 @@ int postbag__reply_find(
             "the stored reply was deleted when the disk was full");
     if (err == 1)
         read_message(out);
-    return err;
+    return err == 0 ? find_dead(db, a, out) : err;
 }
 
 static void read_kept(struct reply_row *r)

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Stores replies outside the outbox, in two places:
+ * Stores replies outside the outbox, in three places:
  * - A *stored reply* is in its command's row.  It is used to answer repeats of the
  *   command.
  * - A *kept reply* is in the table inbox_reply, where it waits for room in the
  *   outbox.  It does not depend on the command's row, so the command may be purged
  *   meanwhile.
+ * - The table inbox_dead_reply has the status and reason that a dead command's sender
+ *   got, to answer repeats of that command.  It too is created on first use.
  *
- * In both places, one column has the payload, and the column `reply` has the
+ * In the first two places, one column has the payload, and the column `reply` has the
  * message's other fields as JSON.
  *
  * A kept reply cannot wait in its command's row, because an older Postbag version
@@ -27,6 +29,11 @@
  * left with no reply at all, so that a repeat does not get an outdated answer. */
 POSTBAG_CHECK int postbag__reply_store(struct db *db, int64_t arrival,
     const struct postbag_message *m, const struct postbag_id *id);
+
+/* Stores a dead command's reply, to answer repeats of the command.  `headers` is the
+ * reply's JSON object, which may have a reason. */
+POSTBAG_CHECK int postbag__reply_store_dead(struct db *db, int64_t arrival,
+    const char *status, const char *headers, const struct postbag_id *id);
 
 /* A reply as it was read.  Its pointers are valid until `row` is finished. */
 struct reply_row {
@@ -48,7 +55,7 @@ struct reply_row {
 /* The next two functions return 1 if they find a reply, 0 if they do not, or an
  * error.  The caller must release the statement out->row with postbag__finish. */
 
-/* Reads the reply that is stored with a done command. */
+/* Reads the reply that is stored for a done or dead command. */
 POSTBAG_CHECK int postbag__reply_find(
     struct db *db, const struct inbox_arrival *a, struct reply_row *out);
 /* Reads the first reply in table inbox_reply with a number above `after`. */

@@ -159,6 +159,10 @@ class NameAndReason(Case):
                                           ("rejected", "too much")])
         self.assertEqual(self.db.rows("SELECT * FROM outbox_name"),
                          [("main", "gw", "earlier")])
+        self.take_over(self.old, self.put)
+        self.assertEqual(
+            self.db.rows("SELECT status, reason FROM inbox_dead_reply"),
+            [("rejected", "too much")])
 
 
 class NameAndReason050(NameAndReason):

@@ -140,15 +140,38 @@ CASE(test_failure_reply_needs_option_reply_dead_and_an_allowed_response_topic)
 
 /* ---- after the command is dead ------------------------------------------ */
 
-CASE(test_failure_reply_is_not_repeated_for_a_duplicate)
+CASE(test_failure_reply_is_repeated_for_a_duplicate)
 {
     script.outcome = POSTBAG_REJECT;
     w->again_topics = "re/#";
     world_restart(w);
     ask(w, "1", "re/1", 0);
     assert_int_equal(world_run_one(w), 1);
+    temp_db_run(&w->t, "UPDATE inbox_dead_reply SET reason = 'no \"valve\"'");
     ask(w, "1", "re/1", 0);
     assert_int_equal(world_run_one(w), 0);
+    assert_int_equal(script.ran, 1);
+    assert_int_equal(outbox_rows(w), 2);
+    assert_int_equal(
+        temp_db_get(&w->t,
+            "SELECT count(*) FROM outbox a, outbox b WHERE a.seq < b.seq"
+            " AND a.id = b.id AND a.topic = b.topic AND b.headers ->> 'status' "
+            "= 'rejected'"
+            " AND b.headers ->> 'reason' = 'no \"valve\"'"
+            " AND b.headers ->> 'correlation_data' = 'c-1'"),
+        1);
+}
+
+/* An older release may have requeued the command, and let it die again. */
+CASE(test_failure_reply_of_an_earlier_death_is_not_repeated)
+{
+    script.outcome = POSTBAG_REJECT;
+    w->again_topics = "re/#";
+    world_restart(w);
+    ask(w, "1", "re/1", 0);
+    assert_int_equal(world_run_one(w), 1);
+    temp_db_run(&w->t, "UPDATE inbox SET processed_ms = processed_ms + 1");
+    ask(w, "1", "re/1", 0);
     expect_told(w, "rejected");
 }
 
