@@ -42,8 +42,7 @@ void postbag__note_full(struct shared *s)
 
 void postbag__note_wal_gap(struct shared *s)
 {
-    atomic_store(&s->has_wal_gap, 1);
-    if (s->wake != NULL)
+    if (atomic_exchange(&s->has_wal_gap, 1) == 0 && s->wake != NULL)
         s->port->wake(s->port->ctx, s->wake);
 }
 

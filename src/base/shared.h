@@ -29,7 +29,8 @@ struct shared {
     atomic_uint durable;
     atomic_uint
         is_full; /* a write found no space; the engine must checkpoint */
-    atomic_uint has_wal_gap; /* a sync has failed; see db/failed_sync.h */
+    /* Set from a failed sync until the WAL has restarted (db/failed_sync.h). */
+    atomic_uint has_wal_gap;
     /* The number of other databases that this relay serves on the same disk.  They
      * share its free space. */
     atomic_uint neighbors;

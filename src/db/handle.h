@@ -46,8 +46,10 @@ struct db_guard {
 
 /* When a connection must leave the write lock to other programs.  See rest.h. */
 struct db_rest {
+    int64_t asked_us; /* when the connection began to wait for the lock, or 0 */
     int64_t locked_us; /* when the open transaction got the lock, or 0 */
-    /* The total time of the slow transactions in that second since boot. */
+    /* The total time of the slow transactions in that second since boot, with their
+     * waits for the lock. */
     int64_t slow_us, second;
     int64_t from_us, until_us; /* the last rest that was earned */
     int must_not_sleep;

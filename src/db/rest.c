@@ -34,12 +34,15 @@ void postbag__rest_note_unlock(struct db *db)
     struct db_rest *r = &db->rest;
     int64_t locked_us = r->locked_us;
     int64_t held_us = locked_us == 0 ? 0 : now_us(db) - locked_us;
+    int64_t waited_us = r->asked_us == 0 ? 0 : locked_us - r->asked_us;
 
-    r->locked_us = 0;
+    r->locked_us = r->asked_us = 0;
     if (held_us <= SLOW_US)
         return;
-    int64_t second = locked_us / SECOND_US;
-    r->slow_us = held_us + (second == r->second ? r->slow_us : 0);
+    /* The wait counts too.  A connection that another loop starves gets the lock when
+     * that loop rests, and must then join the rest instead of filling the gap. */
+    int64_t second = (locked_us - lesser(waited_us, OTHERS_MAX_US)) / SECOND_US;
+    r->slow_us = waited_us + held_us + (second == r->second ? r->slow_us : 0);
     r->second = second;
     if (r->slow_us >= MUCH_US && locked_us >= r->until_us) {
         r->from_us = (second + 1) * SECOND_US;
@@ -54,14 +57,21 @@ void postbag__rest_note_unlock(struct db *db)
 
 int postbag__rest(struct db *db)
 {
-    const struct db_rest *r = &db->rest;
-    int64_t at_us = r->until_us == 0 ? 0 : now_us(db);
+    struct db_rest *r = &db->rest;
+    int64_t at_us = db->guard.port == NULL ? 0 : now_us(db);
 
+    r->asked_us = at_us;
     if (at_us < r->from_us || at_us >= r->until_us)
         return POSTBAG_OK;
+    r->asked_us = 0;
     if (r->must_not_sleep)
         return postbag__fail(
             &db->fault, POSTBAG_EBUSY, "it is the turn of other writers");
     (void)sqlite3_sleep((int)((r->until_us - at_us) / 1000) + 1);
     return POSTBAG_OK;
+}
+
+void postbag__rest_cancel(struct db *db)
+{
+    db->rest.from_us = db->rest.until_us = 0;
 }

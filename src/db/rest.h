@@ -4,7 +4,7 @@
  *
  * On a slow card, such a loop frees the write lock only for microseconds.  SQLite's
  * own busy handler soon tries only every 100 ms, and misses those gaps.  So there is
- * one rule: a connection that has spent much of one second in slow transactions
+ * one rule: a connection that has spent much of one second on slow transactions
  * begins none at the start of the next second.  That rest is longer than 100 ms.
  *
  * The seconds are those since boot, so the loops of all threads and processes rest
@@ -25,5 +25,7 @@ void postbag__rest_note_unlock(struct db *db);
  * rest is under way, it sleeps until the rest ends.  With db->rest.must_not_sleep,
  * it returns EBUSY instead. */
 POSTBAG_CHECK int postbag__rest(struct db *db);
+/* Ends a rest early, for a write that must not wait. */
+void postbag__rest_cancel(struct db *db);
 
 #endif

@@ -3,6 +3,7 @@
 #include "maintenance/checkpointer.h"
 
 #include "base/error.h"
+#include "db/rest.h"
 #include "db/wal.h"
 #include "db/write_turn.h"
 
@@ -67,9 +68,12 @@ void postbag__checkpointer_request(struct checkpointer *c)
     c->is_requested = 1;
 }
 
-void postbag__checkpointer_note_gap(struct checkpointer *c)
+int postbag__checkpointer_notice_gap(struct checkpointer *c)
 {
+    if (c->has_gap || !c->shared->has_wal_gap)
+        return 0;
     c->is_requested = c->has_gap = 1;
+    return 1;
 }
 
 int postbag__checkpointer_grow_file(struct checkpointer *c, int64_t file_bytes)
@@ -186,6 +190,7 @@ static int close_gap(struct checkpointer *c)
 
     if (err == POSTBAG_OK)
         err = postbag__db_end(c->db, postbag__db_touch(c->db));
+    c->shared->has_wal_gap = err != POSTBAG_OK;
     c->has_gap = err != POSTBAG_OK;
     return err;
 }
@@ -197,6 +202,9 @@ int postbag__checkpointer_step(
 
     if (!is_due(c, plan))
         return 0;
+    /* A WAL that must be emptied could fill a small disk during a rest. */
+    if (c->is_requested || c->frames >= plan->urgent_frames)
+        postbag__rest_cancel(c->db);
     result = precopy(c);
     if (result == POSTBAG_OK)
         result = postbag__turn_begin(c->db, c->shared, c->db->sync,
@@ -212,7 +220,7 @@ int postbag__checkpointer_step(
         result = close_gap(c);
     postbag__turn_release(c->db, c->shared);
     if (result == POSTBAG_EIO)
-        postbag__checkpointer_note_gap(c);
+        c->shared->has_wal_gap = 1;
     if (result < 0)
         return result;
     c->is_requested = 0;

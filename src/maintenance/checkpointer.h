@@ -46,7 +46,7 @@ struct checkpointer {
     /* Set if a checkpoint was requested.  The checkpoint is then due even if the
      * WAL has few frames. */
     int is_requested;
-    /* Set from a failed sync until the WAL has restarted (db/failed_sync.h). */
+    /* Set once a checkpoint was requested for shared->has_wal_gap. */
     int has_gap;
     /* Runs the checkpoints, because `db` cannot do so while it holds the write
        lock. */
@@ -74,8 +74,9 @@ void postbag__checkpointer_close(struct checkpointer *c);
 POSTBAG_CHECK int postbag__checkpointer_count(struct checkpointer *c);
 /* Makes a checkpoint due, so that the WAL's space can be used again. */
 void postbag__checkpointer_request(struct checkpointer *c);
-/* Call after a failed sync.  Makes a checkpoint due, and a restart of the WAL. */
-void postbag__checkpointer_note_gap(struct checkpointer *c);
+/* After a failed sync, this makes a checkpoint due, and a restart of the WAL.
+ * Returns 1 if it has just done so. */
+int postbag__checkpointer_notice_gap(struct checkpointer *c);
 /* Returns 1 after a checkpoint, 0 if none was due, or an error. */
 POSTBAG_CHECK int postbag__checkpointer_step(
     struct checkpointer *c, const struct checkpoint_plan *plan);

@@ -355,12 +355,10 @@ int postbag__housekeeper_step(
     int got_lock = contend(h, now_us);
     int err = got_lock < 0 ? got_lock : POSTBAG_OK;
 
-    if (atomic_exchange(&h->shared->has_wal_gap, 0) != 0) {
-        postbag__checkpointer_note_gap(&h->checkpointer);
-        /* A pending retry keeps its time, so that a failing disk gets its pause. */
-        if (h->retry_us[JOB_CHECKPOINT] == 0)
-            h->retry_us[JOB_CHECKPOINT] = now_us;
-    }
+    /* A pending retry keeps its time, so that a failing disk gets its pause. */
+    if (postbag__checkpointer_notice_gap(&h->checkpointer) &&
+        h->retry_us[JOB_CHECKPOINT] == 0)
+        h->retry_us[JOB_CHECKPOINT] = now_us;
     if (news->has_changed)
         h->changed_us = now_us;
     if (news->has_changed || news->is_wal_written)

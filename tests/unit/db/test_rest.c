@@ -113,6 +113,17 @@ CASE(test_connection_that_gets_the_lock_just_after_the_second_still_rests)
     assert_false(commit_in(f, f->dbs, 35));
 }
 
+CASE(test_starved_connection_joins_the_rest_after_one_commit)
+{
+    sim_pass_ms(&f->sim, 500);
+    assert_ok(postbag__rest(f->dbs));
+    sim_pass_ms(&f->sim, 520);
+    assert_ok(postbag__begin_now(f->dbs));
+    sim_pass_ms(&f->sim, 35);
+    assert_ok(postbag__commit(f->dbs));
+    assert_false(commit_in(f, f->dbs, 35));
+}
+
 CASE(test_fast_loop_never_rests)
 {
     run(f, 1, 5);
