@@ -28,6 +28,7 @@ class Accept(rig.Case):
         link = self.broker()
         firmware = self.gateway(
             link.uri(), "commands=cmd/#", "tell_accepts=1",
+            f"inbox_accept_ms={ACCEPT_MS}",
             f"work={TRANSACTIONS}", f"hold_us={HOLD_MS * 1000}")
         firmware.wait_err("inbound link: subscribed")
         self.send(link)

@@ -70,7 +70,8 @@ class Handlers(rig.Case):
     def test_slow_handler_costs_no_keepalive_and_no_command(self):
         """It runs in a transaction: what comes meanwhile is refused and comes
         again."""
-        self.set_up("slow=cmd/slow", f"slow_ms={SLOW_S * 1000}")
+        self.set_up("slow=cmd/slow", f"slow_ms={SLOW_S * 1000}",
+                    "inbox_accept_ms=100")
         self.send("slow", "cmd/slow", "k0")
         self.firmware.wait_out("slow begins\n")
         names = [f"c{i}" for i in range(GOOD)]

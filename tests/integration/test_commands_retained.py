@@ -18,7 +18,8 @@ class Retained(rig.Case):
             self.assertEqual(self.relay.end(), 0)
         self.starts += 1
         self.relay = self.gateway(
-            self.link.uri(), "commands=cmd/#", "inbox_done_max_rows=1000", *options)
+            self.link.uri(), "commands=cmd/#", "inbox_done_max_rows=1000",
+            *options)
         self.link.wait_err("Sending SUBACK to gateway-in\n", self.starts)
         self.own = self.database()
         self.flush()

@@ -13,7 +13,8 @@ class Losses(session_cases.Case):
         self.link = self.broker()
 
     def start_locked(self):
-        self.start_subscribed(self.link, "commands=cmd/#", "failing=bad")
+        self.start_subscribed(self.link, "commands=cmd/#", "failing=bad",
+                              "inbox_accept_ms=100")
         self.own.run("BEGIN IMMEDIATE")
 
     def test_qos0_commands_beyond_the_memory_limit_are_counted_as_lost(self):

@@ -168,13 +168,15 @@ static void judge_locks(struct torture *t)
 {
     sqlite3 *check_db = fixture_check_db(t);
     int busy = 0;
+    int may_lock =
+        check_db == NULL || (t->scenario->flags & SCENARIO_LOCKS) != 0;
 
-    EXPECT(t, t->sim.open_gates == 0, "%d gates are held", t->sim.open_gates);
-    if (check_db == NULL || (t->scenario->flags & SCENARIO_LOCKS) != 0)
-        return;
-    if (t->app != NULL)
+    if (!may_lock && t->app != NULL)
         EXPECT(t, sqlite3_get_autocommit(t->app),
             "a transaction is open on the application's connection");
+    EXPECT(t, t->sim.open_gates == 0, "%d gates are held", t->sim.open_gates);
+    if (may_lock)
+        return;
     if (sqlite3_exec(check_db, "BEGIN IMMEDIATE; ROLLBACK", NULL, NULL, NULL) !=
         SQLITE_OK) {
         torture_fail(t, "the write lock is held: %s", sqlite3_errmsg(check_db));

@@ -66,6 +66,12 @@ class Outcome(CliTest):
 
     def test_outcome_of_a_put_is_unknown_and_its_id_settles_it(self):
         put = ("put", self.db, "t", "-m", "x")
+        # An old reader keeps the command from restarting the WAL after its failure.
+        reader = sqlite3.connect(self.db)
+        self.addCleanup(reader.close)
+        reader.execute("BEGIN")
+        reader.execute("SELECT * FROM state").fetchall()
+        self.app.execute("CREATE TABLE newer(x)")
         said = self.run_cli(*put, env=FAILING)
         self.assertEqual((said.returncode, said.out), (UNKNOWN, ""))
         self.assertNotIn("not queued", said.err)

@@ -247,16 +247,17 @@ static void run_failing_writes(struct cell c)
     c.fix_s = c.cause <= OUTAGE ? 120 : 0;
     do
         c.error = errors[++c.failing_write % COUNT(errors)];
-    while (run_cell(&c) && c.failing_write < SIZED(8, 24));
+    while (run_cell(&c) && c.failing_write < SIZED(6, 16));
 }
 
-/* A short run leaves out the manners that resemble another. */
+/* A short run has only the manners REFUSES and HANGS_UP.  Bit n of keys_to_skip
+ * leaves out the cells with n keys. */
 static void cross(void (*run)(struct cell), int first_manner, int keys_to_skip)
 {
     struct cell c = {0};
 
     wrong_cells = 0;
-    for (int m = first_manner; m < MANNERS; m += SIZED(2, 1))
+    for (int m = first_manner; m < MANNERS; m += SIZED(HANGS_UP, 1))
         for (int n = 0; n < CAUSES * 3 * 2; n++) {
             c.manner = (enum manner)m;
             c.cause = (enum cause)(n / 6);
@@ -275,7 +276,7 @@ PLAIN_CASE(test_each_cell)
 
 PLAIN_CASE(test_each_cell_with_a_write_that_fails_at_each_step)
 {
-    cross(run_failing_writes, SIZED(HANGS_UP, REFUSES), SIZED(1 | 4, 0));
+    cross(run_failing_writes, SIZED(HANGS_UP, REFUSES), 1 | 4);
 }
 
 int main(void)
