@@ -25,7 +25,7 @@ struct postbag_app {
         and a busy timeout of 5 s. */
     struct sqlite3 *db;
     /** Threads may share this writer and `db`, from postbag_begin() to
-        postbag_end().  The second thread waits in postbag_begin(), for up to 5 s.
+        postbag_end().  The second thread waits in postbag_begin(), for up to 10 s.
         While threads share them, these things are forbidden:
         - Using `writer` or `db` outside such a transaction, even to read.  Plain SQL
           would join another thread's transaction, and be rolled back with it.  A

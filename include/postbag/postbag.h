@@ -347,7 +347,7 @@ struct postbag_writer_config {
         postbag_commit() wakes it. */
     struct postbag *engine;
     /** How long postbag_begin() waits for its turn behind the engine, its other
-        writers and other threads; 0 means 5000. */
+        writers and other threads; 0 means 10000. */
     uint32_t begin_timeout_ms;
     /** Nonzero: accept a connection without a busy timeout.  On such a
         connection, your own BEGIN sometimes fails with SQLITE_BUSY, because the

@@ -138,8 +138,12 @@ int store_begin(struct store *s)
 
 int store_end(struct store *s, int err)
 {
-    if (err == POSTBAG_OK)
+    if (err == POSTBAG_OK) {
+        /* Time only the commit.  A large group takes long even on a fast disk, where
+         * rests would just slow forwarding down. */
+        postbag__rest_note_lock(&s->writer->db);
         err = store_explain(s, postbag_commit(s->writer));
+    }
     if (err != POSTBAG_OK && s->writer != NULL)
         postbag_rollback(s->writer);
     return err;

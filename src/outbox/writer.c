@@ -18,7 +18,9 @@
 #include "outbox/message.h"
 #include "outbox/row.h"
 
-enum { BEGIN_TIMEOUT_MS = 5000, FIND_ROWS = 10000 };
+/* A thread waits behind several transactions, so it may meet two stalls of a card. */
+enum { BEGIN_TIMEOUT_MS = 2 * DB_STALL_MS };
+enum { FIND_ROWS = 10000 };
 
 static const char insert_sql[] =
     "INSERT INTO main.outbox(id, topic, payload, key, key_version, type,"
