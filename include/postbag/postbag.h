@@ -161,7 +161,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_writer_open(struct postbag_writer **out,
  *
  * You may run your own BEGIN IMMEDIATE and COMMIT instead.  Do not omit
  * IMMEDIATE: without it, a write that follows a read can fail with
- * SQLITE_BUSY_SNAPSHOT despite any busy timeout.
+ * SQLITE_BUSY_SNAPSHOT despite any busy timeout.  Such transactions do not queue at
+ * the gate, so on a slow card they can hold the relay up if they never pause.
  * @return POSTBAG_OK, ESTATE (this thread has a transaction open), EBUSY (nothing
  *         was begun), EIO, ENOSPC, ENOMEM, ECORRUPT
  * @note Blocks for at most begin_timeout_ms plus the connection's busy timeout.

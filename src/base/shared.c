@@ -81,9 +81,20 @@ int postbag__lobby_enter(struct shared *s, int64_t until_us)
     return err;
 }
 
-void postbag__lobby_leave(struct shared *s)
+unsigned postbag__lobby_ticket(struct shared *s)
 {
     if (s == NULL || s->lobby == NULL)
+        return 0;
+    unsigned ticket = 2 * ++s->tickets + 1; /* is never 0 */
+    s->ticket = ticket;
+    return ticket;
+}
+
+void postbag__lobby_leave(struct shared *s, unsigned ticket)
+{
+    if (s == NULL || s->lobby == NULL ||
+        (ticket != 0 &&
+            !atomic_compare_exchange_strong(&s->ticket, &ticket, 0)))
         return;
     s->port->gate_leave(s->port->ctx, s->gate);
     s->port->gate_leave(s->port->ctx, s->lobby);

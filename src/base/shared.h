@@ -21,6 +21,9 @@ struct shared {
     /* The lobby lets one application thread at a time go on to the gate.  So
      * Postbag's own threads wait for at most one transaction of the application. */
     struct postbag_gate *lobby;
+    /* While an application's transaction holds both, its ticket.  Otherwise 0. */
+    atomic_uint ticket;
+    unsigned tickets;          /* counts them; the gate guards it */
     struct postbag_wake *wake; /* wakes the engine */
     /* The newest seq that is known to be on disk.  A row is known to be on disk
      * once a commit with synchronous=FULL has returned after it.  Only the low 32
@@ -68,6 +71,11 @@ void postbag__gate_leave(struct shared *s);
 /* The same for an application's thread, which enters the lobby and then the gate.
  * until_us is the deadline for both. */
 POSTBAG_CHECK int postbag__lobby_enter(struct shared *s, int64_t until_us);
-void postbag__lobby_leave(struct shared *s);
+/* Returns a ticket for the transaction that the caller has just begun.  The
+ * application may end that transaction with plain SQL, and so never leave.  A thread
+ * that finds the write lock free can then leave in its place, with s->ticket. */
+unsigned postbag__lobby_ticket(struct shared *s);
+/* `ticket` is 0 if the caller has none.  A ticket works only once. */
+void postbag__lobby_leave(struct shared *s, unsigned ticket);
 
 #endif

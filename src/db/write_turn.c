@@ -11,9 +11,26 @@ void postbag__set_lock_wait(struct db *db, uint32_t ms)
     db->busy_ms = ms;
 }
 
+/* Frees the gate if the application has ended its transaction with plain SQL. */
+static void free_abandoned_gate(struct db *db, struct shared *shared)
+{
+    unsigned ticket = shared == NULL ? 0 : shared->ticket;
+    uint32_t busy_ms = db->busy_ms;
+
+    if (ticket == 0)
+        return;
+    db->busy_ms = 0;
+    if (postbag__begin_now(db) == POSTBAG_OK) {
+        postbag__rollback(db);
+        postbag__lobby_leave(shared, ticket);
+    }
+    db->busy_ms = busy_ms;
+}
+
 static int take(
     struct db *db, struct shared *shared, uint32_t gate_ms, uint32_t lock_ms)
 {
+    free_abandoned_gate(db, shared);
     int err = postbag__gate_enter(
         shared, gate_ms > db->long_gate_ms ? gate_ms : db->long_gate_ms);
 

@@ -94,7 +94,7 @@ void postbag_writer_close(struct postbag_writer *w)
     if (w == NULL || postbag__is_forked(&w->db))
         return;
     if (w->holds_gate)
-        postbag__lobby_leave(w->shared);
+        postbag__lobby_leave(w->shared, w->ticket);
     postbag__writer_turn_close(&w->turn);
     postbag__free(w->result);
     postbag__free(w->bookmarks);
@@ -118,7 +118,7 @@ const struct postbag_fault *postbag_writer_fault(const struct postbag_writer *w)
 static void leave_gate(struct postbag_writer *w)
 {
     if (w->holds_gate)
-        postbag__lobby_leave(w->shared);
+        postbag__lobby_leave(w->shared, w->ticket);
     w->holds_gate = w->is_nested = 0;
 }
 
@@ -162,7 +162,7 @@ static int begin(struct postbag_writer *w, int64_t until_us)
             "a transaction is open on this connection already");
     postbag__fault_set_old(&w->db.fault);
     /* If the application ended the last transaction with plain SQL, this writer
-     * still holds the gate (the process's write mutex).  So release the gate
+     * may still hold the gate (the process's write mutex).  So release the gate
      * before taking it again. */
     leave_gate(w);
     err = postbag__lobby_enter(w->shared, until_us);
@@ -171,10 +171,13 @@ static int begin(struct postbag_writer *w, int64_t until_us)
             "another thread kept the write lock for %lu ms",
             (unsigned long)w->begin_timeout_ms);
     w->holds_gate = 1;
+    w->ticket = 0;
     w->newest = 0;
     err = postbag__begin_now(&w->db);
-    if (err == POSTBAG_OK)
+    if (err == POSTBAG_OK) {
+        w->ticket = postbag__lobby_ticket(w->shared);
         return err;
+    }
     leave_gate(w);
     /* BEGIN may have failed because the database's file descriptors were closed.
      * SQLite's error does not reveal that cause, but postbag__guard_check detects

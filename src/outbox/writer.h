@@ -21,6 +21,7 @@ struct postbag_writer {
     uint32_t begin_timeout_ms;
     struct writer_turn turn;
     int holds_gate;
+    unsigned ticket; /* from postbag__lobby_ticket */
     /* Set if postbag_begin has just failed because a transaction was already
      * open.  postbag_end must then not roll that transaction back. */
     int is_nested;

@@ -478,6 +478,18 @@ CASE(test_engine_waits_for_one_transaction_however_many_threads_queue)
     assert_int_equal(sql_get(f->t.app, "SELECT sum(n) FROM state"), THREADS);
 }
 
+CASE(test_engine_gets_its_turn_after_a_begin_and_a_plain_commit)
+{
+    int64_t next_us;
+
+    assert_ok(begin_and_write(f->w));
+    assert_ok(commit_by_sql(f->w));
+    assert_ok(postbag_step(f->engine, &next_us));
+    assert_int_equal(owners(f->t.app), 1);
+    assert_ok(store(f->w));
+    assert_stored(f, 2);
+}
+
 static int begin_by_sql(struct postbag_writer *w)
 {
     return run(w, "BEGIN IMMEDIATE");
