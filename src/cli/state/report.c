@@ -90,8 +90,9 @@ const char *report_blocker(
     out[0] = '\0';
     if (r->refused.blocker != 0)
         (void)snprintf(out, REPORT_BLOCKER_BYTES,
-            "message %jd blocks its key: if its topic is allowed, drop it with"
-            " postbag dead discard DB --seq %jd%s%s",
+            "message %jd blocks its key: if the next probe fails although its "
+            "topic"
+            " is allowed, drop it with postbag dead discard DB --seq %jd%s%s",
             r->refused.blocker, r->refused.blocker, is_main ? "" : " --dest ",
             is_main ? "" : r->dest);
     return out;

@@ -125,7 +125,7 @@ int report_bulk_waits(const struct report *r);
 const char *report_refusal(const struct report *r);
 /* Fill `out` with a remark that names the refused message that blocks its key, and
  * says how to drop it.  The remark is "" if there is no such message. */
-enum { REPORT_BLOCKER_BYTES = 220 };
+enum { REPORT_BLOCKER_BYTES = 256 };
 const char *report_blocker(
     const struct report *r, char out[REPORT_BLOCKER_BYTES]);
 /* Whether any message that the broker has refused is still held or pending. */

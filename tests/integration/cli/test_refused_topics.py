@@ -59,8 +59,9 @@ class RefusedTopics(RelayCase):
         self.assertEqual(self.counts(), (3000, 0, [("door", 3000)]))
         self.assertIsNone(self.status()["next_probe_in_ms"])
         self.assertIn("\nREFUSED      3000 waiting on door: not authorized"
-                      " (0x87)\n             message 1 blocks its key: if its"
-                      " topic is allowed, drop it with postbag dead discard DB"
+                      " (0x87)\n             message 1 blocks its key: if the"
+                      " next probe fails although its topic is allowed, drop"
+                      " it with postbag dead discard DB"
                       " --seq 1\nso far", self.text())
         finding = "wait for a retry: 3000, on door: not authorized (0x87)"
         self.assertIn(finding, self.check())
