@@ -119,6 +119,14 @@ static int are_denials_too_costly(const struct world *w)
     return w->p.topics == 0 && w->acl.denial_mode != ACL_REFUSES;
 }
 
+/* Returns 1 if m has expired in the log and blocks no key. It will never be sent,
+ * so the relay leaves it there until the older rows of its lane are settled. */
+static int only_awaits_its_drop(const struct world *w, const struct message *m)
+{
+    return m->key == 0 && m->state == 0 && m->ttl_ms != 0 &&
+           w->now_us - m->put_us > (int64_t)m->ttl_ms * 1000;
+}
+
 int A3_allowed_one_that_waits(const struct world *w)
 {
     if (!has_default_limits(w) || are_denials_too_costly(w))
@@ -127,7 +135,7 @@ int A3_allowed_one_that_waits(const struct world *w)
         const struct message *m = &w->model.messages[i];
 
         if (m->acked == 0 && waits(w, m) && !acl_denies(w, m) &&
-            !waits_behind_denied(w, m))
+            !waits_behind_denied(w, m) && !only_awaits_its_drop(w, m))
             return i;
     }
     return -1;
