@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: MIT
 """The values that the modules exchange."""
+import inspect
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from types import AsyncGeneratorType, GeneratorType
 from typing import Any
 
 Range = tuple[int, int]  # inclusive
@@ -103,6 +105,13 @@ def size_of(message: Message) -> int:
 # The first argument is a connection of sqlite3 or psycopg, in a transaction,
 # or the object that the function of --transaction yields.
 Handler = Callable[[Any, Message], object]
+
+
+def check_has_run(result: object) -> None:
+    """Raises if a handler's result shows that its body has not run."""
+    if result is not None and (inspect.isawaitable(result) or isinstance(
+            result, (GeneratorType, AsyncGeneratorType))):
+        raise Error("the handler has not run: it is async or a generator")
 
 
 @dataclass(slots=True)

@@ -3,7 +3,7 @@
 from typing import Any
 
 from . import order
-from .model import Handler, Message
+from .model import Handler, Message, check_has_run
 
 __all__ = ["deliver"]
 
@@ -27,6 +27,6 @@ def deliver(handler: Handler, db: Any, *messages: Message) -> None:
     token = order.current.set(order.Context(advance))
     try:
         for message in messages:
-            handler(db, message)
+            check_has_run(handler(db, message))
     finally:
         order.current.reset(token)

@@ -12,6 +12,7 @@ from postbag_backend.push import lease, queue, sender
 from postbag_backend.push.client import Failure
 
 REFUSED = Failure("HTTP 400", is_verdict=True)
+TOO_LARGE = Failure("HTTP 413", is_verdict=True, is_too_large=True)
 BROKEN = Failure("HTTP 500")
 BUSY = Failure("HTTP 503", is_outage=True)
 TIMEOUT = Failure("no answer", is_outage=True, is_timeout=True)
@@ -390,6 +391,20 @@ class Limits(Case):
                     self.run_for(20 * 2 * period_s)
                     self.assertCountEqual(self.accepted, range(2000))
 
+    def test_size_limit_is_remembered_behind_a_rate_limit(self):
+        for gateways in 1, 3, 1000:
+            with self.subTest(gateways=gateways):
+                self.restart(500)
+                self.refuse([])
+                self.limit_rate(1)
+                limited, hits = self.judge, []
+                self.judge = lambda numbers: len(numbers) > 100 and (
+                    hits.append(1) or TOO_LARGE) or limited(numbers)
+                self.store(range(6000), among(gateways))
+                self.run_for(200)
+                self.assertCountEqual(self.accepted, range(6000))
+                self.assertLess(len(hits), 10)
+
     def test_refused_gateway_is_found_behind_a_rate_limit(self):
         for failure, case in self.cases(REFUSED, BUSY, batches=[500]):
             with case:
@@ -400,7 +415,7 @@ class Limits(Case):
                 self.assertEqual(len(self.accepted), 2490)
 
     def test_size_limit_is_rarely_hit_and_is_forgotten_once_it_is_lifted(self):
-        for failure, case in self.cases(REFUSED, BROKEN, TIMEOUT,
+        for failure, case in self.cases(REFUSED, TOO_LARGE, BROKEN, TIMEOUT,
                                         batches=[40]):
             with case:
                 hits = []

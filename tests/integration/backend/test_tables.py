@@ -559,6 +559,17 @@ class Rules(Tables):
         with self.assertRaisesRegex(Error, "testing.deliver"):
             handler(None, messages[0])
 
+    def test_deliver_refuses_a_handler_that_does_not_run(self):
+        async def awaitable(db, given):
+            pass
+
+        def generator(db, given):
+            yield
+        given = wire.decode(Topics(), message(1))[0].message
+        for handler in awaitable, generator:
+            with self.assertRaisesRegex(Error, "has not run"):
+                deliver(handler, None, given)
+
     def test_in_order_decorator_passes_only_newer_versions_to_a_handler(self):
         seen = []
 

@@ -15,13 +15,12 @@ import sys
 import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator
-from types import AsyncGeneratorType, GeneratorType
 from typing import Any
 
 from .. import logs, report
 from ..db.database import Database
 from ..db.sqlite import Sqlite
-from ..model import DEFAULT_CONSUMER, NO_MEMORY, Error, Handler
+from ..model import DEFAULT_CONSUMER, NO_MEMORY, Error, Handler, check_has_run
 from ..mqtt import broker
 from ..mqtt.endpoint import Endpoint
 from ..protocol.topics import Topics
@@ -242,10 +241,7 @@ def _load_handler(name: str) -> Handler:
     function = _load(name, "db", "message")
 
     def handler(*given: object) -> None:
-        result = function(*given)
-        if result is not None and (inspect.isawaitable(result) or isinstance(
-                result, (GeneratorType, AsyncGeneratorType))):
-            raise Error("the handler has not run: it is async or a generator")
+        check_has_run(function(*given))
     return handler
 
 

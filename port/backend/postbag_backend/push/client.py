@@ -40,6 +40,7 @@ class Failure:
     is_verdict: bool = False  # its status puts the cause on the request
     is_timeout: bool = False
     is_unsent: bool = False  # so its content cannot be the cause
+    is_too_large: bool = False  # the endpoint has said so
 
     @property
     def means_later(self) -> bool:
@@ -245,7 +246,8 @@ def _judge(answer: http.client.HTTPResponse) -> Failure | None:
     wait_s = _retry_after_s(answer.getheader("Retry-After", "").strip())
     is_outage = status in BUSY or wait_s > 0
     return Failure(reason, is_outage, wait_s, is_timeout=status in TIMEOUTS,
-                   is_verdict=status < 500 and not is_outage)
+                   is_verdict=status < 500 and not is_outage,
+                   is_too_large=status == 413)
 
 
 def _retry_after_s(text: str) -> float:

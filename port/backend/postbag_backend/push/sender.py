@@ -80,7 +80,7 @@ class Sender:
             self._size.reset()
             if self._doubt_after:
                 self._misled_until = began + MISLED_S
-            self._doubt_after, self._alone_until = None, 0
+            self._doubt_after, self._alone_until, self._repeats = None, 0, 0
         self._turn_at = 2 * time.monotonic() - began
         return True
 
@@ -129,6 +129,8 @@ class Sender:
 
     def _handle_refusal(self, entries: list[Entry], failure: Failure) -> None:
         """The cause may be a message or the array's size."""
+        if failure.is_too_large:
+            self._size.note_too_large(len(entries))
         if len(entries) == 1:
             self._holds.add(entries, failure)
             self._size.forget_limit()

@@ -15,6 +15,7 @@ class Size:
         self._refused = 0  # the count of the last refused array
         self._patience = 1  # full arrays that must pass before it grows
         self._passed = 0
+        self._too_large = 0  # a count of which the endpoint has said so
 
     @property
     def is_full(self) -> bool:
@@ -23,6 +24,8 @@ class Size:
 
     def note_accepted(self, count: int) -> None:
         """Grows quickly, unless an array of a larger size has been refused."""
+        if count >= self._too_large:
+            self._too_large = 0
         if count >= self._refused:
             self.forget_limit()
         self._passed += count >= self.count
@@ -37,11 +40,20 @@ class Size:
         self.count, self._refused, self._passed = count // 2, count, 0
         self._patience = min(FACTOR * self._patience, MOST_PATIENCE)
 
+    def note_too_large(self, count: int) -> None:
+        """Notes a limit that is certain. A single message sets none."""
+        self._too_large = count if count > 1 else 0
+
     def forget_limit(self) -> None:
         """Call this if the refusals had another cause than the size."""
-        self._refused, self._patience = 0, 1
+        if self._too_large:
+            self.count = max(self.count, self._too_large // 2)
+            self._refused, self._patience = self._too_large, MOST_PATIENCE
+        else:
+            self._refused, self._patience = 0, 1
 
     def reset(self) -> None:
-        """Returns to the full size."""
+        """Returns to the largest size that may pass."""
         self.forget_limit()
-        self.count = self._most
+        if not self._too_large:
+            self.count = self._most
