@@ -61,6 +61,7 @@ static int hangs_up_silently(const struct cell *c)
 static struct expected outcome_of(const struct cell *c)
 {
     enum { PROBE_S = 330, ATTEMPTS_S = 1200, SEARCH_S = 150 };
+    enum { LONG_BACKOFF_S = 128 };
     /* A failed write can cost a backoff, or another connection. */
     int slack_s = c->failing_write != 0 ? PROBE_S : 0;
 
@@ -79,6 +80,11 @@ static struct expected outcome_of(const struct cell *c)
         return (struct expected){.good_dead = 1, .by_s = PROBE_S + slack_s};
     if (c->cause <= OUTAGE)
         return (struct expected){.by_s = c->fix_s + PROBE_S + slack_s};
+    /* Several bad messages without a key can make their topic look forbidden.  Its
+     * probe then waits for a long backoff, to spare the other topic's connection. */
+    if (c->manner == HANGS_UP_AT_ONCE && c->keys == 0 && c->has_other_topic &&
+        causes[c->cause].bad > 1)
+        slack_s += LONG_BACKOFF_S;
     /* A bad message that gets a PUBACK uses its twelve attempts. */
     int each_s = c->manner <= REFUSES_HANGS_UP ? ATTEMPTS_S
                  : c->manner == DISCONNECTS    ? SEARCH_S
