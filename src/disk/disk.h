@@ -228,6 +228,9 @@ int64_t postbag__disk_space_deadline(const struct disk_space *s);
  * free space was measured at now_us. */
 POSTBAG_CHECK int postbag__disk_space_resize_spare(
     struct disk_space *s, int64_t now_us);
+/* Call this when a checkpoint has found no space.  If holes in the database file
+ * explain that, it frees a little of the spare file and returns 1. */
+int postbag__disk_space_lend_for_holes(struct disk_space *s);
 /* Returns 1 if so much space is preallocated in the database file that a clean stop
  * should move this space to the spare file.
  *

@@ -271,6 +271,21 @@ int postbag__disk_space_resize_spare(struct disk_space *s, int64_t now_us)
     return resized == 1 ? postbag__disk_space_measure_now(s, now_us) : resized;
 }
 
+/* A checkpoint that a reader cuts short skips pages.  If it extends the file past
+ * one, that page has no disk space yet, although the file's size covers it. */
+int postbag__disk_space_lend_for_holes(struct disk_space *s)
+{
+    enum { LEND_BYTES = 32 * 1024 };
+    struct room *r = &s->room;
+
+    if (postbag__room_measure(r) != POSTBAG_OK || r->bytes < 0 ||
+        r->ahead_bytes < 0 || r->disk_free_bytes >= LEND_BYTES ||
+        r->spare_bytes <= 0)
+        return 0;
+    return postbag__resize_spare(r->port, r->db,
+               greater(r->spare_bytes - LEND_BYTES, 0)) < r->spare_bytes;
+}
+
 int postbag__disk_space_holds_spare_share(const struct disk_space *s)
 {
     const struct room *r = &s->room;

@@ -159,6 +159,10 @@ static int checkpoint(struct housekeeper *h)
     if (err != POSTBAG_OK)
         return err;
     int has_run = postbag__checkpointer_step(&h->checkpointer, &plan);
+    /* Try again at once, before the WAL takes the space. */
+    while (has_run == POSTBAG_ENOSPC &&
+           postbag__disk_space_lend_for_holes(&h->space))
+        has_run = postbag__checkpointer_step(&h->checkpointer, &plan);
     if (has_run != 1)
         return has_run;
     postbag__purge_pace_note_checkpoint(&h->purger.pace);

@@ -31,6 +31,30 @@ class OnSmallDisk:
         super().init()
 
 
+class Holes(OnSmallDisk, RelayCase):
+    def test_checkpoint_gets_room_to_fill_holes_in_the_database_file(self):
+        port = self.broker().port
+        first = self.relay(port)
+        self.wait_for_status(link="up")
+        self.assertEqual(first.stop(), OK)
+        app = sqlite3.connect(self.db, isolation_level=None)
+        self.addCleanup(app.close)
+        app.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+        app.execute("INSERT INTO outbox(topic, payload)"
+                    " VALUES ('gw/event', randomblob(60000))")
+        (pages,), = app.execute("PRAGMA page_count")
+        # Holes also remain if a reader makes a checkpoint skip some pages.
+        size = os.path.getsize(self.db)
+        os.truncate(self.db, min(size, (pages - 12) * 4096))
+        os.truncate(self.db, pages * 4096 + 512 * 1024)
+        os.truncate(self.db + "-reserved-space", DISK_BYTES // 16)
+        with open(self.path("disk/filler"), "wb", buffering=0) as filler:
+            filler.write(bytes(DISK_BYTES))
+        self.assertEqual(os.statvfs(self.db).f_bavail, 0)
+        self.relay(port)
+        self.wait_for_status(delivered=1, pending=0)
+
+
 class Unconfirmed(OnSmallDisk, RelayCase):
     """A base class whose relay has delivered COUNT messages. They stay
     unconfirmed, because no back end sends receipts."""
