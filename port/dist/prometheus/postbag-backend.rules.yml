@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # Rules for the metrics of `postbag-backend run --listen`.  Scrape every worker
-# in a job named postbag-backend.  See port/backend/operations.md.
+# in a job named postbag-backend.  See docs/backend/operations.md.
 # docs/troubleshooting.md has the cause and the remedy of each problem.
 groups:
   - name: postbag-backend

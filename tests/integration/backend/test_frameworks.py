@@ -67,7 +67,7 @@ class Reading(Base):
 
 def recipe(name):
     return pages.blocks(pages.section(
-        pages.read("port/backend/README.md"), f"#### {name}"), "py")
+        pages.read("docs/backend/README.md"), f"#### {name}"), "py")
 
 
 class Project:

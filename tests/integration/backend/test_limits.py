@@ -345,7 +345,7 @@ class Long(workers.Case):
             self.assert_arrives(version, os.urandom(LARGEST), headers)
 
     def test_higher_limit_in_the_readme_admits_the_longest_escapes(self):
-        self.use_limit(pages.read("port/backend/README.md").partition(
+        self.use_limit(pages.read("docs/backend/README.md").partition(
             "six times")[2])
         self.assert_arrives(4, b"\1" * LARGEST, {})
 

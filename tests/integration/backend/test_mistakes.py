@@ -56,7 +56,7 @@ class Short(Case):
 
     def test_ordering_example_in_the_readme_accepts_a_keyless_message(self):
         Path("example.py").write_text(
-            pages.only_block("port/backend/README.md", "### Order", "py"))
+            pages.only_block("docs/backend/README.md", "### Order", "py"))
         self.worker("--handler=example:handle", "--alone")
         self.feed("x")
         self.feed("x", subtopic="res/backend")

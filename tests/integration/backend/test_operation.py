@@ -24,7 +24,7 @@ import workers
 from postbag_backend.mqtt.broker import CAN_DELAY_ACKS
 from test_command import PROGRAM
 
-GUIDE = pages.read("port/backend/operations.md")
+GUIDE = pages.read("docs/backend/operations.md")
 DIST = backend.ROOT / "port/dist"
 RULES = DIST / "prometheus/postbag-backend.rules.yml"
 UNIT = DIST / "systemd/postbag-backend@.service"

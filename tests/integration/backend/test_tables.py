@@ -846,7 +846,7 @@ class Postgresql(Rules, unittest.TestCase):
         self.sql("CREATE TABLE setting(gateway text, key text, value bytea,"
                  " time timestamptz, PRIMARY KEY (gateway, key))")
         example = {}
-        exec(pages.only_block("port/backend/README.md", "### Order", "py"),
+        exec(pages.only_block("docs/backend/README.md", "### Order", "py"),
              example)
         self.receive(*(message(n, b"%d" % n, partitionkey="k",
                                keyversion=str(n)) for n in (1, 3, 2)),
@@ -862,7 +862,7 @@ class Postgresql(Rules, unittest.TestCase):
             os.environ, PGHOST=str(server.log.parent), PGPORT="5432",
             PGUSER="app"))
         handler, test = (
-            pages.only_block("port/backend/README.md", heading, "py")
+            pages.only_block("docs/backend/README.md", heading, "py")
             for heading in ("### Order", "### Testing a handler"))
         self.assertLessEqual(len(test.splitlines()), 10)
 
@@ -938,7 +938,7 @@ class Postgresql(Rules, unittest.TestCase):
     def test_ids_imported_by_the_readme_script_count_as_duplicates(self):
         self.sql("CREATE TABLE seen AS"
                  " SELECT '/gateways/a' AS source, 'id1' AS id")
-        script, = pages.blocks(pages.read("port/backend/README.md"), "pgsql")
+        script, = pages.blocks(pages.read("docs/backend/README.md"), "pgsql")
         backend.postgresql().sql(script)
         self.receive(*(message(n, source="/gateways/a") for n in (1, 2)))
         self.assertEqual(self.sql("SELECT id FROM postbag_message"), ["id2"])

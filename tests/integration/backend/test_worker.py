@@ -29,7 +29,7 @@ RELEASES = {"0.4.0": "8f005116", "0.5.0": "ef543d8e",
 
 class Short(workers.Case):
     def test_worker_with_the_readme_options_loses_nothing_in_a_restart(self):
-        first = pages.blocks(pages.read("port/backend/README.md"), "sh")[0]
+        first = pages.blocks(pages.read("docs/backend/README.md"), "sh")[0]
         mode = re.findall("--alone", first)
         self.assertEqual(self.worker(*mode).end(), 0)
         self.feed(*"x" * 50)
