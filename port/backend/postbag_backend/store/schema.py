@@ -30,7 +30,8 @@ def create(db: Database) -> None:
             name += "-" + secrets.token_hex(3)
         _check_version(db)
         had_settings = db.has_table("postbag_setting")
-        _add_missing(db)
+        for file in _additions():
+            _add_missing(db, file)
         if not had_settings:
             settings_events.create_triggers(db)
         if not db.run("SELECT 1 FROM postbag_name"):
@@ -57,9 +58,16 @@ def _statements(file: str) -> list[str]:
     return script.read_text("utf-8").split(";\n")[:-1]
 
 
-def _add_missing(db: Database) -> None:
+def _additions() -> list[str]:
+    """The scripts that follow schema.sql, in the order of their names."""
+    folder = resources.files("postbag_backend.store")
+    return sorted(each.name for each in folder.iterdir()
+                  if each.name.endswith(".sql") and each.name != "schema.sql")
+
+
+def _add_missing(db: Database, file: str) -> None:
     is_missing = False
-    for statement in _statements("additions.sql"):
+    for statement in _statements(file):
         # An index is created with the table before it.
         if created := re.search(r"CREATE (?:TABLE|VIEW) (\w+)", statement):
             is_missing = not db.has_table(created[1])
