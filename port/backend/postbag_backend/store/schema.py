@@ -8,7 +8,7 @@ from importlib import resources
 
 from ..db.database import Database
 from ..model import Error
-from . import settings_events
+from . import message_index, settings_events
 
 VERSION = 1
 RELEASED_NAME = "postbag-backend"
@@ -26,6 +26,7 @@ def create(db: Database) -> None:
         if is_new:
             for statement in _statements("schema.sql"):
                 db.run(statement)
+            db.run(f"CREATE INDEX {message_index.DEFINITION}")
             db.run("INSERT INTO postbag_version VALUES (?)", VERSION)
             name += "-" + secrets.token_hex(3)
         _check_version(db)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
--- README.md describes the public tables. sqlite.py and postgresql.py define
--- the macros in braces.
+-- docs/backend/README.md describes the public tables. sqlite.py and
+-- postgresql.py define the macros in braces.
 CREATE TABLE postbag_version(version integer NOT NULL);
 
 CREATE TABLE postbag_message(
