@@ -9,6 +9,7 @@ A part runs from one of these lines to the next <!-- end -->:
     <!-- include PATH -->          a source file, as a code block
     <!-- options NAME GLOB ... --> a table of these options
     <!-- commands -->              all commands and their flags
+    <!-- backend-commands -->      the same for postbag-backend
     <!-- metrics gateway -->       the metrics of `postbag metrics`
     <!-- metrics backend -->       the metrics that a worker serves
     <!-- errors -->                the library's error codes
@@ -24,24 +25,26 @@ import tempfile
 
 sys.dont_write_bytecode = True
 sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
+import backend_flags  # noqa: E402
 import option_rows  # noqa: E402
 import pages  # noqa: E402
 from option_rows import output  # noqa: E402
 
 sys.path.append(os.path.join(pages.ROOT, "port/backend"))
 from postbag_backend import counters  # noqa: E402
-from postbag_backend.cli import send  # noqa: E402
+from postbag_backend.cli import arguments, send  # noqa: E402
 from postbag_backend.db import sqlite  # noqa: E402
 from postbag_backend.store import schema  # noqa: E402
 from postbag_backend.web import site  # noqa: E402
 
 PART = re.compile(
-    r"^(<!-- (include|options|commands|metrics|errors|send-codes) (.*?)-->\n)"
-    r".*?^(?=<!-- end -->)",
+    r"^(<!-- (include|options|commands|metrics|errors|send-codes"
+    r"|backend-commands) (.*?)-->\n).*?^(?=<!-- end -->)",
     re.DOTALL | re.MULTILINE)
 # If this many commands or more have the same flag, the page describes that
 # flag only once, under "Shared flags".
 SHARED_FROM = 3
+LONG_LINES = 8
 # The generated page shows only the first line of a command's description.
 # These commands get their whole description, because they can lose data, or
 # have their own exit codes or signals.
@@ -81,7 +84,10 @@ def read_help(postbag, command):
     if command not in DESCRIBED_IN_FULL:
         description = description.splitlines()[0]
     flags = re.sub(r"\n {9,}", " ", flags)  # join wrapped lines
-    return (usage, " ".join(description.split()),
+    # In a long description, a line that ends a sentence ends a paragraph.
+    paragraphs = (re.split(r"(?<=\.)\n", description)
+                  if description.count("\n") >= LONG_LINES else [description])
+    return (usage, "\n\n".join(" ".join(each.split()) for each in paragraphs),
             [flag for flag in re.findall(
                 r"^ +((?:-\w, )?--\S+(?: [A-Z]\S*)?) +(.*)$", flags,
                 re.MULTILINE) if "--help" not in flag[0]])
@@ -170,6 +176,8 @@ def generated(postbag):
     makers = {"include": lambda words: include(*words),
               "options": lambda words: take_options(unplaced, words),
               "commands": lambda words: commands(postbag),
+              "backend-commands":
+                  lambda words: backend_flags.reference(arguments.parse),
               "metrics": lambda words: metrics(postbag, *words),
               "errors": lambda words: errors(),
               "send-codes": lambda words: send_codes()}
