@@ -102,9 +102,9 @@ class Short(Case):
                            text=True, check=True)
 
         names = set(re.findall(r"# TYPE postbag_backend_(\w+)", text))
-        self.assertEqual(names, {
-            name for row in pages.table(GUIDE, "Metric")
-            for name in pages.quoted(row[0])})
+        self.assertEqual(names, set(re.findall(
+            r"(?m)^\| `postbag_backend_(\w+)`",
+            pages.read("docs/metrics.md"))))
         self.assertLessEqual(set(re.findall(
             r"postbag_backend_(\w+?)(?:_bucket)?\b", RULES.read_text())),
             names)

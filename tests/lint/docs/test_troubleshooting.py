@@ -7,7 +7,8 @@ import unittest
 
 import pages
 
-PAGE = pages.read("docs/troubleshooting.md")
+PAGE = (pages.read("docs/troubleshooting.md")
+        + pages.read("docs/backend/troubleshooting.md"))
 BACKEND = "port/backend/postbag_backend/"
 VARIES = "…"
 C_TOKEN = re.compile(r'''/\*.*?\*/|'(?:\\.|[^'\\])'|'''
@@ -98,6 +99,13 @@ class Troubleshooting(unittest.TestCase):
         self.assertEqual(
             [name for name, text in meanings_on_the_fleet_page().items()
              if text not in quoted.get(name, [])], [])
+
+    def test_fixed_texts_of_problems_are_quoted_whole(self):
+        texts = c_texts("include/postbag/stats.h")
+        self.assertEqual(
+            [quote for quote in quotes("Problem") if quote[0].isupper()
+             and quote not in texts
+             and any(text.startswith(quote) for text in texts)], [])
 
     def test_each_cause_of_differing_settings_has_a_row(self):
         self.assertCountEqual(
