@@ -14,6 +14,7 @@ import pages
 from forwarding import ForwardCase
 
 CODE, = pages.blocks(pages.read("README.md"), "c")
+LOCAL_BROKER = "tcp://127.0.0.1:1883"
 
 
 class Program(ForwardCase):
@@ -36,19 +37,25 @@ class Program(ForwardCase):
         self.assertEqual(self.sql("SELECT count(*) FROM door"), [(1,)])
         self.assertEqual(client.until("open"), ["open"])
 
-    def test_sql_example_stores_both_rows_or_neither(self):
-        block = pages.blocks(pages.read("README.md"), "sh")[0]
+    def test_sql_example_stores_both_rows_or_neither_and_delivers(self):
+        broker = self.start_broker("broker")
+        client = self.client(broker)
+        block, = (block.replace(LOCAL_BROKER, broker.uri())
+                  for block in pages.blocks(pages.read("README.md"), "sh")
+                  if LOCAL_BROKER in block)
         path = os.path.dirname(PROGRAM) + ":" + os.environ["PATH"]
         self.db = self.path("gateway.db")
         for text, code, rows in ((block, 0, 1), (block, 0, 2),
                                  (block.replace("evt/", "#/"), 1, 2)):
-            done = subprocess.run(["sh"], input=text, text=True, check=False,
+            done = subprocess.run(["sh", "-ec", text], text=True, check=False,
                                   cwd=self.folder, capture_output=True,
                                   env={**os.environ, "PATH": path})
             self.assertEqual(done.returncode, code, done.stderr)
-            for table in "door", "outbox":
-                self.assertEqual(self.sql(f"SELECT count(*) FROM {table}"),
-                                 [(rows,)])
+            self.assertEqual(self.sql("SELECT count(*) FROM door"), [(rows,)])
+            status = self.status()
+            self.assertEqual((status["put"], status["delivered"]),
+                             (rows, rows))
+        self.assertIn("open", client.until("open"))
 
     def test_example_logs_to_standard_error(self):
         done = subprocess.run([PROGRAM, "ftp://127.0.0.1"], cwd=self.folder,

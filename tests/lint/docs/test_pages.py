@@ -63,14 +63,19 @@ class Pages(harness.CliTest):
         self.assertEqual({path: size for path, size in sizes.items()
                           if size > max_size(path)}, {})
 
-    def test_readme_lists_guides_and_reference_pages_in_separate_tables(self):
-        def listed(head):
-            return {path for row in pages.table(PAGES["README.md"], head)
-                    for path in re.findall(r"\]\((.*?)\)", row[0])}
-        guides = {path for path in PAGES if path.startswith(GUIDES)}
-        self.assertEqual(listed("Guide"), guides)
-        self.assertEqual(listed("Reference"),
-                         set(pages.files(".md", folder="docs")) - guides)
+    def test_index_links_every_page_of_the_manual(self):
+        index = "docs/README.md"
+        linked = {os.path.normpath("docs/" + name)
+                  for name in re.findall(r"\]\(([^)#]+)", PAGES[index])}
+        self.assertEqual(
+            set(pages.files(".md", folder="docs")) - linked - {index}, set())
+
+    def test_readme_and_getting_started_install_with_the_same_options(self):
+        readme, guide = (
+            re.findall(r"-DPOSTBAG_\S+", pages.blocks(PAGES[path], "sh")[0])
+            for path in ("README.md", "docs/getting-started.md"))
+        self.assertTrue(guide)
+        self.assertCountEqual(readme, guide)
 
     def test_generated_parts_of_the_pages_are_up_to_date(self):
         stale = [path for path, text in
