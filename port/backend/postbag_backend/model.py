@@ -149,6 +149,7 @@ class Arrival:
     attempts: int = 0  # after which it was postponed
     is_held: bool = False  # postponed without an attempt
     is_settings: bool = False  # a report or a reply, which the worker reads
+    answers_request: bool = False  # the worker reads this reply too
 
     @property
     def stored_number(self) -> int | None:
@@ -159,7 +160,8 @@ class Arrival:
     @property
     def needs_handler(self) -> bool:
         """Whether it is for the application, and has not failed yet."""
-        return not (self.error or self.is_settings) and self.control is None
+        return self.control is None and not (
+            self.error or self.is_settings or self.answers_request)
 
     def failed(self, error: BaseException) -> "Arrival":
         """A copy that is postponed if the error asks for that, or dead."""

@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 from ..model import NO_MEMORY, UNREADABLE, Arrival, Message, Publish
-from . import batches, control, limits, settings_document, structured
+from . import batches, control, limits, remote, settings_document, structured
 from .topics import Topics
 
 EVENT_TYPE = "application/cloudevents+json"
@@ -25,12 +25,14 @@ def decode(topics: Topics, publish: Publish) -> list[Arrival]:
         arrivals = [_malformed(whole, error)]
     except MemoryError:
         arrivals = [Arrival(whole, error=NO_MEMORY, malformed=True)]
-    if subtopic.startswith(topics.commands):
+    if subtopic.startswith((topics.commands, remote.SUBTOPIC)):
         # The subscription also returns the commands to the gateways.
         arrivals = [arrival for arrival in arrivals
                     if "sequence" in arrival.message.attributes]
     for arrival in arrivals:
-        if subtopic in (settings_document.REPORT_SUBTOPIC, topics.replies):
+        if subtopic == topics.replies and remote.is_reply(arrival.message):
+            arrival.answers_request = True
+        elif subtopic in (settings_document.REPORT_SUBTOPIC, topics.replies):
             _mark_settings(arrival,
                            subtopic == settings_document.REPORT_SUBTOPIC)
         if arrival.control is None:

@@ -5,9 +5,10 @@ import random
 import re
 import time
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
-from ..db.database import Database
+from ..db.database import Database, Row, json_array
 from ..model import Message, Publish, printable
 from ..protocol import structured
 from ..protocol.topics import Topics
@@ -20,6 +21,7 @@ IN_FLIGHT = 16  # per gateway
 SENDS_WITHOUT_CONTACT = 4
 MAX_LEVELS = 200  # mosquitto disconnects a client for a deeper topic
 STEP_COMMANDS = 200
+STEP_CANDIDATES = 5 * STEP_COMMANDS
 STEP_BYTES = 4 * 1024 * 1024
 DEAD_REPLIES = {"rejected": "rejected", "failed": "rejected",
                 "expired": "expired"}
@@ -34,87 +36,125 @@ MAX_HEADERS_LENGTH = 4096
 NOT_MQTT = re.compile("[\0-\x1f\x7f-\x9f\ufdd0-\ufdef\ufeff%s]" % "".join(
     chr(plane << 16 | low) for plane in range(17) for low in (0xfffe, 0xffff)))
 
-GIVE_UP = """
-UPDATE postbag_command SET settled_ms = {now},
+IS_DUE = f"""(sends = 0 OR resend_ms <= {{now}} AND (contact_ms > last_sent_ms
+  OR health IS NOT NULL AND sends < {SENDS_WITHOUT_CONTACT}))"""
+# Only a command that was never sent has certainly not run.
+END = """settled_ms = {now},
   state = CASE WHEN sends = 0 THEN 'expired' ELSE 'unknown' END,
-  detail = CASE WHEN sends = 0 THEN 'never sent' ELSE 'no reply in time' END
-WHERE number IN (SELECT number FROM postbag_command WHERE state = 'waiting'
-  AND (expires_ms <= ? OR first_sent_ms <= ?) {skip_locked})"""
-
-# A sent command stays first, even if one with a lower number commits later.
-DUE = f"""
-WITH queued AS (
-  SELECT c.number, gateway, sends, structured, mqtt5,
-    sends = 0 OR resend_ms <= {{now}} AND (contact_ms > last_sent_ms
-      OR health IS NOT NULL AND sends < {SENDS_WITHOUT_CONTACT}) AS due,
-    row_number() OVER (PARTITION BY gateway, coalesce(key, c.name)
-      ORDER BY sends = 0, c.number) AS place
-  FROM postbag_command AS c JOIN postbag_presence AS g ON g.name = gateway
-  WHERE state = 'waiting' AND online),
-heads AS (
-  SELECT *, row_number() OVER (PARTITION BY gateway
-    ORDER BY sends = 0, number) AS slot
-  FROM queued WHERE place = 1)
-SELECT number, sends, structured OR mqtt5 IS false FROM heads
-WHERE due AND slot <= {IN_FLIGHT} ORDER BY number LIMIT {STEP_COMMANDS}"""
+  detail = CASE WHEN sends = 0 THEN ? ELSE ? END"""
 
 
-def give_up(db: Database, resend_for_s: float) -> None:
+@dataclass(frozen=True)
+class Queue:
+    """A table of commands, with SQL expressions for its rules."""
+    noun: str
+    key: str  # a gateway's rows with the same key are sent one at a time
+    first_sent: str  # the time from which --resend-for counts
+    needs_structured: str
+    envelope: str  # the content type, the key, the version and the headers
+    subtopic: str | None = None  # replaces --commands
+    before_send: Callable[[Database, list[Message]], None] | None = None
+
+    @property
+    def table(self) -> str:
+        """The table's name."""
+        return f"postbag_{self.noun}"
+
+    @property
+    def is_over(self) -> str:
+        """A condition whose parameters are the result of `_limits`."""
+        return f"(expires_ms <= ? OR {self.first_sent} <= ?)"
+
+
+QUEUE = Queue(
+    noun="command", key="coalesce(key, c.name)", first_sent="first_sent_ms",
+    needs_structured="mqtt5 IS false", envelope="""content_type, key,
+      (SELECT version FROM postbag_command_extra WHERE command = number),
+      (SELECT CAST(headers AS text) FROM postbag_command_extra
+        WHERE command = number)""")
+
+
+def give_up(db: Database, resend_for_s: float, queue: Queue = QUEUE) -> None:
     """Settles the commands whose time is over. This needs no broker."""
     with db.transaction():
-        db.run(GIVE_UP, *_limits(db, resend_for_s))
+        _give_up(db, queue, _limits(db, resend_for_s))
+
+
+def lock(db: Database) -> None:
+    """Waits for the senders' lock, which lasts until the transaction ends."""
+    while not db.try_lock("commands"):
+        time.sleep(0.02)
+
+
+def cancel(db: Database, queue: Queue, condition: str,
+           *values: object) -> list[Row]:
+    """Settles waiting commands. Returns their ids and numbers of sends."""
+    return db.run(
+        f"UPDATE {queue.table} SET {END} WHERE state = 'waiting'"
+        f" AND {condition} RETURNING id, sends",
+        "cancelled before it was sent", "cancelled after it was sent", *values)
 
 
 def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
-             check: Callable[[Publish], None]) -> list[Publish]:
+             check: Callable[[Publish], None],
+             queue: Queue = QUEUE) -> list[Publish]:
     """Commits the sends before they happen, so `sends = 0` is certain.
 
     `check` raises ValueError for a command that cannot arrive."""
     due: list[Publish] = []
+    sent: list[Message] = []
     with db.transaction():
         if not db.try_lock("commands"):
             return due
         limits = _limits(db, resend_for_s)
-        db.run(GIVE_UP, *limits)
-        for number, sends, is_structured in db.run(DUE):
+        _give_up(db, queue, limits)
+        for number, sends, is_structured in _due(db, queue):
             # Once structured, always: other content would be a conflict.
             binary = mqtt5 and not is_structured
             for row in db.run(
                     "SELECT id, gateway, name, CAST(payload AS {bytes}),"
-                    " content_type, key, expires_ms, (SELECT version FROM"
-                    " postbag_command_extra WHERE command = number), (SELECT"
-                    " CAST(headers AS text) FROM postbag_command_extra"
-                    " WHERE command = number) FROM postbag_command"
-                    " WHERE number = ? AND state = 'waiting' AND"
-                    " (expires_ms <= ? OR first_sent_ms <= ?) IS NOT true"
-                    " {skip_locked}", number, *limits):
+                    f" expires_ms, {queue.envelope} FROM {queue.table}"
+                    " WHERE number = ? AND state = 'waiting'"
+                    f" AND {queue.is_over} IS NOT true {{skip_locked}}",
+                    number, *limits):
                 try:
-                    publish = _encode(topics, binary, limits[0], *row)
+                    publish = _encode(topics, queue, binary, limits[0], *row)
                     check(publish)
                 except (TypeError, ValueError) as error:
-                    _note_unsendable(db, number, sends, error)
+                    _note_unsendable(db, queue, number, sends, error)
                 else:
-                    _note_send(db, number, sends, binary)
+                    _note_send(db, queue, number, sends, binary)
                     due.append(publish)
+                    sent.append(Message(row[1], publish.topic,
+                                        {"source": SOURCE, "id": row[0]}, b""))
             if sum(len(each.payload) for each in due) > STEP_BYTES:
                 break
+        if sent and queue.before_send:
+            queue.before_send(db, sent)
     return due
 
 
 def note_replies(db: Database, topics: Topics,
                  messages: Iterable[Message]) -> None:
-    """A late reply corrects every state except `answered`."""
+    """A late reply corrects every state except `answered`. A repeated one, as
+    after `resend`, changes nothing."""
     replies = [m for m in messages if "causationid" in m.attributes
                and m.topic == topics.join(m.gateway, topics.replies)]
     for reply in sorted(replies, key=lambda m: m.attributes["causationid"]):
-        status = "" if reply.payload else reply.attributes.get("status", "")
+        state, detail = outcome(db, reply)
         db.run("UPDATE postbag_command SET state = ?, detail = ?, reply = ?,"
                " settled_ms = {now}"
-               " WHERE id = ? AND gateway = ? AND state <> 'answered'",
-               DEAD_REPLIES.get(status, "answered"),
-               _detail(db, status, reply.attributes.get("reason", "")),
+               " WHERE id = ? AND gateway = ? AND state <> 'answered'"
+               " AND (state = ? AND detail = ?) IS NOT true", state, detail,
                reply.payload, db.storable(reply.attributes["causationid"]),
-               db.storable(reply.gateway))
+               db.storable(reply.gateway), state, detail)
+
+
+def outcome(db: Database, reply: Message) -> tuple[str, str | None]:
+    """The state and the detail that a reply gives its command."""
+    status = "" if reply.payload else reply.attributes.get("status", "")
+    return (DEAD_REPLIES.get(status, "answered"),
+            _detail(db, status, reply.attributes.get("reason", "")))
 
 
 def parse_headers(text: str | None) -> dict[str, str]:
@@ -149,26 +189,69 @@ def _limits(db: Database, resend_for_s: float) -> tuple[int, int]:
     return now, now - int(resend_for_s * 1000)
 
 
-def _note_send(db: Database, number: int, sends: int, binary: bool) -> None:
+def _give_up(db: Database, queue: Queue, limits: tuple[int, int]) -> None:
+    db.run(f"UPDATE {queue.table} SET {END} WHERE number IN (SELECT number"
+           f" FROM {queue.table} WHERE state = 'waiting' AND {queue.is_over}"
+           " {skip_locked})", "never sent", "no reply in time", *limits)
+
+
+def _due(db: Database, queue: Queue) -> list[Row]:
+    """Ranking a whole fleet's commands is slow. So it ranks only those of the
+    gateways with the oldest due ones, unless that cannot fill a step."""
+    waiting = (f"{queue.table} AS c JOIN postbag_presence AS g"
+               " ON g.name = gateway WHERE state = 'waiting' AND online")
+    # With `+ 0`, the sort cannot become a scan of all settled commands.
+    names = [name for name, in db.run(
+        f"SELECT gateway FROM {waiting} AND {IS_DUE}"
+        f" ORDER BY c.number + 0 LIMIT {STEP_CANDIDATES}")]
+    if not names:
+        return []
+    due = _heads(db, queue, waiting + " AND gateway {among}",
+                 json_array(set(names)))
+    if len(names) == STEP_CANDIDATES and len(due) < STEP_COMMANDS:
+        return _heads(db, queue, waiting)
+    return due
+
+
+def _heads(db: Database, queue: Queue, waiting: str,
+           *values: object) -> list[Row]:
+    """A sent command stays first, even if a lower number commits later."""
+    return db.run(f"""
+        WITH queued AS (
+          SELECT c.number, gateway, sends, structured, mqtt5, {IS_DUE} AS due,
+            row_number() OVER (PARTITION BY gateway, {queue.key}
+              ORDER BY sends = 0, c.number) AS place
+          FROM {waiting}),
+        heads AS (
+          SELECT *, row_number() OVER (PARTITION BY gateway
+            ORDER BY sends = 0, number) AS slot
+          FROM queued WHERE place = 1)
+        SELECT number, sends, structured OR {queue.needs_structured}
+        FROM heads WHERE due AND slot <= {IN_FLIGHT}
+        ORDER BY number LIMIT {STEP_COMMANDS}""", *values)
+
+
+def _note_send(db: Database, queue: Queue, number: int, sends: int,
+               binary: bool) -> None:
     delay = int(FIRST_RESEND_MS * 2**min(sends, 20) * random.uniform(1, 1.2))
-    db.run("UPDATE postbag_command SET sends = sends + 1, structured = ?,"
+    db.run(f"UPDATE {queue.table} SET sends = sends + 1, structured = ?,"
            " first_sent_ms = coalesce(first_sent_ms, {now}),"
            " last_sent_ms = {now}, resend_ms = {now} + ? WHERE number = ?",
            not binary, delay, number)
 
 
-def _note_unsendable(db: Database, number: int, sends: int,
+def _note_unsendable(db: Database, queue: Queue, number: int, sends: int,
                      error: Exception) -> None:
-    db.run("UPDATE postbag_command SET state = ?, detail = ?,"
+    db.run(f"UPDATE {queue.table} SET state = ?, detail = ?,"
            " settled_ms = {now} WHERE number = ?",
            "unknown" if sends else "rejected", f"cannot be sent: {error}",
            number)
 
 
-def _encode(topics: Topics, binary: bool, now_ms: int, command_id: str,
-            gateway: str, name: str, payload: bytes, content_type: str | None,
-            key: str | None, expires_ms: int | None, version: int | None,
-            headers: str | None) -> Publish:
+def _encode(topics: Topics, queue: Queue, binary: bool, now_ms: int,
+            command_id: str, gateway: str, name: str, payload: bytes,
+            expires_ms: int | None, content_type: str | None, key: str | None,
+            version: int | None, headers: str | None) -> Publish:
     attributes = {"specversion": "1.0", "id": command_id, "source": SOURCE,
                   "type": "postbag.command", "partitionkey": key or name,
                   "responsetopic": topics.join(gateway, topics.replies),
@@ -192,7 +275,7 @@ def _encode(topics: Topics, binary: bool, now_ms: int, command_id: str,
     if bad := NOT_MQTT.search(
             "".join((name, *attributes, *attributes.values()))):
         raise ValueError(f"MQTT forbids the character {bad[0]!a}")
-    topic = topics.join(gateway, topics.commands + name)
+    topic = topics.join(gateway, (queue.subtopic or topics.commands) + name)
     if topic.count("/") >= MAX_LEVELS:
         raise ValueError(f"its topic has more than {MAX_LEVELS} levels")
     if binary:

@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: MIT
+"""What sets requests apart from commands, whose code sends both."""
+from collections.abc import Iterable
+
+from ..db.database import Database
+from ..model import DEFAULT_CONSUMER, Arrival, Message, printable
+from ..protocol import control, remote
+from . import commands, gateways, ids
+
+
+def note_replies(db: Database, arrivals: Iterable[Arrival]) -> None:
+    """Call this with the gateways' rows locked, so that no other worker
+    records a gap meanwhile. A repeated reply changes nothing."""
+    for reply in (each.message for each in arrivals if each.answers_request):
+        for number, name in db.run(
+                "SELECT number, name FROM postbag_request WHERE id = ?"
+                " AND gateway = ? AND reply IS NULL",
+                db.storable(reply.attributes["causationid"]),
+                db.storable(reply.gateway)):
+            _settle(db, number, name, reply)
+
+
+def _settle(db: Database, number: int, name: str, reply: Message) -> None:
+    state, detail = commands.outcome(db, reply)
+    purged_before_ms = None
+    if state == "answered":
+        state, detail, purged_before_ms = remote.outcome(
+            name, reply.payload, db.now_ms())
+        detail = db.storable(printable(detail)) or None
+    db.run("UPDATE postbag_request SET state = ?, detail = ?, reply = ?,"
+           " purged_before_ms = ?, settled_ms = {now} WHERE number = ?",
+           state, detail, reply.payload[:control.MAX_BYTES], purged_before_ms,
+           number)
+    if (name, state) == ("resend", "answered"):
+        db.run("DELETE FROM postbag_gap WHERE gateway = ? AND lost",
+               db.storable(reply.gateway))
+
+
+def _claim_ids(db: Database, sent: list[Message]) -> None:
+    """The broker also delivers each request to the workers. One of 0.6.0
+    takes it for a gateway's message, and ignores it only as a duplicate."""
+    known = gateways.register(db, {each.gateway for each in sent})
+    for consumer in sorted({DEFAULT_CONSUMER, *(name for name, in db.run(
+            "SELECT name FROM postbag_consumer"))}):
+        ids.claim(db, known, [Arrival(each) for each in sent], consumer)
+
+
+# No request waits for another. A repeated `resend` is harmless, so
+# --resend-for does not end it. Every gateway can read the structured form.
+QUEUE = commands.Queue(
+    noun="request", key="c.id", first_sent="CAST(NULL AS bigint)",
+    needs_structured="mqtt5 IS NOT true",
+    envelope=f"'application/json', '{remote.KEY}', NULL, NULL",
+    subtopic=remote.SUBTOPIC, before_send=_claim_ids)
