@@ -14,7 +14,7 @@ from ..model import (DEFAULT_CONSUMER, Arrival, Error, Handler, Message,
 from ..protocol import wire
 from ..protocol.topics import Topics
 from ..store import (commands, consumers, dead, floors, gateways, ids, keys,
-                     postponed, receipts, settings_events)
+                     postponed, receipts, requests, settings_events)
 from ..store.pauses import SLOW_S, Pauses
 from ..watchdog import Overdue, Watchdog
 
@@ -119,6 +119,7 @@ class Writer:
                          *(each for each in group if each.malformed)], written)
         lag_s = min(time.monotonic() - self.caught_up, MOST_LAG_S)
         gateways.note_contact(db, known, group, new, self.shared)
+        requests.note_replies(db, valid)
         gateways.note_health(db, known, group, self.worker,
                              LEAST_LAG_S + lag_s)
         if questions := [(each.message, each.control) for each in group
