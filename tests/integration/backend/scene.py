@@ -2,6 +2,7 @@
 """Fills a database with a few example gateways, for the tests of the back
 end's web page."""
 import contextlib
+import json
 import logging
 
 import rig
@@ -9,6 +10,7 @@ from postbag_backend.cli.verbs import open_database
 from postbag_backend.counters import Counters
 from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
+from postbag_backend.store import consumers
 from postbag_backend.web.server import serving
 from postbag_backend.web.site import WorkerSite
 from postbag_backend.worker.intake import Intake
@@ -35,6 +37,28 @@ def receive(db, *publishes, error=None):
     logging.disable(logging.NOTSET)
 
 
+def store(db, *publishes, handler=None, consumer="default"):
+    """Receives the messages as a registered consumer."""
+    def wait(reason):
+        raise reason
+    logging.disable(logging.WARNING)
+    consumers.note_setup(db, consumer, "app.handle" if handler else "", "gw/#")
+    with db.transaction():
+        consumers.register(db, consumer)
+    Intake(Writer(db, Topics(), handler, False, consumer), wait).commit(
+        [each for publish in publishes
+         for each in wire.decode(Topics(), publish)])
+    logging.disable(logging.NOTSET)
+
+
+def settings(db, gateway, wanted, held):
+    with db.transaction():
+        db.insert("postbag_setting", "gateway, name, value", [
+            (gateway, name, json.dumps(wanted[name])) for name in wanted])
+        db.insert("postbag_setting_state", "gateway, report",
+                  [(gateway, json.dumps({"values": held}).encode())])
+
+
 def command(db, gateway, name, state="waiting", detail=None, minutes=0):
     with db.transaction():
         db.run("INSERT INTO postbag_command(gateway, name, state, detail,"
@@ -53,7 +77,7 @@ def ordinary(db):
         receive(db, question(gateway=name), health(
             gateway=name, pending=pending, problems=problems, held=0, dead=0,
             oldest_age_s=pending // 9, unconfirmed=7, delivered=482113,
-            dropped=0))
+            dropped=0, release="0.7.0", refused_topic=f"gw/{name}/debug"))
     receive(db, health("offline", "meter-2210"))
     for seq, name in enumerate(("pump-0412", "pump-0412", "tank-0031")):
         receive(db, message(seq + 1, SECRET, name, "data/level"),
@@ -66,17 +90,27 @@ def ordinary(db):
     with db.transaction():
         db.run("UPDATE postbag_gateway SET contact_ms = contact_ms - CASE name"
                " WHEN 'meter-2210' THEN 11000000 ELSE number * 13000 END")
+        db.run("UPDATE postbag_report SET reported_ms = (SELECT contact_ms"
+               " FROM postbag_gateway WHERE number = gateway) - 140000")
         db.run("INSERT INTO postbag_consumer(name) VALUES ('default')")
         for host in "app-1", "app-2":
             db.run("INSERT INTO postbag_worker(id, consumer, host, version,"
                    " started_ms, heartbeat_ms) VALUES (?, 'default', ?,"
-                   " '0.5.0', {now} - 300000000, {now})", host, host)
+                   " '0.7.0', {now} - 300000000, {now})", host, host)
+    store(db, *(message(seq, SECRET, "pump-0412", "data/flow",
+                        id=f"01a2f3c4-5d6e-7f80-9a1b-2c3d4e5f60{seq}")
+                for seq in range(10, 13)))
+    settings(db, "pump-0412", {"interval_s": 30},
+             {"interval_s": 300, "unit": "litres"})
 
 
 def odd(db):
     for name in ODD_NAMES:
         receive(db, health(gateway=name, pending=2**63 - 1, held=MARKUP,
-                           problems={"x" * 64: MARKUP}))
+                           problems={"x" * 64: MARKUP, "refused": "WARNING"},
+                           release=MARKUP, refused_topic=MARKUP + "z" * 5000))
+        store(db, message(2, SECRET, name, MARKUP, id=MARKUP + "z" * 500))
+        settings(db, name, {"a": MARKUP}, {"a": MARKUP + "z" * 500})
         receive(db, message(1, SECRET, name, MARKUP + "y" * 5000),
                 error=ValueError(MARKUP + "z" * 5000))
         command(db, name, MARKUP, "rejected", MARKUP)

@@ -8,6 +8,7 @@ import shutil
 import sys
 import tempfile
 import unittest
+from unittest import mock
 from urllib.parse import quote
 
 import backend  # noqa: F401
@@ -115,6 +116,18 @@ class Page(unittest.TestCase):
                     0, [f"http://127.0.0.1:{self.port}/style.css"]))
                 self.assertEqual(self.browser.get_log("browser"), [])
         self.assertEqual(self.find("h1 bdi").text, "W" * 255)
+
+    def test_the_worst_gateway_is_on_the_first_screen_of_a_phone(self):
+        self.show("", PHONE)
+        self.assertEqual(self.find("td").text, "pump-0412")
+        self.assertLess(self.find("td").location["y"], 600)
+
+    def test_page_reloads_itself(self):
+        with mock.patch("postbag_backend.web.layout.REFRESH_S", 1):
+            self.show("?show=away")
+        rig.wait_for(lambda: "every 30 seconds" in self.browser.page_source,
+                     "the page has reloaded")
+        self.assertEqual(self.find("td a").text, "meter-2210")
 
     def test_text_has_enough_contrast_in_light_and_dark_mode(self):
         for scheme, path in itertools.product(

@@ -4,21 +4,25 @@ import contextlib
 import html
 import http.client
 import re
+import shlex
 import socket
 import tempfile
 import time
 import tracemalloc
 import unittest
+from unittest import mock
 from urllib.parse import quote
 
 import backend
 import crowd
 import rig
 import scene
+from postbag_backend import report
+from postbag_backend.cli import arguments
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.store import schema
-from postbag_backend.web import server
-from samples import message, reply
+from postbag_backend.web import metrics, problems, server
+from samples import health, message, reply
 
 
 class Case(unittest.TestCase):
@@ -70,7 +74,7 @@ class Contents:
         self.assertIn("No gateway has sent anything", self.text("/"))
         scene.ordinary(self.db)
         self.assertIn("6 Gateways 1 Critical 3 Warning 1 Away 18,528 Backlog"
-                      " 2 Commands 3 Dead letters", self.text("/"))
+                      " 2 Commands waiting 3 Dead letters", self.text("/"))
         self.assertEqual(self.names("/"), [
             "pump-0412", "meter-2210", "pump-0077", "tank-0031", "meter-1984",
             "meter-2305"])
@@ -124,6 +128,38 @@ class Contents:
             self.assertIn(part, text)
         self.assertNotIn("tank", text)
 
+    def test_gateway_page_shows_messages_settings_release_and_topic(self):
+        scene.ordinary(self.db)
+        text = self.text("/gateway?name=pump-0412")
+        self.assertRegex(text, r"Last message \d+ s ago Release 0.7.0")
+        self.assertRegex(text, "data/flow .*5f6012 .*5f6011 .*5f6010")
+        self.assertIn("interval_s 30 gateway 300 not confirmed", text)
+        with self.assertNoLogs(level="WARNING"):
+            text = self.text("/gateway?name=pump-0077")
+        for part in ("Last message never", "has not reported its settings",
+                     "Most refused topic: gw/pump-0077/debug",
+                     "postbag-backend inspect pump-0077"):
+            self.assertIn(part, text)
+
+    def test_gateway_page_has_the_last_message_s_time_with_a_handler(self):
+        scene.store(self.db, message(1), handler=lambda *_: None)
+        self.sql("UPDATE postbag_gateway SET message_ms = message_ms - 610000")
+        scene.receive(self.db, health(release=[1], refused_topic={}))
+        self.assertRegex(self.text("/gateway?name=a"),
+                         "Last message 10 min ago Health.*none are stored")
+
+    def test_certificate_is_counted_although_worse_gateways_hide_it(self):
+        for name, problem in ("a", "certificate"), ("b", "no_certificate"):
+            scene.receive(self.db, health(
+                gateway=name, problems={"age": "WARNING", problem: "WARNING"}))
+        scene.receive(self.db, health("offline", "c"))
+        self.assertEqual(self.names("/?show=certificates_expiring"), ["a"])
+        self.assertIn("certificate", report.fleet(self.db, 2)[1]["problems"])
+        self.assertIn('{gateway="a",problem="certificate"} 1',
+                      self.get("/metrics"))
+        self.assertIn("fleet_certificates_expiring 1\n",
+                      metrics.of_database(self.db, 1))
+
     def test_the_reason_of_a_rejection_is_shown_as_text(self):
         self.sql("INSERT INTO postbag_command(id, gateway, name)"
                  " VALUES ('c1', 'a', 'dose')")
@@ -160,6 +196,35 @@ class Contents:
 
 
 class Sqlite(OnSqlite, Contents, Case):
+    def test_pages_explain_each_problem_that_a_gateway_can_report(self):
+        header = (backend.ROOT / "include/postbag/stats.h").read_text()
+        names = re.findall(r"X\((\w+), (?:\w+, (?:WARNING|CRITICAL)|\d)",
+                           header)
+        self.assertLess({"sessions_lost", "dead"}, set(names))
+        scene.receive(self.db, health(
+            problems=dict.fromkeys([*names, "future"], "WARNING")))
+        for text in map(self.text, ("/", "/gateway?name=a")):
+            self.assertEqual(
+                set(re.findall(r"reports the problem (\w+)", text)),
+                {"future"})
+            self.assertIn("has lost its session. Nothing is needed", text)
+
+    def test_each_command_in_a_remedy_is_valid(self):
+        commands = set(re.findall("`(postbag-backend .*?)`", " ".join(
+            remedy for _, remedy in problems.PROBLEMS.values())))
+        self.assertTrue(commands)
+        for command in commands:
+            words = shlex.split(command.replace("ID", "ab" * 16))
+            with self.subTest(command), mock.patch("sys.argv", words):
+                self.assertEqual(arguments.parse().verb, words[1])
+
+    def test_a_remedy_omits_a_name_that_is_not_a_plain_word(self):
+        for name in "*", "a;b", "--yes", "a`b`":
+            scene.receive(self.db,
+                          health(gateway=name, problems={"dead": "WARNING"}))
+            self.assertIn("requeue NAME",
+                          self.text(f"/gateway?name={quote(name)}"))
+
     def test_values_of_the_wrong_type_do_not_break_the_page(self):
         self.sql("INSERT INTO postbag_command(gateway, name, created_ms,"
                  " sends) VALUES ('a', x'ff', 'today', '<b>'),"

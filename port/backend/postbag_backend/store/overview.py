@@ -18,7 +18,11 @@ TOTALS = {
     "backlog": ("backlog > 0", "CAST(backlog AS double precision)"),
     "waiting_commands": ("waiting_commands > 0", "waiting_commands"),
     "dead_letters": ("dead_letters > 0", "dead_letters"),
-    "settings_differ": ("settings_differ_ms IS NOT NULL", "1")}
+    "settings_differ": ("settings_differ_ms IS NOT NULL", "1"),
+    # psycopg would take the percent signs of LIKE for parameters.
+    "certificates_expiring": (
+        "problems <> '' AND ' ' || problems || ' ' <>"
+        " replace(' ' || problems || ' ', ' certificate ', '')", "1")}
 MATCHES = "lower(gateway || ' ' || problems) LIKE lower(?) ESCAPE '!'"
 # When the last health report of a gateway in `matching` arrived.
 REPORTED = """(SELECT reported_ms FROM postbag_gateway AS g JOIN postbag_report

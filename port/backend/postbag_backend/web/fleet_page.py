@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The first page: totals, workers, and the gateways with the worst first."""
+"""The first page: totals, the gateways with the worst first, and workers."""
 import re
 
 from ..db.database import Database
@@ -7,9 +7,10 @@ from ..push import state
 from ..report import span
 from ..store import consumers, overview
 from ..store.overview import Record
-from .layout import (badge, document, error_text, explanation, foreign, notice,
-                     section, severity)
+from .layout import (badge, document, error_text, foreign, notice, section,
+                     severity)
 from .markup import Html, join, number, relative_time, tag, url
+from .problems import meaning, remedy
 from .queries import ROWS
 from .server import Query, Response
 
@@ -22,13 +23,20 @@ TILES = {
     "warning": ("Warning", "warning", "Gateways with a warning"),
     "away": ("Away", "warning", "Gateways that are away"),
     "backlog": ("Backlog", "", "Gateways with a backlog"),
-    "waiting_commands": ("Commands", "", "Gateways with waiting commands"),
+    "waiting_commands": ("Commands waiting", "",
+                         "Gateways with waiting commands"),
     "dead_letters": ("Dead letters", "warning", "Gateways with dead letters"),
-    "settings_differ": ("Settings", "warning",
-                        "Gateways whose settings differ")}
+    "settings_differ": ("Settings differ", "warning",
+                        "Gateways whose settings differ"),
+    "certificates_expiring": ("Certificates expiring", "warning",
+                              "Gateways whose certificate expires")}
+HIDDEN_IF_ZERO = ("settings_differ", "certificates_expiring")
 WORKERS = ("Host", "State:state", "Consumer", "Version", "Started",
            "Heartbeat", "Reason:wide")
 PUSH = ("Host", "State:state", "Waiting", "Oldest", "Heartbeat", "Reason:wide")
+NO_MATCH = join("No gateway matches. To find a message, run ",
+                tag("code", "postbag-backend messages NAME ID"), ".")
+REMEDIES = ("Problem", "Meaning:wide", "Remedy:wide")
 GATEWAYS = ("Gateway", "State:state", "Problems:wide", "Last contact",
             "Report", "Backlog:number", "Commands:number",
             "Dead letters:number")
@@ -55,13 +63,12 @@ def render(db: Database, query: Query) -> Response:
         "Fleet", now_ms, tag("h1", "Fleet"),
         *(tag("p", error_text(text[0].upper() + text[1:]), class_="alarm")
           for text in problems),
-        _tiles(totals, show),
+        _tiles(totals, show), gateways,
         section("Workers", None, WORKERS,
                 [_worker(each, now_ms) for each in workers],
                 "No worker has registered.")
         if (show, page) == (ALL, "1") else None,
-        _push(push, now_ms) if push and (show, page) == (ALL, "1") else None,
-        gateways)
+        _push(push, now_ms) if push and (show, page) == (ALL, "1") else None)
 
 
 def _push(row: Record, now_ms: int) -> Html:
@@ -89,7 +96,7 @@ def _tiles(totals: dict[str, int], show: str) -> Html:
             class_=f"tile {tone}" if totals[name] else "tile",
             aria_current="page" if name == show else None)
         for name, (label, tone, title) in TILES.items()
-        if totals[name] or name != "settings_differ"),
+        if totals[name] or name not in HIDDEN_IF_ZERO),
         class_="tiles", aria_label="Totals")
 
 
@@ -104,10 +111,20 @@ def _gateways(found: list[Record], show: str, search: str, page: int,
     return join(
         section(TILES[show][2], f"{before + 1:,} to {before + len(rows):,},"
                 " the worst first" if rows else None, GATEWAYS, rows,
-                "No gateway matches." if search or before or show != ALL
+                NO_MATCH if search
+                else "No gateway matches." if before or show != ALL
                 else "No gateway has sent anything yet."),
         tag("nav", *links, class_="pages", aria_label="Pages")
-        if links else None)
+        if links else None, _remedies(found[:ROWS], now_ms))
+
+
+def _remedies(gateways: list[Record], now_ms: int) -> Html | None:
+    """One row for each kind of problem among these gateways."""
+    names = dict.fromkeys(name for each in gateways
+                          for name in each["problems"])
+    rows = [(foreign(name), meaning(name, {}, now_ms), remedy(name))
+            for name in list(names)[:ROWS]]
+    return section("What to do", None, REMEDIES, rows, "") if rows else None
 
 
 def _gateway(row: Record, now_ms: int) -> tuple[object, ...]:
@@ -115,7 +132,7 @@ def _gateway(row: Record, now_ms: int) -> tuple[object, ...]:
         tag("a", foreign(row["gateway"] or "(no name)"),
             href=url("gateway", name=row["gateway"])),
         severity(row["severity"]),
-        join(*(tag("div", explanation(name, row, now_ms), title=name)
+        join(*(tag("div", meaning(name, row, now_ms), title=name)
                for name in dict.fromkeys(row["problems"]))),
         relative_time(row["contact_ms"], now_ms) or "never",
         relative_time(row["reported_ms"], now_ms),

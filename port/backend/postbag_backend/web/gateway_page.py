@@ -1,21 +1,25 @@
 # SPDX-License-Identifier: MIT
-"""The page of one gateway: its problems, commands and dead letters."""
+"""The page of one gateway: its problems, messages, settings and commands."""
 from typing import Any
 
 from ..db.database import Database
 from ..protocol import control
 from ..report import span
+from ..settings import verbs as settings
+from ..store import message_index, messages
 from ..store.overview import Record
 from . import queries
-from .layout import (badge, document, error_text, explanation, foreign, notice,
-                     section, severity)
-from .markup import Html, number, relative_time, tag
+from .layout import (badge, document, error_text, foreign, notice, section,
+                     severity)
+from .markup import Html, join, number, relative_time, tag
+from .problems import meaning, remedy
 from .server import Query, Response
 
 REPORTED = {"pending": "Backlog", "oldest_age_s": "Oldest message",
             "unconfirmed": "Unconfirmed", "held": "Held", "dead": "Dead",
             "dropped": "Dropped", "delivered": "Delivered",
             "interval_s": "Report interval"}
+MESSAGES = 10
 TONES = {"answered": "ok", "unknown": "warning", "rejected": "critical"}
 
 
@@ -29,11 +33,14 @@ def render(db: Database, query: Query) -> Response:
         row, now_ms = found[0], db.now_ms()
         commands = queries.commands(db, name)
         dead = queries.dead_letters(db, name)
+        row["message_ms"] = messages.last_ms(db, name)
+        stored = _messages(db, name, now_ms)
     health = control.members((row["health"] or "").encode())
     return document(
         name, now_ms,
         tag("h1", foreign(name or "(no name)"), severity(row["severity"])),
         _facts(row, health, now_ms), _problems(row, health, now_ms),
+        stored, _settings(db, name),
         section("Commands", f"{row['waiting_commands']:,} waiting,"
                 f" {row['unknown_commands']:,} unknown",
                 ("Command", "State:state", "Id", "Created", "Expires",
@@ -51,7 +58,10 @@ def render(db: Database, query: Query) -> Response:
 def _facts(row: Record, health: dict[str, Any], now_ms: int) -> Html:
     facts: dict[str, object] = {
         "Connection": "online" if row["online"] else "away",
-        "Last contact": relative_time(row["contact_ms"], now_ms) or "never"}
+        "Last contact": relative_time(row["contact_ms"], now_ms) or "never",
+        "Last message": relative_time(row["message_ms"], now_ms) or "never"}
+    if release := _reported_text(health, "release"):
+        facts["Release"] = release
     if row["reported_ms"]:
         facts["Health report"] = relative_time(row["reported_ms"], now_ms)
     for key, label in REPORTED.items():
@@ -66,12 +76,47 @@ def _problems(row: Record, health: dict[str, Any], now_ms: int) -> Html:
     grades = health.get("problems") or {}
     levels = {name: 2 if grades.get(name) == "CRITICAL" else 1
               for name in row["problems"].split()}
+    topic = _reported_text(health, "refused_topic")
+    details = {"refused": topic and tag("div", "Most refused topic: ", topic)}
     return section(
-        "Problems", None, ("Problem", "State:state", "Meaning:wide"),
+        "Problems", None,
+        ("Problem", "State:state", "Meaning:wide", "Remedy:wide"),
         [(foreign(name), severity(levels[name]),
-          explanation(name, row, now_ms))
+          join(meaning(name, row, now_ms), details.get(name)),
+          remedy(name, row["gateway"]))
          for name in sorted(levels, key=lambda name: -levels[name])],
         "It has no problems.")
+
+
+def _reported_text(health: dict[str, Any], key: str) -> Html | None:
+    value = health.get(key)
+    return foreign(value) if value and isinstance(value, str) else None
+
+
+def _messages(db: Database, name: str, now_ms: int) -> Html:
+    note = (messages.NOT_STORED if messages.only_handlers(db)
+            else None if message_index.exists(db) else messages.UNINDEXED)
+    return section(
+        "Newest messages", note, ("Topic", "Received", "Bytes:number", "Id"),
+        [(foreign(each["topic"]), relative_time(each["received_ms"], now_ms),
+          number(each["bytes"]), foreign(each["id"]))
+         for each in messages.newest(db, name, MESSAGES)],
+        "No stored message was found.")
+
+
+def _settings(db: Database, name: str) -> Html:
+    with db.transaction(write=False):
+        has_reported = queries.has_reported_settings(db, name)
+    records = settings.read(db, name) if has_reported else []
+    records.sort(key=lambda each: not each["problem"])
+    return section(
+        "Settings", f"{queries.ROWS} of {len(records):,}"
+        if len(records) > queries.ROWS else None,
+        ("Setting", "Wanted", "Set for", "Held", "Problem:wide"),
+        [[foreign(each.get(key)) for key in settings.ONE]
+         for each in map(settings.as_text, records[:queries.ROWS])],
+        "It has no settings." if has_reported else
+        "It has not reported its settings, and gets none until it does.")
 
 
 def _command(row: Record, now_ms: int) -> tuple[object, ...]:

@@ -32,7 +32,9 @@ FLEET = {
     "backlog": "Pending messages in all last health reports.",
     "waiting_commands": GATEWAY["waiting_commands"],
     "dead_letters": GATEWAY["dead_letters"],
-    "settings_differ": "Gateways whose settings differ from the server's."}
+    "settings_differ": "Gateways whose settings differ from the server's.",
+    "certificates_expiring": "Gateways whose certificate expires soon, or has"
+    " expired."}
 PUSH = {
     "waiting": "Messages that wait to be pushed.",
     "oldest_age_seconds": "Since the oldest of those was stored, or 0.",

@@ -26,6 +26,12 @@ def gateway(db: Database, name: str) -> list[Record]:
                    " WHERE gateway = ?) AS found", name)
 
 
+def has_reported_settings(db: Database, name: str) -> bool:
+    """Whether the gateway takes settings from the server."""
+    return bool(db.run("SELECT 1 FROM postbag_setting_state WHERE gateway = ?",
+                       name))
+
+
 def commands(db: Database, name: str) -> list[Record]:
     """Those that need attention come first. `+ 0` prevents a plan that
     reads the whole table in the order of its primary key."""
