@@ -74,7 +74,8 @@ def problems_of_check():
 
 
 def meanings_on_the_fleet_page():
-    return ast.literal_eval(definition("web/layout.py", "MEANINGS").value)
+    table = ast.literal_eval(definition("web/problems.py", "PROBLEMS").value)
+    return {name: meaning for name, (meaning, _) in table.items()}
 
 
 def problems_of_the_back_end():
