@@ -595,6 +595,19 @@ POSTBAG_API POSTBAG_CHECK int postbag_on(struct postbag *p,
     void *ctx);
 
 /**
+ * Return a command's arguments as JSON text, on both MQTT versions.  That is its
+ * payload, or the member `data` if the payload is a CloudEvent, as on MQTT 3.1.1.
+ * Pass the text to your JSON parser, or bind it to SQL such as
+ * `SELECT json_extract(?1, '$.litres')`.
+ * @return a NUL-terminated text, valid until the next call of this function for w,
+ *         or postbag_writer_close().  NULL if the arguments are empty or not JSON,
+ *         or if memory ran out; postbag_writer_fault() says which.
+ * @note The thread that uses w.  Needs no transaction.
+ */
+POSTBAG_API const char *postbag_arguments(
+    struct postbag_writer *w, const struct postbag_command *cmd);
+
+/**
  * Queue a reply to a command that you handle or pull.  It goes to the response
  * topic, with the correlation data and with the command's ID as causationid.
  *

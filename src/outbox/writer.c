@@ -99,6 +99,7 @@ void postbag_writer_close(struct postbag_writer *w)
     postbag__free(w->result);
     postbag__free(w->bookmarks);
     postbag__arena_free(&w->pulled);
+    postbag__arena_free(&w->arguments);
     postbag__db_give_back(&w->db);
     postbag__free(w);
 }

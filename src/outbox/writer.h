@@ -49,6 +49,7 @@ struct postbag_writer {
     void *result;
     /* Owns the strings of the last command that was pulled from the inbox. */
     struct arena pulled;
+    struct arena arguments; /* owns the last result of postbag_arguments */
     /* The positions at which the next pull resumes its search for a command.  NULL
      * before the first pull. */
     struct pull_bookmarks *bookmarks;
