@@ -15,6 +15,9 @@ from .store import dead, overview
 from .store.overview import Record
 
 FLEET = (*overview.COLUMNS, "reported_ms")
+LEGEND = """\
+BACKLOG: messages on the gateway. WAITING: commands without a reply yet.
+UNKNOWN: commands that may or may not have run. DEAD: dead letters here."""
 DEAD = ("number", "received_ms", "gateway", "topic", "error")
 SEVERITIES = ("OK", "WARNING", "CRITICAL")
 SPANS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
@@ -68,6 +71,22 @@ def details(letter: Record) -> str:
         f"{name.removesuffix('_ms') + ':':11} "
         + _cell(name, json.dumps(value) if name == "attributes" else value)
         for name, value in letter.items())
+
+
+def safe(value: object) -> str:
+    """The value as text, with escapes if a terminal could act on it."""
+    text = str(value)
+    return text if text.isprintable() else ascii(text)
+
+
+def date(time_ms: int) -> str:
+    """A time in UTC, to the second."""
+    return f"{datetime.fromtimestamp(time_ms / 1000, UTC):%FT%TZ}"
+
+
+def plural(count: int, noun: str) -> str:
+    """Such as `1 command` or `2 commands`."""
+    return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
 def span(seconds: int) -> str:
@@ -129,10 +148,9 @@ def _cell(name: str, value: Any) -> str:
     if value is None or value == []:
         return "-"
     if name.endswith("_ms"):
-        return f"{datetime.fromtimestamp(value / 1000, UTC):%FT%TZ}"
+        return date(value)
     if name == "severity":
         return SEVERITIES[int(value)]
     if isinstance(value, bool):
         return "yes" if value else "no"
-    text = ",".join(value) if isinstance(value, list) else str(value)
-    return text if text.isprintable() else ascii(text)
+    return safe(",".join(value) if isinstance(value, list) else value)

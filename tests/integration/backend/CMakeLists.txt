@@ -5,7 +5,7 @@ if(NOT POSTBAG_WITH_PAHO OR NOT POSTBAG_WITH_TLS OR POSTBAG_SANITIZE
   return()
 endif()
 set(test ${CMAKE_CURRENT_SOURCE_DIR}/test)
-foreach(name wire tables push push_order recent)
+foreach(name wire tables push push_order recent remote)
   postbag_add_process_test(backend_${name} ${test}_${name}.py)
 endforeach()
 postbag_add_process_test(backend_command ${test}_command.py Short)

@@ -239,9 +239,9 @@ class Short(Case):
             self.relay(name, broker.uri(), [], mqtt=f"mqtt_version = {version}"
                        ).wait_err("subscribed")
             send = "send", "--wait", *["--structured"] * (version == 4), name
-            self.assertIn("(the gateway reports: rejected: 0.1 to 100 litres)",
+            self.assertIn("rejected (the gateway reports: 0.1 to 100 litres)",
                           self.call(*send, "dose", code=3))
-            self.assertIn("(the gateway reports: rejected)",
+            self.assertIn("is rejected (by the gateway)",
                           self.call(*send, "refuse", code=3))
 
     def test_undeliverable_command_is_refused_and_does_not_block_its_key(self):

@@ -3,15 +3,25 @@
 import os
 import re
 import sys
+import time
+import uuid
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from collections.abc import Callable
+from datetime import datetime
 
-from .. import __version__, logs
+from .. import __version__, logs, report
 from ..model import DEFAULT_CONSUMER
 from ..store.commands import DEFAULT_MAX_BYTES
+from ..store.listing import STATES
 from . import environment
+from .remote import DEFAULT_WAIT_S
 
 UNITS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
 MAX_BATCH = 10_000
+ONE_OR_ALL = "its name, or '*' for all known gateways"
+YES = "do not ask before sending to '*'"
+EXIT_CODES = ("0 answered, 3 rejected, 4 expired, 5 unknown, 6 still waiting;"
+              " for several gateways, the highest.")
 DEFAULT = " (default: %(default)s)"
 
 
@@ -28,6 +38,33 @@ def retention(text: str) -> float:
     if not text[-1:].isalpha():
         raise ArgumentTypeError(f"{text!r} needs a unit, as in 30d")
     return duration(text)
+
+
+def past_time(text: str) -> int:
+    """Milliseconds since 1970, from an age or from a date with a time zone."""
+    try:
+        if text.endswith(tuple("smhd")):
+            seconds = time.time() - duration(text)
+        elif (moment := datetime.fromisoformat(text)).tzinfo:
+            seconds = moment.timestamp()
+        else:
+            raise ValueError(text)
+    except ValueError:
+        raise ArgumentTypeError(
+            f"{text!r} is neither an age such as 2h, nor a time with its zone"
+            " such as 2026-03-01T04:00Z") from None
+    if seconds > time.time():
+        raise ArgumentTypeError(f"{text!r} is in the future")
+    return max(int(seconds * 1000), 0)
+
+
+def message_id(text: str) -> str:
+    """A UUID in its usual spelling."""
+    try:
+        return str(uuid.UUID(text))
+    except ValueError:
+        raise ArgumentTypeError(f"{text!r} is not a message's id, as `inspect`"
+                                " prints it") from None
 
 
 def count(text: str) -> int:
@@ -105,7 +142,10 @@ def parse() -> Namespace:
     _run(run)
     _push(verb("push", "Post each stored message to an HTTP endpoint, until"
                " SIGTERM or SIGINT."))
-    _send(verb("send", "Queue a command for a gateway."))
+    _send(verb("send", "Queue a command for a gateway or the fleet."))
+    _listing(verb("commands", "List the commands, the newest first."))
+    _cancel(verb("cancel", "Stop sending commands and requests that wait."))
+    _requests(verb)
     _setting(verb("set", "Set a value for a gateway or the fleet.")
              ).add_argument("value", help="JSON, such as 60, true or"
                             " '\"text\"'")
@@ -115,8 +155,11 @@ def parse() -> Namespace:
     settings.add_argument("gateway", nargs="?", help="compare this gateway's"
                           " settings with what it holds")
     status = verb("status", "List the gateways, the worst first.")
+    status.epilog = report.LEGEND
     status.add_argument("--workers", action="store_true",
                         help="list the consumers and their workers instead")
+    _messages(verb("messages", "Show a gateway's newest messages, or what has"
+                   " become of one."))
     metrics = verb("metrics", "Print or serve Prometheus metrics.")
     metrics.add_argument("--listen", type=address, metavar="[HOST:]PORT",
                          help="serve HTTP, by default on 127.0.0.1")
@@ -131,13 +174,15 @@ def parse() -> Namespace:
                       " its own")
     verb("retire", "Let receipts no longer wait for a consumer, or end"
          " pushing.").add_argument("consumer", help="its name, or push")
-    verb("forget", "Remove a retired gateway. If it returns, its old messages"
-         " can be applied again.").add_argument("gateway")
+    verb("forget", "Remove a retired gateway, and cancel its commands. If it"
+         " returns, its old messages can be applied again."
+         ).add_argument("gateway", help="its name, as in status")
     for each in (status, metrics, dead):
         each.add_argument("--limit", type=count, default=2**62, metavar="N",
                           help="show only the first N")
     for each in (status, dead, settings):
-        each.add_argument("-o", "--output", choices=("text", "json"))
+        each.add_argument("-o", "--output", choices=("text", "json"),
+                          help="the format")
     parser.set_defaults(warnings=list(environment.unknown(run)))
     args, unknown = parser.parse_known_args()
     if unknown and args.verb == "push":  # a header would be a secret
@@ -185,7 +230,7 @@ def _run(parser: ArgumentParser) -> None:
         help="delete stored messages after this time, such as 30d; m means"
         " minutes")
     add("--keep-commands", type=retention, metavar="TIME",
-        help="delete commands this long after they are settled")
+        help="delete commands and requests this long after they are settled")
     add("--log-level", choices=logs.LEVELS, default="info",
         help="debug logs every traceback" + DEFAULT)
     add("-v", "--verbose", action="store_const", dest="log_level",
@@ -194,8 +239,8 @@ def _run(parser: ArgumentParser) -> None:
     add = parser.add_argument_group("connection").add_argument
     add("--mqtt-version", choices=("5", "3.1.1"), default="5",
         help="3.1.1 only if the gateways use it too" + DEFAULT)
-    add("--username", metavar="NAME")
-    add("--password-file", metavar="FILE")
+    add("--username", metavar="NAME", help="the login at the broker")
+    add("--password-file", metavar="FILE", help="its password")
     add("--ca-file", metavar="FILE", help="instead of the system's CAs")
     add("--cert-file", metavar="FILE", help="the client certificate")
     add("--key-file", metavar="FILE", help="its unencrypted key")
@@ -219,6 +264,24 @@ def _run(parser: ArgumentParser) -> None:
         environment.set_defaults(parser)
 
 
+def _messages(parser: ArgumentParser) -> None:
+    parser.epilog = ("The exit code is 3 if the message is unknown, or if none"
+                     " has come from the gateway.")
+    add = parser.add_argument
+    add("gateway", help="its name")
+    # With "?", Python 3.11 accepts no id after an option.
+    add("id", metavar="[id]", help="say whether this message is stored,"
+        " applied, postponed, dead or waiting for push").required = False
+    add("--source", help="the source of the message with that id"
+        " (default: /gateways/GATEWAY)")
+    add("-f", "--follow", action="store_true",
+        help="go on printing messages as they are stored")
+    add("--limit", type=count, default=10, metavar="N",
+        help="show the newest N" + DEFAULT)
+    add("-o", "--output", choices=("text", "json"),
+        help="json has whole payloads; with --follow, one object per line")
+
+
 def _push(parser: ArgumentParser) -> None:
     parser.epilog = ("The first start pushes only the messages that are stored"
                      " from then on. They are queued until `retire push`.")
@@ -239,16 +302,70 @@ def _setting(parser: ArgumentParser) -> ArgumentParser:
     return parser
 
 
+def _listing(parser: ArgumentParser) -> None:
+    add = parser.add_argument
+    add("gateway", nargs="?", default="*", help="only this gateway's")
+    add("--name", help="only those with this name")
+    add("--state", choices=STATES, help="only those in this state")
+    add("--id", help="only this one, or all that '*' has got under this id")
+    add("--limit", type=count, default=50, metavar="N",
+        help="show only the newest N" + DEFAULT)
+    add("-o", "--output", choices=("text", "json"), help="the format")
+
+
+def _cancel(parser: ArgumentParser) -> None:
+    parser.epilog = ("An unsent one becomes expired. One that has left becomes"
+                     " unknown, and may still run.")
+    add = parser.add_argument
+    add("gateway", help=ONE_OR_ALL)
+    # With "?", Python 3.11 accepts no id after an option.
+    add("id", help="as send or a list prints it").required = False
+    add("--name", help="instead of an id, all with this name")
+    add("--all", action="store_true", help="instead of an id, all that wait")
+    add("--delete", action="store_true", help="also delete those in the state"
+        " unknown, which ends the warning unknown_commands")
+
+
+def _requests(verb: Callable[[str, str], ArgumentParser]) -> None:
+    resend = verb("resend", "Make gateways send again what they have kept.")
+    inspect = verb("inspect", "Show what is dead or blocked on a gateway.")
+    requeue = verb("requeue", "Make gateways retry their dead messages.")
+    discard = verb("discard", "Drop a held or dead message on a gateway.")
+    dismiss = verb("dismiss", "Delete the dead commands on gateways.")
+    _listing(verb("requests", "List the outcomes of resend, inspect, requeue,"
+                  " discard and dismiss, the newest first."))
+    for each in (resend, inspect, requeue, discard, dismiss):
+        each.epilog = ("The gateway needs `postbag setup --remote`. Exit"
+                       f" codes: {EXIT_CODES}")
+        add = each.add_argument
+        add("gateway",
+            help="its name" if each in (inspect, discard) else ONE_OR_ALL)
+        add("--timeout", type=duration, metavar="TIME", help="wait at most"
+            f" this long; it stays queued (default: {DEFAULT_WAIT_S}s)")
+        add("--wait", action="store_true", help="wait without a time limit")
+        if each is not resend:
+            add("--ttl", type=duration, default="1h", metavar="TIME",
+                help="expire after this time" + DEFAULT)
+        if each in (requeue, dismiss):
+            add("--yes", action="store_true", help=YES)
+    resend.set_defaults(ttl=None)
+    resend.add_argument(
+        "--since", type=past_time, metavar="TIME", help="only what was"
+        " delivered since then, such as 2h or 2026-03-01T04:00Z")
+    inspect.add_argument("-o", "--output", choices=("text", "json"),
+                         help="the format")
+    discard.add_argument("id", type=message_id, help="as inspect prints it")
+
+
 def _send(parser: ArgumentParser) -> None:
-    parser.epilog = ("Exit codes with --wait: 0 answered, 3 rejected,"
-                     " 4 expired, 5 unknown, 6 still waiting.")
+    parser.epilog = f"Exit codes with --wait: {EXIT_CODES}"
     payload = parser.add_mutually_exclusive_group()
     payload.add_argument("-m", "--message", default="", help="the payload")
     payload.add_argument("-f", "--file", help="the payload's file, or -")
     add = parser.add_argument
-    add("gateway")
+    add("gateway", help=ONE_OR_ALL)
     add("name", help="the end of the topic, as in gw/GATEWAY/cmd/NAME")
-    add("--content-type", metavar="TYPE")
+    add("--content-type", metavar="TYPE", help="such as application/json")
     add("--key", help="commands of one key run in order (default: the name)")
     add("--key-version", type=version, metavar="N",
         help="the command's version within its key")
@@ -259,6 +376,8 @@ def _send(parser: ArgumentParser) -> None:
     add("--id", help="a repeat with this id queues nothing new")
     add("--ttl", type=duration, metavar="TIME",
         help="expire after this time, such as 30s, 5m, 2h or 1d")
-    add("--wait", action="store_true", help="print the reply, not the id")
+    add("--wait", action="store_true", help="print the reply, not the id;"
+        " for '*', count the outcomes")
+    add("--yes", action="store_true", help=YES)
     add("--timeout", type=duration, metavar="TIME",
         help="wait at most this long; the command stays queued")

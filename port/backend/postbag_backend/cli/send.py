@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: MIT
 """The verb `send`: queues a command, and waits for its outcome."""
-import contextlib
 import json
 import logging
 import math
@@ -8,35 +7,49 @@ import os
 import stat
 import sys
 import tempfile
-import time
 import uuid
 from argparse import Namespace
 from typing import BinaryIO
 
-from ..db.database import Database, Unavailable
+from ..db.database import Database
 from ..model import Error
 from ..protocol import structured
+from ..protocol.settings_document import FLEET
+from ..report import plural, safe
 from ..store import commands
+from ..store.listing import Selection
+from . import queueing
 
-EXIT_CODES = {"answered": 0, "rejected": 3, "expired": 4, "unknown": 5,
-              "waiting": 6}
-POLL_S = 0.1
 # MQTT's largest packet, less room for a short topic and the envelope.
 MAX_BYTES = 2**28 - 256
+MAX_FLEET_BYTES = 2**28  # each gateway's row has a copy of the payload
 CHUNK_BYTES = 1024 * 1024
+STORED_VERSION = ("(SELECT version FROM postbag_command_extra"
+                  " WHERE command = number)")
 log = logging.getLogger(__name__)
 
 
 def send(db: Database, args: Namespace) -> int:
     """Queues the command, and returns the exit code."""
-    if set(args.gateway) & set("/+#") or set(args.name) & set("+#"):
-        raise Error("a gateway is one topic level, and no name has + or #")
+    queueing.check_gateway(args.gateway)
+    if set(args.name) & set("+#"):
+        raise Error("no command's name has + or #")
     command_id = str(uuid.uuid4()) if args.id is None else args.id
-    _queue(db, command_id, args)
-    if args.wait or args.timeout:
-        return _wait(db, command_id, args.timeout or math.inf)
-    print(command_id)
-    return 0
+    rows = _queue(db, command_id, args)
+    if not (args.wait or args.timeout):
+        print(command_id)
+        return 0
+    timeout_s = args.timeout or math.inf
+    if args.gateway == FLEET:
+        return queueing.wait_for_fleet(db, rows, command_id, timeout_s)
+    state, _, reply = queueing.wait_for_one(db, rows, command_id, timeout_s)
+    if state == "answered":
+        if reply and sys.stdout.isatty():  # a pipe gets the exact payload
+            for line in reply.decode(errors="backslashreplace").splitlines():
+                print(safe(line.expandtabs()))
+        else:
+            sys.stdout.buffer.write(reply)
+    return queueing.EXIT_CODES[state]
 
 
 def _payload(args: Namespace) -> bytes:
@@ -89,61 +102,52 @@ def _extra(args: Namespace) -> tuple[int | None, str | None]:
     return args.key_version, headers
 
 
-def _stored_version(db: Database, command_id: str) -> object:
-    rows = db.has_table("postbag_command_extra") and db.run(
-        "SELECT version FROM postbag_command JOIN postbag_command_extra"
-        " ON command = number WHERE id = ?", command_id)
-    return rows[0][0] if rows else None
+def _check_fleet(db: Database, args: Namespace, payload: bytes) -> None:
+    size = queueing.fleet_size(db)
+    if size * len(payload) > MAX_FLEET_BYTES:
+        raise Error(f"the payload is too large: its {size} copies would"
+                    f" exceed {MAX_FLEET_BYTES} bytes")
+    if not args.yes:
+        queueing.confirm(args.name, size)
 
 
-def _queue(db: Database, command_id: str, args: Namespace) -> None:
-    columns = "gateway, name, payload, content_type, key"
-    values = (args.gateway, args.name, _payload(args), args.content_type,
-              args.key)
-    extra = _extra(args)
+def _queue(db: Database, command_id: str, args: Namespace) -> Selection:
+    payload, extra = _payload(args), _extra(args)
+    if args.gateway == FLEET:
+        _check_fleet(db, args, payload)
+    content = {"name": args.name, "payload": payload, "key": args.key,
+               "content_type": args.content_type}
     with db.transaction():
-        new = db.run(f"INSERT INTO postbag_command(id, {columns}, structured,"
-                     " expires_ms) VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
-                     " ON CONFLICT (id) DO NOTHING RETURNING number",
-                     command_id, *values, args.structured,
-                     args.ttl and db.now_ms() + int(args.ttl * 1000))
+        rows, new = queueing.add(
+            db, commands.QUEUE, args.gateway, command_id, content | {
+                "structured": args.structured,
+                "expires_ms": args.ttl and db.now_ms() + int(args.ttl * 1000)})
+        if db.has_table("postbag_command_extra"):
+            content[STORED_VERSION] = args.key_version
+        elif extra != (None, None):
+            raise Error("a version or a header needs today's tables;"
+                        " upgrade the workers first")
         if extra != (None, None):
-            if not db.has_table("postbag_command_extra"):
-                raise Error("a version or a header needs today's tables;"
-                            " upgrade the workers first")
-            for number, in new:
-                db.run("INSERT INTO postbag_command_extra(command, version,"
-                       " headers) VALUES (?, ?, ?)", number, *extra)
-        if db.run(f"SELECT {columns} FROM postbag_command WHERE id = ?",
-                  command_id) != [values] or (
-                _stored_version(db, command_id) != args.key_version):
+            db.insert("postbag_command_extra", "command, version, headers",
+                      [(number, *extra) for number in new])
+        stored = rows.read(db, "DISTINCT " + ", ".join(content))
+        if stored != [tuple(content.values())] or db.run(
+                "SELECT 1 FROM postbag_command WHERE id = ? AND gateway <> ?",
+                command_id, args.gateway):
             raise Error(f"a different command has the id {command_id}")
-        online = db.run("SELECT mqtt5 FROM postbag_presence"
-                        " WHERE name = ? AND online", args.gateway)
-    if not online:
-        log.warning("%s is away or unknown; commands wait until a worker"
-                    " hears from it", args.gateway)
-    elif online == [(None,)] and not args.structured:
-        log.warning("%s has sent no message yet; if it uses MQTT 3.1.1,"
-                    " commands need --structured", args.gateway)
+        queueing.warn_if_absent(db, commands.QUEUE, args.gateway)
+        if not args.structured:
+            _warn_of_protocol(db, args.gateway)
+    return rows
 
 
-def _wait(db: Database, command_id: str, timeout_s: float) -> int:
-    end = time.monotonic() + timeout_s
-    state, detail, reply = "waiting", None, b""
-    while state == "waiting" and time.monotonic() < end:
-        time.sleep(POLL_S)
-        with contextlib.suppress(Unavailable), db.transaction(write=False):
-            rows = db.run("SELECT state, detail, reply FROM postbag_command"
-                          " WHERE id = ?", command_id)
-            if not rows:
-                raise Error(f"command {command_id} has been deleted")
-            state, detail, reply = rows[0]
-    if state == "answered":
-        if reply and sys.stdout.isatty() and not reply.endswith(b"\n"):
-            reply += b"\n"  # a pipe gets the exact payload
-        sys.stdout.buffer.write(reply)
-    else:
-        log.error("command %s is %s (%s)", command_id, state,
-                  detail or "it stays queued")
-    return EXIT_CODES[state]
+def _warn_of_protocol(db: Database, gateway: str) -> None:
+    silent = ("SELECT count(*) FROM postbag_presence"
+              " WHERE online AND mqtt5 IS NULL AND name")
+    if gateway != FLEET:
+        if db.run(f"{silent} = ?", gateway)[0][0]:
+            log.warning("%s has sent no message yet; if it uses MQTT 3.1.1,"
+                        " commands need --structured", safe(gateway))
+    elif count := db.run(f"{silent} <> ''")[0][0]:
+        log.warning("no message has come from %s yet; on MQTT 3.1.1, commands"
+                    " then need --structured", plural(count, "gateway"))

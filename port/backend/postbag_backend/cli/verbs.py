@@ -28,17 +28,16 @@ from ..push import lease, queue, state
 from ..push.client import Client
 from ..push.pusher import Pusher
 from ..settings import verbs as settings
-from ..store import consumers, dead, overview, schema
+from ..store import consumers, dead, message_index, overview, schema
 from ..store.retention import Retention
 from ..watchdog import Watchdog
 from ..web import metrics
 from ..web.server import serving
 from ..web.site import MetricsSite, WorkerSite
-from ..worker import prune
 from ..worker.loop import Worker
 from ..worker.observer import InUse
 from ..worker.writer import Writer
-from . import arguments
+from . import arguments, commands, messages, remote
 from .send import send
 
 GATEWAY_KEEPS_IDS_S = 7 * 86400  # the least default of inbox_keep_s
@@ -64,9 +63,13 @@ def main() -> int:
     if os.getpid() == 1:  # as in a container, where SIGTERM has no default
         signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     verbs = {"init": _init, "run": _run, "send": send, "status": _status,
-             "metrics": _metrics, "dead": _dead, "forget": _forget,
+             "messages": messages.show,
+             "metrics": _metrics, "dead": _dead, "forget": commands.forget,
              "retire": _retire, "push": _push, "set": settings.set_value,
-             "unset": settings.unset_value, "settings": _settings}
+             "unset": settings.unset_value, "settings": _settings,
+             "commands": commands.show, "requests": commands.show,
+             "cancel": commands.cancel,
+             **dict.fromkeys(remote.VERBS, remote.request)}
     creates = args.verb in ("init", "run", "push")
     try:
         with contextlib.closing(open_database(args.db, creates)) as db:
@@ -117,11 +120,7 @@ def open_database(place: str, create: bool) -> Database:
 
 def _init(db: Database, _args: Namespace) -> int:
     schema.create(db)
-    return 0
-
-
-def _forget(db: Database, args: Namespace) -> int:
-    prune.forget(db, args.gateway)
+    message_index.build(db)
     return 0
 
 
@@ -208,6 +207,8 @@ def _retentions(args: Namespace) -> list[Retention]:
         if keep_s:
             retentions.append(Retention(table, keep_s))
             retentions[-1].warn_if_short(option)
+    if args.keep_commands:
+        retentions.append(Retention("postbag_request", args.keep_commands))
     return retentions
 
 
@@ -254,6 +255,8 @@ def _status(db: Database, args: Namespace) -> int:
         fleet = report.fleet(db, args.limit)
         _show(db, args, report.FLEET, fleet)
         if args.output != "json":
+            if fleet and sys.stdout.isatty():
+                print(report.LEGEND)
             sys.stdout.writelines(report.differing_settings(fleet))
     if push:
         print(state.summary(push),

@@ -113,6 +113,10 @@ class Database(ABC):
     def restore_settings(self) -> None:
         """During `call`, undoes the settings that could hide the tables."""
 
+    def is_pooled(self) -> bool:
+        """Whether the open connection leads through a pooler."""
+        return False
+
     def interrupt(self) -> None:
         """From another thread, ends a statement that ignores signals."""
 

@@ -292,6 +292,11 @@ class Postgresql(Database):
         """Restores the role and the search path."""
         self.run(RESTORE, *self._saved)
 
+    def is_pooled(self) -> bool:
+        """A pooler invents the process id."""
+        (pid,), = self.run("SELECT pg_backend_pid()")
+        return bool(pid != self._db.info.backend_pid)
+
     def try_lock(self, name: str) -> bool:
         """Uses an advisory lock."""
         return bool(self.run("SELECT pg_try_advisory_xact_lock(?)",

@@ -16,7 +16,9 @@ FIRST_WAIT_S, LONGEST_WAIT_S = 0.25, 30
 # long as it took.
 SLOW_S, PAUSE_FACTOR = 1, 4
 FREE_FAILURES = 16  # in a row, before refusals are paced as in an outage
-REPEATS = 3  # of a request that is told to come later, before it is suspected
+# After this many retryable failures of one request, such as HTTP 429 or 503,
+# another gateway's message tests whether the request itself is the cause.
+REPEATS = 3
 P = ParamSpec("P")
 T = TypeVar("T")
 log = logging.getLogger(__name__)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Reads the file of HTTP headers. No error quotes the file's content."""
 import codecs
+import logging
 import re
 
 from ..model import Error
@@ -8,6 +9,8 @@ from ..model import Error
 MAX_BYTES = 65536
 HEADER = re.compile(r"([\w!$%&'*+.^`|~-]+):[ \t]*([!-~][\t -~]*)", re.ASCII)
 COMPUTED = ("Content-Length", "Transfer-Encoding")
+COMMENT_OR_VARIABLE = re.compile(r"\s#|(^|[\s=\"'])\$[A-Za-z_]|\$[{(]")
+log = logging.getLogger(__name__)
 
 
 def read(path: str) -> dict[str, str]:
@@ -35,6 +38,9 @@ def read(path: str) -> dict[str, str]:
             raise Error(f"{path}, line {number}: push sets this header itself")
         if name in headers:
             raise Error(f"{path}, line {number}: this header is repeated")
+        if COMMENT_OR_VARIABLE.search(header[2]):
+            log.warning("%s, line %d: the value seems to have a comment or a"
+                        " variable, but is sent as written", path, number)
         headers[name] = header[2]
     if not headers:
         raise Error(f"{path} has no header")

@@ -8,7 +8,7 @@ from ..model import Error
 from ..protocol.settings_document import (COLUMNS, FLEET, MAX_BYTES, Document,
                                           parse_report, parse_setting, to_json)
 from ..protocol.topics import MAX_NAME_LENGTH
-from ..store.commands import NOT_MQTT
+from ..store.commands import NOT_MQTT, lock
 from ..store.overview import Record
 
 ALL = ("gateway", "name", "value", "problem")
@@ -27,6 +27,7 @@ def set_value(db: Database, args: Namespace) -> int:
     with db.transaction():
         _check_tables(db)
         before = Document().overlay(_rows(db, FLEET))
+        _send_again(db, args.gateway, args.name, text)
         db.run(UPSERT, args.gateway, args.name, text, False)
         _check_sizes(db, args.gateway, before)
         if args.gateway != FLEET:
@@ -72,6 +73,16 @@ def as_text(record: Record) -> Record:
         "value": to_json(record["value"]) if is_valid else None,
         "held": None if record.get("held") is None else to_json(
             record["held"])}
+
+
+def _send_again(db: Database, gateway: str, name: str, text: str) -> None:
+    """A restored gateway may not hold what it has last reported. So it gets
+    its document even if this value does not change that."""
+    document = Document().overlay(_rows(db, FLEET)).overlay(_rows(db, gateway))
+    if name in document.values and to_json(document.values[name]) == text:
+        lock(db)  # a worker would overwrite the digest
+        db.run("UPDATE postbag_setting_state SET digest = ''"
+               " WHERE ? OR gateway = ?", gateway == FLEET, gateway)
 
 
 def _of_gateway(db: Database, gateway: str) -> list[Record]:

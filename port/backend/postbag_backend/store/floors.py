@@ -15,6 +15,7 @@ from ..model import Range
 from .schema import RELEASED_NAME
 
 AFTER_BREAK_S = 3600
+AFTER_RESEND_S = 86400
 log = logging.getLogger(__name__)
 
 
@@ -71,7 +72,12 @@ def first_missing(stored: list[Range], before: int, floor: int) -> int | None:
 
 def note_gap(db: Database, last: Break, name: str, gateway: int,
              missing: int) -> None:
-    """Records a gateway's first gap, and warns if it looks like a loss."""
+    """Records a gateway's first gap, and warns if it looks like a loss. A
+    resend has gaps of its own, such as the messages that have expired."""
+    if db.run("SELECT 1 FROM postbag_request WHERE gateway = ? AND name ="
+              " 'resend' AND state = 'answered' AND settled_ms > {now} - ?",
+              db.storable(name), AFTER_RESEND_S * 1000):
+        return
     lost = (gateway in last.judged
             and time.monotonic() < last.time + AFTER_BREAK_S)
     if db.run("INSERT INTO postbag_gap(gateway, first_missing, lost)"
@@ -79,4 +85,4 @@ def note_gap(db: Database, last: Break, name: str, gateway: int,
               db.storable(name), missing, lost) and lost:
         log.warning("the database lacks messages that %r no longer waits for,"
                     " from number %d; if it was restored or has failed over,"
-                    " replay them on the gateway", name, missing)
+                    " get them back with `resend`", name, missing)

@@ -13,7 +13,8 @@ UNITS = ((DAY_S, "day"), (3600, "hour"), (60, "minute"), (1, "second"))
 # For each table: when a row was created, and what lets it be deleted.
 RULES = {
     "postbag_message": ("received_ms", "received_ms < ?"),
-    "postbag_command": ("created_ms", "state <> 'waiting' AND settled_ms < ?")}
+    "postbag_command": ("created_ms", "state <> 'waiting' AND settled_ms < ?"),
+    "postbag_request": ("created_ms", "state <> 'waiting' AND settled_ms < ?")}
 log = logging.getLogger(__name__)
 
 

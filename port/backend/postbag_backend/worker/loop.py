@@ -16,7 +16,8 @@ from ..mqtt.endpoint import Endpoint
 from ..protocol import topics, wire
 from ..push import state
 from ..settings import sync
-from ..store import commands, consumers, dead, postponed, schema
+from ..store import (commands, consumers, dead, message_index, postponed,
+                     requests, schema)
 from ..store.retention import Retention
 from . import application, observer, prune, rescue
 from .backlog import Backlog
@@ -32,6 +33,7 @@ GROUP_PAUSE_S = 0.01
 
 PERIOD_S = 0.25
 PERIODIC_SHARE = 0.2  # of the worker's time, at most
+IDLE_SEARCH_SHARE = 0.05  # for a search of a queue that finds nothing due
 TIDY_S = 3600
 MAX_OLD_FILTERS = 200  # that one connection tries to remove
 RETRY_S = 1
@@ -39,10 +41,13 @@ LONGEST_RECONNECT_S = 30
 STABLE_S = 60  # a connection that lasts this long resets the delay
 LOG_AGAIN_S = 60
 READY_S = 20  # after the last periodic work
-# Whether there may be commands to send, messages to retry, ids to prune, and
-# settings to compare. Each `min` uses an index, whatever the statistics say.
+# Whether there may be commands and requests to send, messages to retry, ids to
+# prune, and settings to compare. Each `min` uses an index, whatever the
+# statistics say.
 HAS_WORK = """SELECT
   (SELECT min(gateway) FROM postbag_command WHERE state = 'waiting')
+    IS NOT NULL,
+  (SELECT min(gateway) FROM postbag_request WHERE state = 'waiting')
     IS NOT NULL,
   coalesce((SELECT min(number) FROM postbag_dead WHERE retry),
     (SELECT min(number) FROM postbag_consumer_dead WHERE retry),
@@ -94,6 +99,7 @@ class Worker:
         self._failures = 0  # of connections, in a row
         self._blocked = False
         self._tidy_at = 0.0
+        self._search_at = {commands.QUEUE: 0.0, requests.QUEUE: 0.0}
         self._ready_until = 0.0
         self._logged = "", 0.0
 
@@ -135,6 +141,7 @@ class Worker:
                 self.heartbeat.beat(self.db)
                 if self.writer.handler and state.is_bypassed(self.db):
                     log.warning(state.NOTHING_STORED)
+                message_index.start(self.db)
                 return
             except Unavailable as error:
                 self._wait(error)
@@ -155,7 +162,8 @@ class Worker:
         endpoint, began = self.endpoints[0], time.monotonic()
         try:
             if not self.writer.observe:
-                commands.give_up(self.db, self.resend_for_s)
+                for queue in self._search_at:
+                    commands.give_up(self.db, self.resend_for_s, queue)
             self._connect(endpoint)
         except Unavailable as error:
             self._wait(error)
@@ -351,11 +359,14 @@ class Worker:
                     and not self.subscription.shared):
                 self._note_setup(self.writer.topics.filter)
                 self.subscription.old_filter = None
-            has_commands, has_retries, has_old_ids, has_settings = (
-                self.db.peek(HAS_WORK))
+            (has_commands, has_requests, has_retries, has_old_ids,
+             has_settings) = self.db.peek(HAS_WORK)
             self._ready_until = time.monotonic() + READY_S
-            if has_commands:
-                self._send_commands()
+            if not (self.writer.observe or self._link.has_unsent_commands):
+                if has_commands:
+                    self._send(commands.QUEUE)
+                if has_requests:
+                    self._send(requests.QUEUE)
             if has_retries:
                 self._retry(dead.to_retry)
                 self._retry(postponed.due)
@@ -377,11 +388,17 @@ class Worker:
                 self.writer.note_break()
             self._warn(error)
 
-    def _send_commands(self) -> None:
-        if not self.writer.observe and not self._link.has_unsent_commands:
-            self._link.send_commands(commands.take_due(
+    def _send(self, queue: commands.Queue) -> None:
+        """A whole fleet's rows can wait for weeks, and are slow to search."""
+        if (began := time.monotonic()) < self._search_at[queue]:
+            return
+        if due := commands.take_due(
                 self.db, self.writer.topics, self.resend_for_s,
-                self.subscription.mqtt5, self._check_size))
+                self.subscription.mqtt5, self._check_size, queue):
+            self._link.send_commands(due)
+        else:
+            spent = min(time.monotonic() - began, PERIOD_S)
+            self._search_at[queue] = began + spent / IDLE_SEARCH_SHARE
 
     def _retry(self, fetch: Callable[[Database, str], list[Arrival]]) -> None:
         end = time.monotonic() + GROUP_S

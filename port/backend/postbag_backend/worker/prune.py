@@ -5,7 +5,6 @@ Age counts only the days on which the gateway delivered a new message. So a
 gateway that was away, paused or stalled finds its ids as it left them.
 """
 from ..db.database import Database
-from ..model import Error
 from ..settings import sync
 
 STEP_ROWS = 2000
@@ -51,19 +50,18 @@ def tidy(db: Database) -> None:
                " (SELECT 1 FROM postbag_command WHERE number = command)")
 
 
-def forget(db: Database, name: str) -> None:
-    """Removes a gateway with its ids and versions. Its messages stay."""
-    with db.transaction():
-        found = db.run("DELETE FROM postbag_gateway WHERE name = ?"
-                       " RETURNING number", name)
-        if not found:
-            raise Error(f"there is no gateway {name}")
-        for table in ("postbag_id", "postbag_sequence"):
-            db.run(f"DELETE FROM {table} WHERE gateway = ?", *found[0])
-        for table, key in (
-                ("postbag_report", found[0][0]), ("postbag_key", name),
-                ("postbag_floor", found[0][0]), ("postbag_gap", name)):
-            if db.has_table(table):
-                db.run(f"DELETE FROM {table} WHERE gateway = ?", key)
-        if db.has_table("postbag_setting"):
-            sync.forget(db, name)
+def forget(db: Database, name: str) -> bool:
+    """Inside a transaction, removes a gateway with its ids and versions. Its
+    messages stay. Returns False if nothing was known of it."""
+    found = db.run("DELETE FROM postbag_gateway WHERE name = ?"
+                   " RETURNING number", name)
+    for number, in found:
+        for table in filter(db.has_table, ("postbag_id", "postbag_sequence",
+                                           "postbag_report", "postbag_floor")):
+            db.run(f"DELETE FROM {table} WHERE gateway = ?", number)
+    for table in filter(db.has_table, ("postbag_key", "postbag_gap")):
+        found += db.run(f"DELETE FROM {table} WHERE gateway = ? RETURNING 1",
+                        name)
+    if db.has_table("postbag_setting"):
+        sync.forget(db, name)
+    return bool(found)

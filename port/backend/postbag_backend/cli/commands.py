@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: MIT
+"""The verbs `commands`, `requests`, `cancel` and `forget`."""
+import json
+import shutil
+import sys
+from argparse import Namespace
+
+from .. import report
+from ..db.database import Database
+from ..model import Error
+from ..protocol.settings_document import COMMAND_KEY, FLEET
+from ..report import plural, safe
+from ..store import commands, listing, requests
+from ..store.listing import Selection
+from ..worker import prune
+from . import inspection, queueing, remote
+
+MAX_NAMED = 10
+# The rows that keep a name in `status`: table, condition, noun and remedy.
+KEEP_LISTED = (
+    ("postbag_command", "state = 'unknown'", "unknown command",
+     "see `commands`, and then use `cancel --delete`"),
+    ("postbag_dead", "true", "dead letter", "see `dead list`"),
+    ("postbag_consumer_dead", "true", "dead letter",
+     "see `dead list --consumer NAME`"),
+    ("postbag_postponed", "true", "postponed message",
+     "a worker tries again"))
+
+
+def show(db: Database, args: Namespace) -> int:
+    """Lists the newest commands or requests, and counts all that match."""
+    is_request = args.verb == "requests"
+    rows = _select(requests.QUEUE if is_request else commands.QUEUE, args)
+    if args.state:
+        rows = rows.where("state = ?", args.state)
+    with db.transaction(write=False):
+        if is_request:
+            remote.check_table(db)
+        records, now_ms = rows.newest(db, args.limit), db.now_ms()
+        counts = rows.counts(db)
+    if args.output == "json":
+        print(json.dumps(records))
+        return 0
+    width = shutil.get_terminal_size().columns if sys.stdout.isatty() else None
+    print(report.table(listing.COLUMNS, records, now_ms, width))
+    is_cut = sum(counts.values()) > args.limit
+    print((queueing.summary(counts) or "None found")
+          + f"; --limit shows the newest {args.limit}" * is_cut, flush=True)
+    if is_request:
+        _explain_requests(db, rows, args.id is not None)
+    return 0
+
+
+def cancel(db: Database, args: Namespace) -> int:
+    """A settings command is left alone, since a worker would replace it."""
+    if not args.all and args.id is None and args.name is None:
+        raise Error("cancel needs an id, --name or --all")
+    lines = []
+    with db.transaction():
+        commands.lock(db)
+        for queue in _queues(db):
+            rows = _select(queue, args)
+            if queue is commands.QUEUE:
+                rows = rows.where("coalesce(key, '') <> ?", COMMAND_KEY)
+            lines += _cancel(db, rows)
+            if args.delete and (
+                    count := rows.where("state = 'unknown'").delete(db)):
+                lines.append(
+                    f"Deleted {plural(count, 'unknown ' + queue.noun)}.")
+            if args.id and not lines and (counts := rows.counts(db)):
+                raise Error(f"{safe(args.id)} no longer waits"
+                            f" ({queueing.summary(counts)})")
+    if not lines and args.id is not None:
+        raise Error(f"{safe(args.gateway)} has no command {safe(args.id)} to"
+                    " cancel; one with settings follows `set` and `unset`")
+    print("\n".join(lines) or "Nothing waits that could be cancelled.")
+    return 0
+
+
+def forget(db: Database, args: Namespace) -> int:
+    """Here `*` is only a name, which `send` of 0.6.0 may have listed."""
+    name, lines = args.gateway, []
+    with db.transaction():
+        commands.lock(db)
+        for queue in _queues(db):
+            lines += _cancel(db, Selection(queue, "gateway = ?", (name,)))
+        if prune.forget(db, name):
+            lines.insert(0, f"Forgot {safe(name)} and the ids of its messages."
+                         " Stored messages stay.")
+        for table, condition, noun, remedy in KEEP_LISTED:
+            if count := _count(db, table, condition, name):
+                lines.append(f"{safe(name)} stays listed for"
+                             f" {plural(count, noun)}; {remedy}.")
+        if not lines:
+            raise Error(f"there is no gateway {safe(name)}")
+        if name != FLEET and (
+                count := _count(db, "postbag_setting", "NOT is_unset", name)):
+            lines.append(f"Kept {plural(count, 'setting')} for the next"
+                         " gateway of this name.")
+    print("\n".join(lines))
+    return 0
+
+
+def _queues(db: Database) -> list[commands.Queue]:
+    return [queue for queue in (commands.QUEUE, requests.QUEUE)
+            if db.has_table(queue.table)]
+
+
+def _select(queue: commands.Queue, args: Namespace) -> Selection:
+    rows = Selection(queue)
+    if args.gateway != FLEET:
+        rows = rows.where("gateway = ?", args.gateway)
+    if args.name is not None:
+        rows = rows.where("name = ?", args.name)
+    return rows if args.id is None else rows.with_id(args.id)
+
+
+def _explain_requests(db: Database, rows: Selection, has_id: bool) -> None:
+    with db.transaction(write=False):
+        if has_id:
+            remote.print_reach(db, rows)
+            for reply, in rows.where("name = 'inspect' AND state = 'answered'"
+                                     ).read(db, "reply"):
+                print(f"\n{inspection.text(reply)}")
+        remote.explain_silence(db, rows)
+
+
+def _cancel(db: Database, rows: Selection) -> list[str]:
+    """Returns the lines to print after the commit."""
+    ended = commands.cancel(db, rows.queue, rows.condition, *rows.values)
+    sent = [each for each, sends in ended if sends]
+    lines, noun = [], rows.queue.noun
+    if unsent := len(ended) - len(sent):
+        lines.append(f"Cancelled {plural(unsent, 'unsent ' + noun)}.")
+    if sent:
+        lines.append(f"Cancelled {plural(len(sent), noun)} that had already"
+                     " left, and may have run or may still run:")
+        lines += [f"  {safe(each)}" for each in sent[:MAX_NAMED]]
+        if len(sent) > MAX_NAMED:
+            lines.append(f"  and more; see `{noun}s --state unknown`")
+    return lines
+
+
+def _count(db: Database, table: str, condition: str, gateway: str) -> int:
+    if not db.has_table(table):
+        return 0
+    return int(db.run(f"SELECT count(*) FROM {table} WHERE gateway = ?"
+                      f" AND {condition}", gateway)[0][0])

@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: MIT
+"""Queues a command or request for a gateway or the fleet, and waits for it."""
+import contextlib
+import logging
+import sys
+import time
+
+from ..db.database import Database, Unavailable
+from ..model import Error
+from ..protocol.settings_document import FLEET
+from ..protocol.topics import MAX_NAME_LENGTH
+from ..report import plural, safe
+from ..store.commands import Queue
+from ..store.listing import FLEET_MARK, Selection
+
+EXIT_CODES = {"answered": 0, "rejected": 3, "expired": 4, "unknown": 5,
+              "waiting": 6}
+POLL_S = 0.1
+POLL_SHARE = 0.2  # of the time, at most
+MAX_FLEET_ID = 52  # leaves room for a gateway's number
+# The empty name has the messages whose topic names no gateway.
+KNOWN = "postbag_gateway WHERE name <> ''"
+log = logging.getLogger(__name__)
+
+
+def check_gateway(name: str) -> None:
+    """Raises Error unless a gateway can have this name."""
+    if not 0 < len(name) <= MAX_NAME_LENGTH or set(name) & set("/+#"):
+        raise Error(f"a gateway is one topic level of 1 to {MAX_NAME_LENGTH}"
+                    " characters, without + or #")
+
+
+def fleet_size(db: Database) -> int:
+    """Raises Error if no gateway is known."""
+    with db.transaction(write=False):
+        (size,), = db.run(f"SELECT count(*) FROM {KNOWN}")
+    if not size:
+        raise Error(f"'{FLEET}' means all known gateways, and there are none")
+    return int(size)
+
+
+def confirm(name: str, size: int) -> None:
+    """Raises Error unless the operator agrees."""
+    what = f"{safe(name)} to {plural(size, 'gateway')}"
+    if not sys.stdin or not sys.stdin.isatty():
+        raise Error(f"this would send {what}; confirm that with --yes")
+    print(f"Send {what}? [y/N] ", end="", file=sys.stderr, flush=True)
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        raise Error("nothing was queued")
+
+
+def add(db: Database, queue: Queue, gateway: str, given_id: str,
+        values: dict[str, object]) -> tuple[Selection, list[int]]:
+    """Returns the rows with this id, and the numbers of the new ones."""
+    marks = ", ?" * len(values)
+    first: tuple[str, ...] = (given_id, gateway)
+    source = f"VALUES (?, ?{marks})"
+    rows = Selection(queue, "id = ?", (given_id,))
+    if gateway == FLEET:
+        if not 0 < len(given_id) <= MAX_FLEET_ID:
+            raise Error(f"an id for the fleet has 1 to {MAX_FLEET_ID}"
+                        " characters")
+        first = (given_id + FLEET_MARK,)
+        source = f"SELECT CAST(? AS text) || number, name{marks} FROM {KNOWN}"
+        rows = Selection(queue).with_id(given_id)
+    return rows, [number for number, in db.run(
+        f"INSERT INTO {queue.table}(id, gateway, {', '.join(values)})"
+        f" {source} ON CONFLICT (id) DO NOTHING RETURNING number",
+        *first, *values.values())]
+
+
+def warn_if_absent(db: Database, queue: Queue, gateway: str) -> None:
+    """Says why a new row is not sent at once."""
+    if gateway == FLEET:
+        (away,), = db.run("SELECT count(*) FROM postbag_presence"
+                          " WHERE name <> '' AND NOT online")
+        if away:
+            log.warning("the %s waits for the return of %s", queue.noun,
+                        plural(away, "gateway"))
+    elif not (found := db.run("SELECT online FROM postbag_presence"
+                              " WHERE name = ?", gateway)):
+        log.warning("%s has never been seen; the %s waits for it. If the name"
+                    " is wrong, `forget` it", safe(gateway), queue.noun)
+    elif not found[0][0]:
+        log.warning("%s is away; the %s waits for its return", safe(gateway),
+                    queue.noun)
+
+
+def wait(db: Database, rows: Selection, timeout_s: float) -> dict[str, int]:
+    """Returns the counts by state, once none waits or the time is over."""
+    end = time.monotonic() + timeout_s
+    counts = {"waiting": 1}
+    while True:
+        began = time.monotonic()
+        with contextlib.suppress(Unavailable), db.transaction(write=False):
+            counts = rows.counts(db)
+        if not counts:
+            raise Error(f"the {rows.queue.noun} has been deleted")
+        now = time.monotonic()
+        if "waiting" not in counts or now >= end:
+            return counts
+        time.sleep(min(max(POLL_S, (now - began) / POLL_SHARE), end - now))
+
+
+def wait_for_one(db: Database, row: Selection, given_id: str,
+                 timeout_s: float) -> tuple[str, str | None, bytes]:
+    """Returns the state, the detail and the reply. Logs a failure."""
+    state, detail, reply = "waiting", None, b""
+    if "waiting" not in wait(db, row, timeout_s):
+        with db.transaction(write=False):
+            found = row.read(db, "state, detail, reply")
+        if not found:
+            raise Error(f"the {row.queue.noun} has been deleted")
+        state, detail, reply = found[0]
+    if state != "answered":
+        reason = safe(detail or "it stays queued").replace(
+            f"reports: {state}: ", "reports: ", 1)
+        if reason == f"the gateway reports: {state}":
+            reason = "by the gateway"
+        log.error("%s %s is %s (%s)", row.queue.noun, given_id, state, reason)
+    return state, detail, reply
+
+
+def summary(counts: dict[str, int]) -> str:
+    """Such as `1 waiting, 20 answered`."""
+    return ", ".join(f"{count} {state}" for state, count in counts.items())
+
+
+def wait_for_fleet(db: Database, rows: Selection, given_id: str,
+                   timeout_s: float) -> int:
+    """Sums up the outcomes, and returns the highest of their exit codes."""
+    log.info("to see each gateway's outcome, run `%ss --id %s`",
+             rows.queue.noun, given_id)
+    counts = wait(db, rows, timeout_s)
+    print(summary(counts))
+    return max(EXIT_CODES[state] for state in counts)
