@@ -73,6 +73,7 @@ class Page(unittest.TestCase):
             schema.create(db)
             scene.ordinary(db)
             scene.odd(db)
+        cls.place = place
         cls.port = cls.enterClassContext(scene.served(place))
         cls.browser = cls.enterClassContext(chromium())
 
@@ -118,6 +119,9 @@ class Page(unittest.TestCase):
         self.assertEqual(self.find("h1 bdi").text, "W" * 255)
 
     def test_the_worst_gateway_is_on_the_first_screen_of_a_phone(self):
+        with contextlib.closing(open_database(self.place, False)) as db:
+            # Alarms about dead workers would rightly come first.
+            db.run("UPDATE postbag_worker SET heartbeat_ms = {now}")
         self.show("", PHONE)
         self.assertEqual(self.find("td").text, "pump-0412")
         self.assertLess(self.find("td").location["y"], 600)
