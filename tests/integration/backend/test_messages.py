@@ -61,6 +61,15 @@ class Verb:
                          ("x" * 999, "/wA=", ""))
         self.assertEqual(self.call("b", "-ojson", code=3), "[]\n")
 
+    def test_lists_messages_whose_numbers_are_far_apart(self):
+        numbers = [8191, 8192, 8193, 100_000, 5_000_000]
+        for number in numbers:
+            self.sql(INSERT % number)
+        for limit in 3, 10:
+            found = json.loads(self.call("a", "-ojson", f"--limit={limit}"))
+            self.assertEqual([each["number"] for each in found],
+                             numbers[-limit:])
+
     def test_says_that_a_handler_stores_nothing(self):
         scene.store(self.db, message(1), handler=handle)
         self.assertEqual(self.call("a"), "")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Adds the index of each gateway's messages to a database that lacks it.
+"""Defines and builds the index of each gateway's stored messages.
 
 Only readers use the index, so a worker goes on if it cannot be built.
 """
@@ -9,18 +9,49 @@ import threading
 import time
 import zlib
 
-from ..db.database import Database
+from ..db.database import Database, Row
 from ..db.sqlite import Sqlite
 from ..model import Error, printable
 
 NAME = "postbag_message_by_gateway"
-DEFINITION = f"{NAME} ON postbag_message(gateway, number)"
+# SQLite writes each changed page at a commit, so an index that begins with the
+# gateway would cost a page for each message. Its index begins with a block of
+# 8,192 numbers instead, and a search visits each block.
+BLOCK = "number >> 13"
+BLOCKS = f"""WITH RECURSIVE block(n) AS (
+  SELECT {BLOCK} FROM (
+    SELECT min(number) AS number FROM postbag_message WHERE number > ?)
+  UNION ALL SELECT n + 1 FROM block WHERE n < (
+    SELECT {BLOCK} FROM postbag_message ORDER BY number DESC LIMIT 1))
+SELECT n FROM block"""
 IS_VALID = f"""SELECT indisvalid FROM pg_index
     WHERE indexrelid = to_regclass('{NAME}')
     AND indrelid = to_regclass('postbag_message')"""
 LOCK = zlib.crc32(NAME.encode())
 POLL_S = 1
 log = logging.getLogger(__name__)
+
+
+def definition(db: Database) -> str:
+    """What follows CREATE INDEX."""
+    key = f"{BLOCK}, gateway" if isinstance(db, Sqlite) else "gateway, number"
+    return f"{NAME} ON postbag_message({key})"
+
+
+def newest_first(db: Database, gateway: str,
+                 after: int = 0) -> tuple[str, Row]:
+    """A condition with ORDER BY for a gateway's messages above this number,
+    and its values. Call this inside a transaction."""
+    own, is_indexed = "gateway = ? AND number > ?", exists(db)
+    if is_indexed and isinstance(db, Sqlite):
+        return (f"{own} AND {BLOCK} IN ({BLOCKS}) ORDER BY {BLOCK} DESC,"
+                " number DESC", (gateway, after, after))
+    if is_indexed and not after:
+        # With `=`, PostgreSQL may walk the primary key through all messages
+        # that have come since a busy gateway fell silent.
+        return ("gateway BETWEEN ? AND ? ORDER BY gateway DESC, number DESC",
+                (gateway, gateway))
+    return f"{own} ORDER BY number DESC", (gateway, after)
 
 
 def exists(db: Database) -> bool:
@@ -59,7 +90,7 @@ def _build(db: Database) -> None:
     log.info("indexing the stored messages by gateway")
     if isinstance(db, Sqlite):
         with db.transaction():
-            db.run(f"CREATE INDEX IF NOT EXISTS {DEFINITION}")
+            db.run(f"CREATE INDEX IF NOT EXISTS {definition(db)}")
     else:
         with db.translate_errors():
             _build_concurrently(db)
@@ -79,4 +110,4 @@ def _build_concurrently(db: Database) -> None:
     if db.run(IS_VALID) == [(False,)]:  # a build was interrupted
         db.run(f"DROP INDEX CONCURRENTLY {NAME}")
     if not exists(db):
-        db.run(f"CREATE INDEX CONCURRENTLY {DEFINITION}")
+        db.run(f"CREATE INDEX CONCURRENTLY {definition(db)}")

@@ -14,10 +14,6 @@ UNINDEXED_ROWS = 200_000
 UNINDEXED = (f"only the fleet's last {UNINDEXED_ROWS:,} messages are listed"
              " until a worker or `postbag-backend init` has indexed them")
 NOT_STORED = "a handler gets the messages, so none are stored"
-# With `gateway = ?`, PostgreSQL may walk the primary key through all messages
-# that have come since a busy gateway fell silent.
-OF_GATEWAY = "gateway BETWEEN ? AND ?"
-NEWEST_FIRST = "ORDER BY gateway DESC, number DESC"
 # The attributes are searched as text, because PostgreSQL's operators for JSON
 # fail on an escape that its encoding lacks.
 ASIDE = ("CAST(attributes AS text) FROM {} WHERE gateway = ?"
@@ -34,7 +30,7 @@ UNION ALL SELECT 'waiting', 'push', NULL, received_ms, error,
   {ASIDE.format("postbag_push")}
 UNION ALL SELECT 'stored', NULL, number, received_ms, topic, NULL FROM (
   SELECT number, received_ms, topic FROM postbag_message
-  WHERE {OF_GATEWAY} AND id = ? AND source = ? {NEWEST_FIRST} LIMIT 1) AS found
+  WHERE id = ? AND source = ? AND %s LIMIT 1) AS found
 UNION ALL SELECT 'applied', value->>0, NULL, NULL, NULL, NULL FROM {{rows}}
   WHERE (SELECT true FROM postbag_id WHERE digest = (value->>1){{as_digest}})
 """
@@ -59,12 +55,10 @@ def newest(db: Database, gateway: str, limit: int,
     if not message_index.exists(db):
         (last,), = db.run("SELECT max(number) FROM postbag_message")
         after = max(after, (last or 0) - UNINDEXED_ROWS)
-    # Both databases seek to a number only within one value of `gateway`.
-    own, values = (("gateway = ? AND number > ?", (gateway, after)) if after
-                   else (OF_GATEWAY, (gateway, gateway)))
+    own, values = message_index.newest_first(db, gateway, after)
     return [dict(zip(HEAD, row)) for row in db.run(
         f"SELECT {', '.join(HEAD[:-1])}, length(payload) FROM postbag_message"
-        f" WHERE {own} {NEWEST_FIRST} LIMIT ?", *values, limit)]
+        f" WHERE {own} LIMIT ?", *values, limit)]
 
 
 def payload(db: Database, number: int) -> bytes | None:
@@ -117,10 +111,11 @@ def _places(db: Database, wanted: Message, consumers: set[str]) -> list[Row]:
         return (other.source, other.id) == (wanted.source, wanted.id)
 
     gateway = db.storable(wanted.gateway)
+    own, values = message_index.newest_first(db, gateway)
     member = re.sub("([!%_])", r"!\1", json.dumps({"id": wanted.id})[1:-1])
     digests = [(name, ids.digest(wanted, ids.scope(name)))
                for name in consumers]
     return [row[:-1] for row in db.run(
-        PLACES, *(gateway, f"%{member}%") * 4, gateway, gateway,
-        db.storable(wanted.id or ""), db.storable(wanted.source),
+        PLACES % own, *(gateway, f"%{member}%") * 4,
+        db.storable(wanted.id or ""), db.storable(wanted.source), *values,
         json.dumps(digests)) if row[-1] is None or is_wanted(row[-1])]

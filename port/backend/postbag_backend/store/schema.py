@@ -26,7 +26,7 @@ def create(db: Database) -> None:
         if is_new:
             for statement in _statements("schema.sql"):
                 db.run(statement)
-            db.run(f"CREATE INDEX {message_index.DEFINITION}")
+            db.run(f"CREATE INDEX {message_index.definition(db)}")
             db.run("INSERT INTO postbag_version VALUES (?)", VERSION)
             name += "-" + secrets.token_hex(3)
         _check_version(db)
