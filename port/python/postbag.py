@@ -199,19 +199,31 @@ class Config(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Command:
-    """A received command.  `attempt` starts at 1."""
+    """A received command."""
 
     id: str | bytes
+    """Identifies the command within its source. The relay's options `identity`
+    and `no_identity` decide where it comes from."""
     source: str
+    """The issuer of the id. It is empty if that is unknown."""
     topic: str
+    """The topic on which the command arrived."""
     payload: bytes
+    """The bytes as received. `arguments()` parses them."""
     content_type: str | None
+    """The payload's MIME type, if the sender gave one."""
     headers: dict[str, Any]
+    """The user properties."""
     key: str | None
+    """The property `partitionkey`. Commands with one key run in order."""
     key_version: int | None
+    """The property `keyversion`."""
     previous_version: int | None
+    """The version that was last accepted for the key."""
     response_topic: str | None
+    """Where the reply goes. With None, no reply is sent."""
     attempt: int
+    """The number of this attempt, from 1."""
 
     @property
     def name(self) -> str:
@@ -962,8 +974,34 @@ def put(db: Any, topic: str, payload: object, *,
         coalesce: str | None = None) -> str:
     """Queue a message in the open transaction, and return its id.
 
-    `db` is a connection of sqlite3, Django or SQLAlchemy, or a Session.
-    A str or bytes payload is sent as it is, and any other value as JSON.
+    Args:
+        db: A connection of sqlite3, Django or SQLAlchemy, or a Session.
+        topic: The MQTT topic, without `+` or `#`.
+        payload: A str or bytes is sent as it is, and any other value as JSON.
+        id: The message's UUID. The default is a random one.
+        key: Messages with the same key and priority are first sent in commit
+            order.
+        key_version: Your counter within the key, from 1, by which a receiver
+            detects gaps and old messages.
+        type: The event type, such as `com.example.reading`.
+        content_type: The payload's MIME type. It defaults to
+            `application/json` if `put` encodes the payload.
+        headers: Further CloudEvents attributes and user properties, such as
+            `traceparent`.
+        priority: 0 is bulk, and 1 to 3 are urgent. The highest goes first.
+        retain: Whether the broker keeps the message for later subscribers.
+        dest: The name of one destination. The default is all of them.
+        ttl_ms: The time to live, counted from the put. An expired message is
+            dropped and recorded as lost. The default is no limit.
+        coalesce: A name for messages of which only the newest matters. While
+            this message is unsent, a newer one with the same name, key and
+            priority replaces it, if that has the same `dest` or none.
+
+    Raises:
+        OutboxFull: There is no room for the message now.
+        Error: There is no transaction, or the database refuses the message.
+        TypeError: An argument has the wrong type.
+        ValueError: An argument has an invalid value.
     """
     row: dict[str, object] = {}
     if key is not None:
