@@ -11,6 +11,7 @@
 #   full   what tests/run --full needs on top
 #   debs   what port/dist/debs needs
 #   static what port/dist/static needs
+#   site   what docs/site/build needs
 #   prove  what tests/run --prove and --search need on top of all these
 #   bench  what tests/bench/run needs on top of demo
 #   qemu   what boards/qemu needs on top of demo
@@ -38,6 +39,7 @@ full+=("${fleet[@]}")
 debs=("${demo[@]}" build-essential debhelper dh-python scdoc)
 static=(gcc libc6-dev make cmake ninja-build pkg-config perl tcl dpkg-dev
     xz-utils debian-archive-keyring)
+site=(doxygen mkdocs mkdocs-material mkdocstrings-python-handlers black)
 prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server ejabberd
     golang-go golang-github-mattn-go-sqlite3-dev
     cargo librust-rusqlite-dev lua5.4 lua-sql-sqlite3 lua-check prometheus
@@ -75,7 +77,8 @@ for word; do
     fleet) wanted+=("${fleet[@]}") ;;
     debs) wanted+=("${debs[@]}") ;;
     static) wanted+=("${static[@]}") ;;
-    prove) wanted+=("${prove[@]}" "${qemu[@]}" "${static[@]}") ;;
+    site) wanted+=("${site[@]}") ;;
+    prove) wanted+=("${prove[@]}" "${qemu[@]}" "${static[@]}" "${site[@]}") ;;
     bench) wanted+=("${bench[@]}") ;;
     qemu) wanted+=("${qemu[@]}") ;;
     full) wanted+=("${full[@]}") ;;

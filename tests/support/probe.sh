@@ -66,6 +66,8 @@ for package; do
     lib* | *-dev | *-keyring | python3-typeshed | tpm2-openssl | lua-sql-*)
         unchecked+=("$package")
         ;;
+    mkdocs-material) need_module material ;;
+    mkdocstrings-python-handlers) need_module mkdocstrings_handlers.python ;;
     python3-paho-mqtt) need_module paho.mqtt ;;
     python3-*) need_module "${package#python3-}" ;;
     gcc-*) need_program "${package#gcc-}-gcc" ;;

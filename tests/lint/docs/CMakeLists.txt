@@ -52,3 +52,9 @@ if(POSTBAG_DOXYGEN OR "$ENV{POSTBAG_FULL}" STREQUAL "1")
     ENVIRONMENT
     "PYTHONPATH=${support};DOXYGEN=$<$<BOOL:${POSTBAG_DOXYGEN}>:${POSTBAG_DOXYGEN}>")
 endif()
+
+add_test(NAME docs_site COMMAND ${Python3_EXECUTABLE} -B
+  ${CMAKE_CURRENT_SOURCE_DIR}/test_site.py)
+set_tests_properties(docs_site PROPERTIES
+  TIMEOUT 900 SKIP_RETURN_CODE 77 ENVIRONMENT PYTHONPATH=${support})
+postbag_label(prove docs_site)

@@ -37,7 +37,7 @@ class Api(unittest.TestCase):
         settings = pages.read("include/Doxyfile") + f"""
 INPUT = {headers}
 OUTPUT_DIRECTORY = {self.folder.name}
-GENERATE_HTML = {"YES" if headers == HEADERS else "NO"}
+FILE_PATTERNS = *.h
 """
         done = subprocess.run([DOXYGEN, "-"], input=settings, text=True,
                               cwd=pages.ROOT, capture_output=True, check=False)
