@@ -16,7 +16,7 @@ from harness import (NOT_FOUND, OK, POSTBAG, USAGE, Relay, RelayCase, need,
 import pages
 
 FIRMWARE = os.path.join(os.path.dirname(POSTBAG), "postbag_example_gateway")
-GUIDE = pages.read("docs/guides/production.md")
+GUIDE = pages.read("docs/guides/fleet.md")
 
 
 class NameCase(RelayCase):
@@ -53,15 +53,16 @@ class NameCase(RelayCase):
         wait_for(lambda: rig.listens(self.tls_port), "the TLS port")
 
     def set_up_image(self, *flags):
-        """Runs the `postbag setup` command that the production guide gives for
+        """Runs the `postbag setup` command that the fleet guide gives for
         a fleet's image, with the test's paths. Returns its result."""
-        command, = (block for block in pages.blocks(GUIDE, "text")
+        command, = (block for block in pages.blocks(GUIDE, "sh")
                     if "${certificate}" in block)
         words = shlex.split(command.replace("\\\n", "").replace(
             "broker.example.com:8883", f"localhost:{self.tls_port}").replace(
             "/etc/postbag", self.folder))
-        result = self.run_cli(*words[1:], "--db", self.db, "-c", self.ini,
-                              *flags)
+        words[words.index("--db") + 1] = self.db
+        words[words.index("--config") + 1] = self.ini
+        result = self.run_cli(*words[1:], *flags)
         if result.returncode == OK:
             self.edit(start_jitter_ms=f"1\nrun_dir = {self.run_dir}")
         return result

@@ -126,6 +126,9 @@ class Long(Guide):
         reader.follow(text[typed:end])
         self.assertEqual(server.sql(count("reading"), "trial"), "1\n")
         reader.follow(text[end:])
+        # An overlapping consumer would leave a due copy of the command.
+        self.db = self.path("gateway.db")
+        self.assertEqual(self.sql("SELECT state FROM inbox"), [("done",)])
 
     def check_answers_of_the_flow(self, reader):
         """Checks the HTTP status from the guide's Node-RED flow.  Only an
